@@ -68,7 +68,8 @@ impl Authority {
     /// # Errors
     /// The files cannot be read, or are not a certificate and a key.
     pub fn load(certificate: &Path, key: &Path, folder: &Path) -> Result<Self, AuthorityError> {
-        let read = |path: &Path| std::fs::read_to_string(path).map_err(io(path));
+        let read =
+            |path: &Path| bigfleet_input::read_text(path, bigfleet_input::Limits::SETTINGS).map_err(io(path));
         Self::from_pem(read(certificate)?, &read(key)?, folder)
     }
 

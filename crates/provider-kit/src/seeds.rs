@@ -6,6 +6,9 @@ use bigfleet_types::CapacityType;
 
 use crate::instance::Instance;
 
+/// The most machines that a simulated back end starts with: ten times those of the largest measured shard.
+pub const MAX_MACHINES: u64 = 5_000_000;
+
 /// Instance type, capacity type, price in dollars per hour, and hourly interruption probability.
 const KINDS: [(&str, CapacityType, f64, f64); 2] =
     [("m6i.large", CapacityType::OnDemand, 0.096, 0.01), ("c7g.xlarge", CapacityType::Spot, 0.058, 0.12)];

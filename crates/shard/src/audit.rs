@@ -22,7 +22,8 @@ use prometheus_client::metrics::counter::Counter;
 
 use crate::io::AuditRecord;
 pub(crate) use entry::{
-    ALTERNATIVES, Entry, Offer, Started, cost_in_dollars, effective_cost, need_ref, penalty_in_dollars,
+    ALTERNATIVES, Choice, Entry, Offer, Started, cost_in_dollars, effective_cost, need_ref,
+    penalty_in_dollars,
 };
 pub use line::{Alternative, Cost, Line};
 pub(crate) use ring::Ring;
@@ -34,6 +35,8 @@ pub use rotation::{KEPT_FILES, rotated_path};
 const QUEUE: usize = 8192;
 /// The minimum time between two log lines about write errors.
 const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// The kind of the records about the policy file.
+pub(crate) const POLICY_KIND: &str = "Policy";
 
 /// Settings of the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]

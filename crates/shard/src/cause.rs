@@ -20,10 +20,11 @@ pub(crate) enum Cause {
     SilentClusterProtected,
     QuotaExhausted,
     NoDomains,
+    PolicyLimit,
 }
 
 impl Cause {
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 16] = [
         Self::Paused,
         Self::DryRun,
         Self::Fenced,
@@ -39,6 +40,7 @@ impl Cause {
         Self::SilentClusterProtected,
         Self::QuotaExhausted,
         Self::NoDomains,
+        Self::PolicyLimit,
     ];
 
     /// The name in metrics and on the wire.
@@ -59,6 +61,7 @@ impl Cause {
             Self::SilentClusterProtected => "silent_cluster_protected",
             Self::QuotaExhausted => "quota_exhausted",
             Self::NoDomains => "no_domains",
+            Self::PolicyLimit => "policy_limit",
         }
     }
 

@@ -101,6 +101,10 @@ impl Epoch {
     /// # Errors
     /// Every variant of [`Error`].
     pub fn take(dir: &Path, now: UnixNanos) -> Result<Self, Error> {
+        Self::take_at_least(dir, now, 0)
+    }
+
+    pub(crate) fn take_at_least(dir: &Path, now: UnixNanos, lowest: i64) -> Result<Self, Error> {
         DirBuilder::new()
             .recursive(true)
             .mode(0o755)
@@ -108,14 +112,14 @@ impl Epoch {
             .map_err(|source| Error::Unwritable { path: dir.to_owned(), source })?;
         let lock = lock(dir)?;
         let path = dir.join("epoch");
-        let clock_millis = now.0 / 1_000_000;
+        let lowest = lowest.max(now.0 / 1_000_000);
         let value = match read(&path)? {
-            None => clock_millis.max(1),
+            None => lowest.max(1),
             Some(i64::MAX) => {
                 let problem = "the last possible epoch";
                 return Err(Error::Garbage { path, held: i64::MAX.to_string(), problem });
             }
-            Some(previous) => clock_millis.max(previous + 1),
+            Some(previous) => lowest.max(previous + 1),
         };
         durable_file::replace(&path, format!("{value}\n").as_bytes())
             .map_err(|source| Error::Unwritable { path: path.clone(), source })?;
@@ -146,6 +150,14 @@ impl Epoch {
             Err(error) => Ok(Some(error)),
         }
     }
+}
+
+/// The last epoch that was taken in a data directory, if any.
+///
+/// # Errors
+/// The epoch file cannot be read or is invalid.
+pub fn stored(data_dir: &Path) -> Result<Option<i64>, Error> {
+    read(&data_dir.join("epoch"))
 }
 
 fn lock(dir: &Path) -> Result<File, Error> {

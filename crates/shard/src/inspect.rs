@@ -1,11 +1,12 @@
 //! Read-only services. This file implements `ShardRead.InspectNeeds`, which streams every Need of the last
-//! cycle. The submodules implement `ShardInspect`, which filters and pages.
+//! cycle. The submodules implement `ShardInspect` and `WorkloadInspect`, which filter and page.
 //!
-//! Needs are read from the published decision, outside the decision thread. Everything else is queried on
+//! Needs, workloads and the cost history are read outside the decision thread. Everything else is queried on
 //! that thread, in bounded slices.
 
 mod actions;
 mod cost;
+mod cost_history;
 mod domains;
 mod export;
 mod facets;
@@ -16,6 +17,7 @@ mod machines;
 mod needs;
 pub(crate) mod page;
 mod service;
+mod workloads;
 
 use std::cmp::Reverse;
 use std::pin::Pin;

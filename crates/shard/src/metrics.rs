@@ -1,5 +1,6 @@
 //! The metrics of the shard: structs of typed handles; cloning shares them.
 
+mod cost;
 mod ownership;
 mod placement;
 mod safety;
@@ -18,6 +19,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
+pub(crate) use cost::CostMetrics;
 pub use ownership::OwnershipMetrics;
 pub use placement::PlacementMetrics;
 pub(crate) use placement::{NODE_USES, UNSERVED_REASONS};
@@ -31,6 +33,10 @@ pub type Counters<const N: usize> = Family<Labels<N>, Counter>;
 pub type Gauges<const N: usize> = Family<Labels<N>, Gauge>;
 /// Histograms with `N` fixed labels.
 pub type Histograms<const N: usize> = Family<Labels<N>, Histogram, Buckets>;
+
+/// The `cluster` label that all clusters beyond a limit share. It cannot be a cluster id, because it contains a
+/// space.
+pub(crate) const OTHER_CLUSTERS: &str = "other clusters";
 
 /// The outcomes that any action can have.
 const OUTCOMES: [&str; 7] =

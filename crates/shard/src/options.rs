@@ -47,6 +47,14 @@ pub struct Settings {
     pub tls: Option<bigfleet_net::tls::Tls>,
     /// TLS to the provider; `None` is plaintext.
     pub provider_tls: Option<bigfleet_net::tls::Tls>,
+    /// The fleet policy, `--policy-file`. It is reloaded while the shard runs.
+    pub policy_file: Option<PathBuf>,
+    /// The last valid content of `policy_file`. With it, an invalid file does not stop the start.
+    pub policy_fallback: Option<Vec<u8>>,
+    /// The election that this process has won, if the shard has a standby.
+    pub election: Option<std::sync::Arc<dyn crate::election::Election>>,
+    /// The lowest epoch that the shard may take. With an election it replaces the clock as the lower bound.
+    pub min_epoch: i64,
 }
 
 /// Settings of operator sessions.

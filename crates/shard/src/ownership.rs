@@ -1,8 +1,9 @@
 //! Which machines a shard may act on when it shares a provider with other shards.
 //!
 //! * A bound machine belongs to the shard whose id is in its metadata; without one, to the shard that serves its cluster.
+//! * Once a cluster has been moved, all its machines belong to the shard that it was moved to.
 //! * An unbound machine belongs to the shard that owns its domain, unless that shard has lent it to another.
-//! * A shard that has never been given domains owns every unbound machine.
+//! * A shard that has never been given domains owns every unbound machine, unless it waits for its first assignment.
 //!
 //! This module holds the state that survives a restart. [`crate::control::Control`] enforces it.
 
@@ -16,7 +17,7 @@ use bigfleet_types::ShardId;
 
 pub(crate) use assignment::{Slice, quota_region};
 pub use state::Error;
-pub(crate) use state::State;
+pub(crate) use state::{Owner, State};
 pub(crate) use transfers::{Lending, LentMachine, Stage};
 
 /// A shard's identity and its settings for sharing a provider.
@@ -36,6 +37,9 @@ pub struct Settings {
     pub adopt_machines_of: Vec<ShardId>,
     /// How long a borrowed machine may be unused before it goes back. Default 60 s.
     pub return_borrowed_after: Duration,
+    /// The time between reports; `None` without a coordinator. With one, a shard that has no stored state owns no
+    /// unbound machine until the coordinator has answered.
+    pub report_interval: Option<Duration>,
 }
 
 impl Settings {
@@ -49,6 +53,7 @@ impl Settings {
             require_assignment: false,
             adopt_machines_of: Vec::new(),
             return_borrowed_after: Duration::from_secs(60),
+            report_interval: None,
         }
     }
 }

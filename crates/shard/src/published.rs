@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_engine::Decisions;
 use bigfleet_proto::v1alpha1::RowVerdict;
 use bigfleet_proto::validate::rollup::Extension;
-use bigfleet_types::{NeedKey, Resources, UnixNanos};
+use bigfleet_types::{ClusterId, NeedKey, Resources, UnixNanos};
 
 /// The results of the last cycle.
 #[derive(Debug, Default)]
@@ -30,6 +30,15 @@ pub struct Note {
     pub cause: Arc<str>,
     /// The resulting deficit, if the Need counts as unmet regardless of its verdict.
     pub missing: Option<Resources>,
+}
+
+/// What the shard's machines cost, in dollars an hour.
+#[derive(Debug, Default)]
+pub(crate) struct Bills {
+    /// Every cluster that has machines.
+    pub(crate) clusters: BTreeMap<ClusterId, f64>,
+    /// The machines without a cluster.
+    pub(crate) idle: f64,
 }
 
 /// Units, pending pods and deliveries as of the last cycle.

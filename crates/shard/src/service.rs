@@ -6,9 +6,12 @@
 //! epoch. A failure of the admin listener does not end it.
 
 mod assignments;
+mod costs;
 mod decide;
 mod link;
 mod pause;
+mod pinned_group;
+mod policy_file;
 mod supervise;
 
 use std::net::SocketAddr;
@@ -30,13 +33,17 @@ use tracing::Instrument as _;
 
 use crate::audit::{self, Audit, Reopen, Ring};
 use crate::control::{self, Control};
+use crate::cost_history::CostHistory;
+use crate::election::Store;
 use crate::epoch::{self, Epoch, Superseded};
 use crate::inspect::{InspectService, ReadService, Sources};
 use crate::io::Published;
-use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics};
+use crate::metrics::{CostMetrics, Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics};
 use crate::options::{Invalid, Options, Settings};
 use crate::provider_client::{self, ProviderClient};
-use crate::session::{SessionService, Sessions};
+use crate::session::{Intake, SessionService, Sessions};
+use crate::workload_reports::WorkloadReports;
+use costs::Sampler;
 use decide::{OsRng, Shell};
 pub use link::CoordinatorLink;
 use supervise::{Running, STREAMS_GRACE, Stops};
@@ -56,6 +63,7 @@ const ACCESS: &[Rule] = &[
         READERS,
     ),
     ("bigfleet.v1alpha1.ShardInspect", &["ListActions", "FollowActions", "GetStatus", "GetHistory"], READERS),
+    ("bigfleet.v1alpha1.WorkloadInspect", &["ListWorkloads", "GetCostHistory"], READERS),
 ];
 
 /// Why a shard did not start. Nothing is left running.
@@ -111,6 +119,7 @@ pub struct Handle {
     epoch: i64,
     reopen: Option<Reopen>,
     link: CoordinatorLink,
+    wanted_epoch: watch::Sender<Option<i64>>,
     stop: CancellationToken,
     _stop_on_drop: DropGuard,
     ended: JoinHandle<Result<(), Failure>>,
@@ -148,14 +157,20 @@ impl Shard {
         options.validate()?;
         let rng = OsRng::new()?;
         let clock = SystemClock::start();
-        let epoch = Arc::new(Epoch::take(&options.data_dir, clock.now())?);
+        // The election has recorded the epoch already.
+        let now = if settings.election.is_some() { bigfleet_types::UnixNanos(0) } else { clock.now() };
+        let epoch = Arc::new(Epoch::take_at_least(&options.data_dir, now, settings.min_epoch)?);
         // Adds the shard's id to every log line of its tasks.
         let span = tracing::error_span!("shard", id = %options.id, epoch = epoch.value());
         let metrics = Metrics::register(&mut registry);
         let config = control::Config { epoch: epoch.value(), ..options.control.clone() };
         let origin = Instant::now();
+        let mut control = settings.control.clone();
+        if settings.election.is_some() && control.reconnect_wait.is_zero() {
+            control.reconnect_wait = crate::election::RECONNECT_WAIT;
+        }
         let mut core = Control::new(config, Box::new(rng), metrics.clone())
-            .with_settings(settings.control.clone())
+            .with_settings(control)
             .with_placement_metrics(PlacementMetrics::register(&mut registry))
             .with_safety_metrics(SafetyMetrics::register(&mut registry))
             .with_ownership_metrics(OwnershipMetrics::register(&mut registry))
@@ -175,6 +190,7 @@ impl Shard {
             ownership.advertise_addr = grpc_addr.to_string();
         }
         assignments::load(&mut core, &options.data_dir, ownership)?;
+        let policy = span.in_scope(|| policy_file::Poller::begin(&settings, &mut core, clock.now()))?;
 
         let provider = provider_client::Options {
             addr: options.provider_addr.clone(),
@@ -201,6 +217,18 @@ impl Shard {
         let sessions = Sessions::new(metrics.clone());
         let (stops, ring) = (Stops::default(), Ring::default());
         let needs = ReadService::new(readers.clone()).with_placement(placement_readers);
+        let (reports, data_dir, logged) =
+            (WorkloadReports::default(), options.data_dir.clone(), span.clone());
+        let history = tokio::task::spawn_blocking(move || logged.in_scope(|| CostHistory::open(&data_dir)));
+        let history = history.await.unwrap_or_default();
+        let sampler = Sampler {
+            history: history.clone(),
+            reports: reports.clone(),
+            metrics: CostMetrics::register(&mut registry),
+            clock,
+            inputs: inputs.clone(),
+        };
+        let workloads = Intake::new(reports.clone(), clock);
         let sources = Sources {
             clock,
             epoch: epoch.value(),
@@ -208,20 +236,31 @@ impl Shard {
             ring: ring.clone(),
             sessions: sessions.clone(),
             inputs: inputs.clone(),
+            reports,
+            costs: history,
             stop: stops.streams.clone(),
         };
+        let (shard_inspect, workload_inspect) = InspectService::start(sources, &options, &settings);
         let server = server
             .add_service(
-                SessionService::new(sessions.clone(), inputs.clone(), span.clone())
+                SessionService::new(sessions.clone(), inputs.clone(), workloads, span.clone())
                     .checking(Access::new("shard", tls), metrics.session_identity_rejected.clone())
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(needs.into_server())
-            .add_service(InspectService::start(sources, &options, &settings));
+            .add_service(shard_inspect)
+            .add_service(workload_inspect);
 
-        let paused = pause::Poller::begin(&options, inputs.clone(), readers).instrument(span.clone()).await;
+        let store = Store { data_dir: options.data_dir.clone(), election: settings.election.clone() };
+        let paused = pause::Poller::begin(&options, store.clone(), inputs.clone(), readers)
+            .instrument(span.clone())
+            .await;
         let readiness = Readiness::latched("first provider reconcile not yet complete");
-        let link = CoordinatorLink { inputs: inputs.clone(), report_due: watch::Sender::new(false) };
+        let link = CoordinatorLink {
+            inputs: inputs.clone(),
+            report_due: watch::Sender::new(false),
+            group: pinned_group::PinnedGroup(store.clone()),
+        };
         let (tell_superseded, superseded) = mpsc::channel(1);
         let mutations = TaskTracker::new();
         let shell = Shell {
@@ -232,7 +271,7 @@ impl Shard {
             unread_timeout: settings.session.unread_timeout,
             audit,
             ring,
-            data_dir: options.data_dir.clone(),
+            store,
             published,
             placement,
             inputs: inputs.clone(),
@@ -241,17 +280,31 @@ impl Shard {
             superseded: tell_superseded,
             readiness: readiness.clone(),
             report_due: link.report_due.clone(),
+            wanted_epoch: watch::Sender::new(None),
         };
+        let wanted_epoch = shell.wanted_epoch.clone();
         let decided =
             shell.spawn(core, incoming, stops.decisions.clone(), span.clone()).map_err(StartError::Thread)?;
         tokio::spawn(paused.run(stops.decisions.clone()).instrument(span.clone()));
+        if let Some(policy) = policy {
+            tokio::spawn(policy.run(inputs.clone(), stops.decisions.clone()).instrument(span.clone()));
+        }
         let serving = tokio::spawn(server.serve(stops.streams.clone(), STREAMS_GRACE));
         let (admin, bound) = serve_admin(&options, registry, &readiness, build, &stops.admin).await;
         span.in_scope(|| announce(&options, grpc_addr));
 
         let stop = CancellationToken::new();
-        let running =
-            Running { stop: stop.clone(), stops, inputs, sessions, mutations, admin, _epoch: epoch.clone() };
+        let costs = Some(sampler.spawn(options.control.cycle_interval, span.clone()));
+        let running = Running {
+            stop: stop.clone(),
+            stops,
+            inputs,
+            sessions,
+            mutations,
+            admin,
+            costs,
+            _epoch: epoch.clone(),
+        };
         let ended = tokio::spawn(running.supervise(decided, serving, superseded).instrument(span));
         Ok(Handle {
             grpc_addr,
@@ -260,6 +313,7 @@ impl Shard {
             epoch: epoch.value(),
             reopen,
             link,
+            wanted_epoch,
             _stop_on_drop: stop.clone().drop_guard(),
             stop,
             ended,
@@ -297,6 +351,16 @@ impl Handle {
     #[must_use]
     pub fn coordinator_link(&self) -> CoordinatorLink {
         self.link.clone()
+    }
+
+    /// Completes when the coordinator wants the shard to start again with an epoch above the value, because the
+    /// process with that epoch is not in use. See [`Settings::min_epoch`].
+    pub fn restart_wanted(&self) -> impl Future<Output = i64> + Send + use<> {
+        let sender = self.wanted_epoch.clone();
+        // The future holds a sender, so the channel cannot close.
+        async move {
+            sender.subscribe().wait_for(Option::is_some).await.ok().and_then(|epoch| *epoch).unwrap_or(0)
+        }
     }
 
     /// Reopens the audit log, after it was moved aside (SIGHUP).

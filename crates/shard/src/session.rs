@@ -15,6 +15,7 @@
 mod message;
 mod registry;
 mod rollup;
+mod workloads;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +39,8 @@ use crate::outbox::{Outbox, Outgoing};
 pub(crate) use message::{Message, Query};
 pub(crate) use registry::Sessions;
 use rollup::Mailbox;
+use workloads::Inbox;
+pub(crate) use workloads::Intake;
 
 /// How long an operator may take to say Hello.
 const HELLO_WITHIN: Duration = Duration::from_secs(10);
@@ -52,6 +55,7 @@ pub(crate) struct SessionService {
     sessions: Sessions,
     inputs: mpsc::Sender<Message>,
     decode_budget: Arc<Semaphore>,
+    workloads: Intake,
     access: Access,
     identity_rejected: Counter,
     /// The span of its tasks' log lines.
@@ -59,11 +63,17 @@ pub(crate) struct SessionService {
 }
 
 impl SessionService {
-    /// A service that installs its streams in `sessions` and hands what they say to `inputs`.
-    pub(crate) fn new(sessions: Sessions, inputs: mpsc::Sender<Message>, span: tracing::Span) -> Self {
+    /// A service that installs its streams in `sessions` and hands what they say to `inputs`, except
+    /// for workload reports.
+    pub(crate) fn new(
+        sessions: Sessions,
+        inputs: mpsc::Sender<Message>,
+        workloads: Intake,
+        span: tracing::Span,
+    ) -> Self {
         let decode_budget = Arc::new(Semaphore::new(DECODE_BUDGET_KIB));
         let (access, identity_rejected) = (Access::new("shard", None), Counter::default());
-        Self { sessions, inputs, decode_budget, access, identity_rejected, span }
+        Self { sessions, inputs, decode_budget, workloads, access, identity_rejected, span }
     }
 
     /// Requires that a session is for the cluster in the operator's certificate.
@@ -129,15 +139,21 @@ impl SessionService {
             Ok(installed) => installed,
             Err(status) => return status,
         };
+        let workloads = self.workloads.open(&cluster, session);
         let reader = Reader {
             session,
             cluster: &cluster,
             inputs: &self.inputs,
             rollups: Mailbox::default(),
+            workloads: &workloads,
             answers: 0,
             warned: false,
         };
-        let end = reader.run(&mut stream, &ended, &self.decode_budget).await;
+        let end = tokio::select! {
+            end = reader.run(&mut stream, &ended, &self.decode_budget) => end,
+            never = workloads.serve() => match never {},
+        };
+        drop(workloads);
         self.sessions.remove(session);
         // The send fails only if the decision thread has ended, which ends the process.
         let _ = self.inputs.send(Input::SessionClosed { session }.into()).await;
@@ -170,6 +186,7 @@ struct Reader<'a> {
     cluster: &'a ClusterId,
     inputs: &'a mpsc::Sender<Message>,
     rollups: Mailbox,
+    workloads: &'a Inbox<'a>,
     /// Bootstrap responses and reclaim acknowledgements handed on so far.
     answers: u64,
     warned: bool,
@@ -217,7 +234,8 @@ impl Reader<'_> {
     async fn route(&mut self, payload: Option<Payload>) -> Result<(), Status> {
         let session = self.session;
         let input = match payload {
-            Some(Payload::Rollup(rollup)) => {
+            Some(Payload::Rollup(mut rollup)) => {
+                self.workloads.take_from(&mut rollup);
                 self.rollups.put(Position { session, answers: self.answers }, rollup);
                 return Ok(());
             }

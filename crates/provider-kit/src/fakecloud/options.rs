@@ -287,10 +287,41 @@ impl Options {
                 );
             }
         }
+        self.validate_counts()?;
         let mut ids = std::collections::BTreeSet::new();
         for instance in self.unbound().chain(self.bound().map(|(instance, _)| instance)) {
             if !ids.insert(instance.validate(false)?) {
                 return Err(Invalid::Duplicate { id: instance.id }.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the number of machines before any is made.
+    fn validate_counts(&self) -> Result<(), InvalidOptions> {
+        let Seeds { idle, speculative, spot, configured_per_cluster, cluster_total, cluster_stride, .. } =
+            self.seeds;
+        // A cluster without machines takes time too.
+        let clusters = u64::from(cluster_total.div_ceil(cluster_stride.max(1)));
+        let seeded = [
+            ("slots", self.slots),
+            ("seeds.idle", idle.into()),
+            ("seeds.speculative", speculative.into()),
+            ("seeds.spot", spot.into()),
+            ("seeds.configured_per_cluster", clusters * u64::from(configured_per_cluster.max(1))),
+        ];
+        let classes = self.classes.iter().enumerate();
+        let classes = classes.map(|(at, class)| (format!("classes[{at}].count"), class.count.into()));
+        let mut total = 0_u64;
+        for (field, count) in
+            seeded.map(|(field, count)| (field.to_owned(), count)).into_iter().chain(classes)
+        {
+            total = total.saturating_add(count);
+            if total > seeds::MAX_MACHINES {
+                let most = seeds::MAX_MACHINES;
+                let problem =
+                    format!("brings the total to {total} machines, above the limit of {most}; lower it");
+                return Err(InvalidOptions::Field { field, problem });
             }
         }
         Ok(())

@@ -222,8 +222,10 @@ fn boolean(text: &str) -> Result<bool, &'static str> {
     }
 }
 
-fn count(text: &str) -> Result<u64, &'static str> {
-    text.parse().map_err(|_| "expected a whole number, 0 or more")
+fn count(text: &str) -> Result<u64, String> {
+    let most = crate::seeds::MAX_MACHINES;
+    let count = text.parse().ok().filter(|count| *count <= most);
+    count.ok_or_else(|| format!("expected a whole number from 0 to {most}"))
 }
 
 fn log_level(text: &str) -> Result<tracing::Level, &'static str> {
@@ -300,6 +302,10 @@ mod tests {
             (&["serve"], "serve: no such flag"),
             (&["--reflection", "false"], "false: no such flag"),
             (&["--seed-count"], "--seed-count needs a value"),
+            (
+                &["--seed-count=5000001"],
+                "--seed-count \"5000001\": expected a whole number from 0 to 5000000",
+            ),
             (&["--seed-count=-1"], "--seed-count \"-1\": expected a whole number"),
             (&["--addr=9000"], "--addr \"9000\""),
             (&["--use-fake-backend=perhaps"], "--use-fake-backend \"perhaps\": expected true or false"),

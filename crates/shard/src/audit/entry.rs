@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::{
     Attribution, CapacityType, EffectiveCost, Machine, MachineId, MachineState, NanoDollars, Need, NeedKey,
-    ShardId, StampedPenalty, UnixNanos,
+    Resources, ShardId, StampedPenalty, UnixNanos,
 };
 
 use crate::io::AuditRecord;
@@ -37,8 +37,17 @@ pub(crate) struct Started {
     pub(crate) chosen: Option<Offer>,
     /// For a Preempt: the machine's attribution.
     pub(crate) victim: Option<Box<Attribution>>,
-    /// The cheapest offerings for the Need, shared by its actions. The chosen one may be among them.
-    pub(crate) cheapest: Option<Arc<[Offer]>>,
+    /// For a Bootstrap or Provision that started.
+    pub(crate) choice: Option<Choice>,
+}
+
+/// What a machine was chosen for, and from what.
+#[derive(Debug)]
+pub(crate) struct Choice {
+    /// The largest requests of the pods that it is to hold. Empty if they are not known.
+    pub(crate) pod: Resources,
+    /// The cheapest machine types that hold them, shared by similar actions. The chosen one may be among them.
+    pub(crate) cheapest: Arc<[Offer]>,
 }
 
 /// One audit record.
@@ -91,8 +100,9 @@ impl Offer {
         }
     }
 
-    fn offering(&self) -> (&str, &str, CapacityType, MachineState) {
-        (&self.instance_type, &self.zone, self.capacity_type, self.state)
+    /// The same type in another zone is no alternative: three of those would hide the next cheapest type.
+    fn kind(&self) -> (&str, CapacityType, MachineState) {
+        (&self.instance_type, self.capacity_type, self.state)
     }
 
     fn to_wire(&self) -> wire::Offer {
@@ -110,9 +120,9 @@ impl Offer {
 
 impl Started {
     fn alternatives(&self) -> impl Iterator<Item = &Offer> {
-        let chosen = self.chosen.as_ref().map(Offer::offering);
-        let cheapest = self.cheapest.as_deref().unwrap_or_default().iter();
-        cheapest.filter(move |offer| Some(offer.offering()) != chosen).take(ALTERNATIVES)
+        let chosen = self.chosen.as_ref().map(Offer::kind);
+        let cheapest = self.choice.iter().flat_map(|choice| choice.cheapest.iter());
+        cheapest.filter(move |offer| Some(offer.kind()) != chosen).take(ALTERNATIVES)
     }
 }
 
@@ -130,8 +140,14 @@ impl Entry {
     pub(crate) fn to_wire(&self, shard: &ShardId, epoch: i64) -> wire::ActionRecord {
         let (record, action) = (&self.record, self.action.as_deref());
         let need = action.and_then(|action| action.need.as_ref()).map(|(_, need)| need);
-        let shape =
-            |need: &Need| if need.min_unit.is_empty() { &need.aggregate } else { &need.min_unit }.into();
+        let pod = action.and_then(|action| action.choice.as_ref()).map(|choice| &choice.pod);
+        let shape = |need: &Need| {
+            pod.into_iter()
+                .chain([&need.min_unit])
+                .find(|known| !known.is_empty())
+                .unwrap_or(&need.aggregate)
+                .into()
+        };
         let took = action.and_then(|action| action.at).map(|at| self.time.since(at));
         let victim = action.and_then(|action| action.victim.as_deref());
         wire::ActionRecord {

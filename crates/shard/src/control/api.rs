@@ -17,6 +17,7 @@ use crate::control::inputs::coordinator::CoordinatorHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::inspect::engine_state::EngineStateView;
 use crate::control::inspect::export::Exporter;
+use crate::control::inspect::fleet_policy::PolicyView;
 use crate::control::inspect::machines::{MachineScanner, Scanned, Scope};
 use crate::control::inspect::report::CoordinatorReporter;
 use crate::control::inspect::sessions::{SessionQuery, SessionView};
@@ -24,12 +25,14 @@ use crate::control::inspect::status::{Sample, StatusView};
 use crate::control::inspect::summary::SummaryView;
 use crate::control::state::config::Config;
 use crate::control::state::dispatch::queue::WorkKey;
+use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::schedule::phase_timer::Stopwatch;
 use crate::control::state::settings::Settings;
 use crate::control::state::shortfalls::{Deficit, ProfileDeficit};
 use crate::io::{PlacementView, SessionId};
 use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics};
 use crate::ownership;
+use crate::published::Bills;
 
 impl Control {
     /// Replaces the default settings. Call it before the first input.
@@ -211,7 +214,26 @@ impl Control {
     /// Applies the coordinator's answer to the report numbered `cycle`. Only the first answer to the latest
     /// report counts, and only if no newer leader has been seen.
     pub fn coordinator_answer(&mut self, now: UnixNanos, cycle: i64, answer: ReportAck) {
-        CoordinatorHandler!(self).coordinator_answer(now, cycle, answer)
+        let superseded = CoordinatorHandler!(self).coordinator_answer(now, cycle, answer);
+        if std::mem::replace(&mut self.ctx.superseded, superseded).is_some() != superseded.is_some() {
+            self.ownership.metrics.superseded.set(i64::from(superseded.is_some()));
+            self.effects.needs_cycle = true;
+            if superseded.is_some() {
+                self.stop_actions(now, "superseded");
+            }
+        }
+    }
+
+    /// The epoch above which the coordinator wants this shard to start again, because the process that has it is not
+    /// in use. Until then, this core executes no action.
+    #[must_use]
+    pub fn wanted_epoch(&self) -> Option<i64> {
+        self.ctx.superseded.filter(|epoch| *epoch > 0)
+    }
+
+    /// Why the session of an [`crate::io::Output::Close`] was refused; `None` if it was closed for the reason given there.
+    pub fn take_refusal(&mut self, session: SessionId) -> Option<Refusal> {
+        self.sessions.refusals.remove(&session)
     }
 
     /// Returns events, in arbitrary order, that give a new engine the same machines and demand. Arrival times
@@ -223,7 +245,7 @@ impl Control {
         EngineStateView!(self).engine_events(now)
     }
 
-    /// Adds the units and node reports of the last cycle to an engine that has received
+    /// Adds the units and node reports of the last cycle, and the fleet policy, to an engine that has received
     /// [`Self::engine_events`].
     pub fn copy_placement_to(&self, engine: &mut Engine) {
         EngineStateView!(self).copy_placement_to(engine)
@@ -251,15 +273,25 @@ impl Control {
     /// Returns one page of clusters, and the session of each row.
     pub(crate) fn list_sessions(
         &self,
+        now: UnixNanos,
         query: &SessionQuery,
         matches_text: impl Fn(&str) -> bool,
     ) -> (ListSessionsResponse, Vec<Option<SessionId>>) {
-        SessionView!(self).list_sessions(query, matches_text)
+        let (mut page, sessions) = SessionView!(self).list_sessions(query, matches_text);
+        for row in page.sessions.iter_mut().take_while(|_| self.ctx.fleet_policy.in_force.is_some()) {
+            row.policy = PolicyView!(self).of_cluster(now, &ClusterId::trusted(row.cluster_id.as_str()));
+        }
+        (page, sessions)
+    }
+
+    /// What the machines cost. `None` before the first List.
+    pub(crate) fn bills(&self) -> Option<Bills> {
+        self.ready().then(|| self.inventory.gauges().bills())
     }
 
     /// The fields of the status that the core knows.
     pub(crate) fn status(&self, now: UnixNanos) -> GetStatusResponse {
-        StatusView!(self).status(now)
+        GetStatusResponse { policy: Some(PolicyView!(self).status()), ..StatusView!(self).status(now) }
     }
 
     /// Why a Need was not getting its machines at the last cycle.

@@ -2,6 +2,7 @@
 
 pub(super) mod audits;
 pub(super) mod dispatch;
+pub(super) mod fleet_policy;
 pub(super) mod gauges;
 pub(super) mod hints;
 pub(super) mod loans;

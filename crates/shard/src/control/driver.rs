@@ -21,6 +21,7 @@ use crate::control::actions::poll::PollHandler;
 use crate::control::actions::watchdog::Watchdog;
 use crate::control::cycle::audits::DecisionAuditor;
 use crate::control::cycle::dispatch::Dispatcher;
+use crate::control::cycle::fleet_policy::UsageSync;
 use crate::control::cycle::gauges::GaugePublisher;
 use crate::control::cycle::hints::HintPublisher;
 use crate::control::cycle::loans::LoanReviewer;
@@ -29,11 +30,14 @@ use crate::control::cycle::obstacles::{Notes, ObstacleFinder};
 use crate::control::cycle::quotas::QuotaReviewer;
 use crate::control::cycle::verdicts::VerdictPublisher;
 use crate::control::effects::reads::ProviderReader;
+use crate::control::inputs::clusters::ClusterHandler;
 use crate::control::inputs::host_queries::HostQueryHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::inputs::reconcile::ListHandler;
+use crate::control::inputs::recovery::RecoveryHandler;
 use crate::control::inputs::rollups::RollupHandler;
 use crate::control::inputs::sessions::SessionHandler;
+use crate::control::inspect::fleet_policy::PolicyView;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::failures::FailureHandler;
 use crate::control::machines::proposals::ProposalHandler;
@@ -50,6 +54,7 @@ use crate::control::state::{
     Operators, Ownership, Placement, Provider, Reconcile, Restrictions, SentCaches, Sessions,
     ShortfallTracker, Tombstones,
 };
+use crate::convert::count;
 use crate::io::{AuditRecord, CallError, Input, Known, Listing, Output, Published, SessionId};
 use crate::metrics::Metrics;
 
@@ -237,12 +242,19 @@ impl Control {
         let is_first = result.is_ok() && !self.reconcile.is_ready();
         if is_first {
             ProtectionHandler!(self).start_protection(now);
+            self.inventory.usage_mut().into_iter().for_each(|usage| usage.start_rates(now));
         }
-        let is_listed = result.is_ok();
+        let was_whole = result.as_ref().ok().map(|listing| listing.whole);
         ListHandler!(self).on_list_result(now, request, known, result);
-        if is_listed {
-            HostQueryHandler!(self).answer_queries();
+        let Some(was_whole) = was_whole else { return };
+        ClusterHandler!(self).review_refusals(now, was_whole);
+        if is_first {
+            ClusterHandler!(self).admit_early_clusters(now);
         }
+        if let Some(before) = RecoveryHandler!(self).finish_recovery(now) {
+            OwnershipHandler!(self).on_state_edited(now, &before);
+        }
+        HostQueryHandler!(self).answer_queries();
         if is_first {
             info!(machines = self.inventory.len(), "first List applied; the shard is ready");
             self.effects.needs_cycle = true;
@@ -252,7 +264,7 @@ impl Control {
     }
 
     /// Drops the queued actions and abandons those that have not reached the provider.
-    fn stop_actions(&mut self, now: UnixNanos, detail: &str) {
+    pub(super) fn stop_actions(&mut self, now: UnixNanos, detail: &str) {
         self.dispatch.queue.clear();
         CallSender!(self).abandon_waiting(now, detail);
     }
@@ -379,6 +391,7 @@ impl Control {
             OwnershipHandler!(self).on_state_edited(now, &before);
         }
         QuotaReviewer!(self).review_quotas(now);
+        UsageSync!(self).apply_usage();
 
         self.effects.needs_cycle = false;
         #[cfg(feature = "faults")]
@@ -435,6 +448,10 @@ impl Control {
             GaugePublisher!(self).publish_demand(now);
         }
         GaugePublisher!(self).publish(now);
+        if self.effects.log_limiter.allows("unknown clusters", now, self.ctx.config.cycle_interval) {
+            let unknown = PolicyView!(self).unknown_clusters().count();
+            self.ctx.safety_metrics.policy_unknown_clusters.set(count(unknown));
+        }
         let (cycle, notes) = (self.ctx.cycle, notes.by_need);
         let published = Arc::new(Published { cycle, computed_at: now, decisions, unmet_age, notes });
         debug_assert!(

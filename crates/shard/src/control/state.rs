@@ -7,6 +7,7 @@ pub(super) mod context;
 pub(super) mod demand;
 pub(super) mod dispatch;
 pub(super) mod effects;
+pub(super) mod fleet_policy;
 pub(super) mod inventory;
 pub(super) mod obstacle;
 pub(super) mod operators;

@@ -6,7 +6,7 @@ use bigfleet_types::{ClusterId, ShardId};
 use tonic::Status;
 
 use super::page::{self, Prefix, Text, allows};
-use crate::audit::{Entry, Ring};
+use crate::audit::{Entry, POLICY_KIND, Ring};
 
 /// The most records examined for one frame of a stream.
 const FRAME_RECORDS: u64 = 500;
@@ -27,7 +27,7 @@ impl Actions {
     pub(super) fn new(ring: Ring, shard: ShardId, epoch: i64, filter: ActionFilter) -> Result<Self, Status> {
         page::few("kinds", filter.kinds.len())?;
         page::few("outcomes", filter.outcomes.len())?;
-        let kinds = ActionKind::ALL.map(ActionKind::name);
+        let kinds: Vec<_> = ActionKind::ALL.map(ActionKind::name).into_iter().chain([POLICY_KIND]).collect();
         if filter.kinds.iter().any(|kind| !kinds.contains(&kind.as_str())) {
             return Err(page::invalid("kinds", format!("the kinds are {}", kinds.join(", "))));
         }

@@ -54,7 +54,7 @@ impl Sums {
             machine.capacity_type.label().unwrap_or_default(),
             machine.state.name(),
         ];
-        let sum = Sum::one(billed(machine));
+        let sum = Sum::one(machine.price.nano());
         self.total.add(sum);
         self.by.iter_mut().zip(values).for_each(|(counter, value)| counter.add(value, sum));
     }
@@ -79,16 +79,16 @@ impl Cost {
         }
     }
 
-    fn flag(&mut self, kind: &'static str, machine: &Machine) {
+    fn flag(&mut self, kind: &'static str, machine: &Machine, price: i64) {
         let (sum, ids) = self.flags.entry(kind).or_default();
-        sum.add(Sum::one(billed(machine)));
+        sum.add(Sum::one(price));
         if ids.len() < FLAGGED_IDS {
             ids.push(machine.id.to_string());
         }
     }
 
     fn add_configured(&mut self, machine: &Machine) {
-        let penalty = machine.attribution.interruption;
+        let (penalty, price) = (machine.attribution.interruption, machine.price.nano());
         let label = match penalty {
             None => "unset".to_owned(),
             Some(StampedPenalty::Infinite) => "pinned".to_owned(),
@@ -97,10 +97,10 @@ impl Cost {
                 amount.dollars().to_string()
             }
         };
-        self.penalties.add(&format!("{}/{label}", machine.capacity_type.name()), Sum::one(billed(machine)));
+        self.penalties.add(&format!("{}/{label}", machine.capacity_type.name()), Sum::one(price));
         let is_high = penalty.is_some_and(|penalty| penalty_in_dollars(penalty) >= HIGH_PENALTY);
         if is_high && machine.capacity_type == CapacityType::Spot {
-            self.flag("high_penalty_on_spot", machine);
+            self.flag("high_penalty_on_spot", machine, price);
         }
     }
 
@@ -194,21 +194,21 @@ impl Collector for Cost {
         standing: impl Fn() -> &'a MachineStanding,
     ) -> ControlFlow<()> {
         self.add_to_offering(machine);
-        if machine.state != MachineState::Speculative {
-            self.billed.add(machine);
-        }
+        let price = billed(machine, &standing).inspect(|_| self.billed.add(machine)).unwrap_or(0);
         if machine.capacity_type == CapacityType::Spot && machine.interruption_probability.nano() == 0 {
-            self.flag("spot_without_risk", machine);
+            self.flag("spot_without_risk", machine, price);
         }
         match (machine.state, machine.capacity_type) {
             (MachineState::Configured, _) => self.add_configured(machine),
-            (MachineState::Failed, _) if machine.host.is_some() => self.flag("failed_with_host", machine),
+            (MachineState::Failed, _) if machine.host.is_some() => {
+                self.flag("failed_with_host", machine, price)
+            }
             (MachineState::Idle, CapacityType::OnDemand | CapacityType::Spot) => {
                 self.waste.add(machine);
                 let MachineStanding { since, until, disposition, .. } = *standing();
                 let twice_the_hold = until.map(|until| until.after(until.since(since)));
                 if disposition == Disposition::Held && twice_the_hold.is_some_and(|end| end < self.now) {
-                    self.flag("idle_overdue", machine);
+                    self.flag("idle_overdue", machine, price);
                 }
             }
             _ => {}

@@ -91,7 +91,11 @@ impl DomainPage {
 }
 
 impl Collector for DomainPage {
-    fn collect<'a>(&mut self, machine: &Machine, _: impl Fn() -> &'a MachineStanding) -> ControlFlow<()> {
+    fn collect<'a>(
+        &mut self,
+        machine: &Machine,
+        standing: impl Fn() -> &'a MachineStanding,
+    ) -> ControlFlow<()> {
         let value = machine.attribute(&self.key).unwrap_or_default();
         self.unlabelled += i64::from(value.is_empty());
         let is_new = value > self.after.as_str() && !self.domains.contains_key(value);
@@ -99,7 +103,7 @@ impl Collector for DomainPage {
             self.domains.insert(value.to_owned(), Domain::default());
         }
         if let Some(Domain { row, price, .. }) = self.domains.get_mut(value) {
-            *price += i128::from(billed(machine));
+            *price += i128::from(billed(machine, standing).unwrap_or(0));
             *match machine.state {
                 MachineState::Idle => &mut row.idle,
                 MachineState::Speculative => &mut row.speculative,

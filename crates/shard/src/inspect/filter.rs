@@ -12,6 +12,7 @@ use tonic::Status;
 use super::gateway::Gateway;
 use super::page::{self, Text, allows};
 use crate::control::{MachineStanding, Scope};
+use crate::workload_reports::Snapshot;
 
 /// A [`MachineFilter`] that passed the checks.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(super) struct Filter {
     capacity_types: Vec<CapacityType>,
     dispositions: Vec<Disposition>,
     text: Text,
+    /// For the names of nodes.
+    reports: Snapshot,
     labels: BTreeMap<String, String>,
     pub(super) serving: Option<NeedKey>,
     pub(super) fitting: Option<Arc<Need>>,
@@ -39,7 +42,7 @@ pub(super) trait Collector: Send + 'static {
 
 impl Filter {
     /// Checks everything but `serving` and `fitting`, which the caller has to look up.
-    pub(super) fn parse(filter: MachineFilter) -> Result<Self, Status> {
+    pub(super) fn parse(filter: MachineFilter, reports: Snapshot) -> Result<Self, Status> {
         page::few("labels", filter.labels.len())?;
         let machine = (!filter.machine_id.is_empty()).then(|| MachineId::parse(&filter.machine_id));
         Ok(Self {
@@ -55,6 +58,7 @@ impl Filter {
                 Disposition::try_from(n).ok()
             })?,
             text: Text::parse(&filter.text)?,
+            reports,
             labels: filter.labels,
             serving: None,
             fitting: None,
@@ -71,11 +75,15 @@ impl Filter {
         let cluster = machine.cluster.as_ref().map_or("", |cluster| cluster.as_str());
         let texts =
             [machine.id.as_str(), host, cluster, &machine.instance_type, &machine.zone, &machine.last_error];
+        let node_name = || {
+            let report = self.reports.about(machine)?;
+            report.node_names(report.node_number(machine.id.as_str())?).map(|(_, name)| name)
+        };
         equals(&self.instance_type, &machine.instance_type)
             && equals(&self.zone, &machine.zone)
             && allows(&self.capacity_types, &machine.capacity_type)
             && self.labels.iter().all(|(key, value)| machine.attribute(key) == Some(value))
-            && self.text.is_in(texts)
+            && (self.text.is_in(texts) || self.text.is_in(node_name()))
             && self.fitting.as_ref().is_none_or(fits)
             && (self.dispositions.is_empty() || self.dispositions.contains(&standing().disposition))
             && self.serving.as_ref().is_none_or(serves)
@@ -110,7 +118,12 @@ impl Filter {
     }
 }
 
-/// Nanodollars per hour. A slot has a price but is not billed.
-pub(super) fn billed(machine: &Machine) -> i64 {
-    if machine.state == MachineState::Speculative { 0 } else { machine.price.nano() }
+/// Nanodollars per hour. `None` for a slot, which has a price but is not billed until the provider accepts its
+/// Create.
+pub(super) fn billed<'a>(machine: &Machine, standing: impl Fn() -> &'a MachineStanding) -> Option<i64> {
+    match machine.state {
+        MachineState::Speculative => None,
+        MachineState::Creating if standing().unaccepted => None,
+        _ => Some(machine.price.nano()),
+    }
 }

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use bigfleet_proto::v1alpha1::{Disposition, ListMachinesRequest, ListMachinesResponse, MachineRow};
 use bigfleet_types::Machine;
+use bigfleet_types::placement::NodeUse;
 use tonic::Status;
 
 use super::facets::{Counter, Sum};
@@ -11,6 +12,7 @@ use super::filter::{Collector, billed};
 use super::page;
 use crate::audit::{cost_in_dollars, effective_cost, need_ref, penalty_in_dollars};
 use crate::control::MachineStanding;
+use crate::workload_reports::Snapshot;
 
 const FACETS: [&str; 8] =
     ["state", "disposition", "cluster", "instance_type", "zone", "capacity_type", "priority", "last_error"];
@@ -41,9 +43,9 @@ impl MachinePage {
         if self.facets.is_some() { String::new() } else { self.after.clone() }
     }
 
-    pub(super) fn finish(self) -> ListMachinesResponse {
+    pub(super) fn finish(self, reports: &Snapshot) -> ListMachinesResponse {
         let (machines, more) =
-            page::fill(&self.rows, self.size, |(machine, standing)| row(machine, standing));
+            page::fill(&self.rows, self.size, |(machine, standing)| row(machine, standing, reports));
         let last = self.rows[..machines.len()].last().filter(|_| more);
         let (total, facets) = self.facets.unzip();
         ListMachinesResponse {
@@ -83,7 +85,7 @@ impl Collector for MachinePage {
             &priority,
             &machine.last_error,
         ];
-        let sum = Sum::one(billed(machine));
+        let sum = Sum::one(billed(machine, standing).unwrap_or(0));
         total.add(sum);
         facets.iter_mut().zip(values).for_each(|(facet, value)| facet.add(value, sum));
         ControlFlow::Continue(())
@@ -94,13 +96,23 @@ fn priority(machine: &Machine, standing: &MachineStanding) -> Option<i32> {
     standing.need.as_ref().map(|(_, need)| need.profile.priority()).or(machine.attribution.priority)
 }
 
-fn row(machine: &Machine, standing: &MachineStanding) -> MachineRow {
+fn row(machine: &Machine, standing: &MachineStanding, reports: &Snapshot) -> MachineRow {
     let (cause, remedy) = explain(standing.disposition);
+    let cause = match (standing.disposition, standing.node_use, &standing.node_reason) {
+        _ if standing.unaccepted => {
+            "the provider has not accepted the request to create it; it costs nothing yet".to_owned()
+        }
+        (Disposition::Claimed | Disposition::Busy, Some(NodeUse::Busy), Some(reason)) => {
+            format!("its cluster keeps the node: {reason}")
+        }
+        (_, Some(NodeUse::Failed), Some(reason)) => format!("its node failed: {reason}; {cause}"),
+        _ => cause.to_owned(),
+    };
     MachineRow {
         machine: Some(machine.into()),
         since_unix_nanos: standing.since.0,
         disposition: standing.disposition.into(),
-        cause: cause.to_owned(),
+        cause,
         remedy: remedy.to_owned(),
         until_unix_nanos: standing.until.unwrap_or_default().0,
         need: standing.need.as_ref().map(|(key, _)| need_ref(key)),
@@ -112,26 +124,29 @@ fn row(machine: &Machine, standing: &MachineStanding) -> MachineRow {
         interruption_penalty: machine.attribution.interruption.map(penalty_in_dollars),
         reclamation_penalty: machine.attribution.reclamation.map(penalty_in_dollars),
         node_use: standing.node_use.map_or("", |node_use| node_use.name()).to_owned(),
+        node: reports.about(machine).and_then(|report| report.node(machine.id.as_str())),
     }
 }
 
 /// The cause, and the remedy if there is something to do.
 fn explain(disposition: Disposition) -> (&'static str, &'static str) {
     match disposition {
-        Disposition::Unspecified => ("the machine or the demand changed after the last cycle", "ask again"),
+        Disposition::Unspecified => {
+            ("the machine or the demand changed after the last decision", "ask again")
+        }
         Disposition::Claimed => {
-            ("a Need claims it", "to release it, scale down the workload behind that Need")
+            ("pods of its cluster need it", "to release it, scale down the workloads that use it")
         }
         Disposition::Busy => (
             "its cluster reports pods on it that cannot be moved",
             "to release it, check its pods for disruption budgets, eviction protection and room on other nodes",
         ),
         Disposition::Protected => (
-            "its cluster has not reported its demand since the shard started, so nothing is reclaimed from it",
+            "its cluster's operator has not reported since the shard started, so none of its nodes is removed",
             "start the cluster's operator, or check its connection with `bigfleet ctl sessions`",
         ),
         Disposition::Excess => (
-            "no Need claims it; it is reclaimed after --reclaim-after",
+            "no pod needs it; its node is removed after --reclaim-after",
             "if it stays, check that its cluster is connected, that the shard is not paused, and --reclaim-cap-fraction",
         ),
         Disposition::Reclaiming => (
@@ -139,18 +154,18 @@ fn explain(disposition: Disposition) -> (&'static str, &'static str) {
             "if this lasts, check the disruption budgets of the pods on the node",
         ),
         Disposition::Chosen => (
-            "it is chosen for a Need, and the action has not started yet",
-            "if this lasts, `bigfleet ctl explain --cluster` says what holds up the Need",
+            "it was chosen for pending pods, and work on it has not started yet",
+            "if this lasts, `bigfleet ctl explain --cluster` says what the pods wait for",
         ),
-        Disposition::Held => ("no Need claims it; it is given back when its idle hold ends", ""),
-        Disposition::Available => ("no Need claims it; it stays available", ""),
+        Disposition::Held => ("no pod needs it; it is kept for reuse for a short time, and then deleted", ""),
+        Disposition::Available => ("no pod needs it; it stays available", ""),
         Disposition::CoolingDown => (
             "an operation on it failed, so it is not used for a while",
             "see the error with `bigfleet ctl actions --machine`; the shard tries again by itself",
         ),
         Disposition::Withheld => (
-            "its offering is out of stock or keeps failing, or the provider lacks the operation",
-            "see the open breakers with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`",
+            "its machine type is out of stock or keeps failing in this zone, or the provider lacks the operation",
+            "see what is suspended with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`",
         ),
         Disposition::NodeFailed => (
             "its node failed, so it is not given to another cluster",

@@ -1,6 +1,6 @@
 //! What all paged calls share: limits, and checks of request fields.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use bigfleet_types::{ClusterId, Fingerprint};
@@ -36,6 +36,11 @@ pub(super) fn size(requested: i32) -> Result<usize, Status> {
 /// `None` for the empty id.
 pub(super) fn cluster(id: &str) -> Result<Option<ClusterId>, Status> {
     (!id.is_empty()).then(|| ClusterId::parse(id)).transpose().map_err(|error| invalid("cluster_id", error))
+}
+
+/// The values of `cluster_ids`. They are looked up in a set, so only the size of a request limits them.
+pub(super) fn clusters(ids: &[String]) -> Result<BTreeSet<ClusterId>, Status> {
+    ids.iter().map(|id| ClusterId::parse(id).map_err(|error| invalid("cluster_ids", error))).collect()
 }
 
 /// Refuses a repeated field with too many values.

@@ -1,11 +1,14 @@
 //! The `ShardInspect` service: admission control, and the routing of each call to its data.
 
+mod workloads;
+
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bigfleet_net::clock::SystemClock;
 use bigfleet_proto::v1alpha1::shard_inspect_server::{ShardInspect, ShardInspectServer};
+use bigfleet_proto::v1alpha1::workload_inspect_server::WorkloadInspectServer;
 use bigfleet_proto::v1alpha1::{self as wire, Freshness};
 use bigfleet_types::{Clock as _, ClusterId, ShardId, UnixNanos};
 use futures::Stream;
@@ -26,8 +29,10 @@ use super::needs::{NeedQuery, Snapshot};
 use super::page::{self, Text};
 use crate::audit::Ring;
 use crate::control::{Config, Control, SessionQuery};
+use crate::cost_history::CostHistory;
 use crate::options::{Options, Settings};
 use crate::session::{Message, Sessions};
+use crate::workload_reports::WorkloadReports;
 
 /// The most concurrent calls, and separately the most followers.
 const READERS: usize = 16;
@@ -43,6 +48,8 @@ pub(crate) struct Sources {
     pub(crate) ring: Ring,
     pub(crate) sessions: Sessions,
     pub(crate) inputs: mpsc::Sender<Message>,
+    pub(crate) reports: WorkloadReports,
+    pub(crate) costs: CostHistory,
     /// Ends the followers and the history.
     pub(crate) stop: CancellationToken,
 }
@@ -57,7 +64,7 @@ pub(crate) struct InspectService {
     gateway: Gateway,
     readers: Arc<Semaphore>,
     followers: Arc<Semaphore>,
-    /// One scan of the verdicts runs at a time, so that readers cannot take every core.
+    /// One scan of the verdicts, workloads or costs runs at a time, so that readers cannot take every core.
     scanner: Arc<Semaphore>,
     history: Arc<Mutex<History>>,
     /// An export holds a copy of the fleet, so one runs at a time.
@@ -74,12 +81,12 @@ fn admit(places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Status> {
 }
 
 impl InspectService {
-    /// The gRPC service. Also starts the task that records the history.
+    /// The gRPC services. Also starts the task that records the history.
     pub(crate) fn start(
         sources: Sources,
         options: &Options,
         settings: &Settings,
-    ) -> ShardInspectServer<Self> {
+    ) -> (ShardInspectServer<Self>, WorkloadInspectServer<Self>) {
         let config = format!("{:?} {:?}", Config { epoch: 0, ..options.control.clone() }, settings.control);
         let service = Arc::new(Self {
             shard: options.id.clone(),
@@ -97,7 +104,10 @@ impl InspectService {
         tokio::spawn(
             service.sources.stop.clone().run_until_cancelled_owned(service.clone().record_history()),
         );
-        ShardInspectServer::from_arc(service).max_decoding_message_size(REQUEST_BYTES)
+        (
+            ShardInspectServer::from_arc(service.clone()).max_decoding_message_size(REQUEST_BYTES),
+            WorkloadInspectServer::from_arc(service).max_decoding_message_size(REQUEST_BYTES),
+        )
     }
 
     /// Runs until the decision thread has ended.
@@ -132,18 +142,23 @@ impl InspectService {
         &self,
         scan: impl FnOnce(Snapshot) -> T + Send + 'static,
     ) -> Result<T, Status> {
+        let needs = self.sources.needs.clone();
+        self.scan(move || {
+            let (published, placement) = (needs.published.borrow().clone(), needs.placement.borrow().clone());
+            scan(Snapshot { published, placement })
+        })
+        .await
+    }
+
+    /// Runs `scan` on a blocking thread when its turn has come.
+    async fn scan<T: Send + 'static>(&self, scan: impl FnOnce() -> T + Send + 'static) -> Result<T, Status> {
         let turn = self.scanner.clone().acquire_owned().await.map_err(|_| stopping())?;
-        let needs = &self.sources.needs;
-        let snapshot = Snapshot {
-            published: needs.published.borrow().clone(),
-            placement: needs.placement.borrow().clone(),
-        };
         let scan = tokio::task::spawn_blocking(move || {
             // The permit is held here because the scan continues if its client disconnects.
             let _turn = turn;
-            scan(snapshot)
+            scan()
         });
-        scan.await.map_err(|error| Status::internal(format!("cannot read the Needs: {error}")))
+        scan.await.map_err(|error| Status::internal(format!("the query failed: {error}")))
     }
 
     /// Returns NOT_FOUND for an unknown cluster. Before the first cycle every cluster is accepted.
@@ -158,7 +173,7 @@ impl InspectService {
     async fn machine_filter(&self, filter: Option<wire::MachineFilter>) -> Result<Option<Filter>, Status> {
         let mut filter = filter.unwrap_or_default();
         let (serving, fitting) = (filter.serving.take(), filter.fitting.take());
-        let mut filter = Filter::parse(filter)?;
+        let mut filter = Filter::parse(filter, self.sources.reports.snapshot())?;
         if !self.freshness().computed {
             return Ok(None);
         }
@@ -263,7 +278,9 @@ impl ShardInspect for InspectService {
         let page = MachinePage::new(&request)?;
         let freshness = self.freshness();
         let response = match self.machine_filter(request.filter).await? {
-            Some(filter) => filter.scan(&self.gateway, page.start(), page).await?.finish(),
+            Some(filter) => {
+                filter.scan(&self.gateway, page.start(), page).await?.finish(&self.sources.reports.snapshot())
+            }
             None => wire::ListMachinesResponse::default(),
         };
         Ok(Response::new(wire::ListMachinesResponse { freshness: Some(freshness), ..response }))
@@ -310,8 +327,12 @@ impl ShardInspect for InspectService {
         };
         self.check_cluster(query.cluster.as_ref()).await?;
         let (mut response, sessions) =
-            self.gateway.ask(move |core, _| core.list_sessions(&query, |id| text.is_in([id]))).await?;
+            self.gateway.ask(move |core, now| core.list_sessions(now, &query, |id| text.is_in([id]))).await?;
+        let reports = self.sources.reports.snapshot();
         for (row, session) in response.sessions.iter_mut().zip(sessions) {
+            let cluster = ClusterId::trusted(row.cluster_id.as_str());
+            row.unreported_pods = reports.get(&cluster).map_or(0, |known| known.unreported_pods());
+            row.names_note = reports.names_note(&cluster).unwrap_or_default();
             row.outbox_frames =
                 page::count(session.map_or(0, |session| self.sources.sessions.waiting_frames(session)));
         }
@@ -338,7 +359,13 @@ impl ShardInspect for InspectService {
 
     async fn get_status(&self, _: Request<wire::GetStatusRequest>) -> Answer<wire::GetStatusResponse> {
         let _reading = admit(&self.readers)?;
-        let status = self.gateway.ask(|core, now| core.status(now)).await?;
+        let mut status = self.gateway.ask(|core, now| core.status(now)).await?;
+        if let Some(totals) = &mut status.totals {
+            for (_, known) in self.sources.reports.snapshot().iter() {
+                totals.unreported_pods += known.unreported_pods();
+                totals.clusters_with_unreported_pods += i64::from(known.unreported_pods() > 0);
+            }
+        }
         Ok(Response::new(wire::GetStatusResponse {
             freshness: Some(self.freshness()),
             shard_id: self.shard.to_string(),

@@ -17,6 +17,9 @@ pub struct OwnershipMetrics {
     pub(crate) quota_limit: Family<OwnedLabels<2>, Gauge>,
     pub(crate) quota_used: Family<OwnedLabels<2>, Gauge>,
     pub(crate) stale_coordinator_answers: Counter,
+    pub(crate) recovering: Gauge,
+    pub(crate) superseded: Gauge,
+    pub(crate) refused_clusters: Gauge,
 }
 
 impl OwnershipMetrics {
@@ -44,6 +47,21 @@ impl OwnershipMetrics {
                 r,
                 "stale_coordinator_answers",
                 "Answers ignored because they came from an outdated coordinator leader",
+            ),
+            recovering: gauge(
+                r,
+                "recovering",
+                "1 while a shard that started without stored assignments waits for the coordinator",
+            ),
+            superseded: gauge(
+                r,
+                "superseded",
+                "1 while the coordinator takes another process for this shard, which then executes no action",
+            ),
+            refused_clusters: gauge(
+                r,
+                "refused_clusters",
+                "Clusters whose sessions were refused in the last two minutes because they are another shard's",
             ),
         }
     }

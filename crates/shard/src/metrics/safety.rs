@@ -19,6 +19,8 @@ pub struct SafetyMetrics {
     pub obstructed_needs: Gauges<1>,
     /// Lists that were applied, by `kind`.
     pub lists: Counters<1>,
+    pub(crate) policy_file_invalid: Gauge,
+    pub(crate) policy_unknown_clusters: Gauge,
 }
 
 impl SafetyMetrics {
@@ -35,6 +37,16 @@ impl SafetyMetrics {
             failed_hosts: gauge(r, "failed_hosts", "Failed machines that hold a host, which may be billed"),
             obstructed_needs: gauges(r, "obstructed_needs", "Needs whose machines are delayed, by cause"),
             lists: counters(r, "lists", "Provider Lists applied, by kind (full or delta)"),
+            policy_file_invalid: gauge(
+                r,
+                "policy_file_invalid",
+                "1 while the policy file cannot be used and its last valid content is in force",
+            ),
+            policy_unknown_clusters: gauge(
+                r,
+                "policy_unknown_clusters",
+                "Clusters that the policy file names and this shard has not seen",
+            ),
         };
         for operation in ["create", "join", "drain"] {
             drop(metrics.failure_breakers_open.get_or_create(&[("operation", operation)]));

@@ -1,6 +1,6 @@
 //! Everything about ownership that a shard keeps on disk, and its encoding as JSON.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_types::Machine;
 use serde::{Deserialize, Serialize};
@@ -43,6 +43,32 @@ struct Header {
     format_version: u32,
 }
 
+/// The shard to which a cluster was moved.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Owner {
+    /// Rises with each move.
+    pub(crate) generation: u64,
+    pub(crate) shard: String,
+    /// Where operators reach it; may be empty.
+    pub(crate) address: String,
+}
+
+/// The part of the state that release 0.1 does not know. It has a file of its own, so that a rollback works.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Extension {
+    /// The shard started without stored state, and the coordinator has not sent its assignment yet.
+    pub(crate) recovering: bool,
+    /// By cluster.
+    pub(crate) moves: BTreeMap<String, Owner>,
+}
+
+impl Extension {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct State {
@@ -56,6 +82,8 @@ pub(crate) struct State {
     pub(crate) transfers: Transfers,
     /// The clusters that have reported to this shard and may still have machines.
     pub(crate) clusters: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "Extension::is_empty")]
+    pub(crate) extension: Extension,
 }
 
 impl State {
@@ -68,6 +96,7 @@ impl State {
             assignment: Assignment::default(),
             transfers: Transfers::default(),
             clusters: BTreeSet::new(),
+            extension: Extension::default(),
         }
     }
 
@@ -95,11 +124,49 @@ impl State {
         serde_json::to_vec_pretty(self).expect("the state is valid JSON")
     }
 
+    /// Splits what [`Self::encode`] wrote into the state without its extension, the extension, and whether that says
+    /// `recovering`.
+    pub(crate) fn split(bytes: &[u8]) -> serde_json::Result<(Vec<u8>, Option<Vec<u8>>, bool)> {
+        let mut state: Self = serde_json::from_slice(bytes)?;
+        let extension = std::mem::take(&mut state.extension);
+        let encoded = (!extension.is_empty()).then(|| serde_json::to_vec_pretty(&extension)).transpose()?;
+        Ok((state.encode(), encoded, extension.recovering))
+    }
+
+    /// The reverse of [`Self::split`]. It leaves an invalid `main` for [`Self::decode`] to describe.
+    pub(crate) fn add_extension(main: &mut Vec<u8>, extension: &[u8]) -> Result<(), Error> {
+        let extension =
+            serde_json::from_slice(extension).map_err(|error| Error::Corrupt(error.to_string()))?;
+        if let Ok(state) = serde_json::from_slice(main) {
+            *main = Self { extension, ..state }.encode();
+        }
+        Ok(())
+    }
+
     /// Whether the machine is ours when it is not bound to a cluster.
     pub(crate) fn owns_unbound(&self, machine: &Machine) -> bool {
         let id = machine.id.as_str();
-        !self.transfers.lent().contains(id)
+        !self.extension.recovering
+            && !self.transfers.lent().contains(id)
             && (self.transfers.borrowed().contains_key(id) || self.assignment.covers(machine))
+    }
+
+    /// Whether the cluster was moved to this shard (`true`) or to another (`false`); `None` if it was never moved.
+    pub(crate) fn was_moved_here(&self, cluster: &str) -> Option<bool> {
+        let owner = &self.extension.moves.get(cluster)?.shard;
+        Some(*owner == self.shard || self.former_ids.contains(owner))
+    }
+
+    /// The clusters that were moved to this shard, or away from it, since the state was `before`.
+    pub(crate) fn moved_since<'a>(
+        &'a self,
+        before: &'a Self,
+        here: bool,
+    ) -> impl Iterator<Item = &'a String> {
+        let is_new = move |cluster: &&String| {
+            self.was_moved_here(cluster) == Some(here) && before.was_moved_here(cluster) != Some(here)
+        };
+        self.extension.moves.keys().filter(is_new)
     }
 
     /// Replaces the assignment, and recalls the lendings whose machines may no longer be ours.

@@ -1,7 +1,6 @@
 //! The decision thread. It owns the core, passes it inputs and executes its outputs without blocking.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,9 +18,9 @@ use super::assignments;
 use crate::audit::{Audit, Ring, Started};
 use crate::control::Control;
 use crate::decision_audit::DecisionAudit;
-use crate::durable_file;
+use crate::election::Store;
 use crate::epoch::{Epoch, Superseded};
-use crate::io::{AuditRecord, Input, Mutation, Output, PlacementView, Published};
+use crate::io::{AuditRecord, CallError, Input, Mutation, Output, PlacementView, Published};
 use crate::provider_client::ProviderClient;
 use crate::session::{Message, Sessions};
 
@@ -29,6 +28,8 @@ use crate::session::{Message, Sessions};
 const BATCH: usize = 1024;
 /// The pause after a failed write of the assignments file.
 const WRITE_RETRY_AFTER: Duration = Duration::from_secs(5);
+/// How often a process that may have lost its election checks again.
+const LEADER_CHECK_EVERY: Duration = Duration::from_millis(50);
 /// How often the outboxes are checked.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 
@@ -41,8 +42,7 @@ pub(super) struct Shell {
     pub(super) unread_timeout: Duration,
     pub(super) audit: Option<Audit>,
     pub(super) ring: Ring,
-    /// Where decision audits save the differences that they find.
-    pub(super) data_dir: PathBuf,
+    pub(super) store: Store,
     pub(super) published: watch::Sender<Arc<Published>>,
     pub(super) placement: watch::Sender<Arc<PlacementView>>,
     pub(super) inputs: mpsc::Sender<Message>,
@@ -53,6 +53,8 @@ pub(super) struct Shell {
     pub(super) readiness: Readiness,
     /// Whether a report to the coordinator is due early.
     pub(super) report_due: watch::Sender<bool>,
+    /// The epoch above which the coordinator wants the shard to start again.
+    pub(super) wanted_epoch: watch::Sender<Option<i64>>,
 }
 
 impl Shell {
@@ -80,6 +82,9 @@ impl Shell {
         loop {
             let now = self.clock.now();
             core.poll_decisions(now);
+            if stop.run_until_cancelled(self.until_leader()).await.is_none() {
+                break;
+            }
             self.placement.send_replace(core.placement_view());
             self.execute_all(&mut core);
             core.drain_audited().for_each(|(record, action)| self.record(record, Some(action)));
@@ -91,6 +96,9 @@ impl Shell {
             if self.report_due.receiver_count() > 0 || *self.report_due.borrow() {
                 let is_due = core.is_coordinator_report_due();
                 self.report_due.send_if_modified(|known| std::mem::replace(known, is_due) != is_due);
+            }
+            if let Some(epoch) = core.wanted_epoch() {
+                self.wanted_epoch.send_replace(Some(epoch));
             }
             if core.ready() {
                 self.readiness.set_ready();
@@ -115,16 +123,21 @@ impl Shell {
         }
     }
 
+    /// A process that was frozen may have a successor, so it must not send an operator what it decided before.
+    async fn until_leader(&self) {
+        while !self.store.is_leader() {
+            tokio::time::sleep(LEADER_CHECK_EVERY).await;
+        }
+    }
+
     fn write_assignments(&self, version: u64, bytes: Vec<u8>) {
-        let (path, inputs) = (assignments::path(&self.data_dir), self.inputs.clone());
+        let (store, inputs) = (self.store.clone(), self.inputs.clone());
         let task = async move {
-            let target = path.clone();
-            let written = tokio::task::spawn_blocking(move || durable_file::replace(&target, &bytes)).await;
-            let message = match written.unwrap_or_else(|error| Err(error.into())) {
+            let message = match assignments::write(&store, &bytes).await {
                 Ok(()) => Message::OwnershipWritten(version),
                 Err(error) => {
                     tracing::error!(
-                        path = %path.display(), %error,
+                        data_dir = %store.data_dir.display(), %error,
                         "cannot write the assignments file; the shard gains no domain or machine until it can"
                     );
                     tokio::time::sleep(WRITE_RETRY_AFTER).await;
@@ -151,7 +164,7 @@ impl Shell {
         }
     }
 
-    fn execute(&self, output: Output, core: &Control) {
+    fn execute(&self, output: Output, core: &mut Control) {
         let (provider, inputs) = (self.provider.clone(), self.inputs.clone());
         // Send errors are ignored: they mean that the decision thread has ended.
         match output {
@@ -173,14 +186,24 @@ impl Shell {
                 // The public `Mutation` cannot gain a variant, so a release is the Delete of a Failed machine.
                 let is_release = matches!(mutation, Mutation::Delete)
                     && core.machine(&machine).is_some_and(|machine| machine.state == MachineState::Failed);
+                let store = self.store.clone();
                 let task = async move {
-                    let result = provider.send(&machine, mutation, is_release).await;
+                    let result = if store.is_leader() {
+                        provider.send(&machine, mutation, is_release).await
+                    } else {
+                        let message =
+                            "not sent, because this process may no longer be the active one".to_owned();
+                        Err(CallError::Ambiguous { deadline: false, message })
+                    };
                     let _ = inputs.send(Input::Acked { call, result }.into()).await;
                 };
                 self.mutations.spawn_on(task.in_current_span(), &self.runtime);
             }
             Output::Send { session, lane, message } => self.sessions.send(session, lane, *message),
-            Output::Close { session, reason } => self.sessions.close(session, reason),
+            Output::Close { session, reason } => match core.take_refusal(session) {
+                Some(refusal) => self.sessions.refuse(session, refusal),
+                None => self.sessions.close(session, reason),
+            },
             Output::Audit(record) => self.record(*record, None),
             Output::Publish(published) => {
                 // The old value can be as large as all demand, so another thread frees it.
@@ -206,7 +229,8 @@ impl Shell {
     /// Runs an audit on its own thread, because a full pass uses a core for as long as a cold start. Shutdown
     /// does not wait for it.
     fn audit_decision(&self, audit: Box<DecisionAudit>) {
-        let (inputs, data_dir, span) = (self.inputs.clone(), self.data_dir.clone(), tracing::Span::current());
+        let (inputs, data_dir, span) =
+            (self.inputs.clone(), self.store.data_dir.clone(), tracing::Span::current());
         let cycle = audit.cycle;
         let work = move || {
             let _entered = span.enter();

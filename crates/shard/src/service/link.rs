@@ -4,6 +4,7 @@
 use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::pinned_group::PinnedGroup;
 use crate::session::Message;
 
 /// Gets reports from a running shard and hands it the coordinator's answers.
@@ -11,18 +12,21 @@ use crate::session::Message;
 pub struct CoordinatorLink {
     pub(super) inputs: mpsc::Sender<Message>,
     pub(super) report_due: watch::Sender<bool>,
+    pub(super) group: PinnedGroup,
 }
 
 impl CoordinatorLink {
     /// The next report; `None` once the shard has stopped.
     pub async fn report(&self) -> Option<ShardReport> {
+        let coordinator_group = self.group.read().await;
         let (reply, report) = oneshot::channel();
         self.inputs.send(Message::Report(reply)).await.ok()?;
-        report.await.ok()
+        Some(ShardReport { coordinator_group, ..report.await.ok()? })
     }
 
     /// Delivers the answer to the report with this `cycle`.
     pub async fn answer(&self, cycle: i64, answer: ReportAck) {
+        self.group.set(&answer.coordinator_group).await;
         // A shard that has stopped gets the same answer after its restart.
         let _ = self.inputs.send(Message::CoordinatorAnswer { cycle, answer: Box::new(answer) }).await;
     }

@@ -8,6 +8,7 @@ use bigfleet_net::log_limit::LogLimit;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::election::{PAUSE, Store};
 use crate::io::{Input, Published};
 use crate::options::Options;
 use crate::session::Message;
@@ -21,6 +22,9 @@ pub(super) struct Poller {
     /// Whether `--actuation-paused` is set.
     flag: bool,
     exists: bool,
+    store: Store,
+    /// Whether the standby takes the file to exist.
+    replicated: Option<bool>,
     inputs: mpsc::Sender<Message>,
     cycles: watch::Receiver<Arc<Published>>,
     error_log: LogLimit,
@@ -30,13 +34,16 @@ impl Poller {
     /// Checks once and tells the core, before its first decision.
     pub(super) async fn begin(
         options: &Options,
+        store: Store,
         inputs: mpsc::Sender<Message>,
         cycles: watch::Receiver<Arc<Published>>,
     ) -> Self {
         let mut poller = Self {
-            path: options.data_dir.join("PAUSE"),
+            path: options.data_dir.join(PAUSE),
             flag: options.control.actuation_paused,
             exists: false,
+            store,
+            replicated: None,
             inputs,
             cycles,
             error_log: LogLimit::every(ERROR_LOG_INTERVAL),
@@ -57,6 +64,12 @@ impl Poller {
             if exists != self.exists {
                 self.exists = exists;
                 self.notify().await;
+            }
+            // A takeover must not end a pause. The next check repeats a write that fails.
+            if self.replicated != Some(exists)
+                && self.store.replicate(PAUSE, exists.then(Vec::new)).await.is_ok()
+            {
+                self.replicated = Some(exists);
             }
         }
     }

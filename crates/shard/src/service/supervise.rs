@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::Failure;
+use super::costs::Recording;
 use crate::epoch::{Epoch, Superseded};
 use crate::io::Input;
 use crate::session::{Message, Sessions};
@@ -34,6 +35,7 @@ pub(super) struct Running {
     pub(super) sessions: Sessions,
     pub(super) mutations: TaskTracker,
     pub(super) admin: Option<Supervised>,
+    pub(super) costs: Option<Recording>,
     /// Keeps the data directory locked.
     pub(super) _epoch: Arc<Epoch>,
 }
@@ -86,6 +88,10 @@ impl Running {
             // The thread ends by flushing the audit log. A hung disk must not block the exit.
             let _ = tokio::time::timeout(STREAMS_GRACE, decided).await;
         }
+        // After a takeover, the data directory belongs to the newer process.
+        if let Some(costs) = self.costs.filter(|_| !matches!(failure, Some(Failure::Superseded(_)))) {
+            costs.finish().await;
+        }
         self.stops.admin.cancel();
         if let Some(admin) = self.admin {
             admin.join().await;
@@ -120,6 +126,7 @@ mod tests {
             sessions: Sessions::new(Metrics::register(&mut Registry::default())),
             mutations: TaskTracker::new(),
             admin: None,
+            costs: None,
             _epoch: Arc::new(Epoch::take(dir.path(), SystemClock::start().now()).unwrap()),
         };
         let (decided, superseded) = (oneshot::channel(), mpsc::channel(1));

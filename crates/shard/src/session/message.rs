@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use bigfleet_decide::policy::PolicyFile;
 use bigfleet_proto::v1alpha1::{NodeObservation, ReclaimAck, ReportAck, ShardReport};
 use bigfleet_proto::validate::rollup::Update;
 use bigfleet_types::UnixNanos;
@@ -33,6 +34,7 @@ pub(crate) enum Message {
     CoordinatorAnswer { cycle: i64, answer: Box<ReportAck> },
     OwnershipWritten(u64),
     OwnershipWriteFailed,
+    PolicyFile { file: String, read: Box<Result<(String, PolicyFile), String>> },
 }
 
 impl From<Input> for Message {
@@ -58,6 +60,7 @@ impl Message {
             Self::CoordinatorAnswer { cycle, answer } => core.coordinator_answer(now, cycle, *answer),
             Self::OwnershipWritten(version) => core.ownership_written(now, version),
             Self::OwnershipWriteFailed => core.ownership_write_failed(),
+            Self::PolicyFile { file, read } => core.policy_file_read(now, file, *read),
         }
     }
 }

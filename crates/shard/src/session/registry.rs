@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::{Message, stopping};
+use crate::control::Refusal;
 use crate::io::{CloseReason, Input, Lane, SessionId};
 use crate::metrics::Metrics;
 use crate::outbox::{Depth, Outbox, Pushed};
@@ -144,6 +145,15 @@ impl Sessions {
             CloseReason::Replaced => Status::aborted("session replaced"),
             CloseReason::OutOfStep => Status::aborted("a roll-up was lost; connect again"),
         };
+        self.table().end(session, status);
+    }
+
+    /// Ends the session of a cluster that is another shard's.
+    pub(crate) fn refuse(&self, session: SessionId, refusal: Refusal) {
+        let mut status = Status::unavailable(refusal.message);
+        if let Some(address) = refusal.redirect.parse().ok().filter(|_| !refusal.redirect.is_empty()) {
+            status.metadata_mut().insert(bigfleet_proto::REDIRECT_KEY, address);
+        }
         self.table().end(session, status);
     }
 

@@ -1,6 +1,7 @@
 //! A shard core with a simulated disk, for tests that act as the coordinator.
 
 use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
 use bigfleet_proto::v1alpha1::{
@@ -86,11 +87,18 @@ impl Coordinated {
         Self::start(World::new(config(), Model::with(machines)), None)
     }
 
-    pub(crate) fn start(mut world: World, disk: Option<Vec<u8>>) -> Self {
-        world
-            .core
-            .start_ownership(Settings::new(ShardId::trusted("a"), "provider:1"), disk.as_deref())
-            .unwrap();
+    pub(crate) fn start(world: World, disk: Option<Vec<u8>>) -> Self {
+        Self::start_reporting(world, disk, None)
+    }
+
+    pub(crate) fn start_reporting(
+        mut world: World,
+        disk: Option<Vec<u8>>,
+        interval: Option<Duration>,
+    ) -> Self {
+        let mut settings = Settings::new(ShardId::trusted("a"), "provider:1");
+        settings.report_interval = interval;
+        world.core.start_ownership(settings, disk.as_deref()).unwrap();
         let mut shard = Self { world, disk, disk_works: true, instructions: 0 };
         shard.wait(1);
         shard

@@ -197,6 +197,7 @@ impl Model {
         } else {
             record.last_error = "".into();
             if !state.is_bound() {
+                *record = bigfleet_proto::validate::machine::without_owner(record);
                 record.cluster = None;
                 record.attribution = Attribution::default();
             }

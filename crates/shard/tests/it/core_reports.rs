@@ -94,6 +94,25 @@ fn a_verdict_says_why_its_machines_are_not_coming() {
 }
 
 #[test]
+fn a_machine_is_neither_coming_nor_billed_until_the_provider_accepts_its_create() {
+    let mut world = world(config(), [machine("m", Speculative)]);
+    (world.hold, world.model.create_dwell) = (true, Some(std::time::Duration::from_secs(600)));
+    let mut a = Reporter::connect(&mut world, "a");
+    a.rollup.needs = vec![listed(0, &[(1, 5)])];
+    a.send(&mut world);
+    world.seconds(15);
+    let creating = r#"capacity_dollars_per_hour{state="Creating",capacity_type="OnDemand"}"#;
+    let is_served_by_none =
+        |unit: &bigfleet_proto::v1alpha1::UnitVerdict| (unit.machines.len(), unit.unserved) == (0, 0);
+    assert!(a.updates(&world).iter().all(|update| is_served_by_none(&update.rows[0].units[0])));
+    assert_eq!((world.held.len(), world.metric(creating)), (1, 0.0));
+    world.release();
+    world.seconds(1);
+    let row = a.last_update(&world).rows.remove(0);
+    assert_eq!((row.units[0].machines.len(), row.note.as_str(), world.metric(creating)), (1, "", 1.0));
+}
+
+#[test]
 fn every_requested_label_is_answered_and_follows_the_fleet() {
     let zoned = |name, zone: &str, state| Machine { zone: zone.into(), ..machine(name, state) };
     let mut world = world(

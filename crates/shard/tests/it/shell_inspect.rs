@@ -25,7 +25,7 @@ pub(crate) fn client(handle: &Handle) -> Client {
     ShardInspectClient::new(channel::connect_lazy(&addr, &channel::Options::default()).unwrap())
 }
 
-async fn status(client: &mut Client) -> wire::GetStatusResponse {
+pub(crate) async fn status(client: &mut Client) -> wire::GetStatusResponse {
     client.get_status(wire::GetStatusRequest {}).await.unwrap().into_inner()
 }
 
@@ -60,7 +60,11 @@ async fn all_needs(client: &mut Client, mut request: ListNeedsRequest) -> Vec<Ne
     }
 }
 
-async fn all_machines(client: &mut Client, filter: MachineFilter, page_size: i32) -> Vec<wire::MachineRow> {
+pub(crate) async fn all_machines(
+    client: &mut Client,
+    filter: MachineFilter,
+    page_size: i32,
+) -> Vec<wire::MachineRow> {
     let mut request = ListMachinesRequest { page_size, filter: Some(filter), ..Default::default() };
     let mut rows = Vec::new();
     loop {

@@ -22,7 +22,7 @@ fn lines(path: &Path) -> Vec<Line> {
     fs::read_to_string(path).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-async fn actions(client: &mut Client, filter: ActionFilter) -> Vec<ActionRecord> {
+pub(crate) async fn actions(client: &mut Client, filter: ActionFilter) -> Vec<ActionRecord> {
     let request = ListActionsRequest { filter: Some(filter), ..Default::default() };
     client.list_actions(request).await.unwrap().into_inner().actions
 }

@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_proto::v1alpha1::MachineState;
+use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, MachineState};
+use bigfleet_provider_kit::Instance;
 use bigfleet_shard::service::Handle;
 
 use crate::shell_flow::{cloud, cycles, hosts, shard};
 use crate::shell_operator::{Operator, pods};
-use crate::shell_shard::{get, stop};
+use crate::shell_shard::{eventually, get, metric, stop};
+use crate::shell_workloads::{report, workload};
 
 const LISTED: &str = include_str!("../fixtures/metrics.txt");
 
@@ -65,15 +67,21 @@ fn listed() -> impl Iterator<Item = &'static str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_exposition_has_exactly_the_listed_names_types_labels_and_buckets() {
     // A family shows its labels only once it has a series: bind, fail, fall short and send a bad roll-up.
-    let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(hosts(2)).await);
+    let priced = hosts(2).map(|host| Instance { price_per_hour: 1.0, ..host });
+    let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(priced).await);
     let shard = shard(dir.path(), cloud.dial_addr()).await;
     let mut operator = Operator::hello(shard.grpc_addr(), "a").await;
-    operator.rollup(vec![pods(6)]).await;
+    let workload_report = Some(report(vec![("shop", vec![workload("web", 0.5)])]));
+    operator.send(ClusterCapacityNeeds { needs: vec![pods(6)], workload_report, ..Default::default() }).await;
     operator.work_until_all(2, MachineState::Configured, b"join").await;
     assert!(cloud.control().fail_machine("m-00", "power loss").await.unwrap());
     operator.until_state(1, MachineState::Failed).await;
     assert_eq!(operator.rollup_of("b", Vec::new()).await.echo, "rollup_rejected");
     cycles(shard.grpc_addr(), 2).await;
+    eventually("a cost", async || {
+        (metric(&shard, "workload_dollars_per_hour", &[]).await > 0.0).then_some(())
+    })
+    .await;
 
     let exposed: BTreeSet<String> =
         scrape(&shard).await.iter().map(|(name, family)| family.line(name)).collect();

@@ -53,6 +53,13 @@ impl Operator {
         operator
     }
 
+    /// The status with which the shard refuses the cluster's session.
+    pub(crate) async fn refused(addr: SocketAddr, cluster: &str) -> Status {
+        let mut operator = Self::dial(addr).await;
+        operator.say(Said::Hello(hello(cluster, "v1alpha1"))).await;
+        operator.next().await.unwrap_err()
+    }
+
     pub(crate) async fn say(&self, said: Said) {
         self.say.send(OperatorMessage { payload: Some(said) }).await.unwrap();
     }
@@ -153,21 +160,24 @@ impl Operator {
 
     /// Sends a roll-up for the operator's own cluster and returns the acknowledgement.
     pub(crate) async fn rollup(&mut self, needs: Vec<CapacityNeed>) -> Acknowledgement {
-        let cluster_id = self.cluster.clone();
-        self.rollup_of(&cluster_id, needs).await
+        self.send(ClusterCapacityNeeds { needs, ..Default::default() }).await
     }
 
     /// As [`Self::rollup`], but the message names `cluster_id`.
     pub(crate) async fn rollup_of(&mut self, cluster_id: &str, needs: Vec<CapacityNeed>) -> Acknowledgement {
+        self.exchange(ClusterCapacityNeeds { cluster_id: cluster_id.into(), needs, ..Default::default() })
+            .await
+    }
+
+    /// As [`Self::rollup`], with the extensions of `rollup`.
+    pub(crate) async fn send(&mut self, rollup: ClusterCapacityNeeds) -> Acknowledgement {
+        self.exchange(ClusterCapacityNeeds { cluster_id: self.cluster.clone(), ..rollup }).await
+    }
+
+    async fn exchange(&mut self, rollup: ClusterCapacityNeeds) -> Acknowledgement {
         let timestamp_unix_nanos = self.next_timestamp;
         self.next_timestamp += 1;
-        let rollup = ClusterCapacityNeeds {
-            cluster_id: cluster_id.into(),
-            timestamp_unix_nanos,
-            needs,
-            ..Default::default()
-        };
-        self.say(Said::Rollup(rollup)).await;
+        self.say(Said::Rollup(ClusterCapacityNeeds { timestamp_unix_nanos, ..rollup })).await;
         self.until("the answer to a roll-up", |heard| match heard {
             Heard::Ack(ack) if ack.rollup_timestamp_unix_nanos == timestamp_unix_nanos => Some(ack.clone()),
             _ => None,

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::{AssignDomain, AssignmentSet, MachineState as Wire, ReportAck};
+use bigfleet_proto::v1alpha1::{AssignDomain, AssignmentSet, ClusterOwner, MachineState as Wire, ReportAck};
 use bigfleet_provider_kit::{Method, fakecloud};
 use bigfleet_shard::options::Settings;
 use bigfleet_shard::service::{Handle, Shard};
@@ -52,9 +52,8 @@ async fn a_second_shard_leaves_the_machines_of_the_first_alone() {
     let b = start("b", dirs[1].path(), &cloud, None).await;
     let mut important = Operator::hello(b.grpc_addr(), "second").await;
     important.rollup(vec![row(8, 1_000_000)]).await;
-    // It leaves them alone even if their cluster reports empty demand to it.
-    let mut misrouted = Operator::hello(b.grpc_addr(), "first").await;
-    misrouted.rollup(Vec::new()).await;
+    let refusal = Operator::refused(b.grpc_addr(), "first").await;
+    assert!(refusal.message().contains("the machines of cluster first belong to shard a"), "{refusal}");
     cycles(b.grpc_addr(), 4).await;
     assert_eq!(b.coordinator_link().report().await.unwrap().summary.unwrap().total_machines, 0);
     assert_eq!(cloud.control().total_calls(Method::Drain), 0);
@@ -62,14 +61,12 @@ async fn a_second_shard_leaves_the_machines_of_the_first_alone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bound_machines_follow_a_renamed_shard_and_one_that_adopts_them() {
-    let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (cloud, a) = bound_by_a(dirs[0].path()).await;
     stop(a).await;
-    for (id, dir, adopts, expected) in
-        [("b", 1, None, 0), ("c", 2, Some("a"), 4), ("d", 0, None, 4), ("e", 0, None, 4)]
-    {
+    for (id, dir, adopts) in [("c", 1, Some("a")), ("d", 0, None), ("e", 0, None)] {
         let shard = start(id, dirs[dir].path(), &cloud, adopts).await;
-        assert_eq!(claimed_for_first(&shard).await, expected, "shard {id}");
+        assert_eq!(claimed_for_first(&shard).await, 4, "shard {id}");
         stop(shard).await;
     }
 }
@@ -98,4 +95,28 @@ async fn an_assignment_survives_a_restart_and_a_corrupt_file_stops_the_start() {
     let error = Shard::start(options(dir.path(), cloud.dial_addr())).await.unwrap_err().to_string();
     assert!(error.contains("assignments.json") && error.contains("--require-assignment"), "{error}");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "{\"format_v");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_move_survives_a_restart_and_leaves_the_assignments_file_readable_for_the_last_release() {
+    let dir = tempfile::tempdir().unwrap();
+    let (cloud, shard) = bound_by_a(dir.path()).await;
+    let link = shard.coordinator_link();
+    let (cluster_id, shard_id, shard_address) = ("first".into(), "b".into(), "b.example:7780".into());
+    let cluster_owners = vec![ClusterOwner { cluster_id, shard_id, generation: 1, shard_address }];
+    let answer = ReportAck { coordinator_term: 1, acknowledged: true, cluster_owners, ..Default::default() };
+    link.answer(link.report().await.unwrap().cycle, answer).await;
+    eventually("the record", async || link.report().await.filter(|report| !report.moved_clusters.is_empty()))
+        .await;
+    stop(shard).await;
+
+    let stored = std::fs::read(dir.path().join("assignments.json")).unwrap();
+    let stored: std::collections::BTreeMap<String, serde_json::Value> =
+        serde_json::from_slice(&stored).unwrap();
+    let released =
+        ["assignment", "clusters", "coordinator_term", "format_version", "former_ids", "shard", "transfers"];
+    assert_eq!(Vec::from_iter(stored.keys()), released);
+    let shard = start("a", dir.path(), &cloud, None).await;
+    let refusal = Operator::refused(shard.grpc_addr(), "first").await;
+    assert_eq!(refusal.metadata().get(bigfleet_proto::REDIRECT_KEY).unwrap(), "b.example:7780");
 }

@@ -4,6 +4,7 @@ use bigfleet_engine::{Action, ActionKind};
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{MachineState, NeedKey, UnixNanos};
 
+use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::Operation;
 use crate::control::state::inventory::record::Record;
@@ -98,6 +99,7 @@ impl Admission<'_> {
             // A Preempt must not evict pods for a cluster that cannot take the machine.
             _ => {
                 self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
+                    || !PolicyGuard!(self).may_lose(now, &record.machine, &[])
                     || action.need_key.as_ref().is_some_and(|key| {
                         self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster)
                     })

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use tracing::warn;
 
 use crate::control::actions::calls::CallSender;
-use crate::control::effects::messages::{node_key, node_labels};
 use crate::control::effects::polls::PollScheduler;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
@@ -24,6 +23,7 @@ use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
     Sessions, Tombstones,
 };
+use crate::frames::{node_key, node_labels};
 use crate::io::{Blob, Lane, Mutation, Output, Secret, SessionId};
 
 handler! {

@@ -185,7 +185,7 @@ impl DrainHandler<'_> {
         let failed_in =
             cluster.filter(|cluster| self.placement.reports.node_use(cluster, id) == Some(NodeUse::Failed));
         if let (Some(cluster), Some(machine)) = (failed_in, self.inventory.machine(id)) {
-            self.log_failed_node(machine, self.placement.reports.reason(cluster, id));
+            self.log_failed_node(machine, self.placement.reports.reason(cluster, id).map_or("", |text| text));
         }
         let node_failed = failed_in.is_some();
         let purpose = match (&work.action.need_key, work.kind()) {

@@ -7,16 +7,18 @@ use bigfleet_engine::ActionKind;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 
 use crate::control::actions::admission::Admission;
+use crate::control::actions::alternatives::AlternativeFinder;
 use crate::control::actions::bootstrap::BootstrapHandler;
 use crate::control::actions::calls::CallSender;
 use crate::control::actions::drain::DrainHandler;
+use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::actions::release::ReleaseHandler;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
     Restrictions, Sessions, Tombstones,
 };
 use crate::io::Mutation;
@@ -28,7 +30,7 @@ const PREEMPTS_PER_CLUSTER: usize = 256;
 handler! {
     /// Takes actions from the queue while workers are free.
     struct Executor {
-        reads { ctx: Context, sessions: Sessions }
+        reads { ctx: Context, sessions: Sessions, demand: Demand }
         writes {
             effects: Effects,
             inventory: Inventory,
@@ -105,9 +107,18 @@ impl Executor<'_> {
         }
         let (machine, is_unusable) = (record.machine.clone(), record.is_unusable());
         self.count_action(&work);
+        if work.kind() == ActionKind::Preempt
+            && let Some((rate, cluster)) = PolicyGuard!(self).rate_for(&machine).zip(machine.cluster.as_ref())
+            && let Some(usage) = self.inventory.usage_mut()
+        {
+            usage.count_preemption(cluster, rate, now);
+        }
         // After a probe starts, the next cycle finds other machines for the rest of the demand.
         self.effects.needs_cycle |= self.restrictions.failures.begins(&work.action, &machine);
-        let work = ActionRecorder!(self).mark_started(now, work);
+        let acquires = matches!(work.kind(), ActionKind::Bootstrap | ActionKind::Provision);
+        let is_audited = acquires && self.effects.audit_trail.enabled;
+        let choice = is_audited.then(|| AlternativeFinder!(self).choice(&work.action)).flatten();
+        let work = ActionRecorder!(self).mark_started(now, work, choice);
         match work.kind() {
             ActionKind::Reclaim | ActionKind::Delete if is_unusable => {
                 ReleaseHandler!(self).start_release(now, work)
@@ -150,6 +161,7 @@ impl Executor<'_> {
             machine.last_error = Arc::default();
             record.machine = Arc::new(machine);
             record.extra_mut().created_for = Some(key);
+            record.extra_mut().unaccepted = true;
             record.advertised = promised;
         });
         CallSender!(self).call(now, &machine.id, Mutation::Create, Duration::MAX);

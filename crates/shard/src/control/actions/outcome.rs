@@ -198,7 +198,7 @@ impl OutcomeHandler<'_> {
         operation: Operation,
         ack: &Acknowledged,
     ) -> Result<Arc<Machine>, Refused> {
-        let machine = ack.machine.record.clone()?;
+        let machine = self.ownership.regard(&ack.machine.record.clone()?);
         let structural = |message| Err(Refused { reason: "structural", message });
         if machine.id != *id {
             return structural(format!("machine.id: is {}, not {id}", machine.id));

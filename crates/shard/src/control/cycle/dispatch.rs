@@ -53,7 +53,10 @@ impl Dispatcher<'_> {
         // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
         let mut drains: Vec<&Action> = Vec::new();
         self.dispatch.suppressed = Default::default();
-        let halted = self.provider.breaker.is_blocking(now) || self.provider.fence.is_latched();
+        let halted = self.provider.breaker.is_blocking(now)
+            || self.provider.fence.is_latched()
+            || self.ctx.superseded.is_some()
+            || self.awaits_clusters(now);
         for action in decisions
             .actions
             .iter()
@@ -101,6 +104,12 @@ impl Dispatcher<'_> {
                 .all(|(id, ..)| self.inventory.get(id).is_some_and(|record| record.in_flight.is_none())),
             "actions are queued only for known machines without an in-flight operation"
         );
+    }
+
+    /// See `Settings::reconnect_wait`.
+    fn awaits_clusters(&self, now: UnixNanos) -> bool {
+        let is_early = |started| now.since(started) < self.ctx.settings.reconnect_wait;
+        !self.ownership.absent.is_empty() && self.restrictions.protection.started.is_some_and(is_early)
     }
 
     /// Queues nothing, for a pause or dry run. Each action is counted and audited in the first cycle that

@@ -8,7 +8,7 @@ use tracing::warn;
 use crate::cause::Cause;
 use crate::control::handler::handler;
 use crate::control::state::demand::Rows;
-use crate::control::state::demand::series::{OTHERS, cluster_labels};
+use crate::control::state::demand::series::cluster_labels;
 use crate::control::state::inventory::gauges::BUCKETS;
 use crate::control::state::shortfalls::ProfileDeficit;
 use crate::control::state::{
@@ -16,6 +16,7 @@ use crate::control::state::{
     Restrictions, Sessions, ShortfallTracker,
 };
 use crate::convert::count;
+use crate::metrics::OTHER_CLUSTERS;
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 
@@ -100,7 +101,7 @@ impl GaugePublisher<'_> {
                 self.ctx.metrics.rollup_age_seconds.get_or_create(&labels).set(age.as_secs_f64());
             }
         }
-        let labels = cluster_labels(OTHERS);
+        let labels = cluster_labels(OTHER_CLUSTERS);
         if let Some((oldest, held)) = others {
             self.ctx.metrics.rollup_age_seconds.get_or_create(&labels).set(oldest.as_secs_f64());
             self.ctx.metrics.rollup_quarantined.get_or_create(&labels).set(i64::from(held));

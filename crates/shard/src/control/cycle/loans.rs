@@ -6,10 +6,11 @@ use std::time::Duration;
 use bigfleet_types::{MachineState, UnixNanos};
 use tracing::info;
 
+use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::inputs::lending::victim_rank;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::{BufferedEngine, Context, Inventory, Ownership, Provider};
+use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Provider};
 use crate::ownership::{Stage, State};
 
 /// A victim is spared if its drain has not started within this time.
@@ -20,7 +21,7 @@ const REVIEW_GAP: Duration = Duration::from_secs(1);
 handler! {
     /// Reviews lent and borrowed machines before a decision.
     struct LoanReviewer {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, provider: Provider }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, provider: Provider }
         writes { ownership: Ownership }
     }
 }
@@ -64,6 +65,7 @@ impl LoanReviewer<'_> {
             for record in lending.machines.keys().filter_map(|id| self.inventory.get_by_str(id)) {
                 let may_start = record.state() == MachineState::Configured
                     && !is_over
+                    && PolicyGuard!(self).may_lose(now, &record.machine, &[])
                     && victim_rank(self.engine, &record.machine, lending.stage).is_some();
                 if record.in_flight.is_some() || may_start {
                     is_drained = false;

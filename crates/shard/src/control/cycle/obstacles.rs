@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bigfleet_engine::fleet_policy::Restraint;
 use bigfleet_engine::{Action, ActionKind, Decisions, Shortfall};
 use bigfleet_types::{Fingerprint, Machine, Need, NeedKey, Resources, UnixNanos, duration};
 
@@ -16,8 +17,8 @@ use crate::control::state::inventory::record::Record;
 use crate::control::state::obstacle::Obstacle;
 use crate::control::state::restrictions::failures::FailureScope;
 use crate::control::state::{
-    Context, CycleResults, Demand, Inventory, Operators, Ownership, Provider, Reconcile, Restrictions,
-    Sessions,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Operators, Ownership, Provider, Reconcile,
+    Restrictions, Sessions,
 };
 use crate::io::Note;
 
@@ -43,6 +44,7 @@ handler! {
         reads {
             ctx: Context,
             inventory: Inventory,
+            engine: BufferedEngine,
             ownership: Ownership,
             sessions: Sessions,
             operators: Operators,
@@ -70,9 +72,19 @@ impl ObstacleFinder<'_> {
             notes.by_need.insert(key.clone(), Note { cause: obstacle.message.clone(), missing });
             obstacles.insert(key, obstacle);
         }
-        for (key, obstacle) in self.unavailable_supply(now, &obstacles) {
-            notes.by_need.insert(key.clone(), Note { cause: obstacle.message.clone(), missing: None });
-            obstacles.insert(key, obstacle);
+        // A limit holds whatever the supply. Another rule is only the reason if no free machine is withheld.
+        let (limits, rules): (Vec<_>, Vec<_>) =
+            self.engine.decided().restraints().iter().partition(|(_, restraint)| is_limit(restraint));
+        let restrained = |(key, restraint): (&NeedKey, &Restraint)| {
+            (key.clone(), Obstacle::new(Cause::PolicyLimit, restraint.to_string(), now))
+        };
+        let supply = self.unavailable_supply(now, &obstacles);
+        for (key, obstacle) in
+            limits.into_iter().map(restrained).chain(supply).chain(rules.into_iter().map(restrained))
+        {
+            let note = Note { cause: obstacle.message.clone(), missing: None };
+            notes.by_need.entry(key.clone()).or_insert(note);
+            obstacles.entry(key).or_insert(obstacle);
         }
         for (key, obstacle) in &mut obstacles {
             if let Some(before) =
@@ -248,6 +260,11 @@ impl ObstacleFinder<'_> {
         }
         found
     }
+}
+
+/// Whether the rule refuses machines wherever they come from.
+pub(crate) fn is_limit(restraint: &Restraint) -> bool {
+    matches!(restraint, Restraint::ClusterLimit { .. } | Restraint::FleetLimit { .. })
 }
 
 /// The per-resource minimum of `amounts` and `limit`, for the resources in `limit`.

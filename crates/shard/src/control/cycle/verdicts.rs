@@ -4,19 +4,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_engine::{ActionKind, Packing, Placed, UnitPacking, Unserved};
+use bigfleet_engine::{ActionKind, Packing};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
-use bigfleet_proto::v1alpha1::unit_verdict::Reason;
-use bigfleet_proto::v1alpha1::{MachineComing, PlacementUpdate, RowVerdict, ShardMessage, UnitVerdict};
+use bigfleet_proto::v1alpha1::{PlacementUpdate, RowVerdict, ShardMessage};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
 use prost::Message as _;
 
 use crate::control::handler::handler;
+use crate::control::state::inventory::record::Record;
 use crate::control::state::{
     BufferedEngine, Context, CycleResults, Demand, Effects, Inventory, Operators, Placement, Provider,
     SentCaches, Sessions,
 };
 use crate::convert::count;
+use crate::frames::{reason, row_verdict};
 use crate::io::{Lane, Note, Output, PlacementView};
 use crate::metrics::UNSERVED_REASONS;
 
@@ -57,12 +58,7 @@ impl VerdictPublisher<'_> {
                 Some(note) => note.cause.to_string(),
                 None => self.delay(now, &key.cluster, &undelivered).unwrap_or_default(),
             };
-            let verdict = RowVerdict {
-                profile_fingerprint: key.fingerprint.to_string(),
-                group: key.group.as_str().to_owned(),
-                units: packing.units.iter().map(|unit| self.unit_verdict(unit)).collect(),
-                note,
-            };
+            let verdict = RowVerdict { note, ..row_verdict(packing, |id| self.inventory.machine(id)) };
             view.verdicts.insert(key.clone(), verdict);
             match undelivered.len() {
                 0 => view.undelivered.remove(key),
@@ -125,32 +121,25 @@ impl VerdictPublisher<'_> {
         obstacle.filter(|_| waits).map(|obstacle| obstacle.message.to_string())
     }
 
-    fn unit_verdict(&self, packing: &UnitPacking) -> UnitVerdict {
-        UnitVerdict {
-            unit: Some((&packing.unit).into()),
-            unserved: count(packing.unserved),
-            reason: reason(packing.reason).0.into(),
-            machines: packing.machines.iter().map(|placed| self.machine_coming(placed)).collect(),
-            largest: packing.largest.to_strings(),
+    /// The operator tells pods that a listed machine is joining, so one that the provider has not accepted to
+    /// create is left out. Its pods still count as served.
+    ///
+    /// A verdict with a note keeps all machines, because pods are then told of the delay instead. So does a
+    /// replacement, which has no pending pod and which the operator gives up if no machine is named.
+    fn for_operator(&self, key: &NeedKey, verdict: &RowVerdict) -> RowVerdict {
+        let mut verdict = verdict.clone();
+        if verdict.note.is_empty() && !self.demand.is_replacement(key) {
+            let is_coming = |id: &str| self.inventory.get_by_str(id).is_some_and(Record::is_billed);
+            verdict.units.iter_mut().for_each(|unit| unit.machines.retain(|one| is_coming(&one.machine_id)));
         }
-    }
-
-    fn machine_coming(&self, placed: &Placed) -> MachineComing {
-        let machine = self.inventory.machine(&placed.machine);
-        MachineComing {
-            machine_id: placed.machine.to_string(),
-            pods: count(placed.pods),
-            instance_type: machine.map(|machine| machine.instance_type.to_string()).unwrap_or_default(),
-            zone: machine.map(|machine| machine.zone.to_string()).unwrap_or_default(),
-            preempted: placed.preempted,
-        }
+        verdict
     }
 
     /// Sends an update to every cluster that reports on its nodes and has not received the same one.
     fn send_placement_updates(&mut self, verdicts: &BTreeMap<NeedKey, RowVerdict>) {
-        let mut by_cluster: BTreeMap<&ClusterId, Vec<&RowVerdict>> = BTreeMap::new();
+        let mut by_cluster: BTreeMap<&ClusterId, Vec<RowVerdict>> = BTreeMap::new();
         for (key, verdict) in verdicts {
-            by_cluster.entry(&key.cluster).or_default().push(verdict);
+            by_cluster.entry(&key.cluster).or_default().push(self.for_operator(key, verdict));
         }
         let mut clusters = std::mem::take(&mut self.sent.updates.stale);
         let version = self.placement.labels.version();
@@ -170,7 +159,7 @@ impl VerdictPublisher<'_> {
             let before = self.sent.updates.sent.get(cluster);
             let is_current = before.is_some_and(|sent| {
                 !new_labels
-                    && sent.rows.iter().eq(rows.iter().copied())
+                    && sent.rows == rows
                     && sent.labels.iter().map(|label| label.key.as_str()).eq(keys.iter().map(|key| &**key))
             });
             if is_current {
@@ -182,7 +171,7 @@ impl VerdictPublisher<'_> {
                 bytes += row.encoded_len();
                 bytes <= MAX_ROW_BYTES
             });
-            let update = PlacementUpdate { rows: rows.cloned().collect(), labels };
+            let update = PlacementUpdate { rows: rows.collect(), labels };
             if before != Some(&update) {
                 let message =
                     Box::new(ShardMessage { payload: Some(Payload::PlacementUpdate(update.clone())) });
@@ -194,18 +183,5 @@ impl VerdictPublisher<'_> {
             }
             self.sent.updates.sent.insert(cluster.clone(), update);
         }
-    }
-}
-
-/// The reason on the wire, and its position in [`UNSERVED_REASONS`].
-fn reason(unserved: Option<Unserved>) -> (Reason, usize) {
-    match unserved {
-        Some(Unserved::NoMatchingMachine) => (Reason::NoMatchingMachine, 0),
-        Some(Unserved::TooLarge) => (Reason::TooLarge, 1),
-        Some(Unserved::NoDomain) => (Reason::NoDomain, 3),
-        // Only replacement rows have a cost limit, and those are not counted.
-        Some(Unserved::TooExpensive) => (Reason::TooExpensive, 2),
-        Some(_) => (Reason::OutOfCapacity, 2),
-        None => (Reason::Unspecified, 2),
     }
 }

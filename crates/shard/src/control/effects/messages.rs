@@ -5,10 +5,11 @@ use std::time::Duration;
 use bigfleet_engine::Action;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage};
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, keys};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState};
 
 use crate::control::handler::handler;
 use crate::control::state::{Effects, Inventory, Sessions};
+use crate::frames::{node_key, node_update};
 use crate::io::{Lane, Output, SessionId};
 
 handler! {
@@ -64,39 +65,4 @@ impl OperatorSender<'_> {
 
 pub(crate) fn seconds(duration: Duration) -> i64 {
     i64::try_from(duration.as_secs()).unwrap_or(i64::MAX)
-}
-
-/// The labels of the machine's node. They include every attribute that requirements match, or the scheduler
-/// would reject a node that was acquired for the pod. The kubelet sets the hostname.
-pub(crate) fn node_labels(machine: &Machine) -> std::collections::BTreeMap<String, String> {
-    let mut labels: std::collections::BTreeMap<String, String> =
-        machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
-    for &key in keys::OF_FIELDS {
-        if let Some(value) = machine.attribute(key) {
-            labels.insert(key.to_owned(), value.to_owned());
-        }
-    }
-    labels
-}
-
-/// The coalescing key of a machine's state updates.
-pub(crate) fn node_key(id: &MachineId) -> String {
-    format!("node:{id}")
-}
-
-fn node_update(cluster: &ClusterId, machine: &Machine, state: MachineState) -> wire::NodeStateUpdate {
-    let failed = state == MachineState::Failed;
-    wire::NodeStateUpdate {
-        supersedes_key: node_key(&machine.id),
-        machine_id: machine.id.to_string(),
-        cluster_id: cluster.to_string(),
-        state: i32::from(state.number()),
-        provider_id: machine.host.as_ref().map(|host| host.reference.to_string()).unwrap_or_default(),
-        last_error: if failed { machine.last_error.to_string() } else { String::new() },
-        labels: node_labels(machine),
-        resources: Some(machine.capacity().into()),
-        price_per_hour: machine.price.dollars(),
-        interruption_probability: machine.interruption_probability.value(),
-        ..wire::NodeStateUpdate::default()
-    }
 }

@@ -4,35 +4,32 @@
 //! id, Need, costs, alternatives) therefore takes the records from `Control::drain_audited` instead of the
 //! outputs.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use bigfleet_engine::ActionKind;
-use bigfleet_types::{Need, UnixNanos};
+use bigfleet_types::UnixNanos;
 
-use crate::audit::{ALTERNATIVES, Offer, Started};
+use crate::audit::{Choice, Offer, Started};
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::Work;
-use crate::control::state::{BufferedEngine, Context, Effects, Inventory};
+use crate::control::state::{Context, Effects, Inventory};
 use crate::io::{AuditRecord, Output};
 
 handler! {
     /// Records the start and the outcome of actions.
     struct ActionRecorder {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine }
+        reads { ctx: Context, inventory: Inventory }
         writes { effects: Effects }
     }
 }
 
 impl ActionRecorder<'_> {
     /// Records the id, time and costs of an action that starts. Call it before the machine changes.
-    pub(crate) fn mark_started(&mut self, now: UnixNanos, work: Work) -> Work {
+    pub(crate) fn mark_started(&mut self, now: UnixNanos, work: Work, choice: Option<Choice>) -> Work {
         if !self.effects.audit_trail.enabled || work.started.is_some() {
             return work;
         }
-        let acquires = matches!(work.kind(), ActionKind::Bootstrap | ActionKind::Provision);
-        let cheapest = work.action.need.as_ref().filter(|_| acquires).map(|need| self.cheapest_offers(need));
-        let started = Started { at: Some(now), cheapest, ..self.describe_action(&work) };
+        let started = Started { at: Some(now), choice, ..self.describe_action(&work) };
         Work { started: Some(Arc::new(started)), ..work }
     }
 
@@ -94,23 +91,7 @@ impl ActionRecorder<'_> {
             need: action.need_key.clone().zip(action.need.clone()),
             chosen: machine.map(|machine| Offer::new(machine, action.need.as_deref())),
             victim: victim.map(|machine| Box::new(machine.attribution.clone())),
-            cheapest: None,
+            choice: None,
         }
-    }
-
-    fn cheapest_offers(&mut self, need: &Need) -> Arc<[Offer]> {
-        if std::mem::replace(&mut self.effects.audit_trail.cached_cycle, self.ctx.cycle) != self.ctx.cycle {
-            self.effects.audit_trail.cheapest = HashMap::new();
-        }
-        let key = (need.profile.fingerprint(), need.min_unit.clone());
-        if let Some(offers) = self.effects.audit_trail.cheapest.get(&key) {
-            return offers.clone();
-        }
-        // One more than is shown: the chosen machine's own offering is usually among them.
-        let cheapest = self.engine.decided().cheapest_unclaimed(need, ALTERNATIVES + 1);
-        let machines = cheapest.iter().filter_map(|alternative| self.inventory.machine(&alternative.machine));
-        let offers: Arc<[Offer]> = machines.map(|machine| Offer::new(machine, Some(need))).collect();
-        self.effects.audit_trail.cheapest.insert(key, offers.clone());
-        offers
     }
 }

@@ -2,17 +2,19 @@
 
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::ReportAck;
-use bigfleet_types::UnixNanos;
-use tracing::{error, warn};
+use bigfleet_proto::v1alpha1::{ClusterOwner, ReportAck};
+use bigfleet_types::{ClusterId, ShardId, UnixNanos};
+use tracing::{error, info, warn};
 
 use crate::control::handler::handler;
+use crate::control::inputs::clusters::ClusterHandler;
 use crate::control::inputs::instructions::InstructionHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
-    Restrictions, Sessions, Tombstones,
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
 };
+use crate::ownership::{Owner, State};
 
 const MAX_ACKS: usize = 10_000;
 
@@ -21,7 +23,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 handler! {
     /// Applies the coordinator's answers.
     struct CoordinatorHandler {
-        reads { ctx: Context, restrictions: Restrictions, sessions: Sessions }
+        reads { ctx: Context }
         writes {
             effects: Effects,
             inventory: Inventory,
@@ -32,23 +34,40 @@ handler! {
             operators: Operators,
             provider: Provider,
             reconcile: Reconcile,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            dispatch: Dispatch,
+            demand: Demand,
+            sent: SentCaches,
         }
     }
 }
 
 impl CoordinatorHandler<'_> {
-    /// Implements `Control::coordinator_answer`.
-    pub(crate) fn coordinator_answer(&mut self, now: UnixNanos, cycle: i64, answer: ReportAck) {
+    /// Applies an answer, and returns the new value of `Context::superseded`.
+    pub(crate) fn coordinator_answer(
+        &mut self,
+        now: UnixNanos,
+        cycle: i64,
+        answer: ReportAck,
+    ) -> Option<i64> {
         let (term, reporting) = (self.ownership.state.coordinator_term, &mut self.ownership.reporting);
-        let Some(sent) = reporting.unanswered.take_if(|_| reporting.cycle == cycle) else { return };
+        let Some(sent) = reporting.unanswered.take_if(|_| reporting.cycle == cycle) else {
+            return self.ctx.superseded;
+        };
         if !answer.acknowledged {
+            // The leader keeps nothing of a refused report.
+            reporting.known_clusters.clear();
+            self.ownership.recovery = None;
             if self.effects.log_limiter.allows("report refused", now, MINUTE) {
                 error!(
-                    "the coordinator refuses this shard's reports: a newer process runs with this --id; \
-                     stop one of the two"
+                    "the coordinator refuses this shard's reports: another process runs with this --id, or did \
+                     until a moment ago; if this lasts, stop one of the two"
                 );
             }
-            return;
+            // An older leader would never accept this process again, so stopping would be permanent.
+            let is_binding = answer.want_full && answer.coordinator_term >= term;
+            return is_binding.then_some(answer.raise_epoch_above).or(self.ctx.superseded);
         }
         if answer.coordinator_term < term.max(1) {
             self.ownership.metrics.stale_coordinator_answers.inc();
@@ -60,7 +79,7 @@ impl CoordinatorHandler<'_> {
                      was set up again without its data: restore it from a backup"
                 );
             }
-            return;
+            return self.ctx.superseded;
         }
         sent.acks.iter().for_each(|id| drop(reporting.acks.remove(id)));
         reporting.known_clusters = if answer.want_full { Vec::new() } else { sent.clusters };
@@ -70,14 +89,30 @@ impl CoordinatorHandler<'_> {
         let before = self.ownership.state.clone();
         let state = &mut self.ownership.state;
         state.coordinator_term = answer.coordinator_term;
-        if let Some(set) = &answer.assignment {
-            state.assign(state.assignment.replaced_by(set));
+        record_moves(state, &answer.cluster_owners);
+        match &answer.assignment {
+            Some(_) if state.extension.recovering => {
+                self.ownership.recovery = Some(answer.clone());
+                self.reconcile.list_now(now);
+            }
+            Some(set) => state.assign(state.assignment.replaced_by(set)),
+            // The Go coordinator sets none of these, and never sends a set.
+            None => {
+                state.extension.recovering &=
+                    answer.want_full || answer.want_assignment || !answer.coordinator_group.is_empty();
+            }
         }
         for instruction in &answer.instructions {
             let id = &instruction.instruction_id;
             if !id.is_empty() && !self.ownership.reporting.acks.contains_key(id) {
-                acks.push(InstructionHandler!(self).execute_instruction(instruction));
+                acks.push(InstructionHandler!(self).execute_instruction(now, instruction));
             }
+        }
+        // Their operators must not be told that the machines which now leave the inventory are gone.
+        let given_up =
+            self.ownership.state.moved_since(&before, false).map(|id| ClusterId::trusted(id.as_str()));
+        for cluster in given_up.collect::<Vec<_>>() {
+            ClusterHandler!(self).expel(now, &cluster);
         }
         OwnershipHandler!(self).on_state_edited(now, &before);
         let (version, reporting) = (self.ownership.version, &mut self.ownership.reporting);
@@ -86,5 +121,26 @@ impl CoordinatorHandler<'_> {
         // idempotent.
         let acks = acks.into_iter().take(MAX_ACKS.saturating_sub(reporting.acks.len()));
         reporting.acks.extend(acks.map(|ack| (ack.instruction_id.clone(), (version, ack))));
+        None
+    }
+}
+
+/// Keeps the greater record of each cluster. The leader orders them the same way.
+fn record_moves(state: &mut State, owners: &[ClusterOwner]) {
+    for ClusterOwner { cluster_id: cluster, shard_id: shard, generation, shard_address } in owners {
+        let known = state.extension.moves.get(cluster).map(|known| (known.generation, &known.shard));
+        let is_valid = *generation > 0 && ClusterId::parse(cluster).is_ok() && ShardId::parse(shard).is_ok();
+        if !is_valid || known > Some((*generation, shard)) {
+            continue;
+        }
+        // An equal record may bring a new address.
+        if known < Some((*generation, shard)) {
+            info!(cluster, to = shard, generation, "a cluster is moving");
+        }
+        let owner = Owner { generation: *generation, shard: shard.clone(), address: shard_address.clone() };
+        state.extension.moves.insert(cluster.clone(), owner);
+        if state.was_moved_here(cluster) == Some(false) {
+            state.clusters.remove(cluster);
+        }
     }
 }

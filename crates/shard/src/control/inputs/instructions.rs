@@ -6,12 +6,12 @@ use bigfleet_proto::v1alpha1::{
     self as wire, CoordinatorInstruction, InstructAck, MachineSelector, TransferOwnership, TransferPhase,
 };
 use bigfleet_proto::validate::selector::Selector;
-use bigfleet_types::{MachineId, ShardId};
+use bigfleet_types::{MachineId, ShardId, UnixNanos};
 use tracing::info;
 
 use crate::control::handler::handler;
 use crate::control::inputs::lending::{Lender, Source};
-use crate::control::state::{BufferedEngine, Context, Inventory, Ownership, Provider};
+use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Provider};
 
 const MAX_REASON_BYTES: usize = 256;
 
@@ -21,19 +21,23 @@ type Rejection = (Outcome, String);
 handler! {
     /// Validates and executes coordinator instructions.
     struct InstructionHandler {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, provider: Provider }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, provider: Provider }
         writes { ownership: Ownership }
     }
 }
 
 impl InstructionHandler<'_> {
-    pub(crate) fn execute_instruction(&mut self, instruction: &CoordinatorInstruction) -> InstructAck {
+    pub(crate) fn execute_instruction(
+        &mut self,
+        now: UnixNanos,
+        instruction: &CoordinatorInstruction,
+    ) -> InstructAck {
         let term = self.ownership.state.coordinator_term;
         let result = match &instruction.payload {
             _ if instruction.coordinator_term < term => {
                 Err((Outcome::RejectedStale, format!("leader epoch {term} has been seen")))
             }
-            Some(payload) => self.execute_payload(payload),
+            Some(payload) => self.execute_payload(now, payload),
             None => Err(invalid("this shard does not know the kind of instruction")),
         };
         let transfer = match &instruction.payload {
@@ -55,7 +59,7 @@ impl InstructionHandler<'_> {
         }
     }
 
-    fn execute_payload(&mut self, payload: &Payload) -> Result<(), Rejection> {
+    fn execute_payload(&mut self, now: UnixNanos, payload: &Payload) -> Result<(), Rejection> {
         match payload {
             Payload::AssignDomain(wire::AssignDomain { topology_key: key, topology_value: value })
             | Payload::UnassignDomain(wire::UnassignDomain { topology_key: key, topology_value: value }) => {
@@ -71,18 +75,22 @@ impl InstructionHandler<'_> {
                 self.ownership.state.assign(next);
                 Ok(())
             }
-            Payload::ReassignSpeculative(order) => {
-                self.offer(&order.transfer_id, &order.to_shard_id, Source::Slots, order.selector.as_ref())
-            }
+            Payload::ReassignSpeculative(order) => self.offer(
+                now,
+                &order.transfer_id,
+                &order.to_shard_id,
+                Source::Slots,
+                order.selector.as_ref(),
+            ),
             Payload::CrossShardDrain(order) => {
                 let source = Source::Victims(order.preemptor_priority);
-                self.offer(&order.transfer_id, &order.to_shard_id, source, order.selector.as_ref())
+                self.offer(now, &order.transfer_id, &order.to_shard_id, source, order.selector.as_ref())
             }
-            Payload::TransferOwnership(order) => self.advance_transfer(order),
+            Payload::TransferOwnership(order) => self.advance_transfer(now, order),
         }
     }
 
-    fn advance_transfer(&mut self, order: &TransferOwnership) -> Result<(), Rejection> {
+    fn advance_transfer(&mut self, now: UnixNanos, order: &TransferOwnership) -> Result<(), Rejection> {
         let TransferOwnership {
             transfer_id: transfer,
             from_shard_id: from,
@@ -99,7 +107,7 @@ impl InstructionHandler<'_> {
         let transfers = &mut self.ownership.state.transfers;
         match (order.phase(), is_donor) {
             (TransferPhase::Offer, true) => {
-                return self.offer(transfer, to, Source::Idle, order.selector.as_ref());
+                return self.offer(now, transfer, to, Source::Idle, order.selector.as_ref());
             }
             (TransferPhase::Close, true) => transfers.take_back_all_but(transfer, machine_ids),
             (TransferPhase::Abort, true) => transfers.take_back_all_but(transfer, &[]),
@@ -119,6 +127,7 @@ impl InstructionHandler<'_> {
 
     fn offer(
         &mut self,
+        now: UnixNanos,
         transfer: &str,
         to: &str,
         source: Source,
@@ -136,14 +145,15 @@ impl InstructionHandler<'_> {
         if self.ctx.cycle == 0 {
             return Err((Outcome::Failed, "the shard has not listed its machines yet".to_owned()));
         }
-        if Lender!(self).lend(transfer, to, source, &selector) {
+        if Lender!(self).lend(now, transfer, to, source, &selector) {
             return Ok(());
         }
         Err(invalid(match source {
             Source::Idle => "no matching Idle machine is free",
             Source::Slots => "no matching slot is free within the quota",
             Source::Victims(_) => {
-                "no matching machine has both a lower priority and a lower interruption penalty"
+                "no matching machine has both a lower priority and a lower interruption penalty, or the fleet policy \
+                 protects it"
             }
         }))
     }

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use bigfleet_engine::VictimRank;
 use bigfleet_proto::validate::selector::Selector;
-use bigfleet_types::{Machine, MachineState, PenaltyBucket};
+use bigfleet_types::{Machine, MachineState, PenaltyBucket, UnixNanos};
 use tracing::info;
 
+use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::{BufferedEngine, Inventory, Ownership};
+use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement};
 use crate::ownership::{Lending, LentMachine, Stage, quota_region};
 
 /// The most machines that a shard has lent at once. Every report lists them.
@@ -27,7 +28,7 @@ pub(crate) enum Source {
 handler! {
     /// Sets machines aside for a transfer.
     struct Lender {
-        reads { inventory: Inventory, engine: BufferedEngine }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators }
         writes { ownership: Ownership }
     }
 }
@@ -35,7 +36,14 @@ handler! {
 impl Lender<'_> {
     /// Sets machines aside for shard `to`. Returns whether there were any. The caller then calls
     /// `on_state_edited`.
-    pub(crate) fn lend(&mut self, transfer: &str, to: &str, source: Source, selector: &Selector) -> bool {
+    pub(crate) fn lend(
+        &mut self,
+        now: UnixNanos,
+        transfer: &str,
+        to: &str,
+        source: Source,
+        selector: &Selector,
+    ) -> bool {
         let (state, stage) = match source {
             Source::Idle => (MachineState::Idle, Stage::Released),
             Source::Slots => (MachineState::Speculative, Stage::Released),
@@ -56,28 +64,42 @@ impl Lender<'_> {
                 } else {
                     None
                 };
-                Some(((rank, machine.price, &machine.id), machine))
+                Some(((rank, machine.price, &machine.id), &record.machine))
             })
             .collect();
         candidates.sort_unstable_by_key(|(order, _)| *order);
 
         let mut room = ownership.quotas.room();
-        // The borrower may buy a lent slot, which then counts against this shard's quota.
-        let chosen = candidates.into_iter().map(|(_, machine)| machine).filter(|machine| {
-            state != MachineState::Speculative || ownership.reserve_quota(&mut room, machine).is_ok()
-        });
+        let count = selector.count.min(MAX_LENT.saturating_sub(ownership.state.transfers.lent().len()));
+        let (mut chosen, mut victims) = (Vec::new(), Vec::new());
+        for (_, machine) in candidates {
+            let is_allowed = match source {
+                _ if chosen.len() == count => break,
+                Source::Idle => true,
+                // The borrower may buy a lent slot, which then counts against this shard's quota.
+                Source::Slots => ownership.reserve_quota(&mut room, machine).is_ok(),
+                Source::Victims(_) => PolicyGuard!(self).may_lose(now, machine, &victims),
+            };
+            if is_allowed {
+                chosen.push(machine);
+                victims.push(&**machine);
+            }
+        }
         let lent = |machine: &Machine| {
             let domain = ownership.state.assignment.domain_of(machine);
             let quota_region = quota_region(machine).filter(|_| domain.is_some()).map(str::to_owned);
             let domain = domain.map(|(key, value)| (key.to_owned(), value.to_owned()));
             (machine.id.to_string(), LentMachine { domain, quota_region })
         };
-        let count = selector.count.min(MAX_LENT.saturating_sub(ownership.state.transfers.lent().len()));
-        let machines: BTreeMap<_, _> = chosen.take(count).map(lent).collect();
+        let machines: BTreeMap<_, _> = victims.into_iter().map(lent).collect();
         if machines.is_empty() {
             return false;
         }
         info!(transfer, to, machines = machines.len(), %state, "lending machines to another shard");
+        self.ownership
+            .loans
+            .lent
+            .extend(chosen.into_iter().map(|machine| (machine.id.to_string(), machine.clone())));
         self.ownership.state.transfers.lend(transfer, Lending { to: to.to_owned(), stage, machines });
         true
     }

@@ -4,7 +4,7 @@
 //! on the machines that it takes away have ended, so everything on disk may be reported to the coordinator.
 
 use bigfleet_proto::validate::machine::OwnIds;
-use bigfleet_types::{MachineId, ShardId, UnixNanos};
+use bigfleet_types::{ClusterId, MachineId, ShardId, UnixNanos};
 use tracing::info;
 
 use crate::control::handler::handler;
@@ -24,13 +24,22 @@ struct Change {
     loses_domains: bool,
     /// The machines whose loan began or ended.
     machines: Vec<MachineId>,
+    /// The clusters that were moved to this shard.
+    arriving: Vec<ClusterId>,
+    /// The clusters that were moved to another.
+    leaving: Vec<ClusterId>,
 }
 
 impl Change {
     fn between(before: &State, after: &State) -> Self {
         let machines = after.transfers.differences(&before.transfers);
+        let moved =
+            |here| after.moved_since(before, here).map(|id| ClusterId::trusted(id.as_str())).collect();
         Self {
-            gains_domains: after.assignment.may_exceed(&before.assignment),
+            arriving: moved(true),
+            leaving: moved(false),
+            gains_domains: after.assignment.may_exceed(&before.assignment)
+                || (before.extension.recovering && !after.extension.recovering),
             loses_domains: before.assignment.may_exceed(&after.assignment),
             machines: machines.map(|id| MachineId::trusted(id.as_str())).collect(),
         }
@@ -61,12 +70,16 @@ impl OwnershipHandler<'_> {
         let id = settings.id.as_str();
         let mut state = stored.map_or_else(|| Ok(State::new(id)), |bytes| State::decode(bytes, id))?;
         state.assignment.restricted |= settings.require_assignment;
+        // A new shard and one that has lost its disk look the same.
+        state.extension.recovering =
+            settings.report_interval.is_some() && (stored.is_none() || state.extension.recovering);
         let former: Vec<ShardId> = state.former_ids.iter().map(|id| ShardId::trusted(id.as_str())).collect();
         let own_ids = OwnIds::new(former.iter().chain(&settings.adopt_machines_of).chain([&settings.id]));
         let ownership = &mut *self.ownership;
         // A new id has to be on disk even if nothing else changes, or the next rename would forget it.
         ownership.version = u64::from(stored.is_some_and(|bytes| bytes != state.encode()));
         (ownership.own_ids, ownership.settings) = (Some(own_ids), settings);
+        ownership.absent = state.clusters.iter().cloned().collect();
         (ownership.durable, ownership.state) = ((0, state.clone()), state);
         OwnershipAccounting!(self).recount_quotas();
         OwnershipAccounting!(self).publish_ownership();
@@ -119,7 +132,11 @@ impl OwnershipHandler<'_> {
         if change.gains_domains || change.loses_domains {
             affected.extend(self.inventory.iter().map(|(id, _)| id.clone()));
         }
-        if change.gains_domains {
+        for cluster in change.leaving.iter().chain(&change.arriving) {
+            affected.extend(self.inventory.of(cluster).cloned());
+        }
+        self.ownership.arriving.extend(change.arriving.iter().cloned());
+        if change.gains_domains || !change.arriving.is_empty() {
             self.ownership.needs_whole_list = true;
             self.reconcile.list_now(now);
         }
@@ -133,7 +150,8 @@ impl OwnershipHandler<'_> {
         for id in &affected {
             let Some(record) = self.inventory.get(id) else { continue };
             let machine = record.machine.clone();
-            if !self.ownership.owns_unbound(&machine) && (machine.cluster.is_none() || has_open_call(record))
+            if !self.ownership.owns(&machine)
+                || (!self.ownership.owns_unbound(&machine) && has_open_call(record))
             {
                 self.ownership.departing.insert(id.clone());
             }

@@ -207,11 +207,18 @@ impl ListHandler<'_> {
         }
     }
 
-    /// After a List: repeats the Gets that failed, and forgets clusters that have neither a session nor a
-    /// machine.
+    /// After a List: repeats the Gets that failed, describes lent machines, and forgets clusters that have neither a
+    /// session nor a machine.
     fn review_ownership_after_list(&mut self) {
         let ownership = &mut *self.ownership;
         ownership.awaited.iter().for_each(|id| self.provider.gets.recheck(id.clone()));
+        for id in ownership.state.transfers.lent() {
+            if !ownership.loans.lent.contains_key(id)
+                && let Some(machine) = self.reconcile.lists.known.get(&MachineId::trusted(id.as_str()))
+            {
+                ownership.loans.lent.insert(id.clone(), machine.clone());
+            }
+        }
         let clusters = ownership.state.clusters.len();
         // A provider that is briefly empty at start-up must not erase the set of served clusters.
         if self.inventory.len() > 0 {

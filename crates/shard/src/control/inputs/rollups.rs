@@ -10,13 +10,14 @@ use crate::control::handler::handler;
 use crate::control::machines::protection::ProtectionHandler;
 use crate::control::state::demand::guard::GuardResult;
 use crate::control::state::demand::rows::RowChange;
-use crate::control::state::demand::series::{OTHERS, cluster_labels};
+use crate::control::state::demand::series::cluster_labels;
 use crate::control::state::sessions::Position;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
     Reconcile, Restrictions, SentCaches, Sessions,
 };
 use crate::io::{CloseReason, Output, SessionId};
+use crate::metrics::OTHER_CLUSTERS;
 
 handler! {
     /// Applies the demand that operators report.
@@ -54,7 +55,7 @@ impl RollupHandler<'_> {
                 let label = if self.demand.series.admit(&cluster, &self.ctx.metrics) {
                     cluster.as_str()
                 } else {
-                    OTHERS
+                    OTHER_CLUSTERS
                 };
                 self.ctx.metrics.rollups_rejected.get_or_create(&cluster_labels(label)).inc();
                 AckSender!(self).acknowledge(session, "rollup_rejected", timestamp, reason);

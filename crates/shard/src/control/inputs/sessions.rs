@@ -2,7 +2,7 @@
 
 use bigfleet_engine::ActionKind;
 use bigfleet_types::{ClusterId, MachineId, MachineState, UnixNanos};
-use tracing::info;
+use tracing::{info, warn};
 
 use crate::control::actions::bootstrap::BootstrapHandler;
 use crate::control::actions::drain::DrainHandler;
@@ -13,6 +13,7 @@ use crate::control::machines::proposals::ProposalHandler;
 use crate::control::machines::protection::ProtectionHandler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::inventory::operation::Stage;
+use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::{
     BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
     Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
@@ -43,6 +44,11 @@ handler! {
 impl SessionHandler<'_> {
     /// Acknowledges a Hello and replays the state of all the cluster's machines.
     pub(crate) fn on_opened(&mut self, now: UnixNanos, session: SessionId, cluster: &ClusterId) {
+        if let Some(refusal) = self.ownership.refusal(cluster) {
+            return self.refuse(now, session, cluster, refusal);
+        }
+        // The move of a cluster is complete when the coordinator learns of this session.
+        self.ownership.reporting.has_news |= self.ownership.has_adopted(cluster);
         let before = self.sessions.install(now, session, cluster);
         let event = if before.is_some() { "replaced" } else { "installed" };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", event)]).inc();
@@ -78,6 +84,22 @@ impl SessionHandler<'_> {
         self.effects.needs_cycle = true;
     }
 
+    /// Ends a session that is not installed. [`CloseReason`] is public and cannot gain a variant for this.
+    pub(crate) fn refuse(
+        &mut self,
+        now: UnixNanos,
+        session: SessionId,
+        cluster: &ClusterId,
+        refusal: Refusal,
+    ) {
+        if !self.ownership.refused.contains_key(cluster) {
+            warn!(%cluster, "operator session refused: {}", refusal.message);
+        }
+        self.ownership.note_refused(now, cluster);
+        self.sessions.refusals.insert(session, refusal);
+        self.effects.outputs.push_back(Output::Close { session, reason: CloseReason::Replaced });
+    }
+
     /// Acknowledges another Hello on an open stream.
     pub(crate) fn on_repeated_hello(&mut self, session: SessionId) {
         if self.sessions.cluster_of(session).is_some() {
@@ -87,6 +109,7 @@ impl SessionHandler<'_> {
 
     /// Handles the end of a stream.
     pub(crate) fn on_closed(&mut self, now: UnixNanos, session: SessionId) {
+        self.sessions.refusals.remove(&session);
         let Some((cluster, opened)) = self.sessions.uninstall(now, session) else { return };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", "removed")]).inc();
         self.ctx.metrics.active_sessions.dec();

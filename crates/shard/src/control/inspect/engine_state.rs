@@ -42,6 +42,10 @@ impl EngineStateView<'_> {
                 engine.apply_rows(cluster.clone(), rows, &[], at);
             }
         }
+        if let Some(usage) = self.inventory.usage() {
+            engine.set_fleet_policy(self.ctx.fleet_policy.in_force.clone());
+            engine.apply_usage(&mut usage.duplicate());
+        }
         for (cluster, report) in self.placement.reports.applied() {
             engine.apply_report(cluster.clone(), Some(report.clone()));
         }

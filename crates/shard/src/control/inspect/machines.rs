@@ -49,6 +49,10 @@ pub(crate) struct MachineStanding {
     /// The Need that claims it, or for which it is being acquired.
     pub(crate) need: Option<(NeedKey, Arc<Need>)>,
     pub(crate) node_use: Option<NodeUse>,
+    /// Why the operator keeps the node, or why it failed.
+    pub(crate) node_reason: Option<Arc<str>>,
+    /// It is Creating, and the provider has not accepted that yet.
+    pub(crate) unaccepted: bool,
 }
 
 /// One machine of a scan.
@@ -82,7 +86,17 @@ impl Scanned<'_> {
         let acquired_for = || action.and_then(|action| action.need_key.clone().zip(action.need.clone()));
         let claimed_by = standing.and_then(|standing| standing.claimed_by);
         let need = claimed_by.or_else(acquired_for).filter(|_| machine.state != MachineState::Failed);
-        MachineStanding { since: record.state_since, disposition, until, need, node_use }
+        let reporter = machine.cluster.as_ref().filter(|_| node_use.is_some());
+        let node_reason = reporter.and_then(|of| scanner.placement.reports.reason(of, &machine.id)).cloned();
+        MachineStanding {
+            since: record.state_since,
+            disposition,
+            until,
+            need,
+            node_use,
+            node_reason,
+            unaccepted: record.extra().unaccepted,
+        }
     }
 
     fn of_configured(

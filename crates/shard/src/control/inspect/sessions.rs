@@ -120,6 +120,7 @@ impl SessionView<'_> {
             configured_machines: self.reconcile.is_ready().then(|| count(self.inventory.configured(cluster))),
             reports_nodes: report.is_some(),
             nodes: nodes.into_iter().map(|(name, nodes)| (name.to_owned(), nodes)).collect(),
+            ..SessionRow::default()
         }
     }
 }

@@ -9,6 +9,7 @@ use bigfleet_proto::v1alpha1::{
 };
 use bigfleet_types::{CapacityType, MachineState, NeedKey, UnixNanos};
 
+use crate::cause::Cause;
 use crate::control::handler::handler;
 use crate::control::state::obstacle::Obstacle;
 use crate::control::state::{
@@ -113,7 +114,9 @@ impl StatusView<'_> {
     fn open_breakers(&self, now: UnixNanos) -> impl Iterator<Item = Obstacle> {
         let streaks = self.restrictions.failures.open().map(|(scope, streak)| streak.obstacle(scope));
         let stock_outs = self.restrictions.cooldowns.stock_outs(now).map(|(_, obstacle)| obstacle);
-        self.provider.halted_by(self.ctx, now).into_iter().chain(streaks).chain(stock_outs)
+        // A pause or a dry run must not hide that the provider is down.
+        let halted = self.provider.halted_by(self.ctx, now).filter(|one| one.cause != Cause::ProviderDown);
+        halted.into_iter().chain(self.provider.down(now)).chain(streaks).chain(stock_outs)
     }
 
     /// Why a Need was not getting its machines at the last cycle.
@@ -149,6 +152,7 @@ impl StatusView<'_> {
             shortfalls: self.ctx.metrics.shortfalls.get(),
             held_rollups: count(self.demand.iter().filter(|(_, demand)| demand.guard.held() > 0).count()),
             unreported_clusters: self.ctx.metrics.unreported_clusters.get(),
+            ..FleetTotals::default()
         }
     }
 }

@@ -3,13 +3,17 @@
 use std::collections::BTreeMap;
 
 use bigfleet_engine::Unserved;
+use bigfleet_engine::fleet_policy::{Bounds, Measure, Tally, is_elastic};
 use bigfleet_proto::v1alpha1::{self as wire, PoolCount, ShardSummary};
 use bigfleet_proto::validate::saturating_count;
-use bigfleet_types::{Fingerprint, MachineState, NeedKey, Resources};
+use bigfleet_types::{CapacityType, ClusterId, Fingerprint, MachineState, NeedKey, Resources};
+use itertools::Itertools as _;
 
 use crate::cause::Cause;
+use crate::control::cycle::obstacles::is_limit;
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::offering_of;
+use crate::control::state::ownership::reporting::Escalation;
 use crate::control::state::shortfalls::ProfileDeficit;
 use crate::control::state::{
     BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Provider, Sessions, ShortfallTracker,
@@ -102,20 +106,70 @@ impl SummaryView<'_> {
     /// Implements `Control::is_coordinator_report_due`.
     pub(crate) fn is_coordinator_report_due(&self) -> bool {
         let (ownership, reporting) = (self.ownership, &self.ownership.reporting);
-        let has_shortfalls = self.shortfalls.shortfalls().any(|(key, _)| self.lacks_only_machines(key));
-        reporting.reported != (ownership.durable.0, has_shortfalls)
+        reporting.reported != (ownership.durable.0, self.has_shortfalls())
+            || reporting.has_news
             || (reporting.has_new_acks && ownership.version == ownership.durable.0)
     }
 
-    /// The shortfalls that another shard's machines could fix, each with the minimum size of such a machine.
-    pub(crate) fn shortfalls_to_escalate(&self) -> Vec<(ProfileDeficit, Resources)> {
-        let smallest = self.smallest_unserved_pods();
-        let with_unit = |entry: ProfileDeficit| {
-            let unit =
-                smallest.get(&entry.need.profile.fingerprint()).unwrap_or(&entry.need.min_unit).clone();
-            (entry, unit)
+    pub(crate) fn has_shortfalls(&self) -> bool {
+        self.shortfalls.shortfalls().any(|(key, _)| self.lacks_only_machines(key))
+    }
+
+    /// The shortfalls that another shard's machines could fix.
+    pub(crate) fn shortfalls_to_escalate(&self) -> Vec<Escalation> {
+        let (smallest, policy) = (self.smallest_unserved_pods(), &self.ctx.fleet_policy);
+        // A cluster that may not take every machine has entries of its own.
+        let entries = self.shortfalls.report_by(|key, need| {
+            let (rules, priority) = (policy.rules(&key.cluster), need.profile.priority());
+            let is_restricted =
+                rules.is_some_and(|rules| !rules.limits.is_empty() || rules.capacity_types.is_some());
+            let priority = rules.map_or(priority, |rules| rules.capped(priority));
+            self.lacks_only_machines(key).then_some((priority, is_restricted.then_some(&key.cluster)))
+        });
+        let entries_of = entries.iter().filter_map(|(_, cluster, _)| *cluster).counts();
+        let escalation = |(priority, cluster, entry): (i32, Option<&ClusterId>, ProfileDeficit)| Escalation {
+            unit: smallest.get(&entry.need.profile.fingerprint()).unwrap_or(&entry.need.min_unit).clone(),
+            priority,
+            capacity_types: self.usable_capacity_types(cluster, &entry.deficit),
+            max_machines: cluster.and_then(|cluster| {
+                Some(saturating_count(
+                    self.room_of(cluster, &entry.deficit)?.div_ceil(entries_of[cluster] as u64),
+                ))
+            }),
+            entry,
         };
-        self.shortfalls.report_of(|key| self.lacks_only_machines(key)).into_iter().map(with_unit).collect()
+        let has_room = |one: &Escalation| {
+            one.max_machines != Some(0) && one.capacity_types.as_ref().is_none_or(|types| !types.is_empty())
+        };
+        entries.into_iter().map(escalation).filter(has_room).collect()
+    }
+
+    /// The capacity types that are worth borrowing. `None`: all. A shard that has used up its share of the fleet's
+    /// limits would return an on-demand or spot slot unused, and ask again.
+    fn usable_capacity_types(
+        &self,
+        cluster: Option<&ClusterId>,
+        deficit: &Resources,
+    ) -> Option<Vec<CapacityType>> {
+        let policy = self.ctx.fleet_policy.in_force.as_ref()?;
+        let allowed = cluster.and_then(|cluster| policy.rules(cluster).capacity_types.clone());
+        let fleet =
+            self.inventory.usage().and_then(|usage| room(&policy.fleet_limits, usage.fleet(), deficit));
+        if fleet != Some(0) {
+            return allowed;
+        }
+        let mut types = allowed.unwrap_or_else(|| vec![CapacityType::BareMetal, CapacityType::Reserved]);
+        types.retain(|one| !is_elastic(*one));
+        Some(types)
+    }
+
+    /// How many more machines a cluster's limits allow. `None`: any number.
+    fn room_of(&self, cluster: &ClusterId, deficit: &Resources) -> Option<u64> {
+        room(
+            &self.ctx.fleet_policy.rules(cluster)?.limits,
+            &self.inventory.usage()?.cluster(cluster).all,
+            deficit,
+        )
     }
 
     /// Whether a machine that arrived for the Need could join its cluster now.
@@ -124,6 +178,7 @@ impl SummaryView<'_> {
             && self.provider.outage.is_none()
             && !self.sessions.lacks_operator(self.ctx, &key.cluster)
             && !self.demand.is_replacement(key)
+            && !self.engine.decided().restraints().get(key).is_some_and(is_limit)
             && self.results.obstacle(key).is_none_or(|obstacle| {
                 matches!(
                     obstacle.cause,
@@ -132,6 +187,7 @@ impl SummaryView<'_> {
                         | Cause::SilentClusterProtected
                         | Cause::QuotaExhausted
                         | Cause::NoDomains
+                        | Cause::PolicyLimit
                 )
             })
     }
@@ -156,4 +212,20 @@ impl SummaryView<'_> {
         }
         smallest
     }
+}
+
+/// How many more machines some limits allow, if they are like those that are `held`. `None`: any number.
+fn room(limits: &Bounds, held: &Tally, deficit: &Resources) -> Option<u64> {
+    let machines = held.get(&Measure::Machines);
+    let room = |(measure, limit): (&Measure, &i64)| {
+        let (used, left) = (held.get(measure), limit.saturating_sub(held.get(measure)).max(0));
+        match measure {
+            Measure::Machines => Some(left),
+            Measure::Resource(name) if used == 0 && deficit.get(name.as_str()) == 0 => None,
+            // The first machine shows what one counts.
+            _ if used == 0 => Some(left.min(1)),
+            _ => Some(left / (used / machines.max(1)).max(1)),
+        }
+    };
+    limits.iter().filter_map(room).min().map(i64::unsigned_abs)
 }

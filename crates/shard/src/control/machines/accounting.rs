@@ -1,7 +1,6 @@
 //! Keeps quota usage, the served clusters and the set of departing machines consistent with the inventory.
 
 use bigfleet_types::{ClusterId, MachineId};
-use tracing::warn;
 
 use crate::control::handler::handler;
 use crate::control::state::ownership::quotas::{Quotas, Usage};
@@ -35,13 +34,6 @@ impl OwnershipAccounting<'_> {
         self.ownership.version += 1;
         for id in self.inventory.of(cluster).cloned().collect::<Vec<_>>() {
             self.recharge_quota(&id);
-        }
-        if let Some(owner) = self.ownership.bound_elsewhere.get(cluster) {
-            warn!(
-                %cluster, %owner,
-                "another shard bound machines to this cluster; this shard neither counts nor reclaims them. \
-                 If the cluster has moved here, restart with --adopt-machines-of={owner}"
-            );
         }
     }
 
@@ -108,6 +100,7 @@ impl OwnershipAccounting<'_> {
         let Ownership { state, durable: (_, durable), metrics, .. } = &*self.ownership;
 
         metrics.assignment_revision.set(i64::try_from(durable.assignment.revision).unwrap_or(i64::MAX));
+        metrics.recovering.set(i64::from(durable.extension.recovering));
         metrics.domains.set(count(state.assignment.domain_count()));
         metrics.lent_machines.set(count(state.transfers.lent().len()));
         metrics.borrowed_machines.set(count(state.transfers.borrowed().len()));

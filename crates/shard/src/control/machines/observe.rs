@@ -52,6 +52,7 @@ handler! {
 impl Observer<'_> {
     /// Applies the provider's record of a machine, and finishes the operation that it completes.
     pub(crate) fn adopt(&mut self, now: UnixNanos, reported: &Arc<Machine>) {
+        let reported = &self.ownership.regard(reported);
         let id = &reported.id;
         let is_known = self.inventory.get(id).is_some();
         if other_owner(reported).is_some() || !(is_known || self.ownership.owns(reported)) {
@@ -94,6 +95,11 @@ impl Observer<'_> {
             if let Some((class, promised, delivered)) = delivery {
                 FailureHandler!(self).learn_shape(now, class, &promised, &delivered);
             }
+        }
+        if reported.state == MachineState::Creating && self.inventory.accept_create(id) {
+            // An operator that reports on its nodes is now told that the machine is coming.
+            let cluster = self.inventory.get(id).and_then(Record::notified_cluster);
+            self.effects.needs_cycle |= cluster.is_some_and(|of| self.placement.reports.get(of).is_some());
         }
         self.sync_operation(now, id, before.state, node_had_failed);
         if was_released {

@@ -17,7 +17,7 @@ use crate::control::handler::handler;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::Work;
 use crate::control::state::placement::proposals::{Proposal, ProposalEnd};
-use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Placement, Sessions};
+use crate::control::state::{Context, Effects, Inventory, Placement, Sessions};
 use crate::io::SessionId;
 
 /// How long an operator may take to answer a proposal.
@@ -26,7 +26,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 handler! {
     /// Manages the life cycle of reclaim proposals.
     struct ProposalHandler {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, sessions: Sessions }
+        reads { ctx: Context, inventory: Inventory, sessions: Sessions }
         writes { effects: Effects, placement: Placement }
     }
 }
@@ -114,8 +114,8 @@ impl ProposalHandler<'_> {
     pub(crate) fn on_refused(&mut self, now: UnixNanos, cluster: &ClusterId, id: &MachineId) {
         self.pause_proposals(now, cluster, id);
         let reason = match self.placement.reports.reason(cluster, id) {
-            "" => "the operator keeps the node".to_owned(),
-            reason => reason.to_owned(),
+            None => "the operator keeps the node".to_owned(),
+            Some(reason) => reason.to_string(),
         };
         self.cancel(cluster, id, ProposalEnd::Refused, &reason);
     }

@@ -27,6 +27,10 @@ impl ProtectionHandler<'_> {
     pub(crate) fn start_protection(&mut self, now: UnixNanos) {
         self.restrictions.protection.started = Some(now);
         self.schedule_expiry(now, None);
+        let wait = self.ctx.settings.reconnect_wait;
+        if !wait.is_zero() && !self.ownership.absent.is_empty() {
+            self.effects.timers.set(now.after(wait), Timer::Wake);
+        }
     }
 
     /// Records that a roll-up of the cluster was accepted (`reporting`) or that its session ended.
@@ -40,7 +44,11 @@ impl ProtectionHandler<'_> {
         self.restrictions.protection.silent_since.insert(cluster.clone(), (!reporting).then_some(now));
         self.restrictions.protection.samples.remove(cluster);
         if reporting {
-            OwnershipAccounting!(self).mark_served(cluster);
+            self.ownership.absent.remove(cluster.as_str());
+            // Only a List shows whether the cluster's machines are another shard's.
+            if self.restrictions.protection.started.is_some() {
+                OwnershipAccounting!(self).mark_served(cluster);
+            }
         } else {
             self.restrictions.protection.searches.retain(|_, (_, found)| found.is_some());
             self.schedule_expiry(now, Some(cluster.clone()));

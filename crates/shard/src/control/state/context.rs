@@ -6,6 +6,7 @@ use bigfleet_types::MachineState;
 use prometheus_client::registry::Registry;
 
 use crate::control::state::config::Config;
+use crate::control::state::fleet_policy::PolicyState;
 use crate::control::state::inventory::operation::InFlight;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::settings::Settings;
@@ -28,6 +29,9 @@ pub(crate) struct Context {
     /// Whether the PAUSE file exists.
     pub(crate) pause_file: bool,
     pub(crate) stopping: bool,
+    /// Set while the coordinator takes another process for this shard: the epoch to pass in a restart, or 0 to wait.
+    pub(crate) superseded: Option<i64>,
+    pub(crate) fleet_policy: PolicyState,
 }
 
 impl Context {
@@ -41,6 +45,8 @@ impl Context {
             cycle: 0,
             pause_file: false,
             stopping: false,
+            superseded: None,
+            fleet_policy: PolicyState::default(),
         }
     }
 

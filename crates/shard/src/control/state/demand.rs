@@ -111,6 +111,14 @@ impl Demand {
         }
     }
 
+    /// Removes a cluster's demand, from the engine too.
+    pub(crate) fn forget(&mut self, cluster: &ClusterId, engine: &mut Engine) {
+        let Some(demand) = self.clusters.remove(cluster) else { return };
+        demand.rows.in_force.values().for_each(|row| self.rows.count(&row.need, -1));
+        Arc::make_mut(&mut self.pending).retain(|key, _| key.cluster != *cluster);
+        engine.forget_cluster(cluster);
+    }
+
     pub(crate) fn get(&self, cluster: &ClusterId) -> Option<&ClusterDemand> {
         self.clusters.get(cluster)
     }

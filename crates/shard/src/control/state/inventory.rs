@@ -10,6 +10,7 @@ use std::hash::RandomState;
 use std::sync::Arc;
 
 use bigfleet_engine::Handle;
+use bigfleet_engine::fleet_policy::Usage;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 use hashbrown::HashMap;
 
@@ -41,6 +42,10 @@ struct Indexes {
     unusable: BTreeSet<MachineId>,
     capacity_counts: CapacityCounts,
     gauges: InventoryGauges,
+    /// Kept only while there is a fleet policy.
+    usage: Option<Usage>,
+    /// The machines outside the inventory that `usage` counts against the fleet's limits.
+    lent: Vec<Arc<Machine>>,
 }
 
 impl Inventory {
@@ -80,6 +85,45 @@ impl Inventory {
     /// Counts of machines.
     pub(crate) fn gauges(&self) -> &InventoryGauges {
         &self.indexes.gauges
+    }
+
+    /// What counts against the fleet policy; `None` without one.
+    pub(crate) fn usage(&self) -> Option<&Usage> {
+        self.indexes.usage.as_ref()
+    }
+
+    pub(crate) fn usage_mut(&mut self) -> Option<&mut Usage> {
+        self.indexes.usage.as_mut()
+    }
+
+    /// Starts or stops keeping [`Self::usage`]. Its preemption buckets start empty at `now`.
+    pub(crate) fn keep_usage(&mut self, keep: bool, now: UnixNanos) {
+        if keep == self.indexes.usage.is_some() {
+            return;
+        }
+        self.indexes.lent.clear();
+        self.indexes.usage = keep.then(|| {
+            let mut usage = Usage::default();
+            usage.start_rates(now);
+            self.records.values().for_each(|record| record.count_usage(&mut usage, 1));
+            usage
+        });
+    }
+
+    /// Replaces the lent machines that count against the fleet's limits.
+    pub(crate) fn count_lent(&mut self, lent: Vec<Arc<Machine>>) {
+        let Some(usage) = self.indexes.usage.as_mut().filter(|_| lent != self.indexes.lent) else { return };
+        for (machines, sign) in [(&self.indexes.lent, -1), (&lent, 1)] {
+            for machine in machines {
+                usage.count_host(machine, sign);
+            }
+        }
+        self.indexes.lent = lent;
+    }
+
+    /// The clusters that have machines, by id.
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = &ClusterId> {
+        self.indexes.by_cluster.keys()
     }
 
     /// Writes the gauges.
@@ -157,6 +201,18 @@ impl Inventory {
         record.changed = self.generation;
         self.indexes.count(id, record, 1);
         self.unverified.insert(id.clone());
+    }
+
+    /// Records that the provider has accepted the machine's Create, and returns whether that is news. The machine
+    /// itself is the same, so the generation does not change.
+    pub(crate) fn accept_create(&mut self, id: &MachineId) -> bool {
+        let Some(record) = self.records.get_mut(id).filter(|record| record.extra().unaccepted) else {
+            return false;
+        };
+        self.indexes.gauges.count(record, -1);
+        record.extra_mut().unaccepted = false;
+        self.indexes.gauges.count(record, 1);
+        true
     }
 
     /// Stores the engine's handle of a machine. The generation does not change.
@@ -243,6 +299,9 @@ impl Indexes {
     fn count(&mut self, id: &MachineId, record: &Record, sign: i64) {
         self.gauges.count(record, sign);
         self.capacity_counts.count(record, sign > 0);
+        if let Some(usage) = &mut self.usage {
+            record.count_usage(usage, sign);
+        }
         if record.is_unusable() {
             if sign > 0 {
                 self.unusable.insert(id.clone())

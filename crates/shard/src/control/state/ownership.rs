@@ -1,5 +1,6 @@
 //! The shard's ownership state: in memory, being written, and on disk.
 
+pub(crate) mod clusters;
 pub(crate) mod loans;
 pub(crate) mod quotas;
 pub(crate) mod reporting;
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_engine::Action;
+use bigfleet_proto::v1alpha1::ReportAck;
 use bigfleet_proto::validate::machine::{OwnIds, other_owner};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
 
@@ -45,6 +47,14 @@ pub(crate) struct Ownership {
     pub(crate) needs_whole_list: bool,
     /// For clusters with machines that another shard bound: that shard.
     pub(crate) bound_elsewhere: BTreeMap<ClusterId, Arc<str>>,
+    /// Clusters that were moved here and whose machines the next whole List brings.
+    pub(crate) arriving: BTreeSet<ClusterId>,
+    /// The clusters of the stored state that have not reported to this process.
+    pub(crate) absent: BTreeSet<String>,
+    /// When the session of each cluster was last refused.
+    pub(crate) refused: BTreeMap<ClusterId, UnixNanos>,
+    /// The answer that ends a recovery. It is applied after a List, which describes the machines that it names.
+    pub(crate) recovery: Option<ReportAck>,
     pub(crate) quotas: Quotas,
     pub(crate) loans: LoanTimers,
     pub(crate) reporting: Reporting,
@@ -67,6 +77,10 @@ impl Default for Ownership {
             returning: BTreeMap::new(),
             needs_whole_list: false,
             bound_elsewhere: BTreeMap::new(),
+            arriving: BTreeSet::new(),
+            absent: BTreeSet::new(),
+            refused: BTreeMap::new(),
+            recovery: None,
             quotas: Quotas::default(),
             loans: LoanTimers::default(),
             reporting: Reporting::default(),
@@ -84,12 +98,15 @@ impl Ownership {
     /// Whether the machine belongs in the inventory. That includes bound machines without an owner, which
     /// [`Self::serves`] protects until their cluster reports here.
     pub(crate) fn owns(&self, machine: &Machine) -> bool {
-        if machine.cluster.is_some() { other_owner(machine).is_none() } else { self.owns_unbound(machine) }
+        match &machine.cluster {
+            Some(cluster) => other_owner(machine).is_none() && !self.has_given_up(cluster),
+            None => self.owns_unbound(machine),
+        }
     }
 
-    /// Whether the cluster has reported to this shard, before a restart too.
+    /// Whether the cluster has reported to this shard, before a restart too, or was moved here.
     pub(crate) fn serves(&self, cluster: &ClusterId) -> bool {
-        self.own_ids.is_none() || self.state.clusters.contains(cluster.as_str())
+        self.own_ids.is_none() || self.state.clusters.contains(cluster.as_str()) || self.has_adopted(cluster)
     }
 
     pub(crate) fn coordinator_term(&self) -> i64 {
@@ -128,6 +145,11 @@ impl Ownership {
 
     /// Why the shard has no machines at all, if that is for lack of domains.
     pub(crate) fn lack_of_domains(&self, now: UnixNanos) -> Option<Obstacle> {
+        if self.state.extension.recovering {
+            let message = "this shard started with an empty data directory, and uses no free machine until the \
+                           coordinator has sent its assignments; check that it reaches the coordinator";
+            return Some(Obstacle::new(Cause::NoDomains, message, now));
+        }
         let message = "this shard has no domain, so it owns no free machine; assign one with `bigfleet ctl assign-domain`";
         let assignment = &self.state.assignment;
         (assignment.restricted && assignment.domain_count() == 0)

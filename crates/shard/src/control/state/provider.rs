@@ -25,9 +25,13 @@ pub(crate) struct Provider {
 }
 
 impl Provider {
-    /// Whether new actions are blocked: paused, stopping, dry run or fenced.
+    /// Whether new actions are blocked: paused, stopping, dry run, fenced or superseded.
     pub(crate) fn is_halted(&self, ctx: &Context) -> bool {
-        ctx.is_paused() || ctx.stopping || ctx.config.dry_run || self.fence.is_latched()
+        ctx.is_paused()
+            || ctx.stopping
+            || ctx.config.dry_run
+            || self.fence.is_latched()
+            || ctx.superseded.is_some()
     }
 
     /// The obstacle that keeps every action from starting or from reaching the provider.
@@ -36,6 +40,10 @@ impl Provider {
             Some(Obstacle::new(Cause::Paused, "paused", now))
         } else if ctx.config.dry_run {
             Some(Obstacle::new(Cause::DryRun, "dry run", now))
+        } else if ctx.superseded.is_some() {
+            let message = "another process reports to the coordinator with this shard's --id; this one acts again \
+                           once the other has stopped";
+            Some(Obstacle::new(Cause::Fenced, message, now))
         } else if self.fence.is_latched() {
             let message = format!(
                 "the provider has fenced this shard as an outdated process; restart the shard{}",
@@ -43,13 +51,14 @@ impl Provider {
             );
             Some(Obstacle::new(Cause::Fenced, message, now))
         } else {
-            let open = || {
-                self.breaker
-                    .is_open()
-                    .then(|| Obstacle::new(Cause::ProviderDown, "the provider does not answer", now))
-            };
-            self.outage.clone().or_else(open)
+            self.down(now)
         }
+    }
+
+    /// Why calls do not reach the provider.
+    pub(crate) fn down(&self, now: UnixNanos) -> Option<Obstacle> {
+        let open = || Obstacle::new(Cause::ProviderDown, "the provider does not answer", now);
+        self.outage.clone().or_else(|| self.breaker.is_open().then(open))
     }
 
     /// Records whether a call reached the provider. Returns whether an outage began or ended.

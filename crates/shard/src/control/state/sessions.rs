@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_types::{ClusterId, UnixNanos};
 
 use crate::control::state::context::Context;
+use crate::control::state::ownership::clusters::Refusal;
 use crate::io::SessionId;
 
 /// A position in an operator's stream. Roll-ups take longer through the shell than answers, so the order of
@@ -32,6 +33,8 @@ pub(crate) struct Sessions {
 
     /// For each disconnected cluster, when its session ended and whether its metric series have been removed.
     pub(crate) gone: BTreeMap<ClusterId, (UnixNanos, bool)>,
+    /// Why a session was refused, until the shell takes it.
+    pub(crate) refusals: BTreeMap<SessionId, Refusal>,
 }
 
 impl Sessions {

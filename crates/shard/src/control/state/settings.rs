@@ -25,6 +25,9 @@ pub struct Settings {
     pub release_failed_after: Option<Duration>,
     /// How long a new host is Idle before its first Configure.
     pub configure_delay: Duration,
+    /// How long after the first List no action starts while a cluster of the stored state has not reported.
+    /// Otherwise the first cluster to reconnect takes the Idle machines of the others, and is then preempted.
+    pub reconnect_wait: Duration,
     /// Overrides [`Config::stuck`](crate::control::Config::stuck) by capacity type and transitional state. A
     /// default entry is ignored if the general limit for its state is not the default.
     pub stuck_after_by_type: BTreeMap<(CapacityType, MachineState), Duration>,
@@ -40,6 +43,7 @@ impl Default for Settings {
             max_failed_hosts: 10,
             release_failed_after: Some(Duration::from_secs(120)),
             configure_delay: Duration::ZERO,
+            reconnect_wait: Duration::ZERO,
             stuck_after_by_type: [
                 (MachineState::Creating, 6),
                 (MachineState::Configuring, 1),

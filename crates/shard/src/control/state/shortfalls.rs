@@ -74,24 +74,28 @@ impl ShortfallTracker {
     /// The shortfalls by profile: the most important first, of these the oldest, then by fingerprint; at most
     /// 100.
     pub(crate) fn report(&self) -> Vec<ProfileDeficit> {
-        self.report_of(|_| true)
+        let all = self.report_by(|_, need| Some((need.profile.priority(), ())));
+        all.into_iter().map(|(_, (), entry)| entry).collect()
     }
 
-    /// [`Self::report`] of some Needs only.
-    pub(crate) fn report_of(&self, include: impl Fn(&NeedKey) -> bool) -> Vec<ProfileDeficit> {
-        let mut profiles: BTreeMap<Fingerprint, ProfileDeficit> = BTreeMap::new();
-        for (key, entry) in self.shortfalls.iter().filter(|(key, _)| include(key)) {
-            let reported = profiles.entry(key.fingerprint).or_insert_with(|| ProfileDeficit {
-                need: entry.need.clone(),
-                deficit: Resources::EMPTY,
-                age: 0,
+    /// [`Self::report`] of the Needs for which `classify` gives a priority and a group. Groups are not summed together.
+    pub(crate) fn report_by<'a, G: Ord>(
+        &'a self,
+        classify: impl Fn(&'a NeedKey, &Need) -> Option<(i32, G)>,
+    ) -> Vec<(i32, G, ProfileDeficit)> {
+        let mut profiles: BTreeMap<(Fingerprint, i32, G), ProfileDeficit> = BTreeMap::new();
+        for (key, entry) in &self.shortfalls {
+            let Some((priority, group)) = classify(key, &entry.need) else { continue };
+            let reported = profiles.entry((key.fingerprint, priority, group)).or_insert_with(|| {
+                ProfileDeficit { need: entry.need.clone(), deficit: Resources::EMPTY, age: 0 }
             });
             reported.deficit = reported.deficit.add(&entry.deficit);
             reported.age = reported.age.max(entry.age);
         }
-        let mut report: Vec<ProfileDeficit> = profiles.into_values().collect();
+        let mut report: Vec<_> =
+            profiles.into_iter().map(|((_, priority, group), entry)| (priority, group, entry)).collect();
         // Profiles came by fingerprint, and this sort keeps that order among equals.
-        report.sort_by_key(|reported| Reverse((reported.need.profile.priority(), reported.age)));
+        report.sort_by_key(|(priority, _, reported)| Reverse((*priority, reported.age)));
         report.truncate(REPORTED);
         report
     }

@@ -4,13 +4,10 @@ use std::collections::BTreeSet;
 
 use bigfleet_types::ClusterId;
 
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, OTHER_CLUSTERS};
 
 /// The most clusters that have their own series.
 const MAX_CLUSTERS: usize = 500;
-
-/// The label value that all further clusters share. It cannot be a cluster id, because it contains a space.
-pub(crate) const OTHERS: &str = "other clusters";
 
 /// The clusters that have series of their own: the first to send a roll-up.
 #[derive(Debug, Default)]
@@ -27,7 +24,7 @@ impl ClusterSeries {
             drop(metrics.rollups_rejected.get_or_create(&cluster_labels(cluster.as_str())));
             drop(metrics.rollup_quarantined.get_or_create(&cluster_labels(cluster.as_str())));
             if self.0.len() == MAX_CLUSTERS {
-                drop(metrics.rollups_rejected.get_or_create(&cluster_labels(OTHERS)));
+                drop(metrics.rollups_rejected.get_or_create(&cluster_labels(OTHER_CLUSTERS)));
             }
         }
         self.has(cluster)

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_types::{CapacityType, MachineState, PenaltyBucket, StampedPenalty};
+use bigfleet_types::{CapacityType, ClusterId, MachineState, PenaltyBucket, StampedPenalty};
 
 use crate::control::state::inventory::record::Record;
 use crate::convert::dollars;
 use crate::metrics::Metrics;
+use crate::published::Bills;
 
 /// Label values of penalty buckets; index 0 is a machine or row without one.
 pub(crate) const BUCKETS: [&str; 28] = [
@@ -47,6 +48,8 @@ type GaugeKey = (MachineState, CapacityType, usize);
 pub(crate) struct InventoryGauges {
     pub(crate) machines: BTreeMap<GaugeKey, i64>,
     pub(crate) price: BTreeMap<(MachineState, CapacityType), i128>,
+    /// The number and the price of the billed machines, by cluster.
+    billed: BTreeMap<Option<ClusterId>, (i64, i128)>,
     risk: BTreeMap<CapacityType, i128>,
     failed: BTreeMap<&'static str, i64>,
     stuck: BTreeMap<&'static str, i64>,
@@ -71,7 +74,17 @@ impl InventoryGauges {
         let penalty = machine.attribution.interruption;
         let weight = i128::from(sign);
         *self.machines.entry((state, capacity, bucket(penalty))).or_default() += sign;
-        *self.price.entry((state, capacity)).or_default() += weight * i128::from(machine.price.nano());
+        // Until the provider accepts a Create, the machine is still only a slot there.
+        let priced_as = if record.is_billed() { state } else { MachineState::Speculative };
+        *self.price.entry((priced_as, capacity)).or_default() += weight * i128::from(machine.price.nano());
+        if record.is_billed() {
+            let (machines, price) = self.billed.entry(machine.cluster.clone()).or_default();
+            *machines += sign;
+            *price += weight * i128::from(machine.price.nano());
+            if *machines == 0 {
+                self.billed.remove(&machine.cluster);
+            }
+        }
         if let (true, Some(StampedPenalty::Finite(dollars))) = (state.is_bound(), penalty) {
             let probability = i128::from(machine.interruption_probability.nano());
             let risk = i128::from(dollars.nano()) * probability / 1_000_000_000;
@@ -97,6 +110,14 @@ impl InventoryGauges {
             self.awaiting_repair += sign;
         }
         self.changed = true;
+    }
+
+    pub(crate) fn bills(&self) -> Bills {
+        let clusters = self.billed.iter().filter_map(|(id, (_, price))| Some((id.clone()?, dollars(*price))));
+        Bills {
+            clusters: clusters.collect(),
+            idle: dollars(self.billed.get(&None).map_or(0, |(_, price)| *price)),
+        }
     }
 
     /// Machines in a state.

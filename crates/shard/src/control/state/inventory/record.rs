@@ -3,6 +3,7 @@
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use bigfleet_engine::fleet_policy::Usage;
 use bigfleet_engine::{Handle, Purpose};
 use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos};
 
@@ -36,6 +37,8 @@ pub(crate) struct Record {
 pub(crate) struct Extra {
     /// Creating machines: for which Need.
     pub(crate) created_for: Option<NeedKey>,
+    /// Creating machines: the provider is not known to have accepted the Create.
+    pub(crate) unaccepted: bool,
     /// Idle machines: the cluster that it was created for.
     pub(crate) meant_for: Option<ClusterId>,
     /// Draining machines: why.
@@ -130,11 +133,21 @@ impl Record {
         self.machine.state
     }
 
+    /// Whether the provider has a host for it, or has accepted to create one.
+    pub(crate) fn is_billed(&self) -> bool {
+        self.state() != MachineState::Speculative && !self.extra().unaccepted
+    }
+
     /// The cluster whose operator receives this machine's state: the one that it is bound to or was created
     /// for.
     pub(crate) fn notified_cluster(&self) -> Option<&ClusterId> {
         let created_for = self.extra().created_for.as_ref().map(|key| &key.cluster);
         self.machine.cluster.as_ref().or(created_for).or(self.extra().meant_for.as_ref())
+    }
+
+    /// Adds it to (`sign` 1) or takes it from (`sign` -1) the usage of a fleet policy.
+    pub(crate) fn count_usage(&self, usage: &mut Usage, sign: i64) {
+        usage.count(&self.machine, &self.extra().created_for, &self.extra().purpose, sign);
     }
 
     pub(crate) fn offering(&self) -> Offering {
@@ -161,6 +174,7 @@ impl Record {
         extra.stuck = false;
         extra.withheld = false;
         if state != MachineState::Creating {
+            extra.unaccepted = false;
             let key = extra.created_for.take();
             let is_created = state == MachineState::Idle;
             extra.meant_for = key.map(|key| key.cluster).filter(|_| is_created);

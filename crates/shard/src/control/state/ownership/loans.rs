@@ -1,8 +1,9 @@
 //! The timers of transfers between shards.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{Machine, UnixNanos};
 
 /// The clocks of transfers. A restart starts them again, which only delays a return.
 #[derive(Debug, Default)]
@@ -12,4 +13,6 @@ pub(crate) struct LoanTimers {
     /// By borrowed machine.
     pub(crate) unused_since: BTreeMap<String, UnixNanos>,
     pub(crate) reviewed: Option<UnixNanos>,
+    /// The lent machines as they were when they were lent or, after a restart, first listed.
+    pub(crate) lent: BTreeMap<String, Arc<Machine>>,
 }

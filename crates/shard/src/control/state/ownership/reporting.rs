@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::{self as wire, InstructAck};
 use bigfleet_proto::validate::saturating_count;
-use bigfleet_types::{Fingerprint, Machine, Profile, Resources, UnixNanos};
+use bigfleet_types::{CapacityType, Fingerprint, Machine, Profile, Resources, UnixNanos, keys};
 
 use crate::control::state::shortfalls::ProfileDeficit;
 
@@ -21,6 +21,8 @@ pub(crate) struct Reporting {
     pub(crate) acks: BTreeMap<String, (u64, InstructAck)>,
     /// An acknowledgement was added since the last report.
     pub(crate) has_new_acks: bool,
+    /// Something other than the stored state has changed that a move waits for.
+    pub(crate) has_news: bool,
     /// The cluster ids that the leader has.
     pub(crate) known_clusters: Vec<String>,
     pub(crate) wants_assignment: bool,
@@ -36,6 +38,18 @@ pub(crate) struct Sent {
     pub(crate) clusters: Vec<String>,
 }
 
+/// A shortfall that other shards are asked to meet, within the fleet policy.
+#[derive(Debug)]
+pub(crate) struct Escalation {
+    pub(crate) entry: ProfileDeficit,
+    /// The minimum size of a machine.
+    pub(crate) unit: Resources,
+    /// What its priority counts as between clusters.
+    pub(crate) priority: i32,
+    pub(crate) capacity_types: Option<Vec<CapacityType>>,
+    pub(crate) max_machines: Option<i32>,
+}
+
 impl Reporting {
     /// Records that a borrowed machine is returned unused. If it matched a shortfall, that shortfall's
     /// description is incomplete, and another drain would evict pods for nothing.
@@ -47,18 +61,25 @@ impl Reporting {
         }
     }
 
-    pub(crate) fn shortfall(&self, entry: &ProfileDeficit, unit: &Resources) -> wire::Shortfall {
+    pub(crate) fn shortfall(&self, escalation: &Escalation) -> wire::Shortfall {
+        let Escalation { entry, unit, priority, capacity_types, max_machines } = escalation;
         let profile = &entry.need.profile;
         // Without a unit the coordinator orders no drain. A selector cannot express a spread.
         let may_drain =
             profile.spread().is_empty() && !self.returned_unused.contains_key(&profile.fingerprint());
+        let allowed_types = capacity_types.as_ref().map(|types| wire::NodeSelectorRequirement {
+            key: keys::CAPACITY_TYPE.to_owned(),
+            operator: wire::node_selector_requirement::Operator::In.into(),
+            values: types.iter().filter_map(|kind| kind.label()).map(str::to_owned).collect(),
+        });
         wire::Shortfall {
-            requirements: profile.requirements().iter().map(Into::into).collect(),
+            requirements: profile.requirements().iter().map(Into::into).chain(allowed_types).collect(),
             deficit: Some((&entry.deficit).into()),
-            priority: profile.priority(),
+            priority: *priority,
             age_cycles: saturating_count(entry.age),
             interruption_penalty_bucket: wire::PenaltyBucket::from(profile.interruption()).into(),
             min_unit: may_drain.then(|| unit.into()),
+            max_machines: *max_machines,
         }
     }
 }

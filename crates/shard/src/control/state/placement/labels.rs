@@ -9,9 +9,6 @@ use bigfleet_types::{Machine, MachineState};
 
 use crate::control::state::inventory::Inventory;
 
-/// The most values that an answer lists for one key.
-const MAX_VALUES: usize = 1024;
-
 /// For each tracked key, how many machines that are not Failed have each value.
 #[derive(Debug, Default)]
 pub(crate) struct LabelIndex {
@@ -58,7 +55,7 @@ impl LabelIndex {
     /// The values of a tracked key, sorted.
     pub(crate) fn values(&self, key: &str) -> LabelValues {
         let values = self.keys.get(key).into_iter().flat_map(BTreeMap::keys);
-        LabelValues { key: key.to_owned(), values: values.take(MAX_VALUES).cloned().collect() }
+        crate::frames::label_values(key, values.map(String::as_str))
     }
 }
 

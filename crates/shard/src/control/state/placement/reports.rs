@@ -89,9 +89,9 @@ impl Reports {
         known.report.usage.nodes.get(id).map(|usage| usage.node_use)
     }
 
-    /// The operator's reason for the use of a machine; empty when it gives none.
-    pub(crate) fn reason(&self, cluster: &ClusterId, id: &MachineId) -> &str {
-        self.clusters.get(cluster).and_then(|known| known.report.reasons.get(id)).map_or("", |reason| reason)
+    /// The operator's reason for the use of a machine, if it gives one.
+    pub(crate) fn reason(&self, cluster: &ClusterId, id: &MachineId) -> Option<&Arc<str>> {
+        self.clusters.get(cluster)?.report.reasons.get(id)
     }
 
     /// Whether the report in force has an entry about the machine, whether or not it applies.

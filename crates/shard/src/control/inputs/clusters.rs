@@ -1,0 +1,89 @@
+//! Stops serving the clusters that are another shard's.
+
+use bigfleet_proto::validate::machine::other_owner;
+use bigfleet_types::{ClusterId, UnixNanos};
+
+use crate::control::handler::handler;
+use crate::control::inputs::sessions::SessionHandler;
+use crate::control::machines::accounting::OwnershipAccounting;
+use crate::control::machines::engine_sync::EngineSync;
+use crate::control::state::sessions::Position;
+use crate::control::state::{
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
+};
+use crate::convert::count;
+
+handler! {
+    /// Applies the ownership of clusters to sessions and demand.
+    struct ClusterHandler {
+        reads { ctx: Context, reconcile: Reconcile }
+        writes {
+            effects: Effects,
+            inventory: Inventory,
+            engine: BufferedEngine,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            tombstones: Tombstones,
+            placement: Placement,
+            operators: Operators,
+            provider: Provider,
+            dispatch: Dispatch,
+            demand: Demand,
+            sent: SentCaches,
+        }
+    }
+}
+
+impl ClusterHandler<'_> {
+    /// Ends the session of a cluster that this shard may not serve, and forgets its demand.
+    pub(crate) fn expel(&mut self, now: UnixNanos, cluster: &ClusterId) {
+        if let Some((session, refusal)) = self.sessions.of(cluster).zip(self.ownership.refusal(cluster)) {
+            SessionHandler!(self).on_closed(now, session);
+            SessionHandler!(self).refuse(now, session, cluster, refusal);
+        }
+        self.sessions.gone.remove(cluster);
+        self.restrictions.protection.silent_since.remove(cluster);
+        self.placement.reports.accept(cluster, None, Position::default());
+        self.demand.forget(cluster, self.engine.flushed());
+        self.demand.series.forget(cluster, &self.ctx.metrics);
+        // Queued actions may be for that demand.
+        self.dispatch.queue.clear();
+        self.effects.needs_cycle = true;
+    }
+
+    /// Decides about the clusters that connected before the first List.
+    pub(crate) fn admit_early_clusters(&mut self, now: UnixNanos) {
+        let connected = self.sessions.clusters().map(|(cluster, _)| cluster);
+        let early: Vec<ClusterId> = connected.chain(self.demand.clusters.keys()).cloned().collect();
+        for cluster in &early {
+            if self.ownership.refusal(cluster).is_some() {
+                self.expel(now, cluster);
+            } else if self.restrictions.protection.silent_since.contains_key(cluster)
+                && !self.ownership.serves(cluster)
+            {
+                OwnershipAccounting!(self).mark_served(cluster);
+                EngineSync!(self).refresh_cluster(now, cluster);
+            }
+        }
+    }
+
+    /// After a List: ends the refusals whose reason is gone.
+    pub(crate) fn review_refusals(&mut self, now: UnixNanos, was_whole: bool) {
+        let ownership = &mut *self.ownership;
+        if was_whole && !ownership.needs_whole_list {
+            ownership.arriving.clear();
+        }
+        // Nothing else removes an entry when the other shard releases its last machine of a cluster.
+        if ownership.refused.keys().any(|cluster| ownership.state.was_moved_here(cluster.as_str()).is_none())
+        {
+            ownership.bound_elsewhere.clear();
+            let foreign =
+                self.reconcile.lists.known.machines().filter(|machine| other_owner(machine).is_some());
+            foreign.for_each(|machine| ownership.skip(machine));
+        }
+        ownership.expire_refusals(now);
+        ownership.metrics.refused_clusters.set(count(ownership.refused.len()));
+    }
+}

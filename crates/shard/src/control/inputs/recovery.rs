@@ -1,0 +1,66 @@
+//! Rebuilds the stored state of a shard that started without any, from the coordinator's answer.
+
+use bigfleet_proto::v1alpha1::OpenTransfer;
+use bigfleet_proto::v1alpha1::open_transfer::Role;
+use bigfleet_types::{ClusterId, MachineId, UnixNanos};
+use tracing::info;
+
+use crate::control::handler::handler;
+use crate::control::state::{Ownership, Reconcile};
+use crate::ownership::{Lending, LentMachine, Stage, State, quota_region};
+
+handler! {
+    /// Ends a recovery.
+    struct RecoveryHandler {
+        reads { reconcile: Reconcile }
+        writes { ownership: Ownership }
+    }
+}
+
+impl RecoveryHandler<'_> {
+    /// Call it after a List. If it edits the ownership state, it returns the previous state.
+    pub(crate) fn finish_recovery(&mut self, now: UnixNanos) -> Option<State> {
+        let answer = self.ownership.recovery.take()?;
+        let (before, set) = (self.ownership.state.clone(), answer.assignment.as_ref()?);
+        let state = &mut self.ownership.state;
+        state.assign(state.assignment.replaced_by(set));
+        state.extension.recovering = false;
+        answer.restored_transfers.iter().for_each(|transfer| self.restore(transfer));
+        // Their machines count against the quota before their operators are back.
+        let served = answer.cluster_owners.iter().filter(|owner| owner.generation == 0);
+        for cluster in served.filter_map(|owner| ClusterId::parse(&owner.cluster_id).ok()) {
+            if self.ownership.refusal(&cluster).is_some() {
+                self.ownership.note_refused(now, &cluster);
+            } else {
+                self.ownership.state.clusters.insert(cluster.to_string());
+            }
+        }
+        info!(
+            transfers = answer.restored_transfers.len(),
+            "received the first assignment from the coordinator"
+        );
+        Some(before)
+    }
+
+    fn restore(&mut self, transfer: &OpenTransfer) {
+        let OpenTransfer { transfer_id: id, peer_shard_id: peer, machine_ids, .. } = transfer;
+        let state = &mut self.ownership.state;
+        if transfer.role() == Role::Recipient {
+            return state.transfers.borrow(id, peer, machine_ids);
+        }
+        let mut stage = Stage::Lent;
+        let lent = |id: &String| {
+            let machine = self.reconcile.lists.known.get(&MachineId::trusted(id.as_str()));
+            let domain = machine.and_then(|machine| state.assignment.domain_of(machine));
+            // Without its domain, the loss of that domain would not recall the machine.
+            if domain.is_none() {
+                stage = Stage::Recalled;
+            }
+            let quota_region = machine.and_then(|machine| quota_region(machine)).map(str::to_owned);
+            let domain = domain.map(|(key, value)| (key.to_owned(), value.to_owned()));
+            (id.clone(), LentMachine { domain, quota_region })
+        };
+        let machines = machine_ids.iter().map(lent).collect();
+        state.transfers.lend(id, Lending { to: peer.clone(), stage, machines });
+    }
+}

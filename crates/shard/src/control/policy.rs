@@ -1,0 +1,78 @@
+//! The entry points of [`Control`] that change the fleet policy.
+
+use std::sync::Arc;
+
+use bigfleet_decide::policy::PolicyFile;
+use bigfleet_engine::fleet_policy::FleetPolicy;
+use bigfleet_proto::v1alpha1::PolicyStatus;
+use bigfleet_types::UnixNanos;
+use tracing::{error, info, warn};
+
+use crate::audit::POLICY_KIND;
+use crate::control::driver::Control;
+use crate::io::{AuditRecord, Output};
+
+impl Control {
+    /// Sets, replaces or removes the fleet policy. It releases no machine, and started actions continue.
+    pub fn set_fleet_policy(&mut self, now: UnixNanos, policy: Option<Arc<FleetPolicy>>) {
+        self.inventory.keep_usage(policy.is_some(), now);
+        self.engine.flushed().set_fleet_policy(policy.clone());
+        self.ctx.fleet_policy.in_force = policy;
+        // They were decided under the previous policy.
+        self.dispatch.queue.clear();
+        self.effects.needs_cycle = true;
+    }
+
+    /// Applies and audits a new content of the policy file, given with its SHA-256. After an error, the last valid
+    /// policy stays in force.
+    pub(crate) fn policy_file_read(
+        &mut self,
+        now: UnixNanos,
+        file: String,
+        read: Result<(String, PolicyFile), String>,
+    ) {
+        self.ctx.safety_metrics.policy_file_invalid.set(i64::from(read.is_err()));
+        let (outcome, detail) = match read {
+            Ok((sha256, policy)) => {
+                let settings = &self.ownership.settings;
+                let (id, has_coordinator) = (settings.id.as_str(), settings.report_interval.is_some());
+                let lacks_share = policy.lacks_share(id, has_coordinator);
+                info!(file, sha256, "fleet policy loaded");
+                if lacks_share {
+                    warn!(
+                        file,
+                        "this shard buys nothing, because the fleet policy has no entry fleet.shares.{id}"
+                    );
+                }
+                let detail = format!("{file} has SHA-256 {sha256}");
+                self.set_fleet_policy(now, Some(policy.for_shard(id, has_coordinator)));
+                self.ctx.fleet_policy.file = PolicyStatus {
+                    file,
+                    sha256,
+                    loaded_unix_nanos: now.0,
+                    is_limited: policy.is_limited(),
+                    lacks_share,
+                    ..PolicyStatus::default()
+                };
+                ("success", detail)
+            }
+            Err(problem) => {
+                error!("cannot reload the fleet policy: {problem}; the last valid one stays in force");
+                self.ctx.fleet_policy.file.error.clone_from(&problem);
+                ("invalid", problem)
+            }
+        };
+        self.effects.outputs.push_back(Output::Audit(Box::new(AuditRecord {
+            cycle: self.ctx.cycle,
+            decided_cycle: self.ctx.cycle,
+            kind: POLICY_KIND,
+            machine: String::new(),
+            cluster: String::new(),
+            reason: "policy_file",
+            grace_seconds: 0,
+            outcome,
+            detail,
+            operation_id: String::new(),
+        })));
+    }
+}

@@ -1,0 +1,99 @@
+//! What a shard tells operators about machines and decisions. `what-if` sends the same messages without a shard.
+
+use std::collections::BTreeMap;
+
+use bigfleet_engine::{Packing, Placed, UnitPacking, Unserved};
+use bigfleet_proto::v1alpha1::unit_verdict::Reason;
+use bigfleet_proto::v1alpha1::{LabelValues, MachineComing, NodeStateUpdate, RowVerdict, UnitVerdict};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, keys};
+
+use crate::convert::count;
+
+/// The most values that an answer lists for one label.
+const MAX_VALUES: usize = 1024;
+
+/// The verdict on a row's pods, without a note. `machine` looks up the machines that are coming.
+pub fn row_verdict<'a>(packing: &Packing, machine: impl Fn(&MachineId) -> Option<&'a Machine>) -> RowVerdict {
+    let coming = |placed: &Placed| {
+        let machine = machine(&placed.machine);
+        MachineComing {
+            machine_id: placed.machine.to_string(),
+            pods: count(placed.pods),
+            instance_type: machine.map(|machine| machine.instance_type.to_string()).unwrap_or_default(),
+            zone: machine.map(|machine| machine.zone.to_string()).unwrap_or_default(),
+            preempted: placed.preempted,
+        }
+    };
+    let unit = |packing: &UnitPacking| UnitVerdict {
+        unit: Some((&packing.unit).into()),
+        unserved: count(packing.unserved),
+        reason: reason(packing.reason).0.into(),
+        machines: packing.machines.iter().map(coming).collect(),
+        largest: packing.largest.to_strings(),
+    };
+    RowVerdict {
+        profile_fingerprint: packing.key.fingerprint.to_string(),
+        group: packing.key.group.as_str().to_owned(),
+        units: packing.units.iter().map(unit).collect(),
+        note: String::new(),
+    }
+}
+
+/// The reason on the wire, and its position in [`crate::metrics::UNSERVED_REASONS`].
+pub(crate) fn reason(unserved: Option<Unserved>) -> (Reason, usize) {
+    match unserved {
+        Some(Unserved::NoMatchingMachine) => (Reason::NoMatchingMachine, 0),
+        Some(Unserved::TooLarge) => (Reason::TooLarge, 1),
+        Some(Unserved::NoDomain) => (Reason::NoDomain, 3),
+        // Only replacement rows have a cost limit, and those are not counted.
+        Some(Unserved::TooExpensive) => (Reason::TooExpensive, 2),
+        Some(_) => (Reason::OutOfCapacity, 2),
+        None => (Reason::Unspecified, 2),
+    }
+}
+
+/// The answer about one label, from its sorted and distinct values in the fleet.
+pub fn label_values<'a>(key: &str, values: impl IntoIterator<Item = &'a str>) -> LabelValues {
+    LabelValues {
+        key: key.to_owned(),
+        values: values.into_iter().take(MAX_VALUES).map(str::to_owned).collect(),
+    }
+}
+
+/// The labels of the machine's node. They include every attribute that requirements match, or the scheduler
+/// would reject a node that was acquired for the pod. The kubelet sets the hostname.
+#[must_use]
+pub fn node_labels(machine: &Machine) -> BTreeMap<String, String> {
+    let mut labels: BTreeMap<String, String> =
+        machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
+    for &key in keys::OF_FIELDS {
+        if let Some(value) = machine.attribute(key) {
+            labels.insert(key.to_owned(), value.to_owned());
+        }
+    }
+    labels
+}
+
+/// The coalescing key of a machine's state updates.
+pub(crate) fn node_key(id: &MachineId) -> String {
+    format!("node:{id}")
+}
+
+/// Tells a cluster's operator that a machine is in `state`.
+#[must_use]
+pub fn node_update(cluster: &ClusterId, machine: &Machine, state: MachineState) -> NodeStateUpdate {
+    let failed = state == MachineState::Failed;
+    NodeStateUpdate {
+        supersedes_key: node_key(&machine.id),
+        machine_id: machine.id.to_string(),
+        cluster_id: cluster.to_string(),
+        state: i32::from(state.number()),
+        provider_id: machine.host.as_ref().map(|host| host.reference.to_string()).unwrap_or_default(),
+        last_error: if failed { machine.last_error.to_string() } else { String::new() },
+        labels: node_labels(machine),
+        resources: Some(machine.capacity().into()),
+        price_per_hour: machine.price.dollars(),
+        interruption_probability: machine.interruption_probability.value(),
+        ..NodeStateUpdate::default()
+    }
+}
