@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bigfleet_decide::policy::PolicyFile;
 use bigfleet_types::{CapacityType, ClusterId, Machine, NanoDollars};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -54,16 +55,25 @@ pub enum Change {
         /// Their new priority.
         to: i32,
     },
+    /// The fleet policy is set or replaced.
+    SetPolicy {
+        /// The content of a `bigfleet.policy/v1` file.
+        policy: String,
+    },
 }
 
 impl Change {
-    /// `notes` gets what the prediction leaves out of the change.
-    pub(crate) fn apply(&self, world: &mut World, notes: &mut Vec<String>) -> Result<(), String> {
+    /// `index` is its position among the changes. `notes` gets what the prediction leaves out of it.
+    pub(crate) fn apply(
+        &self,
+        index: usize,
+        world: &mut World,
+        notes: &mut Vec<String>,
+    ) -> Result<(), String> {
         match self {
             Self::AddManifest { cluster, manifest } => {
-                let workloads = manifest::read(manifest, notes)?;
-                let cluster = cluster_named(world, cluster)?;
-                workloads.into_iter().for_each(|workload| cluster.add(workload));
+                let manifest = manifest::read(manifest, &index.to_string(), notes)?;
+                cluster_named(world, cluster)?.add(manifest)?;
             }
             Self::LoseZone { zone } => {
                 require("zone", zone, world.machines().map(|machine| &*machine.zone))?;
@@ -80,20 +90,30 @@ impl Change {
                     .map_err(|problem| format!("in this cluster, {problem}"))?;
                 cluster.set_priority(*from, *to);
             }
-        }
-        if world.has_estimated_pods() && !notes.iter().any(|note| note == ESTIMATED) {
-            notes.push(ESTIMATED.to_owned());
+            Self::SetPolicy { policy } => set_policy(world, policy, notes)?,
         }
         Ok(())
     }
 }
 
-const ESTIMATED: &str = "the shard does not know which pod runs on which node, so the free room on existing nodes is \
-                         estimated from each cluster's total requests";
-
 fn cluster_named<'a>(world: &'a mut World, name: &str) -> Result<&'a mut Cluster, String> {
     require("cluster", name, world.cluster_ids().map(ClusterId::as_str))?;
     Ok(world.cluster(&ClusterId::trusted(name)))
+}
+
+fn set_policy(world: &mut World, text: &str, notes: &mut Vec<String>) -> Result<(), String> {
+    let file = PolicyFile::parse("the policy", text.as_bytes()).map_err(|error| error.to_string())?;
+    let policy = file.for_saved_fleet(world.shard.as_deref())?;
+    let known: BTreeSet<&ClusterId> = world.cluster_ids().collect();
+    let unknown =
+        Vec::from_iter(policy.clusters.keys().filter(|id| !known.contains(id)).map(ClusterId::as_str));
+    if !unknown.is_empty() {
+        let (count, first) = (unknown.len(), unknown[..unknown.len().min(OFFERED)].join(", "));
+        notes
+            .push(format!("the policy has rules for clusters that are not in this fleet ({count}): {first}"));
+    }
+    world.fleet_policy = Some(policy);
+    Ok(())
 }
 
 fn lose_spot(world: &mut World, instance_type: Option<&str>) -> Result<(), String> {

@@ -1,267 +1,251 @@
-//! A model of one cluster's operator and scheduler: which pods are pending, and what it reports about its nodes.
+//! One cluster: what the export says of it, and an operator once it has pods that need a node.
 //!
-//! A shard knows each row's total requests and its pending pods, but not where the others run. The model divides the
-//! total into equal pods and spreads them over the busy nodes. Plain rows need no model: their demand is the total.
+//! The operator sees the export's nodes with their estimated free room, and may put pods there. It scales down only the
+//! nodes that join later, because it does not know the pods of the others.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_engine::{Engine, matches};
-use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, Unit, UnitDemand};
-use bigfleet_types::{ClusterId, Group, Machine, MachineId, Need, Profile, Resources, UnixNanos};
+use bigfleet_engine::Engine;
+use bigfleet_operator::placement::{Observation, Owner, PodSpec};
+use bigfleet_proto::validate::rollup::RowKey;
+use bigfleet_types::placement::{NodeReport, NodeUsage};
+use bigfleet_types::{ClusterId, Machine, MachineId, Need, UnixNanos};
 
-use crate::manifest::Workload;
-use crate::node::{Node, RowKey, is_same_shape};
+use crate::manifest::Manifest;
+use crate::operator::Operator;
+use crate::saved::{EXISTING_NODE, Saved, may_use_existing_nodes};
+use crate::workload::MAX_PODS;
 
-/// The most running pods that a row is divided into.
-const MAX_PODS_OF_ROW: i64 = 1_000_000;
+/// The most steps for which new nodes wait for the operator and the engine to agree.
+const MAX_BOOT_STEPS: usize = 4;
 
-#[derive(Debug, Clone)]
-struct Row {
-    need: Need,
-    /// The pending pods of a row that is served by whole pods.
-    pending: Option<UnitDemand>,
-}
-
-#[derive(Debug, Default)]
 pub(crate) struct Cluster {
-    rows: BTreeMap<RowKey, Row>,
-    /// Rows that the engine has to forget.
-    removed: Vec<RowKey>,
-    /// The instance types of its node report; `None` for a cluster that sends none.
-    report: Option<NodeReport>,
-    nodes: BTreeMap<MachineId, Node>,
-    /// Whether the running pods have been spread over the nodes. That is done only for clusters that a change touches.
-    pub(crate) has_estimate: bool,
+    id: ClusterId,
+    pub(crate) saved: Saved,
+    /// What changes have added, until the first step.
+    added: Manifest,
+    /// Machines whose nodes are about to appear, and for how many steps they have waited.
+    joined: Vec<Arc<Machine>>,
+    boot_steps: usize,
+    pub(crate) operator: Option<Box<Operator>>,
+    /// Whether machines of one instance type may differ, so that the size of one says nothing about the next.
+    pub(crate) has_mixed_types: bool,
+    /// The rows that the engine has.
+    sent: BTreeSet<RowKey>,
     /// Whether the engine has yet to learn of a change.
     pub(crate) is_changed: bool,
 }
 
-fn row_key(need: &Need) -> RowKey {
-    (need.profile.fingerprint(), need.group.clone())
-}
-
-fn total(unit: &Unit) -> Resources {
-    unit.resources.scale(i64::try_from(unit.count).unwrap_or(i64::MAX))
-}
-
-impl Row {
-    fn add_pending(&mut self, unit: Unit) {
-        let units = &mut self.pending.get_or_insert_default().units;
-        match units.iter_mut().find(|known| is_same_shape(known, &unit)) {
-            Some(known) => known.count += unit.count,
-            None => units.push(unit),
+impl Cluster {
+    pub(crate) fn new(id: ClusterId) -> Self {
+        let (saved, added, joined, boot_steps, sent) = Default::default();
+        Self {
+            id,
+            saved,
+            added,
+            joined,
+            boot_steps,
+            operator: None,
+            has_mixed_types: false,
+            sent,
+            is_changed: true,
         }
     }
 
-    /// The fewest equal pods that request what runs, and are no larger than the largest pod.
-    fn running(&self) -> Option<Unit> {
-        let pending = self.pending.as_ref()?.units.iter().map(total);
-        let running = pending.fold(self.need.aggregate.clone(), |rest, pods| rest.saturating_sub(&pods));
-        let pods = running.iter().map(|(name, amount)| {
-            let largest = self.need.min_unit.get(name.as_str());
-            if largest > 0 { (amount - 1) / largest + 1 } else { 1 }
-        });
-        let pods = pods.max()?.clamp(1, MAX_PODS_OF_ROW);
-        let size =
-            Resources::from_amounts(running.iter().map(|(name, amount)| (name.clone(), amount / pods)));
-        Some(Unit::new(size, pods.unsigned_abs(), 0))
-    }
-}
-
-impl Cluster {
-    /// Rows with equal keys are added up.
-    pub(crate) fn add_row(&mut self, need: Need, pending: Option<UnitDemand>) {
-        self.is_changed = true;
-        let Some(known) = self.rows.get_mut(&row_key(&need)) else {
-            self.rows.insert(row_key(&need), Row { need, pending });
-            return;
-        };
-        known.need.aggregate = known.need.aggregate.add(&need.aggregate);
-        known.need.min_unit = known.need.min_unit.max(&need.min_unit);
-        pending.into_iter().flat_map(|pending| pending.units).for_each(|unit| known.add_pending(unit));
-    }
-
-    pub(crate) fn set_report(
-        &mut self,
-        report: &NodeReport,
-        machine: impl Fn(&MachineId) -> Option<Arc<Machine>>,
-    ) {
-        let overhead = self.overhead();
-        let node = |(id, usage): (&MachineId, &NodeUsage)| {
-            Some((id.clone(), Node::new(machine(id)?, *usage, report, &overhead)))
-        };
-        self.nodes = report.nodes.iter().filter_map(node).collect();
-        let mut types = NodeReport::default();
-        types.types.clone_from(&report.types);
-        (self.report, self.is_changed) = (Some(types), true);
-    }
-
-    /// What DaemonSets request. Only rows with pending pods state it.
-    fn overhead(&self) -> Resources {
-        let stated = self.rows.values().flat_map(|row| &row.pending);
-        stated.fold(Resources::EMPTY, |most, pending| most.max(&pending.overhead))
+    fn reports_nodes(&self) -> bool {
+        self.saved.types.is_some()
     }
 
     pub(crate) fn priorities(&self) -> impl Iterator<Item = i32> {
-        self.rows.values().map(|row| row.need.profile.priority())
+        let saved = self.saved.rows.values().map(|row| row.need.profile.priority());
+        saved.chain(self.added.workloads.iter().map(|workload| workload.spec.priority))
     }
 
     pub(crate) fn node_use(&self, id: &MachineId) -> Option<NodeUsage> {
-        self.nodes.get(id).map(|node| node.usage)
+        let reported = || self.operator.as_ref()?.report.usage.nodes.get(id).copied();
+        self.saved.nodes.get(id).map(|node| node.usage).or_else(reported)
     }
 
-    pub(crate) fn add(&mut self, Workload { pod, replicas, max_per_machine }: Workload) {
-        let unit = Unit::new(pod.min_unit.clone(), replicas, max_per_machine);
-        let need = Need { aggregate: total(&unit), ..pod };
-        if self.report.is_none() {
-            return self.add_row(need, None);
+    /// Only before the first step.
+    pub(crate) fn add(&mut self, Manifest { workloads, objects }: Manifest) -> Result<(), String> {
+        if !self.reports_nodes() {
+            for workload in workloads {
+                let total = workload.total().map_err(|problem| format!("{}: {problem}", workload.name))?;
+                total.into_iter().for_each(|need| self.saved.add_row(need, None));
+            }
+            return Ok(());
         }
-        self.estimate();
-        // As the operator names the rows that it serves by whole pods.
-        let group =
-            if need.group.is_none() { "pods".to_owned() } else { format!("pods/{}", need.group.as_str()) };
-        let need = Need { group: Group::new(&group), ..need };
-        let (key, mut pending) = (row_key(&need), UnitDemand::default());
-        pending.overhead = self.overhead();
-        self.add_row(need, Some(pending));
-        self.schedule(&key, unit, true);
+        self.added.workloads.extend(workloads);
+        self.added.objects.extend(objects);
+        match self.added.workloads.iter().map(|workload| workload.replicas).sum() {
+            0..=MAX_PODS => Ok(()),
+            pods => {
+                Err(format!("the manifests add {pods} pods to one cluster; at most {MAX_PODS} are simulated"))
+            }
+        }
     }
 
+    /// Only before the first step.
     pub(crate) fn set_priority(&mut self, from: i32, to: i32) {
-        self.estimate();
-        let moved = Vec::from_iter(self.rows.extract_if(.., |_, row| row.need.profile.priority() == from));
-        let mut renamed = BTreeMap::new();
-        for (key, Row { need, pending }) in moved {
-            let old = &need.profile;
-            let (requirements, spread) = (old.requirements().to_vec(), old.spread().to_vec());
-            let profile =
-                Arc::new(Profile::new(requirements, spread, to, old.interruption(), old.reclamation()));
-            let need = Need { profile, arrival: None, ..need };
-            renamed.insert(key.clone(), row_key(&need));
-            self.add_row(need, pending);
-            self.removed.push(key);
-        }
-        for node in self.nodes.values_mut() {
-            node.pods.iter_mut().for_each(|(key, _)| *key = renamed.get(key).unwrap_or(key).clone());
-            let priorities =
-                node.pods.iter().filter_map(|(key, _)| Some(self.rows.get(key)?.need.profile.priority()));
-            let highest = priorities.max().unwrap_or(to);
-            if node.usage.priority == from || highest > node.usage.priority && !node.pods.is_empty() {
-                node.usage.priority = highest;
-            }
-        }
-    }
-
-    /// Spreads the running pods over the busy nodes. A node holds a pod of the priority that it reports, and none above.
-    fn estimate(&mut self) {
-        if self.report.is_none() || std::mem::replace(&mut self.has_estimate, true) {
-            return;
-        }
-        let mut rows =
-            Vec::from_iter(self.rows.iter().filter_map(|(key, row)| Some((key, row, row.running()?))));
-        rows.sort_by_key(|(_, row, unit)| Reverse((row.need.profile.priority(), unit.resources.get("cpu"))));
-        for (key, row, unit) in rows {
-            let profile = &row.need.profile;
-            let suits = |node: &&mut Node| {
-                matches!(node.usage.node_use, NodeUse::Busy | NodeUse::Movable)
-                    && node.usage.priority >= profile.priority()
-                    && matches(profile, &node.machine)
-            };
-            let mut nodes: Vec<&mut Node> = self.nodes.values_mut().filter(suits).collect();
-            let rank = |node: &Node| {
-                let room = node.room_for(key, &unit);
-                (room > 0, node.pods.is_empty() && node.usage.priority == profile.priority(), room)
-            };
-            let mut emptiest = BinaryHeap::from_iter(
-                nodes.iter().zip(0..).map(|(node, at)| (rank(node), Reverse::<usize>(at))),
-            );
-            // Pods that find no room run on nodes that are not BigFleet's.
-            for _ in 0..unit.count {
-                let Some(((true, ..), Reverse(at))) = emptiest.pop() else { break };
-                nodes[at].hold(key, &unit, 1);
-                emptiest.push((rank(nodes[at]), Reverse(at)));
-            }
-        }
-    }
-
-    /// Binds pods to nodes that have room. With `may_wait`, the others become pending.
-    fn schedule(&mut self, key: &RowKey, mut unit: Unit, may_wait: bool) {
-        let Some(row) = self.rows.get_mut(key) else { return };
-        let profile = &row.need.profile;
-        // Where gangs and spread pods may go depends on the other pods, so the engine plans for them.
-        let is_free = profile.same().is_none() && profile.spread().is_empty();
-        let nodes =
-            self.nodes.values_mut().filter(|node| node.is_schedulable() && matches(profile, &node.machine));
-        for node in nodes.take_while(|_| is_free) {
-            let count = node.room_for(key, &unit).min(unit.count);
-            if count > 0 {
-                node.bind(key, profile, &unit, count);
-                unit.count -= count;
-            }
-            if unit.count == 0 {
-                return;
-            }
-        }
-        if may_wait {
-            row.add_pending(unit);
-        }
-    }
-
-    /// Removes nodes. Pods of a node that was reclaimed are known to fit elsewhere; others may become pending.
-    pub(crate) fn remove_nodes(&mut self, ids: &[MachineId], were_reclaimed: bool) {
-        if !ids.iter().any(|id| self.nodes.contains_key(id)) {
-            return;
-        }
-        if ids.iter().filter_map(|id| self.nodes.get(id)).any(|node| node.usage.node_use != NodeUse::Empty) {
-            self.estimate();
-        }
-        let mut pods =
-            Vec::from_iter(ids.iter().filter_map(|id| self.nodes.remove(id)).flat_map(|node| node.pods));
-        pods.sort_by_key(|(key, _)| Reverse(self.rows.get(key).map(|row| row.need.profile.priority())));
-        pods.into_iter().for_each(|(key, unit)| self.schedule(&key, unit, !were_reclaimed));
-        self.is_changed = true;
+        self.saved.set_priority(from, to);
+        let added = self.added.workloads.iter_mut().filter(|workload| workload.spec.priority == from);
+        added.for_each(|workload| workload.set_priority(to));
     }
 
     /// Adds the node of a machine that has joined, if the cluster reports on its nodes.
     pub(crate) fn add_node(&mut self, machine: &Arc<Machine>) {
-        if let Some(report) = self.report.as_ref().filter(|_| !self.nodes.contains_key(&machine.id)) {
-            let node = Node::new(machine.clone(), NodeUsage::new(NodeUse::Empty), report, &self.overhead());
-            self.nodes.insert(machine.id.clone(), node);
-            self.is_changed = true;
+        if self.reports_nodes() && !self.saved.nodes.contains_key(&machine.id) {
+            self.joined.push(machine.clone());
         }
     }
 
-    /// Binds pending pods to the node that the engine planned for them, if it has joined.
-    pub(crate) fn bind_planned(&mut self, key: &RowKey, unit: &Unit, id: &MachineId, count: u64) {
-        if !self.nodes.contains_key(id) {
-            return;
-        }
-        // The estimate counts every pod that is not pending as running on the earlier nodes.
-        self.estimate();
-        let (Some(row), Some(node)) = (self.rows.get_mut(key), self.nodes.get_mut(id)) else { return };
-        let Some(units) = row.pending.as_mut().map(|pending| &mut pending.units) else { return };
-        let Some(pending) = units.iter_mut().find(|known| is_same_shape(known, unit) && known.count >= count)
-        else {
-            return;
+    /// Removes a node that is lost or preempted. Its pods need another.
+    pub(crate) fn lose_node(&mut self, machine: &Machine) {
+        self.saved.lose_node(&machine.id);
+        self.forget_node(machine);
+    }
+
+    /// Removes a node that was offered for scale-down. Returns `false` if it stays, because its pods no longer fit elsewhere.
+    pub(crate) fn reclaim_node(&mut self, machine: &Machine) -> bool {
+        self.is_changed = true;
+        let is_empty = match &mut self.operator {
+            Some(operator) if !self.saved.nodes.contains_key(&machine.id) => {
+                operator.drain(machine.id.as_str())
+            }
+            _ => self.saved.reclaim_node(&machine.id),
         };
-        pending.count -= count;
-        units.retain(|unit| unit.count > 0);
-        node.bind(key, &row.need.profile, unit, count);
+        if is_empty {
+            self.forget_node(machine);
+        }
+        self.record_bindings();
+        is_empty
+    }
+
+    fn forget_node(&mut self, machine: &Machine) {
+        self.joined.retain(|other| other.id != machine.id);
+        self.operator.iter_mut().for_each(|operator| operator.remove_node(machine));
         self.is_changed = true;
     }
 
-    /// Sends the engine a roll-up.
-    pub(crate) fn report_to(&mut self, engine: &mut Engine, id: &ClusterId, now: UnixNanos) {
-        let rows =
-            self.rows.values().map(|row| (Arc::new(row.need.clone()), row.pending.clone().map(Arc::new)));
-        self.removed.retain(|key| !self.rows.contains_key(key));
-        engine.apply_rows(id.clone(), rows.collect(), &std::mem::take(&mut self.removed), now);
-        if let Some(mut report) = self.report.clone() {
-            report.nodes = self.nodes.iter().map(|(id, node)| (id.clone(), node.usage)).collect();
-            engine.apply_report(id.clone(), Some(Arc::new(report)));
+    fn has_news(&self) -> bool {
+        !(self.added.workloads.is_empty() && self.added.objects.is_empty() && self.joined.is_empty())
+            || self.saved.has_waiting_pods()
+    }
+
+    pub(crate) fn is_at_rest(&self) -> bool {
+        !self.is_changed
+            && self.joined.is_empty()
+            && self.operator.as_ref().is_none_or(|operator| !operator.is_awake())
+    }
+
+    /// Hands the operator what has happened, and lets it work for one interval.
+    ///
+    /// # Errors
+    /// As [`Operator::step`].
+    pub(crate) fn step(&mut self) -> Result<(), String> {
+        // A real machine takes far longer to boot than a roll-up takes to be answered. Pods that needed another answer,
+        // such as the fleet's zones, must not find the first nodes before their own machines are chosen.
+        let is_negotiating = self.operator.as_ref().is_some_and(|operator| operator.is_negotiating());
+        let waits = is_negotiating && !self.joined.is_empty() && self.boot_steps < MAX_BOOT_STEPS;
+        self.boot_steps = if waits { self.boot_steps + 1 } else { 0 };
+        let booting = if waits { std::mem::take(&mut self.joined) } else { Vec::new() };
+        // Whatever brings news also changes the cluster or adds a node.
+        if (self.is_changed || !self.joined.is_empty()) && (self.operator.is_some() || self.has_news()) {
+            self.inform_operator();
+        }
+        self.joined = booting;
+        if let Some(operator) = self.operator.as_mut().filter(|operator| operator.is_awake()) {
+            self.is_changed |= operator.step()?;
+            self.record_bindings();
+        }
+        Ok(())
+    }
+
+    fn inform_operator(&mut self) {
+        let Self { id, saved, added, joined, operator, .. } = self;
+        let operator = operator.get_or_insert_with(|| Box::new(start_operator(id, saved)));
+        let Manifest { workloads, objects } = std::mem::take(added);
+        // Even a full node is a domain for the spread of an added pod.
+        let needs_all_nodes = !workloads.is_empty();
+        if needs_all_nodes {
+            saved.estimate();
+        }
+        for mut object in objects {
+            if let Observation::DaemonSet(_, Some(spec)) = &mut object {
+                may_use_existing_nodes(spec);
+            }
+            operator.observe(object);
+        }
+        let displaced = saved.take_displaced();
+        for node in saved.nodes.values_mut().filter(|node| node.is_schedulable()) {
+            let is_due = match &node.shown {
+                Some(shown) => *shown != node.free,
+                None => needs_all_nodes || displaced.iter().any(|pods| node.room(&pods.spec.requests) > 0),
+            };
+            if is_due {
+                operator.put_node(&node.machine, node.free.clone(), Some(EXISTING_NODE));
+                node.shown = Some(node.free.clone());
+            }
+        }
+        for machine in std::mem::take(joined) {
+            let (allocatable, overhead) = saved.size(&machine);
+            operator.join(&machine, allocatable, overhead);
+        }
+        for mut workload in workloads {
+            may_use_existing_nodes(&mut workload.spec);
+            operator.add_workload(workload);
+        }
+        displaced.into_iter().chain(saved.take_pending()).for_each(|pods| operator.add_workload(pods));
+    }
+
+    fn record_bindings(&mut self) {
+        for (name, pod) in self.operator.iter_mut().flat_map(|operator| operator.take_bindings()) {
+            if let Some(node) = self.saved.nodes.get_mut(&MachineId::trusted(&*name)) {
+                node.bind(&pod);
+                self.is_changed = true;
+            }
+        }
+    }
+
+    /// Sends the engine the export's rows and nodes together with the operator's.
+    pub(crate) fn report_to(&mut self, engine: &mut Engine, now: UnixNanos) {
+        let saved = self.saved.rows.iter();
+        let mut rows = BTreeMap::from_iter(saved.map(|(key, row)| {
+            (key.clone(), (Arc::new(row.need.clone()), row.pending.clone().map(Arc::new)))
+        }));
+        for (key, row) in self.operator.iter().flat_map(|operator| &operator.rows) {
+            let mut need = Need::clone(&row.need);
+            if let Some((known, _)) = rows.get(key) {
+                (need.aggregate, need.arrival) = (need.aggregate.add(&known.aggregate), known.arrival);
+            }
+            rows.insert(key.clone(), (Arc::new(need), row.demand().cloned()));
+        }
+        let before = std::mem::replace(&mut self.sent, rows.keys().cloned().collect());
+        let removed = Vec::from_iter(before.into_iter().filter(|key| !rows.contains_key(key)));
+        engine.apply_rows(self.id.clone(), rows.into_values().collect(), &removed, now);
+        if let Some(types) = &self.saved.types {
+            let mut report = NodeReport::default();
+            report.types.clone_from(types);
+            report.nodes = self.saved.nodes.iter().map(|(id, node)| (id.clone(), node.usage)).collect();
+            if let Some(live) = self.operator.as_ref().map(|operator| &operator.report.usage) {
+                report.nodes.extend(live.nodes.clone());
+                report.types.extend(live.types.clone().into_iter().filter(|_| !self.has_mixed_types));
+            }
+            engine.apply_report(self.id.clone(), Some(Arc::new(report)));
         }
         self.is_changed = false;
     }
+}
+
+/// The DaemonSets of the export become one, which runs on every new node.
+fn start_operator(id: &ClusterId, saved: &Saved) -> Operator {
+    let mut operator = Operator::start(id.clone());
+    if !saved.overhead.is_empty() {
+        let (mut spec, mut owner) = (PodSpec::default(), Owner::default());
+        (owner.uid, owner.kind) = ("saved".into(), "DaemonSet".to_owned());
+        (spec.requests, spec.owner) = (saved.overhead.clone(), Some(owner));
+        operator.observe(Observation::DaemonSet("saved".into(), Some(Arc::new(spec))));
+    }
+    operator
 }

@@ -1,14 +1,18 @@
 //! What would BigFleet do if something changed?
 //!
-//! [`predict`] runs the production engine on a saved fleet twice, with and without the changes, until it decides nothing
-//! more. It reports the difference. Providers are assumed to do at once whatever they are asked. Nothing here talks to a
-//! fleet.
+//! [`predict`] runs the production engine and operator on a saved fleet twice, with and without the changes, until they
+//! decide nothing more. It reports the difference. [`savings`] uses the same loop to price the pods of a cluster that does
+//! not run BigFleet. Providers are assumed to do at once whatever they are asked. Nothing here talks to a fleet.
 
 mod change;
 mod cluster;
 mod manifest;
-mod node;
+mod objects;
+mod operator;
 mod report;
+mod saved;
+pub mod savings;
+mod workload;
 mod world;
 
 use std::time::Instant;
@@ -43,9 +47,12 @@ pub enum Error {
     /// The engine still acted after the most decisions that are simulated.
     #[error("the fleet did not come to rest in {0} decisions; please report this with the exported file")]
     Restless(usize),
+    /// The demand is above a limit.
+    #[error("{0}")]
+    TooLarge(String),
 }
 
-/// Applies all `changes` at the moment of `state`. The `deadline` is checked between decisions.
+/// Applies all `changes` at the moment of `state`. The `deadline` is checked between the steps of the engine and the operators.
 ///
 /// # Errors
 /// Every variant of [`Error`].
@@ -55,7 +62,7 @@ pub fn predict(state: &State, changes: &[Change], deadline: Option<Instant>) -> 
     }
     let (mut changed, mut notes) = (World::new(state), Vec::new());
     for (index, change) in changes.iter().enumerate() {
-        change.apply(&mut changed, &mut notes).map_err(|problem| Error::Change { index, problem })?;
+        change.apply(index, &mut changed, &mut notes).map_err(|problem| Error::Change { index, problem })?;
     }
     let with = changed.run_to_rest(deadline)?;
     let without = World::new(state).run_to_rest(deadline)?;

@@ -1,193 +1,188 @@
-//! The demand of a Kubernetes manifest, computed by the pod controller's and the operator's own code.
+//! Expands a manifest into the pods that the API server and the controllers would create.
 
-use std::collections::BTreeMap;
+mod admission;
+mod controllers;
+mod quota;
+mod storage;
 
-use bigfleet_input::Limits;
-use bigfleet_kubernetes::crd::{CapacityRequest, convert};
-use bigfleet_kubernetes::pods::facts::Facts;
-use bigfleet_kubernetes::pods::penalties::Defaults;
-use bigfleet_operator::aggregate::Aggregate;
-use bigfleet_types::{Need, keys};
-use k8s_openapi::api::core::v1::{Pod, PodSpec};
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-/// The most pods of all workloads together: Kubernetes' documented limit for one cluster.
-const MAX_PODS: u64 = 150_000;
-const SYSTEM_CLASSES: [(&str, i32); 2] =
-    [("system-cluster-critical", 2_000_000_000), ("system-node-critical", 2_000_001_000)];
+use bigfleet_input::{Limits, Node, Refused};
+use bigfleet_kubernetes::observe;
+use bigfleet_operator::placement::Observation;
+use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetSpec};
+use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
 
-/// Equal pods.
-#[derive(Debug)]
-pub(crate) struct Workload {
-    /// The demand of one of them.
-    pub(crate) pod: Need,
-    pub(crate) replicas: u64,
-    /// 0 for no limit.
-    pub(crate) max_per_machine: u32,
+use self::admission::Admission;
+use self::controllers::{Autoscaler, Controller, Key};
+use self::quota::Quotas;
+use self::storage::Storage;
+use crate::objects;
+use crate::workload::{MAX_PODS, Workload};
+
+/// The pods of a StatefulSet differ, so each is a workload of its own, up to this many. Above it they are equal.
+const MAX_DISTINCT: u64 = 500;
+/// Objects that are named as left out; the others are counted.
+const MAX_LEFT_OUT: usize = 10;
+
+/// What a manifest adds to a cluster.
+#[derive(Debug, Default)]
+pub(crate) struct Manifest {
+    pub(crate) workloads: Vec<Workload>,
+    /// DaemonSets, namespaces and storage.
+    pub(crate) objects: Vec<Observation>,
 }
 
-/// The PriorityClasses of a manifest. The empty name stands for the global default.
-type Classes<'a> = BTreeMap<&'a str, i32>;
+#[derive(Default)]
+struct Reader {
+    /// Of two objects with one name the later wins, as with `kubectl apply`.
+    controllers: BTreeMap<Key, Controller>,
+    autoscalers: Vec<Autoscaler>,
+    admission: Admission,
+    quotas: Quotas,
+    storage: Storage,
+    namespaces: BTreeMap<String, Namespace>,
+    left_out: Vec<String>,
+    /// The number of objects so far.
+    position: usize,
+    manifest: Manifest,
+}
 
-/// `notes` gets what is left out or approximated.
-pub(crate) fn read(text: &str, notes: &mut Vec<String>) -> Result<Vec<Workload>, String> {
+/// `notes` gets what is left out or assumed. `uid_prefix` must differ between the manifests of one cluster.
+pub(crate) fn read(text: &str, uid_prefix: &str, notes: &mut Vec<String>) -> Result<Manifest, String> {
     if text.len() > Limits::MANIFEST.file_bytes {
         return Err(format!("the manifest has {} bytes; keep only its workloads, at most 1 MiB", text.len()));
     }
-    let documents = bigfleet_input::manifests(text, Limits::MANIFEST)
+    let mut reader = Reader::default();
+    objects::each(text, Limits::MANIFEST, |kind, node| reader.read(kind, node))
         .map_err(|error| format!("in the manifest, {error}"))?;
-    let objects: Vec<&Value> = documents.iter().flat_map(items).collect();
-    let classes = priority_classes(&objects)?;
-    let mut workloads = Vec::new();
-    for object in objects {
-        let kind = object["kind"].as_str().ok_or("an object of the manifest has no kind")?;
-        let name = format!("{kind} {}", object["metadata"]["name"].as_str().unwrap_or("without a name"));
-        let mut note = |text: &str| notes.push(format!("{name}: {text}"));
-        let workload =
-            workload(object, kind, &classes, &mut note).map_err(|problem| format!("{name}: {problem}"))?;
-        workloads.extend(workload);
+    if reader.controllers.is_empty() {
+        return Err("the manifest has no workload; add a Deployment, StatefulSet, Job or Pod".to_owned());
     }
-    match workloads.iter().map(|workload| workload.replicas).fold(0, u64::saturating_add) {
-        0 => Err("the manifest has no pod with resource requests; add a Deployment, StatefulSet, Job or Pod whose \
-                  containers have resources.requests"
-            .to_owned()),
-        1..=MAX_PODS => Ok(workloads),
-        pods => Err(format!("the manifest has {pods} pods; at most {MAX_PODS} are simulated")),
-    }
-}
-
-fn items(document: &Value) -> &[Value] {
-    match (document["kind"].as_str(), &document["items"]) {
-        (Some(kind), Value::Array(items)) if kind.ends_with("List") => items,
-        _ if document.is_null() => &[],
-        _ => std::slice::from_ref(document),
-    }
-}
-
-fn priority_classes<'a>(objects: &[&'a Value]) -> Result<Classes<'a>, String> {
-    let mut classes = Classes::from(SYSTEM_CLASSES);
-    for class in objects.iter().filter(|object| object["kind"] == "PriorityClass") {
-        let name = class["metadata"]["name"].as_str().ok_or("a PriorityClass has no name")?;
-        let value = class["value"].as_i64().and_then(|value| i32::try_from(value).ok());
-        let value = value.ok_or_else(|| format!("PriorityClass {name}: value must be a 32-bit integer"))?;
-        classes.insert(name, value);
-        classes.extend((class["globalDefault"] == true).then_some(("", value)));
-    }
-    Ok(classes)
-}
-
-/// An object's pod template, and how many pods run at once.
-fn template<'a>(object: &'a Value, kind: &str) -> Result<Option<(&'a Value, u64)>, String> {
-    let count = |spec: &Value, field: &str, default: u64| match &spec[field] {
-        Value::Null => Ok(default),
-        value => {
-            value.as_u64().ok_or_else(|| format!("{field} is {value}; give a whole number of 0 or more"))
-        }
-    };
-    let job = |spec: &'a Value| {
-        Ok(Some((
-            &spec["template"],
-            count(spec, "parallelism", 1)?.min(count(spec, "completions", u64::MAX)?),
-        )))
-    };
-    let spec = &object["spec"];
-    match kind {
-        "Pod" => Ok(Some((object, 1))),
-        "Deployment" | "StatefulSet" | "ReplicaSet" | "ReplicationController" => {
-            Ok(Some((&spec["template"], count(spec, "replicas", 1)?)))
-        }
-        "Job" => job(spec),
-        "CronJob" => job(&spec["jobTemplate"]["spec"]),
-        _ => Ok(None),
-    }
-}
-
-fn workload(
-    object: &Value,
-    kind: &str,
-    classes: &Classes<'_>,
-    note: &mut impl FnMut(&str),
-) -> Result<Option<Workload>, String> {
-    let Some((template, replicas)) = template(object, kind)? else {
-        if kind != "PriorityClass" {
-            note("left out, because this kind asks for no machine");
-        }
-        return Ok(None);
-    };
-    let mut pod = serde_json::json!({ "metadata": template["metadata"], "spec": template["spec"] });
-    quote_quantities(&mut pod["spec"]);
-    let mut pod: Pod =
-        serde_json::from_value(pod).map_err(|error| format!("its pod template is invalid: {error}"))?;
-    let spec = pod.spec.as_mut().ok_or("it has no pod template")?;
-    spec.priority = Some(spec.priority.map_or_else(|| priority(spec, classes), Ok)?);
-    let max_per_machine = u32::from(is_one_per_node(spec, note));
-    let namespace = object["metadata"]["namespace"].as_str().unwrap_or("default");
-    let meta = &mut pod.metadata;
-    (meta.name, meta.uid, meta.namespace) = (Some("pod".into()), Some("pod".into()), Some(namespace.into()));
-    let Some(pod) = demand(&pod, note)? else {
-        note("left out, because its pods request no resources");
-        return Ok(None);
-    };
-    Ok((replicas > 0).then_some(Workload { pod, replicas, max_per_machine }))
-}
-
-/// `cpu: 2` is a quantity too.
-fn quote_quantities(value: &mut Value) {
-    match value {
-        Value::Array(items) => items.iter_mut().for_each(quote_quantities),
-        Value::Object(members) => {
-            for (name, member) in members {
-                match member.as_object_mut().filter(|_| matches!(&**name, "requests" | "limits" | "overhead"))
-                {
-                    Some(amounts) => {
-                        let numbers = amounts.values_mut().filter(|amount| amount.is_number());
-                        numbers.for_each(|amount| *amount = amount.to_string().into());
-                    }
-                    None => quote_quantities(member),
-                }
-            }
-        }
-        _ => {}
-    }
-}
-
-fn priority(spec: &PodSpec, classes: &Classes<'_>) -> Result<i32, String> {
-    let name = spec.priority_class_name.as_deref().unwrap_or_default();
-    classes.get(name).copied().or(name.is_empty().then_some(0)).ok_or_else(|| {
-        format!("the value of PriorityClass {name:?} is not known here; add that object to the manifest")
+    reader.expand(uid_prefix, notes).map_err(|(position, refused)| {
+        // Reading again up to the object gives the error its line.
+        let mut positions = 0..;
+        let located =
+            objects::each(text, Limits::MANIFEST, |_, _| match positions.next() == Some(position) {
+                true => Err(refused.clone()),
+                false => Ok(()),
+            });
+        format!("in the manifest, {}", located.err().unwrap_or_else(|| refused.into()))
     })
 }
 
-/// Host ports and anti-affinity by host allow one pod on each node.
-fn is_one_per_node(spec: &PodSpec, note: &mut impl FnMut(&str)) -> bool {
-    let anti_affinity = spec.affinity.iter().flat_map(|affinity| &affinity.pod_anti_affinity);
-    let terms =
-        anti_affinity.flat_map(|rules| &rules.required_during_scheduling_ignored_during_execution).flatten();
-    let (by_host, wider): (Vec<_>, Vec<_>) = terms.partition(|term| term.topology_key == keys::HOSTNAME);
-    if !wider.is_empty() {
-        note("anti-affinity across zones or racks is not simulated");
+impl Reader {
+    fn read(&mut self, kind: &str, node: Node<'_>) -> Result<(), Refused> {
+        match kind {
+            "HorizontalPodAutoscaler" => self.autoscalers.push(node.deserialize()?),
+            "LimitRange" => self.admission.add_limit_range(node.deserialize()?)?,
+            "PriorityClass" => self.admission.add_priority_class(node.deserialize()?)?,
+            "RuntimeClass" => self.admission.add_runtime_class(node.deserialize()?)?,
+            "ResourceQuota" => self.quotas.add(node.deserialize()?)?,
+            "PersistentVolumeClaim" => self.storage.add_claim(node.deserialize()?),
+            "PersistentVolume" => self.storage.volumes.push(node.deserialize()?),
+            "StorageClass" => self.storage.classes.push(node.deserialize()?),
+            "Namespace" => {
+                let namespace: Namespace = node.deserialize()?;
+                self.namespaces.insert(objects::name(&namespace.metadata).to_owned(), namespace);
+            }
+            _ => match Controller::read(kind, node, self.position)? {
+                Some(controller) => drop(self.controllers.insert(controller.key(), controller)),
+                None => {
+                    let meta = node.object()?.take("metadata", Node::object);
+                    let name = meta.and_then(|mut meta| meta.take("name", Node::text));
+                    self.left_out.push(objects::display(kind, name.as_deref()));
+                }
+            },
+        }
+        self.position += 1;
+        Ok(())
     }
-    let mut ports = spec.containers.iter().flat_map(|container| &container.ports).flatten();
-    !by_host.is_empty() || ports.any(|port| port.host_port.is_some_and(|port| port > 0))
+
+    /// An error has the position of its object.
+    fn expand(mut self, uid_prefix: &str, notes: &mut Vec<String>) -> Result<Manifest, (usize, Refused)> {
+        let mut pods = 0_u64;
+        for mut controller in controllers::outermost(std::mem::take(&mut self.controllers)) {
+            let mut own = BTreeSet::new();
+            controller.autoscale(&self.autoscalers, &mut own);
+            pods = pods.saturating_add(controller.replicas);
+            if pods > MAX_PODS {
+                return Err((controller.position, controller.too_many(pods)));
+            }
+            self.create_pods(&controller, &format!("{uid_prefix}/{}", controller.position), &mut own)
+                .map_err(|refused| (controller.position, controller.within_template(refused)))?;
+            notes.extend(own.into_iter().map(|note| format!("{}: {note}", controller.display())));
+        }
+        let named = self.left_out.iter().take(MAX_LEFT_OUT);
+        notes.extend(named.map(|name| format!("{name}: left out, because this kind asks for no machine")));
+        if let Some(more @ 1..) = self.left_out.len().checked_sub(MAX_LEFT_OUT) {
+            notes.push(format!("{more} more objects are left out for the same reason"));
+        }
+        self.manifest.objects.extend(self.namespaces.values().filter_map(observe::namespace));
+        self.manifest.objects.extend(self.storage.observations(notes));
+        Ok(self.manifest)
+    }
+
+    fn create_pods(
+        &mut self,
+        controller: &Controller,
+        uid: &str,
+        notes: &mut BTreeSet<String>,
+    ) -> Result<(), Refused> {
+        if let Some(why) = controller.why_no_pods() {
+            notes.insert(format!("left out, because {why}"));
+            return Ok(());
+        }
+        let mut pod = controller.pod(uid);
+        self.admission.admit(&mut pod, notes)?;
+        let namespace = objects::namespace(&pod.metadata).to_owned();
+        self.namespaces.entry(namespace.clone()).or_default().metadata.name.replace(namespace);
+        if controller.kind == "DaemonSet" {
+            self.manifest.objects.extend(daemon_set(uid, pod));
+            notes.insert("it takes room on the nodes that it selects, and asks for no machine".to_owned());
+            return Ok(());
+        }
+        let replicas = self.quotas.admit(&pod, controller.replicas, notes);
+        let has_own_claims = storage::has_own_claims(&pod, &controller.claims);
+        let differ = controller.kind == "StatefulSet" || has_own_claims;
+        let are_distinct = differ && replicas <= MAX_DISTINCT;
+        if differ && !are_distinct {
+            notes.insert(format!("above {MAX_DISTINCT} pods, their order and own volumes are not simulated"));
+            pod.spec.iter_mut().flat_map(|spec| &mut spec.volumes).for_each(|volumes| {
+                volumes.retain(|volume| volume.ephemeral.is_none());
+            });
+        }
+        let name: Arc<str> = controller.display().into();
+        for ordinal in 0..if are_distinct { replicas } else { replicas.min(1) } {
+            let mut pod = pod.clone();
+            if are_distinct {
+                controller.number(&mut pod, ordinal);
+                self.storage.create_claims(&mut pod, &controller.claims);
+            }
+            self.storage.assume_claims(&pod, notes);
+            let Some(mut workload) = Workload::of(name.clone(), &pod) else { break };
+            notes.extend(workload.spec.invalid_annotation.clone());
+            if workload.spec.demand.is_none() {
+                notes.insert("left out, because BigFleet asks for no machine for its pods".to_owned());
+                break;
+            }
+            if workload.spec.requests.is_empty() {
+                notes
+                    .insert("its pods request no resources, so each takes only a place on a node".to_owned());
+            }
+            workload.replicas = if are_distinct { 1 } else { replicas };
+            workload.waits = controller.is_ordered && ordinal > 0;
+            self.manifest.workloads.push(workload);
+        }
+        Ok(())
+    }
 }
 
-fn demand(pod: &Pod, note: &mut impl FnMut(&str)) -> Result<Option<Need>, String> {
-    let Some(facts) = Facts::of(pod) else { return Ok(None) };
-    let mut spec = (*facts.demand.map_err(|problem| problem.to_string())?).clone();
-    if !facts.approximated.is_empty() {
-        note("only its first node affinity term, and only affinity among its own pods, are simulated");
-    }
-    let (penalties, problems) = Defaults::default().resolve(&facts.annotated, None);
-    problems.iter().for_each(|problem| note(problem));
-    spec.interruption_penalty = penalties.interruption.map(Quantity);
-    spec.reclamation_penalty = penalties.reclamation.map(Quantity);
-    let request = CapacityRequest { metadata: pod.metadata.clone(), ..CapacityRequest::new("pod", spec) };
-    let mut aggregate = Aggregate::default();
-    if let Some(skip) =
-        aggregate.apply(&convert::capacity_request(&request).map_err(|error| error.to_string())?).skip
-    {
-        return Err(skip.detail);
-    }
-    aggregate.rows().needs.first().map(Need::try_from).transpose().map_err(|error| error.to_string())
+fn daemon_set(uid: &str, pod: Pod) -> Option<Observation> {
+    let mut metadata = pod.metadata.clone();
+    metadata.uid = Some(uid.to_owned());
+    let template = PodTemplateSpec { metadata: Some(pod.metadata), spec: pod.spec };
+    let spec = DaemonSetSpec { template, ..DaemonSetSpec::default() };
+    observe::daemon_set(&DaemonSet { metadata, spec, status: None })
 }

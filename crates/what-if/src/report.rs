@@ -3,10 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_engine::{Action, ActionKind, Decisions, Packing, UnmetReason, Unserved};
+use bigfleet_engine::{Action, ActionKind, Decisions, Engine, UnmetReason, Unserved};
 use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NanoDollars, NeedKey, Resources};
 use schemars::JsonSchema;
 use serde::Serialize;
+
+use crate::operator::Waiting;
+
+const ESTIMATED: &str = "the shard does not know which pod runs on which node, so the free room on existing nodes is \
+                         estimated from each cluster's total requests";
 
 /// Cluster, instance type, zone and capacity type.
 type Group = (Option<ClusterId>, Arc<str>, Arc<str>, CapacityType);
@@ -20,10 +25,22 @@ pub(crate) struct Outcome {
     bought: Sums,
     released: Sums,
     /// The billed machines at rest.
-    fleet: Sums,
+    pub(crate) fleet: Sums,
     /// Machines by the victim's and the preemptor's cluster and priority.
     preempted: BTreeMap<(String, Option<i32>, String, i32), i64>,
-    unmet: BTreeMap<NeedKey, Demand>,
+    unmet: BTreeMap<Unmet, Demand>,
+    /// The pods that the operators have found no node for.
+    pub(crate) waiting: Vec<(ClusterId, Waiting)>,
+    /// Whether pods were placed beside the estimated ones of the export.
+    pub(crate) is_estimated: bool,
+}
+
+/// Identifies unmet demand in both runs.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Unmet {
+    Row(NeedKey),
+    /// Pods for which no machine is requested, by cluster, priority and reason.
+    Unlisted(ClusterId, i32, Arc<str>),
 }
 
 fn add(sums: &mut Sums, cluster: Option<&ClusterId>, machine: &Machine) {
@@ -34,7 +51,7 @@ fn add(sums: &mut Sums, cluster: Option<&ClusterId>, machine: &Machine) {
     *price += i128::from(machine.price.nano());
 }
 
-fn dollars(nano: i128) -> f64 {
+pub(crate) fn dollars(nano: i128) -> f64 {
     let amount = NanoDollars::from_nano(i64::try_from(nano.abs()).unwrap_or(i64::MAX)).dollars();
     if nano < 0 { -amount } else { amount }
 }
@@ -65,8 +82,9 @@ impl Outcome {
         mut self,
         machines: impl Iterator<Item = Arc<Machine>>,
         last: &Decisions,
-        packings: &[Packing],
+        engine: &Engine,
     ) -> Self {
+        let packings = engine.packings();
         for machine in machines.filter(|machine| machine.state != MachineState::Speculative) {
             add(&mut self.fleet, machine.cluster.as_ref(), &machine);
         }
@@ -83,16 +101,47 @@ impl Outcome {
                 .map(|unit| unit.unit.resources.scale(i64::try_from(unit.unserved).unwrap_or(i64::MAX)));
             let missing: Resources =
                 requests.reduce(|sum, more| sum.add(&more)).unwrap_or_else(|| verdict.residual.clone());
+            let reason = match engine.restraints().get(&verdict.key) {
+                Some(restraint) => restraint.to_string(),
+                None => reason(verdict.reason, units.first().and_then(|unit| unit.reason)).to_owned(),
+            };
             let demand = Demand {
                 cluster: verdict.key.cluster.to_string(),
                 priority: verdict.need.profile.priority(),
                 missing: missing.to_strings(),
                 pods: packing.map(|_| units.iter().map(|unit| unit.unserved).sum()),
-                reason: reason(verdict.reason, units.first().and_then(|unit| unit.reason)).to_owned(),
+                reason,
             };
-            self.unmet.insert(verdict.key.clone(), demand);
+            self.unmet.insert(Unmet::Row(verdict.key.clone()), demand);
+        }
+        let mut unlisted: BTreeMap<_, (u64, Resources)> = BTreeMap::new();
+        for (cluster, Waiting { spec, unlisted: some, .. }) in &self.waiting {
+            let Some((pods, reason)) = some else { continue };
+            let (all, missing) =
+                unlisted.entry((cluster.clone(), spec.priority, reason.clone())).or_default();
+            *all += pods;
+            *missing = missing.add(&spec.requests.scale(i64::try_from(*pods).unwrap_or(i64::MAX)));
+        }
+        for ((cluster, priority, reason), (pods, missing)) in unlisted {
+            let (missing, pods) = (missing.to_strings(), Some(pods));
+            let demand =
+                Demand { cluster: cluster.to_string(), priority, missing, pods, reason: reason.to_string() };
+            self.unmet.insert(Unmet::Unlisted(cluster, priority, reason), demand);
         }
         self
+    }
+
+    /// One note for each added workload that has pods without a node.
+    fn notes(&self) -> impl Iterator<Item = String> {
+        let mut named: BTreeMap<_, (u64, &Waiting)> = BTreeMap::new();
+        for (cluster, waiting) in self.waiting.iter().filter(|(_, waiting)| !waiting.name.is_empty()) {
+            named.entry((cluster, &waiting.name)).or_insert((0, waiting)).0 += waiting.pods;
+        }
+        let note = |(pods, waiting): (u64, &Waiting)| {
+            let count = if pods == 1 { "1 pod gets".to_owned() } else { format!("{pods} pods get") };
+            format!("{}: {count} no node. {}", waiting.name, waiting.why())
+        };
+        named.into_values().map(note).chain(self.is_estimated.then(|| ESTIMATED.to_owned()))
     }
 
     fn price(&self) -> i128 {
@@ -246,7 +295,8 @@ fn difference(without: &Sums, with: &Sums) -> Vec<Machines> {
 }
 
 impl Prediction {
-    pub(crate) fn new(without: &Outcome, with: &Outcome, notes: Vec<String>) -> Self {
+    pub(crate) fn new(without: &Outcome, with: &Outcome, mut notes: Vec<String>) -> Self {
+        notes.extend(with.notes());
         let preempted = with.preempted.iter().filter_map(|(key, machines)| {
             let machines = machines - without.preempted.get(key).unwrap_or(&0);
             let (cluster, priority, by_cluster, by_priority) = key.clone();

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bigfleet_decide::State;
+use bigfleet_engine::fleet_policy::{FleetPolicy, Usage};
 use bigfleet_engine::{Action, ActionKind, Decisions, Engine, Event, Facts, Policy};
+use bigfleet_proto::v1alpha1::{LabelValues, PlacementUpdate};
+use bigfleet_shard::frames;
 use bigfleet_types::placement::{NodeUse, UnitDemand};
 use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, UnixNanos};
 
@@ -13,39 +16,48 @@ use crate::Error;
 use crate::cluster::Cluster;
 use crate::report::Outcome;
 
-const MAX_DECISIONS: usize = 1000;
+/// An ordered StatefulSet and the replacement of nodes take several decisions for each machine.
+const MAX_DECISIONS: usize = 20_000;
+/// The most pending pods in an export, each of which the operators must hold.
+const MAX_PENDING_PODS: u64 = 2_000_000;
 
-#[derive(Debug)]
 pub(crate) struct World {
     now: UnixNanos,
     policy: Policy,
+    pub(crate) fleet_policy: Option<Arc<FleetPolicy>>,
+    pub(crate) shard: Option<String>,
     heard: BTreeSet<ClusterId>,
     machines: BTreeMap<MachineId, (Arc<Machine>, Facts)>,
     /// Machines that the engine has yet to learn about.
     changed: BTreeSet<MachineId>,
     clusters: BTreeMap<ClusterId, Cluster>,
+    /// The fleet's values of the labels that operators have asked about.
+    labels: BTreeMap<Arc<str>, LabelValues>,
     outcome: Outcome,
 }
 
 impl World {
-    pub(crate) fn new(State { input, placement, .. }: &State) -> Self {
+    pub(crate) fn new(State { input, placement, shard, .. }: &State) -> Self {
         let entry = |(machine, facts): &(Machine, Facts)| {
             (machine.id.clone(), (Arc::new(machine.clone()), facts.clone()))
         };
         let mut world = Self {
             now: input.now,
             policy: input.policy.clone(),
+            fleet_policy: placement.fleet_policy.clone(),
+            shard: shard.clone(),
             heard: input.ready.clone(),
             machines: input.fleet.iter().map(entry).collect(),
             changed: BTreeSet::new(),
-            clusters: input.ready.iter().map(|id| (id.clone(), Cluster::default())).collect(),
+            clusters: input.ready.iter().map(|id| (id.clone(), Cluster::new(id.clone()))).collect(),
+            labels: BTreeMap::new(),
             outcome: Outcome::default(),
         };
         for (id, rows) in &input.demand {
-            let (cluster, mut seen) = (world.clusters.entry(id.clone()).or_default(), BTreeSet::new());
+            let (cluster, mut seen) = (&mut world.cluster(id).saved, BTreeSet::new());
             for need in rows {
                 let units = placement.units.get(&need.key(id)).map(|units| UnitDemand::clone(units));
-                // Replacing a node by a cheaper one is the operator's plan, which is not modelled.
+                // Replacing a node by a cheaper one is the plan of an operator that knows the node's pods.
                 if units.as_ref().is_none_or(|units| units.max_effective_cost.is_none()) {
                     // Rows with equal keys share one list of units.
                     cluster.add_row(need.clone(), units.filter(|_| seen.insert(need.key(id))));
@@ -58,7 +70,8 @@ impl World {
                 let stays = matches!(machine.state, MachineState::Configured | MachineState::Configuring);
                 (stays && machine.cluster.as_ref() == Some(id)).then(|| machine.clone())
             };
-            world.clusters.entry(id.clone()).or_default().set_report(report, bound);
+            let cluster = world.clusters.entry(id.clone()).or_insert_with(|| Cluster::new(id.clone()));
+            cluster.saved.set_report(report, bound);
         }
         let moving =
             world.machines().filter_map(|machine| Some((machine.id.clone(), machine.state.target()?)));
@@ -77,11 +90,11 @@ impl World {
     }
 
     pub(crate) fn cluster(&mut self, id: &ClusterId) -> &mut Cluster {
-        self.clusters.entry(id.clone()).or_default()
+        self.clusters.entry(id.clone()).or_insert_with(|| Cluster::new(id.clone()))
     }
 
-    pub(crate) fn has_estimated_pods(&self) -> bool {
-        self.clusters.values().any(|cluster| cluster.has_estimate)
+    fn has_estimated_pods(&self) -> bool {
+        self.clusters.values().any(|cluster| cluster.saved.has_estimate)
     }
 
     /// Only before the run.
@@ -91,111 +104,162 @@ impl World {
 
     /// Removes machines and slots. Only before the run.
     pub(crate) fn lose(&mut self, is_lost: impl Fn(&Machine) -> bool) {
-        let mut nodes: BTreeMap<ClusterId, Vec<MachineId>> = BTreeMap::new();
-        for (id, (machine, _)) in self.machines.extract_if(.., |_, (machine, _)| is_lost(machine)) {
+        for (_, (machine, _)) in self.machines.extract_if(.., |_, (machine, _)| is_lost(machine)) {
             self.outcome.lost(&machine);
-            machine
-                .cluster
-                .iter()
-                .for_each(|cluster| nodes.entry(cluster.clone()).or_default().push(id.clone()));
+            let cluster = machine.cluster.as_ref().and_then(|id| self.clusters.get_mut(id));
+            cluster.into_iter().for_each(|cluster| cluster.lose_node(&machine));
         }
-        nodes.into_iter().for_each(|(cluster, ids)| self.cluster(&cluster).remove_nodes(&ids, false));
     }
 
-    /// Decides and acts until a decision asks for nothing, even after every hold has ended.
+    /// Decides and acts until no operator and no decision asks for anything, even after every hold has ended.
     pub(crate) fn run_to_rest(mut self, deadline: Option<Instant>) -> Result<Outcome, Error> {
+        let pending =
+            self.clusters.values().map(|cluster| cluster.saved.pending_pods()).fold(0, u64::saturating_add);
+        if pending > MAX_PENDING_PODS {
+            let problem =
+                format!("the fleet has {pending} pending pods; at most {MAX_PENDING_PODS} are simulated");
+            return Err(Error::TooLarge(problem));
+        }
         let mut engine = Engine::new(self.policy.clone());
+        engine.set_fleet_policy(self.fleet_policy.clone());
         self.heard.iter().for_each(|cluster| engine.apply(Event::Heard(cluster.clone())));
         self.changed = self.machines.keys().cloned().collect();
         // Machines that have just joined are in no report yet.
         let configured = self.machines().filter(|machine| machine.state == MachineState::Configured);
-        let mut joined = Vec::from_iter(configured.map(|machine| machine.id.clone()));
+        Vec::from_iter(configured.map(|machine| machine.id.clone())).iter().for_each(|id| self.join(id));
         let policy = &self.policy;
         let longest_hold = policy.reclaim_after.max(policy.on_demand_idle_hold).max(policy.spot_idle_hold);
-        let mut has_waited = false;
-        for _ in 0..MAX_DECISIONS {
-            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                return Err(Error::Timeout);
+        let (mut has_waited, mut decided) = (false, 0);
+        while decided < MAX_DECISIONS {
+            self.step_clusters(deadline)?;
+            if !self.update(&mut engine) && !self.is_at_rest() {
+                continue;
             }
-            self.update(&mut engine);
             let decisions = engine.decide(self.now);
-            self.execute(&decisions, &mut joined);
-            self.join(&engine, &std::mem::take(&mut joined));
-            let is_quiet =
-                self.changed.is_empty() && !self.clusters.values().any(|cluster| cluster.is_changed);
-            if is_quiet && has_waited {
-                let machines = self.machines.into_values().map(|(machine, _)| machine);
-                return Ok(self.outcome.finish(machines, &decisions, engine.packings()));
+            decided += 1;
+            self.answer(&engine);
+            decisions.actions.iter().for_each(|action| self.execute(action));
+            if self.is_at_rest() && has_waited {
+                return Ok(self.finish(&decisions, &engine));
             }
-            has_waited = is_quiet;
-            if is_quiet {
+            has_waited = self.is_at_rest();
+            if has_waited {
                 self.now = self.now.after(longest_hold.saturating_add(Duration::from_secs(1)));
             }
         }
         Err(Error::Restless(MAX_DECISIONS))
     }
 
-    fn update(&mut self, engine: &mut Engine) {
+    fn step_clusters(&mut self, deadline: Option<Instant>) -> Result<(), Error> {
+        let check = || match deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            true => Err(Error::Timeout),
+            false => Ok(()),
+        };
+        check()?;
+        self.clusters.iter_mut().try_for_each(|(id, cluster)| {
+            let refused =
+                |problem| Error::TooLarge(format!("a shard would refuse the demand of {id}: {problem}"));
+            cluster.step().map_err(refused).and_then(|()| check())
+        })
+    }
+
+    fn is_at_rest(&self) -> bool {
+        self.changed.is_empty() && self.clusters.values().all(Cluster::is_at_rest)
+    }
+
+    fn finish(mut self, last: &Decisions, engine: &Engine) -> Outcome {
+        self.outcome.is_estimated = self.has_estimated_pods();
+        for (id, cluster) in &self.clusters {
+            let waiting = cluster.operator.iter().flat_map(|operator| operator.waiting());
+            self.outcome.waiting.extend(waiting.map(|pods| (id.clone(), pods)));
+        }
+        self.outcome.finish(self.machines.into_values().map(|(machine, _)| machine), last, engine)
+    }
+
+    /// Returns whether the engine has learned anything.
+    fn update(&mut self, engine: &mut Engine) -> bool {
+        let mut has_news = !self.changed.is_empty();
+        if has_news && self.fleet_policy.is_some() {
+            // Each count starts with full preemption rates, as if the next decision had waited for them to refill.
+            engine.apply_usage(&mut Usage::of(
+                self.machines.values().map(|(machine, facts)| (&**machine, facts)),
+            ));
+        }
         for (machine, facts) in
             std::mem::take(&mut self.changed).iter().filter_map(|id| self.machines.get(id))
         {
             engine.apply(Event::Machine { machine: machine.clone(), facts: facts.clone() });
         }
-        for (id, cluster) in self.clusters.iter_mut().filter(|(_, cluster)| cluster.is_changed) {
-            cluster.report_to(engine, id, self.now);
+        for cluster in self.clusters.values_mut().filter(|cluster| cluster.is_changed) {
+            cluster.report_to(engine, self.now);
+            has_news = true;
+        }
+        has_news
+    }
+
+    /// Tells each operator what a shard would: the verdicts on its pods, and the label values that it has asked for.
+    fn answer(&mut self, engine: &Engine) {
+        let machine = |id: &MachineId| self.machines.get(id).map(|(machine, _)| &**machine);
+        let mut rows: BTreeMap<&ClusterId, Vec<_>> = BTreeMap::new();
+        for packing in engine.packings().iter().filter(|packing| !packing.units.is_empty()) {
+            let mut row = frames::row_verdict(packing, machine);
+            row.note = engine.restraints().get(&packing.key).map(ToString::to_string).unwrap_or_default();
+            rows.entry(&packing.key.cluster).or_default().push(row);
+        }
+        for (id, cluster) in &mut self.clusters {
+            let Some(operator) = &mut cluster.operator else { continue };
+            let labels = operator.report.label_keys.iter().map(|key| {
+                let working =
+                    self.machines.values().filter(|(machine, _)| machine.state != MachineState::Failed);
+                let values = || {
+                    let values =
+                        BTreeSet::from_iter(working.filter_map(|(machine, _)| machine.attribute(key)));
+                    frames::label_values(key, values)
+                };
+                self.labels.entry(key.clone()).or_insert_with(values).clone()
+            });
+            let update =
+                PlacementUpdate { rows: rows.remove(id).unwrap_or_default(), labels: labels.collect() };
+            operator.answer(update);
         }
     }
 
-    fn execute(&mut self, decisions: &Decisions, joined: &mut Vec<MachineId>) {
-        let mut leaving: BTreeMap<(ClusterId, bool), Vec<MachineId>> = BTreeMap::new();
-        for action in &decisions.actions {
-            let Some((machine, _)) = self.machines.get(&action.machine) else { continue };
-            let usage =
-                action.cluster.as_ref().and_then(|id| self.clusters.get(id)?.node_use(&action.machine));
-            self.outcome.acted(
-                action,
-                machine,
-                usage.map(|usage| usage.priority).or(machine.attribution.priority),
-            );
-            match action.kind {
-                // As in a shard, a new machine is Idle first, and the next decision gives it a cluster.
-                ActionKind::Provision => _ = self.enter(&action.machine, MachineState::Idle),
-                ActionKind::Bootstrap => {
-                    self.bind(action);
-                    joined.push(action.machine.clone());
-                }
-                ActionKind::Preempt | ActionKind::Reclaim => {
-                    let facts = self.enter(&action.machine, MachineState::Idle);
-                    let has_failed = usage.is_some_and(|usage| usage.node_use == NodeUse::Failed);
-                    facts.into_iter().for_each(|facts| facts.eligibility.acquirable = !has_failed);
-                    let key =
-                        action.cluster.clone().map(|cluster| (cluster, action.kind == ActionKind::Reclaim));
-                    key.into_iter()
-                        .for_each(|key| leaving.entry(key).or_default().push(action.machine.clone()));
-                }
-                ActionKind::Delete => _ = self.enter(&action.machine, MachineState::Speculative),
+    fn execute(&mut self, action: &Action) {
+        let Some((machine, _)) = self.machines.get(&action.machine) else { return };
+        let cluster = action.cluster.as_ref().and_then(|id| self.clusters.get_mut(id));
+        let usage = cluster.as_ref().and_then(|cluster| cluster.node_use(&action.machine));
+        self.outcome.acted(
+            action,
+            machine,
+            usage.map(|usage| usage.priority).or(machine.attribution.priority),
+        );
+        match action.kind {
+            // As in a shard, a new machine is Idle first, and the next decision gives it a cluster.
+            ActionKind::Provision => _ = self.enter(&action.machine, MachineState::Idle),
+            ActionKind::Bootstrap => {
+                self.bind(action);
+                self.join(&action.machine);
             }
-        }
-        for ((cluster, were_reclaimed), ids) in leaving {
-            self.cluster(&cluster).remove_nodes(&ids, were_reclaimed);
+            ActionKind::Preempt | ActionKind::Reclaim => {
+                if let Some(cluster) = cluster {
+                    if action.kind == ActionKind::Preempt {
+                        cluster.lose_node(machine);
+                    } else if !cluster.reclaim_node(machine) {
+                        return;
+                    }
+                }
+                let facts = self.enter(&action.machine, MachineState::Idle);
+                let has_failed = usage.is_some_and(|usage| usage.node_use == NodeUse::Failed);
+                facts.into_iter().for_each(|facts| facts.eligibility.acquirable = !has_failed);
+            }
+            ActionKind::Delete => _ = self.enter(&action.machine, MachineState::Speculative),
         }
     }
 
-    /// The nodes of `joined` appear, and the pods that the last decision planned for them are bound.
-    fn join(&mut self, engine: &Engine, joined: &[MachineId]) {
-        for (machine, _) in joined.iter().filter_map(|id| self.machines.get(id)) {
-            let cluster = machine.cluster.as_ref().and_then(|id| self.clusters.get_mut(id));
-            cluster.into_iter().for_each(|cluster| cluster.add_node(machine));
-        }
-        for packing in engine.packings() {
-            let key = (packing.key.fingerprint, packing.key.group.clone());
-            let cluster = self.cluster(&packing.key.cluster);
-            for unit in &packing.units {
-                unit.machines
-                    .iter()
-                    .for_each(|placed| cluster.bind_planned(&key, &unit.unit, &placed.machine, placed.pods));
-            }
-        }
+    fn join(&mut self, id: &MachineId) {
+        let Some((machine, _)) = self.machines.get(id) else { return };
+        let cluster = machine.cluster.as_ref().and_then(|id| self.clusters.get_mut(id));
+        cluster.into_iter().for_each(|cluster| cluster.add_node(machine));
     }
 
     fn bind(&mut self, action: &Action) {

@@ -1,10 +1,9 @@
 //! Manifests and other changes on a small saved fleet.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking, also in its helper functions")]
-
 use std::time::Instant;
 
 use bigfleet_decide::State;
+use bigfleet_decide::policy::PolicyFile;
 use bigfleet_what_if::{Change, Error, Prediction, predict};
 use serde_json::{Value, json};
 
@@ -81,17 +80,43 @@ fn a_manifest_that_cannot_be_used_is_refused_with_the_reason() {
     for (manifest, reason) in [
         ("a: [", "neither JSON nor YAML: a bracket is not closed"),
         ("just text", "has no kind"),
-        ("", "no pod with resource requests"),
-        (&WEB.replace("resources", "resouces"), "no pod with resource requests"),
-        (&WEB.replace("replicas: 2", "replicas: two"), "Deployment web: replicas is \"two\""),
-        (&WEB.replace("replicas: 2", "replicas: 200000"), "at most 150000"),
-        (&WEB.replace("1Gi", "1GB"), "Deployment web: resource memory"),
+        ("", "has no workload"),
+        (&WEB.replace("containers", "container"), "$.spec.template.spec: has no containers"),
+        (
+            &WEB.replace("replicas: 2", "replicas: two"),
+            "$.spec.replicas: \"two\" is not a number (in Deployment web) (line 11,",
+        ),
+        (
+            &WEB.replace("replicas: 2", "replicas: 2000000000"),
+            "at most 150000 are simulated (in Deployment web) (line 11,",
+        ),
+        (&WEB.replace("1Gi", "1GB"), "containers[0].resources.requests.memory: \"1GB\""),
         (&with_class, "add that object to the manifest"),
         (&"#".repeat(2 << 20), "at most 1 MiB"),
     ] {
         let error = add(manifest).unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
     }
+}
+
+#[test]
+fn pods_without_requests_use_existing_nodes_and_are_named() {
+    let prediction = add(&WEB.replace("resources", "resouces")).unwrap();
+    assert!(prediction.bought.is_empty() && prediction.unmet.is_empty());
+    assert!(
+        prediction.notes.iter().any(|note| note.starts_with("Deployment web: its pods request no resources"))
+    );
+}
+
+#[test]
+fn a_new_priority_applies_to_pods_that_were_added_before() {
+    let manifest = WEB.replace("replicas: 2", "replicas: 4");
+    let changes = [
+        Change::AddManifest { cluster: "shop".into(), manifest },
+        Change::SetPriority { cluster: "shop".into(), from: 0, to: 7 },
+    ];
+    let unmet = predict(&fleet(), &changes, None).unwrap().unmet;
+    assert_eq!(Vec::from_iter(unmet.iter().map(|row| (row.priority, row.pods))), [(7, Some(1))]);
 }
 
 #[test]
@@ -129,4 +154,45 @@ fn a_misspelt_name_is_an_error_and_not_a_change_without_effect() {
 fn a_deadline_ends_the_run() {
     let change = Change::LoseZone { zone: "a".into() };
     assert_eq!(predict(&fleet(), &[change], Some(Instant::now())), Err(Error::Timeout));
+}
+
+fn set_policy(rules: &str) -> Change {
+    Change::SetPolicy { policy: format!("format: bigfleet.policy/v1\n{rules}") }
+}
+
+#[test]
+fn a_new_limit_holds_back_pods_but_releases_nothing() {
+    let web = Change::AddManifest { cluster: "shop".into(), manifest: WEB.into() };
+    let limit = set_policy("clusters: {shop: {limits: {machines: 3}}, shpo: {}}");
+    let prediction = predict(&fleet(), &[web, limit], None).unwrap();
+    assert_eq!((prediction.with.bought, prediction.unmet[0].pods), (1, Some(1)));
+    let rule = "the fleet policy limits this cluster to 3 machines, and it has 3 machines";
+    assert_eq!(prediction.unmet[0].reason, rule);
+    assert!(prediction.notes.iter().any(|note| note.starts_with("Deployment web") && note.contains(rule)));
+    assert!(prediction.notes.iter().any(|note| note.ends_with("not in this fleet (1): shpo")));
+    let lowered = predict(&fleet(), &[set_policy("defaults: {limits: {machines: 0}}")], None).unwrap();
+    assert_eq!(lowered.with, lowered.without);
+}
+
+#[test]
+fn the_exported_policy_applies_until_a_change_replaces_it() {
+    let (mut state, lose) = (fleet(), Change::LoseZone { zone: "a".into() });
+    let file = PolicyFile::parse("", b"{format: bigfleet.policy/v1, fleet: {limits: {machines: 1}}}");
+    state.placement.fleet_policy = Some(file.unwrap().for_shard("", false));
+    assert_eq!(predict(&state, std::slice::from_ref(&lose), None).unwrap().with.bought, 1);
+    assert_eq!(predict(&state, &[lose, set_policy("")], None).unwrap().with.bought, 2);
+}
+
+#[test]
+fn a_policy_with_shares_needs_the_shard_and_an_invalid_one_is_refused() {
+    let mut state = fleet();
+    let changes = [
+        Change::LoseZone { zone: "a".into() },
+        set_policy("fleet: {limits: {machines: 4}, shares: {x: 1, y: 3}}"),
+    ];
+    assert!(predict(&state, &changes, None).unwrap_err().to_string().ends_with("one of: x, y"));
+    state.shard = Some("x".into());
+    assert_eq!(predict(&state, &changes, None).unwrap().with.bought, 1);
+    let error = predict(&state, &[set_policy("fleet: {limit: 1}")], None).unwrap_err().to_string();
+    assert!(error.contains("$.fleet.limit: ") && error.contains("(line 2,"), "{error}");
 }

@@ -1,0 +1,326 @@
+//! The instance types that can be bought, with their sizes and prices.
+//!
+//! The fake cloud's classes, a plain list and a table are one format: entries whose keys have several spellings.
+
+use std::collections::BTreeMap;
+
+use bigfleet_input::{Limits, Node, Refused, shown};
+use bigfleet_operator::placement::Labels;
+use bigfleet_types::{CapacityType, NanoDollars, Probability, Resources, Rounding};
+
+use super::{labels, table};
+
+const MAX_ENTRIES: usize = 50_000;
+/// No machine has less; a smaller amount of memory lacks its unit.
+const MIN_MEMORY: &str = "1Mi";
+/// Each key, and its other spellings in lower case without punctuation.
+const KEYS: [(&str, &[&str]); 17] = [
+    ("instance_type", &["instancetype", "type", "machinetype", "instance", "apiname"]),
+    ("name", &[]),
+    ("cpu", &["cpus", "vcpu", "vcpus", "cores"]),
+    ("memory", &["mem", "ram", "instancememory"]),
+    ("memory_gib", &["memorygib", "memorygb", "memorygi", "ramgib", "ramgb"]),
+    ("gpu", &["gpus"]),
+    ("pods", &["maxpods"]),
+    (
+        "price",
+        &["priceperhour", "hourlyprice", "ondemand", "ondemandprice", "priceusd", "cost", "costperhour"],
+    ),
+    ("spot_price", &["spotprice", "spot"]),
+    ("capacity_type", &["capacitytype"]),
+    ("zones", &["zone"]),
+    ("arch", &["architecture"]),
+    ("count", &[]),
+    ("interruption_probability", &["interruptionprobability"]),
+    ("resources", &[]),
+    ("allocatable", &[]),
+    ("labels", &[]),
+];
+
+/// Machines of one type, capacity type and price.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(super) struct Entry {
+    pub(super) instance_type: String,
+    pub(super) capacity_type: CapacityType,
+    /// Empty for all zones.
+    pub(super) zones: Vec<String>,
+    pub(super) price: NanoDollars,
+    pub(super) interruption_probability: Probability,
+    pub(super) resources: Resources,
+    /// Empty if it is not stated.
+    pub(super) allocatable: Resources,
+    pub(super) labels: Labels,
+    /// How many there are; `None` for no limit.
+    pub(super) count: Option<u64>,
+}
+
+impl Entry {
+    pub(super) fn is_in(&self, zone: &str) -> bool {
+        zone.is_empty() || self.zones.is_empty() || self.zones.iter().any(|own| own == zone)
+    }
+}
+
+/// Instance types with sizes and prices.
+#[derive(Debug, Default)]
+pub struct Catalogue {
+    /// By instance type in lower case, because Azure's names differ in case between its APIs.
+    types: BTreeMap<String, Vec<Entry>>,
+    len: usize,
+    /// The names of the columns that were not read.
+    pub(super) ignored_columns: Vec<String>,
+}
+
+/// An entry while it is read.
+#[derive(Default)]
+struct Draft {
+    entry: Entry,
+    name: String,
+    price: Option<f64>,
+    spot_price: Option<f64>,
+}
+
+fn key(text: &str) -> Option<&'static str> {
+    let plain: String = text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
+    KEYS.iter().find(|(key, others)| *key == plain || others.contains(&&*plain)).map(|(key, _)| *key)
+}
+
+impl Catalogue {
+    /// The size of a file.
+    pub const LIMITS: Limits = Limits::SETTINGS;
+
+    /// Reads a list in YAML or JSON, or a table with a header.
+    ///
+    /// # Errors
+    /// A message with the line and the key of the first wrong entry, or that no entry has a price.
+    pub fn read(text: &str) -> Result<Self, String> {
+        let mut catalogue = Self::default();
+        let is_header = |cells: &[String]| {
+            let has = |wanted: [&str; 2]| {
+                cells.iter().any(|cell| key(cell).is_some_and(|key| wanted.contains(&key)))
+            };
+            has(["instance_type", "name"]) && has(["price", "spot_price"]) && !cells.concat().contains(':')
+        };
+        match table::read(text, is_header) {
+            Some(records) => catalogue.read_table(&records?)?,
+            None => bigfleet_input::parse(text, Self::LIMITS, |root| catalogue.read_list(root))
+                .map_err(|error| error.to_string())?,
+        }
+        match catalogue.len {
+            0 => Err("has no instance type with a price; list each with its name, cpu, memory and price"
+                .to_owned()),
+            _ => Ok(catalogue),
+        }
+    }
+
+    fn read_table(&mut self, records: &[table::Record]) -> Result<(), String> {
+        let Some(((first, header), rows)) = records.split_first() else { return Ok(()) };
+        let keys = Vec::from_iter(header.iter().map(|name| key(name)));
+        if let Some(at) = (0..keys.len()).find(|at| keys[*at].is_some() && keys[..*at].contains(&keys[*at])) {
+            return Err(format!("line {first}: column {} is given twice; remove one", shown(&header[at])));
+        }
+        let ignored = header.iter().filter(|name| !name.is_empty() && key(name).is_none());
+        self.ignored_columns = ignored.map(|name| shown(name)).collect();
+        for (line, cells) in rows {
+            if cells.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
+                return Err(format!(
+                    "line {line}: has more cells than the header; put values with commas in quotes"
+                ));
+            }
+            let mut draft = Draft::default();
+            for ((name, key), cell) in
+                header.iter().zip(&keys).zip(cells).filter(|(_, cell)| !cell.is_empty())
+            {
+                key.map_or(Ok(()), |key| draft.set(key, cell))
+                    .map_err(|problem| format!("line {line}, column {}: {problem}", shown(name)))?;
+            }
+            self.add(draft).map_err(|problem| format!("line {line}: {problem}"))?;
+        }
+        Ok(())
+    }
+
+    fn read_list(&mut self, root: Node<'_>) -> Result<(), Refused> {
+        // The list may stand under one key, such as `instanceTypes`.
+        match root.entries().as_deref() {
+            Ok([(name, list)]) if list.source().starts_with('[') => {
+                self.read_list(*list).map_err(|refused| refused.within(name))
+            }
+            _ if !root.source().starts_with('[') => Err(Refused::here(
+                "is no catalogue; give a list of instance types, or CSV with the columns name, cpu, memory and price",
+            )),
+            _ => root.each(|_, node| self.add(Draft::read(node)?).map_err(Refused::here)).map(drop),
+        }
+    }
+
+    fn add(&mut self, Draft { mut entry, name, price, spot_price }: Draft) -> Result<(), String> {
+        if entry.instance_type.is_empty() {
+            entry.instance_type = name;
+        }
+        if entry.instance_type.is_empty() {
+            return Err("has no instance type; give its name".to_owned());
+        }
+        let lacks = |name: &str| entry.resources.get(name) == 0;
+        if entry.resources.is_empty() || lacks("cpu") != lacks("memory") {
+            return Err(format!("{} lacks its size; give both cpu and memory", shown(&entry.instance_type)));
+        }
+        if entry.capacity_type == CapacityType::Unspecified {
+            entry.capacity_type = CapacityType::OnDemand;
+        }
+        // Only machines that are already paid for can be free. Elsewhere 0 stands for a missing price.
+        let is_paid_for = matches!(entry.capacity_type, CapacityType::BareMetal | CapacityType::Reserved);
+        let price = if is_paid_for { price.or(Some(0.0)) } else { price.filter(|price| *price > 0.0) };
+        let spot_price = spot_price.filter(|price| *price > 0.0);
+        for (capacity_type, price) in [(entry.capacity_type, price), (CapacityType::Spot, spot_price)] {
+            let Some(price) = price.and_then(NanoDollars::from_dollars) else { continue };
+            self.insert(Entry { capacity_type, price, ..entry.clone() })?;
+        }
+        Ok(())
+    }
+
+    fn insert(&mut self, entry: Entry) -> Result<(), String> {
+        let known = self.types.entry(entry.instance_type.to_lowercase()).or_default();
+        let conflicts = |other: &Entry| {
+            (other.capacity_type, &other.zones, &other.labels)
+                == (entry.capacity_type, &entry.zones, &entry.labels)
+                && other.price != entry.price
+        };
+        if known.iter().rev().take(1000).any(conflicts) {
+            let name = shown(&entry.instance_type);
+            return Err(format!(
+                "{name} has a second price; remove one, or give each its capacity_type or zone"
+            ));
+        }
+        known.push(entry);
+        self.len += 1;
+        match self.len {
+            ..=MAX_ENTRIES => Ok(()),
+            _ => {
+                Err(format!("is above the limit of {MAX_ENTRIES} prices; keep those of the cluster's region"))
+            }
+        }
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.types.values().flatten()
+    }
+
+    /// The entry of a node. One without a capacity type is on-demand, or else of any type but spot.
+    pub(super) fn find(
+        &self,
+        instance_type: &str,
+        capacity: Option<CapacityType>,
+        zone: &str,
+    ) -> Option<&Entry> {
+        let suits = |entry: &&Entry| {
+            entry.is_in(zone)
+                && capacity.map_or(entry.capacity_type != CapacityType::Spot, |it| it == entry.capacity_type)
+        };
+        let entries = self.types.get(&instance_type.to_lowercase())?.iter().filter(suits);
+        entries.min_by_key(|entry| {
+            (entry.capacity_type != CapacityType::OnDemand, entry.zones.is_empty(), entry.price)
+        })
+    }
+}
+
+impl Draft {
+    fn read(node: Node<'_>) -> Result<Self, Refused> {
+        let (mut draft, mut seen) = (Self::default(), Vec::new());
+        // Whether the fake cloud's machines start with a host does not change their price.
+        for (name, node) in
+            node.entries()?.into_iter().filter(|(name, node)| name != "idle" && !node.is_null())
+        {
+            let known = || Vec::from_iter(KEYS.iter().map(|(key, _)| *key)).join(", ");
+            let key = key(&name)
+                .ok_or_else(|| Refused::at(&name, format!("is an unknown key; use one of: {}", known())))?;
+            if seen.contains(&key) {
+                return Err(Refused::at(&name, "is given twice; remove one"));
+            }
+            seen.push(key);
+            draft.set_node(key, node.lenient()).map_err(|refused| refused.within(&name))?;
+        }
+        Ok(draft)
+    }
+
+    fn set_node(&mut self, key: &str, node: Node<'_>) -> Result<(), Refused> {
+        let amounts = || {
+            let each = node
+                .text_map()?
+                .into_iter()
+                .map(|(name, text)| amount(&name, &text).map_err(|why| Refused::at(&name, why)));
+            each.collect::<Result<Vec<_>, Refused>>()
+                .map(|all| all.iter().fold(Resources::EMPTY, |sum, one| sum.add(one)))
+        };
+        match key {
+            "resources" => self.entry.resources = self.entry.resources.max(&amounts()?),
+            "allocatable" => self.entry.allocatable = amounts()?,
+            "labels" => self.entry.labels.extend(node.text_map()?),
+            "zones" if node.source().starts_with('[') => {
+                self.entry.zones = node.each(|_, zone| zone.text())?
+            }
+            _ => self.set(key, node.text()?.trim()).map_err(Refused::here)?,
+        }
+        Ok(())
+    }
+
+    fn set(&mut self, key: &str, text: &str) -> Result<(), String> {
+        let entry = &mut self.entry;
+        let wrong = |expected: &str| format!("{} is not {expected}", shown(text));
+        let mut add = |name: &str, text: &str| {
+            amount(name, text).map(|one| entry.resources = entry.resources.max(&one))
+        };
+        match key {
+            "cpu" | "memory" | "pods" => add(key, text)?,
+            "memory_gib" if text.ends_with(|last: char| last.is_ascii_digit()) => {
+                add("memory", &format!("{}Gi", table::decimal(text)?))?;
+            }
+            "memory_gib" => add("memory", text)?,
+            "gpu" => add("nvidia.com/gpu", text)?,
+            "instance_type" => text.clone_into(&mut entry.instance_type),
+            "name" => text.clone_into(&mut self.name),
+            "price" => self.price = table::dollars(text)?,
+            "spot_price" => self.spot_price = table::dollars(text)?,
+            "capacity_type" => {
+                entry.capacity_type = labels::parse_capacity_type(text)
+                    .ok_or_else(|| wrong("a capacity type; use on-demand, spot, reserved or bare-metal"))?;
+            }
+            "zones" => {
+                entry.zones =
+                    text.split([' ', ',', ';']).filter(|zone| !zone.is_empty()).map(str::to_owned).collect();
+            }
+            "arch" => {
+                let name = text.to_lowercase().replace("x86_64", "amd64").replace("aarch64", "arm64");
+                entry.labels.insert(labels::ARCH.to_owned(), name);
+            }
+            "count" => entry.count = Some(text.parse().map_err(|_| wrong("a whole number of 0 or more"))?),
+            "interruption_probability" => {
+                let value = table::decimal(text)?.parse().ok().and_then(Probability::new);
+                entry.interruption_probability = value.ok_or_else(|| wrong("a number from 0 to 1"))?;
+            }
+            _ => {
+                return Err("cannot be given in a table; use YAML, or the columns cpu, memory, gpu and pods"
+                    .to_owned());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A quantity as in Kubernetes, or as in price lists: `32 GiB`, `8 vCPUs`.
+fn amount(name: &str, text: &str) -> Result<Resources, String> {
+    let plain = text.split_whitespace().collect::<String>();
+    let plain = ["vCPUs", "vCPU", "B"].iter().find_map(|unit| plain.strip_suffix(unit)).unwrap_or(&plain);
+    let (number, unit) = plain.split_at(plain.trim_end_matches(char::is_alphabetic).len());
+    let parse =
+        |text: &str| Resources::parse([(name, text)], Rounding::Down).map_err(|(_, error)| error.to_string());
+    let parsed =
+        parse(&(table::decimal(number)? + unit)).map_err(|error| format!("{} {error}", shown(text)))?;
+    if plain.starts_with('-') {
+        return Err(format!("{} is negative", shown(text)));
+    }
+    if name == "memory" && !parsed.covers(&parse(MIN_MEMORY)?) {
+        return Err(format!(
+            "{} is too little memory; give its unit, as in 32Gi, or name the key memory_gib",
+            shown(text)
+        ));
+    }
+    Ok(parsed)
+}

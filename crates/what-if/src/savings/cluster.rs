@@ -1,0 +1,147 @@
+//! The nodes, pods and volumes of a cluster, as `kubectl get` or the API server gives them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bigfleet_input::{Limits, ParseError, Refused};
+use bigfleet_kubernetes::observe;
+use bigfleet_operator::io;
+use bigfleet_operator::placement::{Observation, Volume};
+use bigfleet_types::Resources;
+use k8s_openapi::api::core::v1;
+
+use crate::objects;
+use crate::workload::{MAX_PODS, Workload};
+
+/// Kubernetes' documented limit for one cluster is 5,000.
+const MAX_NODES: usize = 15_000;
+
+/// A namespace and a name.
+pub(super) type Name = (String, String);
+
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) object: Arc<io::Node>,
+    pub(super) allocatable: Resources,
+}
+
+#[derive(Debug)]
+pub(super) struct Pod {
+    /// The pod as if it were new.
+    pub(super) workload: Workload,
+    pub(super) node: Option<String>,
+    /// For a DaemonSet or static pod, a name that it shares with those of the other nodes.
+    pub(super) daemon: Option<String>,
+}
+
+/// What has been read of one cluster. An object that is read twice counts once.
+#[derive(Debug, Default)]
+pub struct Cluster {
+    pub(super) nodes: BTreeMap<String, Node>,
+    /// Without those that have finished or are being deleted.
+    pub(super) pods: BTreeMap<Name, Pod>,
+    pub(super) namespaces: Vec<Observation>,
+    /// The volume of each bound claim.
+    claims: BTreeMap<Name, String>,
+    volumes: BTreeMap<String, Volume>,
+    pub(super) assumptions: Vec<String>,
+}
+
+impl Cluster {
+    /// The size of one file.
+    pub const LIMITS: Limits = Limits::of_bytes(512 << 20);
+
+    /// Adds the objects of a file or of an API server's page, in YAML or JSON. Kinds that do not matter are skipped.
+    ///
+    /// # Errors
+    /// The first wrong field, or the first object above the limits of 15,000 nodes and 150,000 pods.
+    pub fn read(&mut self, text: &str) -> Result<(), ParseError> {
+        objects::each(text, Self::LIMITS, |kind, node| {
+            match kind {
+                "Node" => self.add_node(&node.deserialize()?)?,
+                "Pod" => self.add_pod(node.deserialize()?)?,
+                "Namespace" => self.namespaces.extend(observe::namespace(&node.deserialize()?)),
+                "PersistentVolumeClaim" => {
+                    let claim: v1::PersistentVolumeClaim = node.deserialize()?;
+                    let name =
+                        (objects::namespace(&claim.metadata).into(), objects::name(&claim.metadata).into());
+                    self.claims.extend(claim.spec.and_then(|spec| Some((name, spec.volume_name?))));
+                }
+                "PersistentVolume" => {
+                    if let Some(Observation::Volume(name, Some(volume))) =
+                        observe::volume(&node.deserialize()?)
+                    {
+                        self.volumes.insert(name, volume);
+                    }
+                }
+                _ => {}
+            }
+            Ok(())
+        })
+    }
+
+    /// Adds a line to the report's assumptions, such as a kind that could not be read.
+    pub fn assume(&mut self, text: String) {
+        self.assumptions.push(text);
+    }
+
+    pub(super) fn volume_of(&self, claim: &Name) -> Option<&Volume> {
+        self.volumes.get(self.claims.get(claim)?)
+    }
+
+    fn add_node(&mut self, node: &v1::Node) -> Result<(), Refused> {
+        objects::check_amounts(node.status.as_ref().and_then(|status| status.allocatable.as_ref()))
+            .map_err(|refused| refused.within("allocatable").within("status"))?;
+        let Some(Observation::Node(object, status)) = observe::node(node) else { return Err(no_name()) };
+        self.nodes.insert(object.name.clone(), Node { object, allocatable: status.allocatable });
+        match self.nodes.len() {
+            ..=MAX_NODES => Ok(()),
+            _ => {
+                Err(Refused::here(format_args!("is above the limit of {MAX_NODES} nodes; give one cluster")))
+            }
+        }
+    }
+
+    fn add_pod(&mut self, mut pod: v1::Pod) -> Result<(), Refused> {
+        objects::check_spec(pod.spec.as_ref())?;
+        let meta = &mut pod.metadata;
+        let key = (objects::namespace(meta).to_owned(), meta.name.clone().ok_or_else(no_name)?);
+        // The replacement of a pod that is being deleted is counted instead. A StatefulSet has none yet.
+        let is_replaced = objects::controller(meta).is_none_or(|owner| owner.kind != "StatefulSet");
+        if meta.deletion_timestamp.take().is_some() && is_replaced {
+            return Ok(());
+        }
+        (meta.namespace, meta.uid) = (Some(key.0.clone()), Some(format!("{}/{}", key.0, key.1)));
+        let node = pod.spec.as_mut().and_then(|spec| spec.node_name.take()).filter(|name| !name.is_empty());
+        let (kind, name) = owner(&pod);
+        let display = objects::display(kind, Some(&format!("{}/{name}", key.0)));
+        let Some(workload) = Workload::of(display.as_str().into(), &pod) else { return Ok(()) };
+        let daemon = match kind {
+            // A static pod's name ends in that of its node.
+            _ if workload.spec.mirror => {
+                Some(key.1.trim_end_matches(node.as_deref().unwrap_or("")).to_owned())
+            }
+            _ => (kind == "DaemonSet" || workload.spec.daemon).then_some(display),
+        };
+        self.pods.insert(key, Pod { workload, node, daemon });
+        match self.pods.len() as u64 {
+            ..=MAX_PODS => Ok(()),
+            _ => Err(Refused::here(format_args!("is above the limit of {MAX_PODS} pods; give one cluster"))),
+        }
+    }
+}
+
+fn no_name() -> Refused {
+    Refused::at("name", "is missing; give the object as kubectl prints it").within("metadata")
+}
+
+/// The kind and name by which users know a pod's workload.
+fn owner(pod: &v1::Pod) -> (&str, &str) {
+    let meta = &pod.metadata;
+    let Some(owner) = objects::controller(meta) else { return ("Pod", objects::name(meta)) };
+    let hash = meta.labels.as_ref().and_then(|labels| labels.get("pod-template-hash"));
+    match hash.and_then(|hash| owner.name.strip_suffix(hash)?.strip_suffix('-')) {
+        Some(name) if owner.kind == "ReplicaSet" => ("Deployment", name),
+        _ => (&owner.kind, &owner.name),
+    }
+}

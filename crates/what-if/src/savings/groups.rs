@@ -1,0 +1,190 @@
+//! Today's nodes: their prices, and the node groups that their pods stay in.
+//!
+//! Nodes are one group if they have the same taints, architecture, system and capacity type, and agree in every label
+//! that a pod selects. So a pod's tolerations and its image are known to suit each machine of its group.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use bigfleet_operator::placement::{Labels, PodSpec};
+use bigfleet_types::{CapacityType, ResourceName, Resources};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::catalogue::{Catalogue, Entry};
+use super::cluster::{Cluster, Node, Pod};
+use super::labels::{self, Scope};
+use crate::objects;
+
+/// A node that counts on neither side, together with its pods.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct LeftOut {
+    /// Its name.
+    pub node: String,
+    /// Why, in words.
+    pub reason: String,
+}
+
+/// The label that keeps a pod on the machines of its group.
+pub(super) const GROUP: &str = "node-group";
+/// The prefixes of taints that describe the state of one node.
+const STATE_TAINTS: [&str; 5] = [
+    "node.kubernetes.io/",
+    "node.cloudprovider.kubernetes.io/",
+    "ToBeDeletedByClusterAutoscaler",
+    "karpenter.sh/disrupt",
+    "aws-node-termination-handler/",
+];
+const COMMAND: &str = "kubectl get nodes,pods,pvc,pv,namespaces --all-namespaces -o yaml";
+
+/// A node that counts on both sides.
+#[derive(Debug)]
+pub(super) struct Priced<'a> {
+    pub(super) name: &'a str,
+    pub(super) labels: &'a Labels,
+    pub(super) allocatable: &'a Resources,
+    pub(super) zone: &'a str,
+    pub(super) entry: &'a Entry,
+    pub(super) group: usize,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Group<'a> {
+    pub(super) nodes: Vec<Rc<Priced<'a>>>,
+    pub(super) labels: Labels,
+    pub(super) capacity_type: CapacityType,
+    /// The largest pod of each DaemonSet, and of each static pod, that runs in the group.
+    daemons: BTreeMap<&'a str, Resources>,
+}
+
+impl Group<'_> {
+    /// What the per-node pods request, with their places.
+    pub(super) fn overhead(&self) -> Resources {
+        let places = (ResourceName::new("pods"), i64::try_from(self.daemons.len()).unwrap_or(i64::MAX));
+        self.daemons.values().fold(Resources::from_amounts([places]), |sum, one| sum.add(one))
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Today<'a> {
+    pub(super) groups: Vec<Group<'a>>,
+    /// The pods that are to be placed, with their present nodes.
+    pub(super) pods: Vec<(&'a Pod, Rc<Priced<'a>>)>,
+    /// The keys of the node labels that those pods depend on.
+    pub(super) selected: BTreeSet<&'a str>,
+    pub(super) left_out: Vec<LeftOut>,
+}
+
+impl<'a> Today<'a> {
+    pub(super) fn of(cluster: &'a Cluster, catalogue: &'a Catalogue) -> Result<Self, String> {
+        if cluster.nodes.is_empty() {
+            return Err(format!("the input has no Node; save it with: {COMMAND}"));
+        }
+        if !cluster
+            .pods
+            .values()
+            .any(|pod| pod.node.as_ref().is_some_and(|node| cluster.nodes.contains_key(node)))
+        {
+            return Err(format!(
+                "the input has no Pod that runs on one of its nodes; save it with: {COMMAND}"
+            ));
+        }
+        let movable = cluster.pods.values().filter(|pod| pod.daemon.is_none() && pod.node.is_some());
+        let selected = movable.flat_map(|pod| selected_keys(cluster, &pod.workload.spec)).collect();
+        let mut today = Self { selected, ..Self::default() };
+        let (mut numbers, mut nodes) = (BTreeMap::new(), BTreeMap::new());
+        for (name, node) in &cluster.nodes {
+            let entry = match price(node, catalogue) {
+                Ok(entry) => entry,
+                Err(reason) => {
+                    today.left_out.push(LeftOut { node: name.clone(), reason });
+                    continue;
+                }
+            };
+            let (own, taints) = (today.group_labels(node, entry), lasting_taints(node));
+            let group = *numbers.entry((own.clone(), taints, entry.capacity_type)).or_insert_with(|| {
+                today.groups.push(Group {
+                    labels: own,
+                    capacity_type: entry.capacity_type,
+                    ..Group::default()
+                });
+                today.groups.len() - 1
+            });
+            let (labels, allocatable) = (&node.object.labels, &node.allocatable);
+            let priced =
+                Rc::new(Priced { name, labels, allocatable, zone: labels::zone(labels), entry, group });
+            today.groups[group].nodes.push(priced.clone());
+            nodes.insert(name, priced);
+        }
+        if let (true, Some(first)) = (nodes.is_empty(), today.left_out.last()) {
+            let node = objects::display("node", Some(&first.node));
+            return Err(format!("no worker node has a price; for example, {node}: {}", first.reason));
+        }
+        for pod in cluster.pods.values() {
+            let Some(node) = pod.node.as_ref().and_then(|name| nodes.get(name)) else { continue };
+            match &pod.daemon {
+                Some(name) => {
+                    let largest = today.groups[node.group].daemons.entry(name).or_default();
+                    *largest = Resources::max(largest, &pod.workload.spec.requests);
+                }
+                None => today.pods.push((pod, node.clone())),
+            }
+        }
+        Ok(today)
+    }
+
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Priced<'a>> {
+        self.groups.iter().flat_map(|group| &group.nodes).map(|node| &**node)
+    }
+
+    /// The labels of a node that pods select, of one scope.
+    pub(super) fn labels_of(&self, labels: &Labels, scope: Scope) -> Labels {
+        let selected =
+            labels.iter().filter(|(key, _)| self.selected.contains(&***key) && labels::scope(key) == scope);
+        selected.map(|(key, value)| (key.clone(), value.clone())).collect()
+    }
+
+    fn group_labels(&self, node: &Node, entry: &Entry) -> Labels {
+        let all = &node.object.labels;
+        let architecture = labels::architecture(all).or(labels::architecture(&entry.labels));
+        let architecture = architecture.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type));
+        let mut own = self.labels_of(all, Scope::NodeGroup);
+        own.insert(labels::ARCH.to_owned(), architecture.to_owned());
+        own.insert(labels::OS.to_owned(), labels::system(all).to_owned());
+        own
+    }
+}
+
+/// An error is the reason to leave the node out.
+fn price<'a>(node: &Node, catalogue: &'a Catalogue) -> Result<&'a Entry, String> {
+    let all = &node.object.labels;
+    if labels::is_control_plane(all) {
+        return Err("it is a control plane node".to_owned());
+    }
+    let name = labels::instance_type(all).ok_or("it has no label node.kubernetes.io/instance-type")?;
+    let (capacity, zone) = (labels::capacity_type(all), labels::zone(all));
+    catalogue.find(name, capacity, zone).ok_or_else(|| {
+        let capacity = capacity.unwrap_or(CapacityType::OnDemand).label().unwrap_or_default();
+        let place =
+            if zone.is_empty() { String::new() } else { format!(" {}", objects::display("in", Some(zone))) };
+        format!("the catalogue has no {capacity} price {}{place}", objects::display("for", Some(name)))
+    })
+}
+
+fn lasting_taints(node: &Node) -> BTreeSet<&(String, String, String)> {
+    let is_lasting = |(key, _, effect): &&(String, String, String)| {
+        effect != "PreferNoSchedule" && !STATE_TAINTS.iter().any(|prefix| key.starts_with(prefix))
+    };
+    node.object.taints.iter().filter(is_lasting).collect()
+}
+
+fn selected_keys<'a>(cluster: &'a Cluster, spec: &'a PodSpec) -> impl Iterator<Item = &'a str> {
+    let volumes =
+        spec.claims.iter().filter_map(|name| cluster.volume_of(&(spec.namespace.clone(), name.clone())));
+    let terms = spec.node_terms.iter().chain(volumes.flat_map(|volume| &volume.node_terms)).flatten();
+    let conditions = terms.flat_map(|term| &term.labels).map(|condition| &condition.key);
+    let domains = spec.affinity.iter().chain(&spec.anti_affinity).map(|term| &term.topology_key);
+    let spread = spec.spread.iter().map(|spread| &spread.topology_key);
+    spec.node_selector.keys().chain(conditions).chain(domains).chain(spread).map(String::as_str)
+}

@@ -1,0 +1,108 @@
+//! What the labels of a node say, on the common clouds.
+
+use bigfleet_operator::placement::Labels;
+use bigfleet_types::{CapacityType, keys};
+
+pub(super) const ARCH: &str = "kubernetes.io/arch";
+pub(super) const OS: &str = "kubernetes.io/os";
+const CONTROL_PLANE: [&str; 3] = [
+    "node-role.kubernetes.io/control-plane",
+    "node-role.kubernetes.io/master",
+    "node-role.kubernetes.io/controlplane",
+];
+/// Labels whose value names a capacity type.
+const CAPACITY_TYPES: [&str; 8] = [
+    keys::CAPACITY_TYPE,
+    keys::CAPACITY_TYPE_KARPENTER,
+    "eks.amazonaws.com/capacityType",
+    "cloud.google.com/gke-provisioning",
+    "kubernetes.azure.com/scalesetpriority",
+    "kubernetes.azure.com/priority",
+    "node.kubernetes.io/lifecycle",
+    "node-lifecycle",
+];
+/// Labels that are `true` on spot nodes.
+const SPOT_FLAGS: [&str; 3] =
+    ["cloud.google.com/gke-spot", "cloud.google.com/gke-preemptible", "node-role.kubernetes.io/spot-worker"];
+/// Parts of the keys of labels that describe a machine's hardware.
+const HARDWARE: [&str; 8] =
+    ["instance-", "machine-family", "gpu", "accelerator", "sku", "cpu", "nvidia.com/", "feature.node."];
+const ZONAL: [&str; 4] = ["zone", "zone-id", "location", "region"];
+
+/// What decides the value of a label on a new node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    Node,
+    Zone,
+    InstanceType,
+    CapacityType,
+    NodeGroup,
+}
+
+pub(super) fn scope(key: &str) -> Scope {
+    match key {
+        keys::HOSTNAME | keys::MACHINE_ID => Scope::Node,
+        _ if key.rsplit('/').next().is_some_and(|name| ZONAL.contains(&name)) => Scope::Zone,
+        _ if CAPACITY_TYPES.contains(&key) || SPOT_FLAGS.contains(&key) => Scope::CapacityType,
+        _ if key.contains('/') && HARDWARE.iter().any(|part| key.contains(part)) => Scope::InstanceType,
+        _ => Scope::NodeGroup,
+    }
+}
+
+fn first<'a>(labels: &'a Labels, keys: &[&str]) -> Option<&'a str> {
+    keys.iter().filter_map(|key| labels.get(*key)).map(String::as_str).find(|value| !value.is_empty())
+}
+
+pub(super) fn instance_type(labels: &Labels) -> Option<&str> {
+    first(labels, &[keys::INSTANCE_TYPE, keys::INSTANCE_TYPE_BETA])
+}
+
+pub(super) fn zone(labels: &Labels) -> &str {
+    first(labels, &[keys::ZONE, keys::ZONE_BETA]).unwrap_or_default()
+}
+
+pub(super) fn architecture(labels: &Labels) -> Option<&str> {
+    first(labels, &[ARCH, "beta.kubernetes.io/arch"])
+}
+
+pub(super) fn system(labels: &Labels) -> &str {
+    first(labels, &[OS, "beta.kubernetes.io/os"]).unwrap_or("linux")
+}
+
+pub(super) fn is_control_plane(labels: &Labels) -> bool {
+    CONTROL_PLANE.iter().any(|key| labels.contains_key(*key))
+}
+
+/// `None` if no label says it.
+pub(super) fn capacity_type(labels: &Labels) -> Option<CapacityType> {
+    let is_spot = SPOT_FLAGS.iter().any(|key| labels.get(*key).is_some_and(|value| value == "true"));
+    let named = || CAPACITY_TYPES.iter().find_map(|key| parse_capacity_type(labels.get(*key)?));
+    is_spot.then_some(CapacityType::Spot).or_else(named)
+}
+
+/// Reads the clouds' words, such as `ON_DEMAND`, `regular` and `preemptible`.
+pub(super) fn parse_capacity_type(text: &str) -> Option<CapacityType> {
+    match &*text.to_ascii_lowercase().replace(['-', '_', ' '], "") {
+        "ondemand" | "regular" | "standard" | "normal" => Some(CapacityType::OnDemand),
+        "spot" | "preemptible" | "ec2spot" => Some(CapacityType::Spot),
+        "reserved" => Some(CapacityType::Reserved),
+        "baremetal" => Some(CapacityType::BareMetal),
+        _ => None,
+    }
+}
+
+/// The architecture that the name of an AWS, Google, Azure or Hetzner instance type implies.
+pub(super) fn architecture_of_name(name: &str) -> &'static str {
+    let name = name.to_ascii_lowercase();
+    // The letters after the first number: `gd` in `m6gd.large`, `ps` in `Standard_D4ps_v5`.
+    let features = |family: &str| {
+        let rest = family.trim_start_matches(|one: char| !one.is_ascii_digit());
+        rest.trim_start_matches(|one: char| one.is_ascii_digit()).to_owned()
+    };
+    let is_arm = match (name.strip_prefix("standard_"), name.split_once('.')) {
+        (Some(size), _) => features(size).starts_with('p'),
+        (_, Some((family, _))) => family == "a1" || features(family).starts_with('g'),
+        _ => ["t2a-", "c4a-", "n4a-", "cax"].iter().any(|prefix| name.starts_with(prefix)),
+    };
+    if is_arm { "arm64" } else { "amd64" }
+}

@@ -1,0 +1,235 @@
+//! The machines that BigFleet may buy: for each node group, the catalogue's types in the group's zones.
+
+use std::collections::BTreeMap;
+use std::ptr;
+
+use bigfleet_engine::Facts;
+use bigfleet_operator::placement::Labels;
+use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, ResourceName, Resources, is_extended};
+
+use super::Options;
+use super::catalogue::{Catalogue, Entry};
+use super::cluster::Pod;
+use super::groups::{GROUP, Group, Priced, Today};
+use super::labels::{self, Scope};
+
+/// The most machines on offer. Above it every type has fewer, which can only raise BigFleet's cost.
+const MAX_MACHINES: u64 = 500_000;
+const PODS: &str = "pods";
+const DEFAULT_PODS: i64 = 110;
+
+/// Equal machines.
+struct Offer<'a> {
+    entry: &'a Entry,
+    machine: Machine,
+    count: u64,
+    /// Whether a node of today has its type, which a pod may then select.
+    is_known: bool,
+}
+
+/// The pods of one group.
+#[derive(Clone, Default)]
+struct Demand {
+    pods: u64,
+    requests: Resources,
+}
+
+pub(super) fn machines(
+    today: &Today<'_>,
+    pods: &[(&Pod, &Priced<'_>)],
+    catalogue: &Catalogue,
+    options: &Options,
+) -> Vec<(Machine, Facts)> {
+    let mut demand = vec![Demand::default(); today.groups.len()];
+    for (pod, node) in pods {
+        let sum = &mut demand[node.group];
+        (sum.pods, sum.requests) = (sum.pods + 1, sum.requests.add(&pod.workload.spec.requests));
+    }
+    // The smallest node of each type, without those that have not reported their size.
+    let mut samples: BTreeMap<&str, &Priced<'_>> = BTreeMap::new();
+    for node in today.nodes().filter(|node| node.allocatable.get("memory") > 0) {
+        let known = samples.entry(&node.entry.instance_type).or_insert(node);
+        if node.allocatable.get("memory") < known.allocatable.get("memory") {
+            *known = node;
+        }
+    }
+    let mut offers = Vec::new();
+    for (number, (group, demand)) in
+        today.groups.iter().zip(&demand).enumerate().filter(|(_, (_, it))| it.pods > 0)
+    {
+        let zones = BTreeMap::from_iter(group.nodes.iter().map(|node| (node.zone, &**node)));
+        let builder = Builder { today, group, number, demand, samples: &samples };
+        for in_zone in zones.values() {
+            let entries =
+                catalogue.entries().filter(|entry| builder.may_use(entry, in_zone.zone, catalogue, options));
+            offers.extend(without_dominated(
+                entries.filter_map(|entry| builder.offer(entry, in_zone)).collect(),
+            ));
+        }
+    }
+    share_counts(&mut offers);
+    let all: u64 = offers.iter().map(|offer| offer.count).sum();
+    let copies = |offer: &Offer<'_>| (offer.count * MAX_MACHINES.min(all)).div_ceil(all.max(1));
+    let machines = offers.iter().flat_map(|offer| (0..copies(offer)).map(|_| &offer.machine)).zip(0..);
+    let named = |(machine, number): (&Machine, u64)| {
+        (Machine { id: MachineId::trusted(format!("new-{number}")), ..machine.clone() }, Facts::default())
+    };
+    machines.map(named).collect()
+}
+
+struct Builder<'a, 't> {
+    today: &'a Today<'t>,
+    group: &'a Group<'t>,
+    number: usize,
+    demand: &'a Demand,
+    samples: &'a BTreeMap<&'t str, &'a Priced<'t>>,
+}
+
+impl Builder<'_, '_> {
+    fn may_use(&self, entry: &Entry, zone: &str, catalogue: &Catalogue, options: &Options) -> bool {
+        let capacity_suits = match (self.group.capacity_type, entry.capacity_type) {
+            (CapacityType::OnDemand, CapacityType::Spot) => options.spot,
+            (CapacityType::Spot, CapacityType::OnDemand) => true,
+            (own, other) => own == other,
+        };
+        let sample =
+            self.samples.get(&*entry.instance_type).and_then(|node| labels::architecture(node.labels));
+        let architecture = labels::architecture(&entry.labels).or(sample);
+        let architecture = architecture.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type));
+        // A price for this zone overrides one for all zones, as it does for today's nodes.
+        let priced = || catalogue.find(&entry.instance_type, Some(entry.capacity_type), zone);
+        capacity_suits
+            && entry.is_in(zone)
+            && labels::architecture(&self.group.labels) == Some(architecture)
+            && entry.labels.get(labels::OS).is_none_or(|system| system == labels::system(&self.group.labels))
+            && priced().is_some_and(|priced| priced.zones.is_empty() == entry.zones.is_empty())
+    }
+
+    /// `None` if the per-node pods alone fill it.
+    fn offer<'c>(&self, entry: &'c Entry, in_zone: &Priced<'_>) -> Option<Offer<'c>> {
+        let own = self.group.nodes.iter().map(|node| &**node).find(|node| {
+            node.entry.instance_type == entry.instance_type && node.allocatable.get("memory") > 0
+        });
+        let sample = own.or(self.samples.get(&*entry.instance_type).copied());
+        let allocatable = sample.map_or_else(|| self.estimate(entry), |node| node.allocatable.clone());
+        let mut size = allocatable.saturating_sub(&self.group.overhead());
+        if allocatable.get(PODS) == 0 {
+            size = size.add(&amount(PODS, DEFAULT_PODS - self.group.overhead().get(PODS)));
+        }
+        if allocatable
+            .iter()
+            .any(|(name, _)| [PODS, "cpu", "memory"].contains(&name.as_str()) && size.get(name.as_str()) == 0)
+        {
+            return None;
+        }
+        let mut all: Labels = self.today.labels_of(&entry.labels, Scope::InstanceType);
+        all.extend(self.group.labels.clone());
+        all.extend(self.today.labels_of(in_zone.labels, Scope::Zone));
+        all.extend(
+            sample.into_iter().flat_map(|node| self.today.labels_of(node.labels, Scope::InstanceType)),
+        );
+        if entry.capacity_type == self.group.capacity_type {
+            all.extend(
+                self.group
+                    .nodes
+                    .iter()
+                    .flat_map(|node| self.today.labels_of(node.labels, Scope::CapacityType)),
+            );
+        }
+        all.insert(GROUP.to_owned(), self.number.to_string());
+        // Twice what the requests add up to allows for poor packing, and today's number for pods that avoid each other.
+        let pods = amount(PODS, i64::try_from(self.demand.pods).unwrap_or(i64::MAX));
+        let wanted = self.demand.requests.add(&pods);
+        let needed =
+            size.iter().map(|(name, each)| (wanted.get(name.as_str()) / each + 1).unsigned_abs()).max()?;
+        let machine = Machine {
+            // Pods select the spelling that their nodes have.
+            instance_type: sample
+                .and_then(|node| labels::instance_type(node.labels))
+                .unwrap_or(&entry.instance_type)
+                .into(),
+            zone: in_zone.zone.into(),
+            capacity_type: entry.capacity_type,
+            price: entry.price,
+            interruption_probability: entry.interruption_probability,
+            resources: size,
+            labels: all.iter().map(|(key, value)| (key.as_str().into(), value.as_str().into())).collect(),
+            ..Machine::new(MachineId::trusted("new"), MachineState::Speculative)
+        };
+        let count =
+            needed.saturating_mul(2).saturating_add(self.group.nodes.len() as u64).min(self.demand.pods + 1);
+        Some(Offer { entry, machine, count, is_known: sample.is_some() })
+    }
+
+    /// The allocatable resources of a type that no node has, from the node that is closest in memory.
+    fn estimate(&self, entry: &Entry) -> Resources {
+        let size = &entry.resources;
+        let distance = |node: &&&Priced<'_>| node.entry.resources.get("memory").abs_diff(size.get("memory"));
+        let Some(closest) =
+            self.samples.values().min_by_key(distance).filter(|_| entry.allocatable.is_empty())
+        else {
+            return if entry.allocatable.is_empty() { size.clone() } else { entry.allocatable.clone() };
+        };
+        let (known, allocatable) = (&closest.entry.resources, closest.allocatable);
+        let scaled = |amount: i64, name: &str| {
+            let product =
+                i128::from(amount) * i128::from(size.get(name)) / i128::from(known.get(name).max(1));
+            i64::try_from(product).unwrap_or(i64::MAX)
+        };
+        // A smaller machine reserves as much, and a larger one the same share. Real kubelets reserve less in both cases.
+        let reserved = ["cpu", "memory"].map(|name| {
+            let reserved = known.get(name) - allocatable.get(name);
+            (ResourceName::new(name), reserved.max(scaled(reserved, name)))
+        });
+        // A limit below the default depends on the machine's size, as on EKS.
+        let pods = allocatable.get(PODS);
+        let pods = if pods < DEFAULT_PODS { pods.min(scaled(pods, "cpu")) } else { DEFAULT_PODS };
+        let inherited = [(PODS, pods), ("ephemeral-storage", allocatable.get("ephemeral-storage"))];
+        let inherited = inherited.into_iter().filter(|(name, _)| size.get(name) == 0);
+        let inherited =
+            Resources::from_amounts(inherited.map(|(name, amount)| (ResourceName::new(name), amount)));
+        size.saturating_sub(&Resources::from_amounts(reserved)).add(&inherited)
+    }
+}
+
+fn amount(name: &str, amount: i64) -> Resources {
+    Resources::from_amounts([(ResourceName::new(name), amount)])
+}
+
+/// Drops each new type for which an unlimited one is as large, as cheap and has the same labels. A catalogue of a whole
+/// cloud shrinks to a few dozen types.
+fn without_dominated(mut offers: Vec<Offer<'_>>) -> Vec<Offer<'_>> {
+    offers.sort_by_key(|offer| offer.machine.price);
+    let devices =
+        |machine: &Machine| machine.resources.iter().filter(|(name, _)| is_extended(name.as_str())).count();
+    let mut kept: Vec<Offer<'_>> = Vec::new();
+    for offer in offers {
+        let own = &offer.machine;
+        let dominates = |Offer { entry, machine, .. }: &Offer<'_>| {
+            entry.count.is_none()
+                && machine.resources.covers(&own.resources)
+                && (machine.capacity_type, &machine.labels, devices(machine))
+                    == (own.capacity_type, &own.labels, devices(own))
+        };
+        if offer.is_known || !kept.iter().any(dominates) {
+            kept.push(offer);
+        }
+    }
+    kept
+}
+
+/// Divides the machines of an entry with a `count` evenly among its groups and zones.
+fn share_counts(offers: &mut [Offer<'_>]) {
+    let mut sharing: BTreeMap<*const Entry, Vec<&mut Offer<'_>>> = BTreeMap::new();
+    for offer in offers.iter_mut().filter(|offer| offer.entry.count.is_some()) {
+        sharing.entry(ptr::from_ref(offer.entry)).or_default().push(offer);
+    }
+    for mut offers in sharing.into_values() {
+        offers.sort_by_key(|offer| offer.count);
+        let mut left = offers.first().and_then(|offer| offer.entry.count).unwrap_or(0);
+        for (others, offer) in (1..=offers.len() as u64).rev().zip(offers) {
+            offer.count = offer.count.min(left.div_ceil(others));
+            left -= offer.count;
+        }
+    }
+}

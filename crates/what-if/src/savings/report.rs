@@ -1,0 +1,190 @@
+//! The result of a savings report.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::groups::{LeftOut, Today};
+use super::{Catalogue, Cluster, Options, labels};
+use crate::report::{Outcome, dollars};
+
+/// A twelfth of a year.
+const HOURS_PER_MONTH: i128 = 730;
+
+/// Nodes and their price.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Side {
+    /// How many.
+    pub nodes: i64,
+    /// At the catalogue's prices.
+    pub dollars_per_hour: f64,
+    /// For 730 hours.
+    pub dollars_per_month: f64,
+}
+
+/// The nodes of one instance type and capacity type.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Row {
+    /// Their type.
+    pub instance_type: String,
+    /// Such as `spot`.
+    pub capacity_type: String,
+    /// Today.
+    pub today: Side,
+    /// With BigFleet.
+    pub bigfleet: Side,
+}
+
+/// Pods that no machine of the catalogue holds. Their nodes stay, at today's price.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Unplaced {
+    /// Such as `Deployment shop/web`.
+    pub workload: String,
+    /// How many.
+    pub pods: u64,
+    /// Why, in words.
+    pub reason: String,
+}
+
+/// Today's cost of a cluster's pods, and BigFleet's.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Report {
+    /// The pods that both sides run, without DaemonSet and static pods.
+    pub pods: usize,
+    /// Today's nodes.
+    pub today: Side,
+    /// BigFleet's machines, and the kept nodes.
+    pub bigfleet: Side,
+    /// `today` less `bigfleet`; negative if BigFleet costs more.
+    pub saving: Side,
+    /// Both sides by type.
+    pub changes: Vec<Row>,
+    /// Pods that no machine holds.
+    pub unplaced: Vec<Unplaced>,
+    /// The nodes that stay because of those pods.
+    pub kept_nodes: Vec<String>,
+    /// Control plane nodes, and nodes without a price.
+    pub left_out: Vec<LeftOut>,
+    /// What the figures rest on.
+    pub assumptions: Vec<String>,
+}
+
+/// Nodes, and nano-dollars an hour.
+type Sum = (i64, i128);
+
+fn side((nodes, price): Sum) -> Side {
+    Side { nodes, dollars_per_hour: dollars(price), dollars_per_month: dollars(price * HOURS_PER_MONTH) }
+}
+
+impl Report {
+    pub(super) fn new(
+        today: &Today<'_>,
+        outcome: &Outcome,
+        kept: &BTreeSet<&str>,
+        unplaced: BTreeMap<Arc<str>, (u64, String)>,
+        assumptions: Vec<String>,
+    ) -> Self {
+        let (mut rows, mut totals) = (BTreeMap::<_, [Sum; 2]>::new(), [(0, 0); 2]);
+        let mut add = |key, side: usize, (nodes, price): Sum| {
+            for sum in [&mut rows.entry(key).or_default()[side], &mut totals[side]] {
+                *sum = (sum.0 + nodes, sum.1 + price);
+            }
+        };
+        for node in today.nodes() {
+            let key = (labels::instance_type(node.labels).unwrap_or_default(), node.entry.capacity_type);
+            let sides = if kept.contains(node.name) { 0..2 } else { 0..1 };
+            sides.for_each(|side| add(key, side, (1, node.entry.price.nano().into())));
+        }
+        // Machines that are paid for in advance stay Idle when they are not needed, and those were never today's.
+        for ((_, name, _, capacity_type), sum) in
+            outcome.fleet.iter().filter(|((cluster, ..), _)| cluster.is_some())
+        {
+            add((name, *capacity_type), 1, *sum);
+        }
+        let changes = rows.into_iter().map(|((name, capacity_type), [today, bigfleet])| Row {
+            instance_type: name.to_owned(),
+            capacity_type: capacity_type.to_string(),
+            today: side(today),
+            bigfleet: side(bigfleet),
+        });
+        let unplaced = unplaced.into_iter();
+        let [before, after] = totals;
+        Self {
+            pods: today.pods.len(),
+            today: side(before),
+            bigfleet: side(after),
+            saving: side((before.0 - after.0, before.1 - after.1)),
+            changes: changes.collect(),
+            unplaced: unplaced
+                .map(|(name, (pods, reason))| Unplaced { workload: name.to_string(), pods, reason })
+                .collect(),
+            kept_nodes: kept.iter().map(|name| (*name).to_owned()).collect(),
+            left_out: today.left_out.clone(),
+            assumptions,
+        }
+    }
+}
+
+/// Those about this input come first.
+pub(super) fn assumptions(
+    cluster: &Cluster,
+    catalogue: &Catalogue,
+    today: &Today<'_>,
+    options: &Options,
+) -> Vec<String> {
+    let mut all = cluster.assumptions.clone();
+    if !cluster.pods.keys().any(|(namespace, _)| namespace == "kube-system") {
+        all.push(
+            "The input has no pod of kube-system. If it was saved without --all-namespaces, pods are missing and the \
+             saving is too high."
+                .to_owned(),
+        );
+    }
+    let mut count = |pods: usize, text: &str| all.extend((pods > 0).then(|| format!("{text}: {pods}.")));
+    let nodes = || cluster.pods.values().map(|pod| pod.node.as_ref());
+    count(nodes().filter(Option::is_none).count(), "Pending pods cost nothing today and are left out");
+    let unknown = nodes().flatten().filter(|node| !cluster.nodes.contains_key(*node));
+    count(unknown.count(), "Pods whose node is not in the input are left out");
+    let specs = || today.pods.iter().map(|(pod, _)| &pod.workload.spec);
+    let unsized_pods =
+        specs().filter(|spec| spec.requests.get("cpu") == 0 || spec.requests.get("memory") == 0);
+    count(unsized_pods.count(), "Pods that request no CPU or no memory are packed as if they used none");
+    let unknown = specs().filter(|spec| {
+        spec.claims.iter().any(|name| cluster.volume_of(&(spec.namespace.clone(), name.clone())).is_none())
+    });
+    count(unknown.count(), "Pods whose volume is not in the input stay in their zone");
+    if !catalogue.ignored_columns.is_empty() {
+        all.push(format!(
+            "These columns of the catalogue are not read: {}.",
+            catalogue.ignored_columns.join(", ")
+        ));
+    }
+    all.push(format!(
+        "Each pod stays in its node group, of which there {}: the nodes with the same taints, architecture, capacity \
+         type and selected labels. A group keeps its zones and its DaemonSets.",
+        if today.groups.len() == 1 { "is 1".to_owned() } else { format!("are {}", today.groups.len()) }
+    ));
+    let standing = [
+        match options.spot {
+            true => "Pods of on-demand nodes may move to spot machines. Interruptions are not priced.",
+            false => "No pod moves from on-demand to spot; --spot allows that.",
+        },
+        "Pods are placed anew by their requests and required constraints, with no spare room. A running cluster gets \
+         there gradually, and only as far as disruption budgets and do-not-disrupt annotations allow.",
+        "A type has the allocatable resources of today's nodes. For other types, the kubelet's reservations are \
+         estimated from the node that is closest in size.",
+        "Both sides use the catalogue's prices, for 730 hours a month of this moment's pods. Discounts, disks and \
+         traffic are not counted, and all CPUs count as equally fast.",
+    ];
+    all.extend(standing.map(str::to_owned));
+    all
+}

@@ -1,0 +1,171 @@
+//! Savings reports on small clusters, and the forms of a catalogue.
+
+use bigfleet_what_if::savings::{Catalogue, Cluster, Options, Report, report};
+use serde_json::{Value, json};
+
+const PRICES: &str = "name,cpu,memory,price,spot price\nbig,8,32Gi,0.40,0.10\nsmall,2,8Gi,0.11,\n";
+
+/// A node of type `big` whose kubelet reserves 200m.
+fn node(name: &str, labels: Value) -> Value {
+    let mut all = json!({ "node.kubernetes.io/instance-type": "big", "topology.kubernetes.io/zone": "a", "kubernetes.io/hostname": name });
+    all.as_object_mut().unwrap().extend(labels.as_object().unwrap().clone());
+    let status = json!({ "allocatable": { "cpu": "7800m", "memory": "30Gi", "pods": "110" } });
+    json!({ "kind": "Node", "metadata": { "name": name, "labels": all }, "spec": {}, "status": status })
+}
+
+fn pod(kind: &str, owner: &str, node: &str, cpu: &str) -> Value {
+    let owners =
+        json!([{ "apiVersion": "apps/v1", "kind": kind, "name": owner, "uid": owner, "controller": true }]);
+    let container = json!({ "name": "c", "resources": { "requests": { "cpu": cpu, "memory": "1Gi" } } });
+    json!({
+        "kind": "Pod", "metadata": { "name": format!("{owner}-{node}"), "ownerReferences": owners },
+        "spec": { "nodeName": node, "containers": [container] }, "status": { "phase": "Running" },
+    })
+}
+
+/// Four nodes, each with one pod.
+fn four_nodes(labels: &Value, cpu: &str) -> Vec<Value> {
+    let names = ["n1", "n2", "n3", "n4"];
+    names.iter().flat_map(|name| [node(name, labels.clone()), pod("ReplicaSet", "web", name, cpu)]).collect()
+}
+
+fn run_with(items: &[Value], prices: &str, spot: bool) -> Result<Report, String> {
+    let (mut cluster, mut options) = (Cluster::default(), Options::default());
+    cluster
+        .read(&json!({ "kind": "List", "items": items }).to_string())
+        .map_err(|error| error.to_string())?;
+    options.spot = spot;
+    report(&cluster, &Catalogue::read(prices)?, &options).map_err(|error| error.to_string())
+}
+
+fn run(items: &[Value]) -> Report {
+    run_with(items, PRICES, false).unwrap()
+}
+
+fn costs(report: &Report) -> [f64; 2] {
+    [report.today.dollars_per_hour, report.bigfleet.dollars_per_hour]
+}
+
+#[test]
+fn underused_nodes_become_fewer() {
+    let report = run(&four_nodes(&json!({}), "1900m"));
+    assert_eq!(
+        (costs(&report), report.saving.dollars_per_month, report.saving.nodes),
+        ([1.6, 0.4], 876.0, 3)
+    );
+}
+
+#[test]
+fn reservations_and_daemon_sets_take_room_on_every_machine() {
+    assert_eq!(costs(&run(&four_nodes(&json!({}), "2"))), [1.6, 0.8]);
+    let mut items = four_nodes(&json!({}), "1900m");
+    items.push(pod("DaemonSet", "agent", "n1", "500m"));
+    assert_eq!(costs(&run(&items)), [1.6, 0.8]);
+}
+
+#[test]
+fn on_demand_pods_move_to_spot_only_when_asked() {
+    let items = four_nodes(&json!({}), "7");
+    assert_eq!(costs(&run(&items)), [1.6, 1.6]);
+    assert_eq!(costs(&run_with(&items, PRICES, true).unwrap()), [1.6, 0.4]);
+}
+
+#[test]
+fn each_clouds_spot_label_gives_the_spot_price() {
+    for (key, value) in [
+        ("eks.amazonaws.com/capacityType", "SPOT"),
+        ("karpenter.sh/capacity-type", "spot"),
+        ("cloud.google.com/gke-spot", "true"),
+        ("kubernetes.azure.com/scalesetpriority", "spot"),
+    ] {
+        assert_eq!(costs(&run(&four_nodes(&json!({ key: value }), "7"))), [0.4, 0.4], "{key}");
+    }
+}
+
+#[test]
+fn pods_stay_behind_their_taints_and_on_their_architecture() {
+    let mut items = four_nodes(&json!({}), "1900m");
+    items[0]["spec"]["taints"] = json!([{ "key": "team", "effect": "NoSchedule" }]);
+    let report = run_with(&items, &format!("{PRICES}m7g.2xlarge,8,32Gi,0.01,\n"), false).unwrap();
+    assert_eq!(costs(&report), [1.6, 0.8]);
+}
+
+#[test]
+fn control_plane_and_unpriced_nodes_count_on_neither_side() {
+    let mut items = four_nodes(&json!({}), "7");
+    items[0] = node("n1", json!({ "node-role.kubernetes.io/control-plane": "" }));
+    items[2] = node("n2", json!({ "node.kubernetes.io/instance-type": "odd" }));
+    let report = run(&items);
+    assert_eq!((costs(&report), report.pods), ([0.8, 0.8], 2));
+    let reasons = Vec::from_iter(report.left_out.iter().map(|row| (&*row.node, &*row.reason)));
+    assert_eq!(
+        reasons,
+        [("n1", "it is a control plane node"), ("n2", "the catalogue has no on-demand price for odd in a")]
+    );
+}
+
+#[test]
+fn a_pod_that_no_machine_fits_keeps_its_node_and_its_cost() {
+    let mut items = four_nodes(&json!({}), "1900m");
+    items.push(pod("ReplicaSet", "pinned", "n1", "1"));
+    items[8]["spec"]["nodeSelector"] = json!({ "kubernetes.io/hostname": "n1" });
+    let report = run(&items);
+    assert_eq!((costs(&report), &report.kept_nodes[..]), ([1.6, 0.8], &["n1".to_owned()][..]));
+    assert_eq!((&*report.unplaced[0].workload, report.unplaced[0].pods), ("ReplicaSet default/pinned", 1));
+}
+
+#[test]
+fn a_pod_stays_in_the_zone_of_its_volume() {
+    let mut items = four_nodes(&json!({}), "1900m");
+    items[0] = node("n1", json!({ "topology.kubernetes.io/zone": "b" }));
+    for at in [1, 3] {
+        items[at]["spec"]["volumes"] =
+            json!([{ "name": "v", "persistentVolumeClaim": { "claimName": format!("c{at}") } }]);
+    }
+    assert_eq!(costs(&run(&items)), [1.6, 0.8]);
+}
+
+#[test]
+fn an_input_without_pods_or_prices_is_an_error_and_not_a_saving() {
+    let error = run_with(&[node("n1", json!({}))], PRICES, false).unwrap_err();
+    assert!(error.contains("has no Pod"), "{error}");
+    let error =
+        run_with(&four_nodes(&json!({}), "1"), "name,cpu,memory,price\nbig,8,32Gi,0\nx,1,1Gi,1", false)
+            .unwrap_err();
+    assert!(error.contains("no worker node has a price"), "{error}");
+    let error = Cluster::default().read("apiVersion: v1\nitems:\n- {kind: Namespace}\n").unwrap_err();
+    assert!(error.to_string().contains("check that the file is complete"), "{error}");
+}
+
+#[test]
+fn every_form_of_a_catalogue_gives_the_same_report() {
+    let items = four_nodes(&json!({}), "1900m");
+    for prices in [
+        "- {name: od, count: 9, idle: false, instance_type: big, zones: [a], capacity_type: on-demand, price_per_hour: 0.4, resources: {cpu: 8, memory: 32Gi}}",
+        r#"{"instanceTypes": [{"name": "big", "cpu": 8, "memory": "32Gi", "price": 0.4}]}"#,
+        "Prices\r\n\r\nInstance type;vCPUs;Memory (GiB);Price\r\nbig;8;32;0,40\r\n;;;\r\n",
+        "# Prices\rname,cpu,memory,price\rbig,8,32Gi,0.4\r",
+        "API Name\tvCPUs\tInstance Memory\tOn Demand\nbig\t8 vCPUs\t32.0 GiB\t$0.400 hourly\nnew\t1 vCPU\t1 GiB\tunavailable\n",
+    ] {
+        assert_eq!(costs(&run_with(&items, prices, false).unwrap()), [1.6, 0.4], "{prices}");
+    }
+}
+
+#[test]
+fn a_wrong_catalogue_is_refused_with_the_line_and_the_key() {
+    for (prices, expected) in [
+        (
+            "name,cpu,memory,price\r\nbig,8,32,0.4\r\n",
+            "line 2, column \"memory\": \"32\" is too little memory",
+        ),
+        ("name;cpu;memory;price\nbig;8;32Gi;1,234\n", "line 2, column \"price\": \"1,234\" is ambiguous"),
+        ("name,cpu,memory,price\nbig,8,32Gi,0,4\n", "line 2: has more cells"),
+        ("name,cpu,memory,price\nbig,8,32Gi,1\n\nbig,8,32Gi,2\n", "line 4: \"big\" has a second price"),
+        ("- name: big\n  cpu: 8\n  memory: 32Gi\n  price: -1\n", "$[0].price: \"-1\" is no price"),
+        ("- name: big\n  prise: 1\n", "(line 2, column 3)"),
+        ("", "is no catalogue"),
+    ] {
+        let error = Catalogue::read(prices).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
