@@ -193,10 +193,14 @@ impl Series {
 mod regressions {
     use super::*;
 
-    /// In this mix a scale-down begins just as the machine for the last pending pod joins.
+    /// In this mix a scale-down may begin just as the machine for the last pending pod joins, depending on the seed's
+    /// delays. Losing that node costs a fourth round.
     #[test]
     fn evicted_pods_do_not_take_the_node_that_was_added_for_a_pending_pod() {
-        let scheduled = schedule(&Catalogue::new(), Reservations::Declared, &mix(73), 73).unwrap();
-        assert_eq!((scheduled.pending, scheduled.rounds), (0, 3));
+        for seed in 72..75 {
+            let scheduled = schedule(&Catalogue::new(), Reservations::Declared, &mix(73), seed).unwrap();
+            let (pending, rounds) = (scheduled.pending, scheduled.rounds);
+            assert!(pending == 0 && rounds <= 3, "seed {seed}: {pending} pending after {rounds} rounds");
+        }
     }
 }

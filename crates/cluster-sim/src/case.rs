@@ -43,13 +43,14 @@ impl Case {
         })
     }
 
-    /// Plays the case with the delays of one seed.
+    /// Plays the case with the delays of one seed. Even seeds use `--pod-demand`, and odd ones the pod controller.
     ///
     /// # Errors
     /// A step failed or the expectation does not hold. The message begins with the timeline.
     pub fn play(&self, seed: u64) -> Result<()> {
         let mut world = World::new(Settings { seed, ..self.settings.clone() })?;
         set_flags(&mut world, &self.flags)?;
+        world.set_pod_demand(seed.is_multiple_of(2));
         let played = self.steps.iter().try_for_each(|step| self.step(&mut world, step).context(step.clone()));
         played
             .and_then(|()| world.expect(0, &self.expect))

@@ -26,10 +26,16 @@ impl World {
         })
     }
 
+    /// Sets `--pod-demand` for the next start of each operator. [`World::start_all`] then starts no pod controller.
+    pub fn set_pod_demand(&mut self, on: bool) {
+        self.note(None, format!("--pod-demand={on}"));
+        self.flags.pod_demand = on;
+    }
+
     fn set_flag(&mut self, program: &str, flag: &str) -> Result<()> {
         let (name, value) = flag.split_once('=').context("write it as --NAME=VALUE")?;
         let duration = || -> Result<Duration> { Ok(bigfleet_types::duration::parse(value)?) };
-        let Flags { shard, operator } = &mut self.flags;
+        let Flags { shard, operator, .. } = &mut self.flags;
         match (program, name) {
             ("shard", "--reclaim-after") => shard.policy.reclaim_after = duration()?,
             ("shard", "--reclaim-grace") => shard.policy.reclaim_grace = duration()?,

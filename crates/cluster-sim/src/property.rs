@@ -162,7 +162,9 @@ struct Run {
 
 impl Run {
     fn new(settings: &Settings) -> Result<Self, Violation> {
-        let (world, monitor) = (World::new(settings.clone())?, Monitor::new(settings.clusters));
+        let (mut world, monitor) = (World::new(settings.clone())?, Monitor::new(settings.clusters));
+        // A step that restarts the pod controller starts it in either case, as during a switch.
+        world.set_pod_demand(settings.mode == Mode::Placement && settings.seed.is_multiple_of(2));
         Ok(Self { world, monitor, costs: Costs::default() })
     }
 

@@ -40,6 +40,8 @@ pub(crate) struct Slot {
     pub(crate) class: Arc<MachineClass>,
     /// The shard that bound it last.
     owner: String,
+    /// The highest epoch with which each shard has called for it.
+    marks: BTreeMap<String, i64>,
     /// The labels in its bootstrap data.
     labels: Labels,
     /// The taints in its bootstrap data.
@@ -97,8 +99,8 @@ pub(crate) struct Provider {
     pub(crate) slots: BTreeMap<MachineId, Slot>,
     /// Events that are not in the history yet, with their cluster.
     pub(crate) events: Vec<(Option<usize>, Event)>,
-    /// The calls of shards that share the provider.
-    pub(crate) attempts: Vec<Attempt>,
+    /// The calls of shards that share the provider, each with its caller's epoch.
+    pub(crate) attempts: Vec<(Attempt, i64)>,
     /// How many of the next hosts never start a kubelet.
     pub(crate) failing_joins: u32,
     /// While set, every Configure ends as Failed with this error and keeps its host.
@@ -132,6 +134,7 @@ impl Provider {
                         machine,
                         class: class.clone(),
                         owner: String::new(),
+                        marks: BTreeMap::new(),
                         labels: Labels::new(),
                         taints: Vec::new(),
                         operations: 0,
@@ -178,7 +181,7 @@ impl Provider {
     pub(crate) fn mutate(
         &mut self,
         now: UnixNanos,
-        (caller, reader): (&str, &OwnIds),
+        (caller, epoch, reader): (&str, i64, &OwnIds),
         id: &MachineId,
         mutation: Mutation,
     ) -> Result<Acknowledged, CallError> {
@@ -194,9 +197,14 @@ impl Provider {
         };
         let state = slot.machine.state;
         if !caller.is_empty() {
+            let mark = slot.marks.entry(caller.to_owned()).or_default();
+            if epoch < *mark {
+                return Err(CallError::Fenced(format!("epoch {epoch} is below {mark}")));
+            }
+            *mark = epoch;
             let (shard, owner) = (caller.to_owned(), slot.owner().map(str::to_owned));
             let is_accepted = during.origin() == Some(state);
-            self.attempts.push(Attempt { shard, call, machine: id.clone(), owner, is_accepted });
+            self.attempts.push((Attempt { shard, call, machine: id.clone(), owner, is_accepted }, epoch));
         }
         if (call, state) == (Call::Delete, MachineState::Failed) && self.has_extensions {
             slot.operations += 1;

@@ -61,6 +61,7 @@ impl Default for Settings {
 pub(crate) struct Flags {
     pub(crate) shard: control::Config,
     pub(crate) operator: placement::Config,
+    pub(crate) pod_demand: bool,
 }
 
 pub(crate) fn cluster_id(index: usize) -> ClusterId {

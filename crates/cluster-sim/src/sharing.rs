@@ -4,14 +4,33 @@ use bigfleet_shard::control::Control;
 use bigfleet_types::{Machine, UnixNanos};
 
 use crate::history::Attempt;
-use crate::process::Shard;
-use crate::world::World;
+use crate::process::{Shard, ToOperator};
+use crate::world::{Process, World};
 
 impl World {
     /// Allocates slots for `count` shards without starting any. Cluster `n` connects to shard `n` modulo
-    /// `count`.
+    /// `count`. A shard's address, as in a redirect, is its index in decimal.
     pub fn share_provider(&mut self, count: usize) {
         self.shards.resize_with(count, || None);
+        self.sites.iter_mut().zip((0..count).cycle()).for_each(|(site, shard)| site.shard = shard);
+    }
+
+    /// Configures a cluster's operator with another shard, and restarts it if it runs.
+    pub fn point_operator(&mut self, cluster: usize, shard: usize) {
+        let runs = self.sites[cluster].operator.is_some();
+        self.kill(Process::Operator(cluster));
+        self.sites[cluster].shard = shard;
+        if runs {
+            self.start(Process::Operator(cluster));
+        }
+    }
+
+    /// The index of the shard with which a cluster's operator has a session.
+    #[must_use]
+    pub fn connected_shard(&self, cluster: usize) -> Option<usize> {
+        let site = &self.sites[cluster];
+        let operator = site.operator.as_ref()?;
+        operator.session.map(|_| operator.redirect.unwrap_or(site.shard))
     }
 
     /// Starts a shard that binds machines under `id`. `make` receives the process's epoch.
@@ -29,6 +48,26 @@ impl World {
         self.shards[index] =
             Some(Shard::around(control, id.to_owned(), self.now, self.epoch, &self.settings, rng));
         Ok(())
+    }
+
+    /// Kills the shard with this index, and closes its sessions.
+    pub fn kill_shard(&mut self, index: usize) {
+        self.shards[index] = None;
+        for cluster in 0..self.sites.len() {
+            if self.connected_shard(cluster) == Some(index)
+                && let Some(operator) = &mut self.sites[cluster].operator
+                && let Some(session) = operator.session
+            {
+                operator.send(self.now, session, ToOperator::Closed { redirect: None });
+            }
+        }
+    }
+
+    /// Stops or resumes a shard's process. Its sessions stay open, and the calls that it has sent still arrive.
+    pub fn freeze_shard(&mut self, index: usize, is_frozen: bool) {
+        if let Some(shard) = &mut self.shards[index] {
+            shard.is_frozen = is_frozen;
+        }
     }
 
     /// The core of a running shard.
@@ -54,8 +93,20 @@ impl World {
         self.provider.slots.values().map(|slot| (&*slot.machine, slot.owner()))
     }
 
-    /// Returns and clears the calls that have reached the provider.
+    /// The machine whose host has this Node.
+    #[must_use]
+    pub fn machine_of(&self, node: &str) -> Option<&Machine> {
+        let slot = self.provider.slots.values().find(|slot| slot.node().as_deref() == Some(node))?;
+        Some(&slot.machine)
+    }
+
+    /// Returns and clears the calls that have reached the provider and were not fenced.
     pub fn take_attempts(&mut self) -> Vec<Attempt> {
+        self.take_attempts_with_epochs().into_iter().map(|(attempt, _)| attempt).collect()
+    }
+
+    /// Like [`Self::take_attempts`], with the epoch of each caller's process.
+    pub fn take_attempts_with_epochs(&mut self) -> Vec<(Attempt, i64)> {
         std::mem::take(&mut self.provider.attempts)
     }
 }

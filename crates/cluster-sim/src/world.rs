@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use bigfleet_kubernetes::pods::core::Rules;
+use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::placement::Stats;
 use bigfleet_shard::control;
 use bigfleet_types::UnixNanos;
@@ -11,7 +13,7 @@ use serde_json::Value;
 use crate::history::{Entry, Event};
 use crate::kube::Cluster;
 use crate::kube::objects::ZONE;
-use crate::process::{Operator, PodController, Shard, Stored, ToOperator};
+use crate::process::{Operator, PodController, Shard, Stored};
 use crate::provider::Provider;
 use crate::settings::{Flags, Settings};
 use crate::time::{Rng, START, earliest};
@@ -34,7 +36,9 @@ pub enum Process {
 pub(crate) struct Site {
     pub(crate) cluster: Cluster,
     pub(crate) stored: Stored,
-    operator: Option<Operator>,
+    /// The index of the shard that its operator is configured with.
+    pub(crate) shard: usize,
+    pub(crate) operator: Option<Operator>,
     controller: Option<PodController>,
 }
 
@@ -50,7 +54,6 @@ pub struct World {
     pub(crate) now: UnixNanos,
     pub(crate) sites: Vec<Site>,
     pub(crate) provider: Provider,
-    /// Cluster `n` connects to shard `n` modulo the number of shards.
     pub(crate) shards: Vec<Option<Shard>>,
     pub(crate) epoch: u32,
     shard_settings: control::Settings,
@@ -73,6 +76,7 @@ impl World {
         let site = |_| Site {
             cluster: Cluster::new(rng.fork()),
             stored: Stored::default(),
+            shard: 0,
             operator: None,
             controller: None,
         };
@@ -107,9 +111,13 @@ impl World {
         Some(self.shards[0].as_mut()?.control.export(self.now))
     }
 
-    /// Starts every process.
+    /// Starts every process that is needed.
     pub fn start_all(&mut self) {
-        self.processes().into_iter().for_each(|process| self.start(process));
+        for process in self.processes() {
+            if !(self.flags.pod_demand && matches!(process, Process::PodController(_))) {
+                self.start(process);
+            }
+        }
     }
 
     /// Starts a process, unless it is already running.
@@ -123,9 +131,10 @@ impl World {
                 self.shards[0].get_or_insert_with(|| Shard::start(self.now, self.epoch, settings, rng));
             }
             Process::Operator(at) => {
+                let demand = self.pod_demand();
                 let Site { cluster, stored, operator, .. } = &mut self.sites[at];
                 let setup = (self.settings.mode, self.provider.real_hosts, self.flags.operator.clone());
-                operator.get_or_insert_with(|| Operator::start(at, setup, cluster, stored, rng));
+                operator.get_or_insert_with(|| Operator::start(at, setup, demand, cluster, stored, rng));
             }
             Process::PodController(at) => {
                 let Site { cluster, controller, .. } = &mut self.sites[at];
@@ -136,30 +145,28 @@ impl World {
         }
     }
 
+    /// The settings of `--pod-demand`, if it is on.
+    fn pod_demand(&self) -> Option<PodDemand> {
+        let selector =
+            self.settings.unmanaged_nodes.as_ref().map(|(label, value)| format!("{label}={value}"));
+        let demand =
+            || PodDemand::new(Rules::default(), &selector.unwrap_or_default(), None).unwrap_or_default();
+        self.flags.pod_demand.then(demand)
+    }
+
     /// Kills a process. Its memory and the writes that it has not completed are lost.
     pub fn kill(&mut self, process: Process) {
         self.note(None, format!("kill {process:?}"));
         match process {
             Process::Shard => self.kill_shard(0),
             Process::Operator(at) => {
+                let shard = self.connected_shard(at).and_then(|index| self.shards[index].as_mut());
                 let session = self.sites[at].operator.take().and_then(|operator| operator.session);
-                let index = at % self.shards.len();
-                if let Some((session, shard)) = session.zip(self.shards[index].as_mut()) {
+                if let Some((session, shard)) = session.zip(shard) {
                     shard.disconnect(self.now, session);
                 }
             }
             Process::PodController(at) => self.sites[at].controller = None,
-        }
-    }
-
-    /// Kills the shard with this index, and closes its sessions.
-    pub fn kill_shard(&mut self, index: usize) {
-        self.shards[index] = None;
-        let sites = self.sites.iter_mut().skip(index).step_by(self.shards.len());
-        for operator in sites.filter_map(|site| site.operator.as_mut()) {
-            if let Some(session) = operator.session {
-                operator.send(self.now, session, ToOperator::Closed);
-            }
         }
     }
 
@@ -364,13 +371,13 @@ impl World {
                 }
             }
         }
-        let shards = self.shards.len();
-        for (at, Site { cluster, stored, operator, controller }) in self.sites.iter_mut().enumerate() {
+        for Site { cluster, stored, shard, operator, controller } in &mut self.sites {
             if let Some(controller) = controller {
                 controller.step(cluster);
             }
             if let Some(operator) = operator {
-                operator.step(cluster, stored, self.shards[at % shards].as_mut());
+                let shard = self.shards.get_mut(operator.redirect.unwrap_or(*shard));
+                operator.step(cluster, stored, shard.and_then(Option::as_mut));
             }
         }
         self.flush();

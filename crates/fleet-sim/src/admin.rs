@@ -1,4 +1,7 @@
-//! The administrator: sets the fleet up, moves racks and quota, takes backups and restores them.
+//! The administrator: sets the fleet up, moves racks, quota and clusters, takes backups and restores them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bigfleet_cluster_sim::Rng;
@@ -9,11 +12,12 @@ use bigfleet_proto::v1alpha1::{QuotaAllocation, TopologyDomain};
 use bigfleet_types::{UnixNanos, keys};
 
 use crate::coordinator::Coordinator;
-use crate::scenario::{Action, Bug, Scenario, shard_id};
+use crate::scenario::{Action, Bug, Scenario, cluster_id, shard_id};
 
 pub(crate) const RACK: &str = "topology.kubernetes.io/rack";
 const PROVIDER: &str = "sim";
 const REGION: &str = "eu";
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) fn rack_name(index: usize) -> String {
     format!("r{index}")
@@ -42,9 +46,16 @@ pub(crate) struct Admin<'a> {
     /// The quota that the administrator has given out.
     pub(crate) quota: i32,
     /// The most hosts that the administrator has ever allowed.
-    pub(crate) peak_quota: i32,
+    peak_quota: i32,
     /// Machines may have changed the slice that they count against, so the fleet may exceed the sum of its slices.
     pub(crate) has_moved_domains: bool,
+    /// By cluster: the shard to which it was last told to move.
+    pub(crate) destinations: BTreeMap<usize, usize>,
+    /// Those that are not adopted yet.
+    moving: BTreeSet<usize>,
+    next_poll: UnixNanos,
+    /// The coordinator has lost its data. Nothing is ordered until the restore.
+    pub(crate) awaits_restore: bool,
 }
 
 impl<'a> Admin<'a> {
@@ -56,7 +67,18 @@ impl<'a> Admin<'a> {
             quota: 0,
             peak_quota: 0,
             has_moved_domains: false,
+            destinations: BTreeMap::new(),
+            moving: BTreeSet::new(),
+            next_poll: UnixNanos(0),
+            awaits_restore: false,
         }
+    }
+
+    pub(crate) fn most_hosts(&self) -> usize {
+        usize::try_from(self.peak_quota)
+            .ok()
+            .filter(|_| !self.scenario.slices.is_empty())
+            .unwrap_or(usize::MAX)
     }
 
     pub(crate) fn is_set_up(&self) -> bool {
@@ -101,6 +123,32 @@ impl<'a> Admin<'a> {
         racks.chain(zone).try_for_each(|command| coordinator.commit(now, &command).map(drop))
     }
 
+    pub(crate) fn move_cluster(&mut self, now: UnixNanos, cluster: usize, shard: usize) {
+        self.destinations.insert(cluster, shard);
+        self.moving.insert(cluster);
+        self.next_poll = now;
+    }
+
+    /// Repeats each order until the new shard has adopted the cluster, as `ctl move-cluster` does.
+    pub(crate) fn poll_moves(&mut self, now: UnixNanos, coordinator: &mut Coordinator) -> Result<()> {
+        if now < self.next_poll || self.awaits_restore {
+            return Ok(());
+        }
+        self.next_poll = now.after(POLL_INTERVAL);
+        for at in self.moving.clone() {
+            let (cluster, shard) = (cluster_id(at), shard_id(self.destinations[&at]));
+            let (leader, state) = coordinator.parts();
+            let Ok(commands) = leader.move_cluster(state, &cluster, &shard) else { continue };
+            commands.iter().try_for_each(|command| coordinator.commit(now, command).map(drop))?;
+            if let Some(("operator" | "done", _)) =
+                coordinator.leader.move_step(coordinator.state(), &cluster)
+            {
+                self.moving.remove(&at);
+            }
+        }
+        Ok(())
+    }
+
     fn recount(&mut self, coordinator: &Coordinator) {
         self.quota = total_quota(coordinator);
         self.peak_quota = self.peak_quota.max(self.quota);
@@ -113,7 +161,9 @@ impl<'a> Admin<'a> {
         coordinator: &mut Coordinator,
         rng: &mut Rng,
     ) -> Result<()> {
+        self.awaits_restore &= !matches!(action, Action::Restore { .. });
         match action {
+            _ if self.awaits_restore => {}
             Action::HandOver { rack, shard } => {
                 self.has_moved_domains = true;
                 let domains = vec![TopologyDomain { key: RACK.to_owned(), value: rack_name(rack) }];

@@ -1,34 +1,48 @@
 //! The rules that a run must keep. They are judged by what the provider and the clusters see, and by the shards'
 //! inventories; never by what the coordinator believes.
 
-use std::collections::BTreeSet;
+mod calls;
+mod cluster;
+mod evictions;
+mod rest;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use bigfleet_cluster_sim::{Attempt, Call, Event, World};
+use bigfleet_cluster_sim::World;
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
-use crate::admin::Admin;
-use crate::scenario::{Scenario, shard_id};
+use self::cluster::{Cluster, Recent};
+pub(crate) use self::cluster::{RUNAWAY_PRIORITY, priority};
+use crate::drill::Drill;
+use crate::link::Link;
+use crate::policy::Policy;
+use crate::scenario::{index_of, shard_id};
 
 /// How old the demand may be on which a shard acts: a crash of its operator, of itself, and a drain.
 const DEMAND_LAG: Duration = Duration::from_secs(150);
+/// How old the policy may be: a reload, a freeze that is shorter than the lease, and a slow call.
+const POLICY_LAG: Duration = Duration::from_secs(35);
 
 /// A guarantee of the fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rule {
-    /// No two shards have a machine at once, no shard calls the provider for another's machine, and at rest every
-    /// machine has an owner.
+    /// No two shards have a machine at once, no shard calls the provider for another's machine or cluster, only one
+    /// process of a shard acts, and at rest every machine has an owner.
     SingleOwner,
-    /// The slices always add up to what was given out, and the fleet never buys above that.
+    /// The slices always add up to what was given out, and the fleet never buys above that. No acquisition passes
+    /// a limit of the fleet policy.
     QuotaIsConserved,
     /// A cluster never gets more machines than it has pods.
     NoDoublePurchase,
-    /// A pod is evicted only while one of higher priority waits, and never killed.
+    /// A pod is evicted only while one of higher priority waits, and never killed. Ceilings, floors and preemption
+    /// rates hold.
     NoHarmfulEviction,
     /// In the end no pod waits while a machine could be had for it.
     DemandIsServed,
-    /// In the end nothing is called, committed, written or reported early.
+    /// In the end nothing is called, committed, written or reported early. Every move has finished, and no shard is
+    /// recovering or superseded.
     SteadyDemandIsQuiet,
     /// No core spins or panics, no report or snapshot is refused, and the replicas agree.
     NoDefect,
@@ -61,20 +75,16 @@ impl Rule {
     }
 }
 
-/// The demand of one cluster over time.
-#[derive(Default, Clone)]
-struct Demand {
-    pods: usize,
-    /// Earlier numbers of pods, and when each ended.
-    earlier: Vec<(usize, UnixNanos)>,
-    /// When it last had a pod that did not run.
-    waited: UnixNanos,
-}
-
 pub(crate) struct Checks {
-    demands: Vec<Demand>,
-    /// The machines that an operator was told to empty, and that are still bound.
-    leaving: BTreeSet<String>,
+    shards: usize,
+    clusters: Vec<Cluster>,
+    policy: Recent<Policy>,
+    /// The machines that an operator was told to empty and that are still bound, and when it was first told.
+    leaving: BTreeMap<String, UnixNanos>,
+    /// Those of them that have lost their pod.
+    preempted: BTreeSet<MachineId>,
+    /// By host: the shard that bought it. A host is dropped when a move may have taken it into a full slice or share.
+    buyers: BTreeMap<MachineId, usize>,
     /// How much of the history has been checked.
     checked: usize,
 }
@@ -83,23 +93,51 @@ fn has_host(machine: &Machine) -> bool {
     machine.state != MachineState::Speculative
 }
 
+fn cluster_of(machine: &Machine) -> Option<usize> {
+    machine.cluster.as_ref().map(|cluster| index_of(cluster.as_str()))
+}
+
+fn machines_of(world: &World, cluster: usize) -> impl Iterator<Item = &Machine> {
+    world.provider_machines().filter(move |machine| cluster_of(machine) == Some(cluster))
+}
+
 impl Checks {
-    pub(crate) fn new(scenario: &Scenario) -> Self {
-        Self { demands: vec![Demand::default(); scenario.shards], leaving: BTreeSet::new(), checked: 0 }
-    }
-
-    pub(crate) fn scale(&mut self, world: &World, shard: usize, pods: usize) {
-        self.note_waiting(world);
-        let demand = &mut self.demands[shard];
-        demand.earlier.push((std::mem::replace(&mut demand.pods, pods), world.now()));
-    }
-
-    fn note_waiting(&mut self, world: &World) {
-        for (cluster, demand) in self.demands.iter_mut().enumerate() {
-            if world.running(cluster) < demand.pods {
-                demand.waited = world.now();
-            }
+    pub(crate) fn new(drill: &Drill) -> Self {
+        let shards = drill.scenario.shards;
+        Self {
+            shards,
+            clusters: (0..drill.clusters).map(|at| Cluster::new(at % shards, priority(drill, at))).collect(),
+            policy: Recent::new(drill.policy.unwrap_or_default()),
+            leaving: BTreeMap::new(),
+            preempted: BTreeSet::new(),
+            buyers: BTreeMap::new(),
+            checked: 0,
         }
+    }
+
+    pub(crate) fn scale(&mut self, world: &World, cluster: usize, is_runaway: bool, count: u32) {
+        self.note_waiting(world, None);
+        let pods = &mut self.clusters[cluster].pods;
+        let mut next = pods.latest;
+        *(if is_runaway { &mut next.runaway } else { &mut next.usual }) = count as usize;
+        pods.set(world.now(), next);
+    }
+
+    pub(crate) fn set_policy(&mut self, world: &World, policy: Policy) {
+        self.note_waiting(world, None);
+        self.policy.set(world.now(), policy);
+    }
+
+    /// The administrator has told a cluster or its operator to use a shard.
+    pub(crate) fn expect_move(&mut self, cluster: usize, shard: usize) {
+        self.clusters[cluster].shards.push(shard);
+        self.clusters[cluster].has_moved = true;
+    }
+
+    /// The highest of a limit's recent values.
+    fn loosest(&self, now: UnixNanos, limit: impl Fn(&Policy) -> Option<u32>) -> usize {
+        let values = self.policy.within(now, POLICY_LAG).map(limit);
+        values.map(|limit| limit.map_or(usize::MAX, |limit| limit as usize)).max().unwrap_or(usize::MAX)
     }
 
     /// The running shards that have a machine in their inventory; with `unbound`, as one that they may use.
@@ -108,124 +146,24 @@ impl Checks {
             let machine = world.shard(*index).and_then(|control| control.machine(id));
             machine.is_some_and(|machine| !unbound || machine.cluster.is_none())
         };
-        (0..self.demands.len()).filter(&mut has).map(shard_id).collect()
+        (0..self.shards).filter(&mut has).map(shard_id).collect()
     }
 
-    pub(crate) fn inventories(&self, world: &mut World) -> Result<(), Violation> {
-        let mut usable = Vec::new();
-        for index in 0..self.demands.len() {
-            let machines = world.shard(index).into_iter().flat_map(|control| control.machines());
-            usable.extend(
-                machines.filter(|machine| machine.cluster.is_none()).map(|machine| machine.id.clone()),
-            );
-        }
-        usable.sort_unstable();
-        let Some([id, _]) = usable.array_windows().find(|[one, other]| one == other) else { return Ok(()) };
-        Rule::SingleOwner.require(false, || format!("{:?} all have {id}", self.holders(world, id, true)))
-    }
-
-    pub(crate) fn call(
-        &mut self,
-        world: &mut World,
-        admin: &Admin<'_>,
-        attempt: &Attempt,
-        limited: bool,
-    ) -> Result<(), Violation> {
-        let Attempt { shard, call, machine, owner, is_accepted } = attempt;
-        let others = match owner {
-            Some(owner) => vec![owner.clone()],
-            None if *is_accepted => self.holders(world, machine, true),
-            None => Vec::new(),
-        };
-        Rule::SingleOwner.require(others.iter().all(|other| other == shard), || {
-            format!("{shard} calls {call:?} for {machine}, which belongs to {others:?}")
-        })?;
-        if !is_accepted || matches!(call, Call::Drain | Call::Delete) {
-            return Ok(());
-        }
-        self.leaving.remove(machine.as_str());
-        if *call == Call::Create && limited && !admin.has_moved_domains {
-            let hosts = world.machines().filter(|(machine, _)| has_host(machine)).count();
-            Rule::QuotaIsConserved
-                .require(i32::try_from(hosts).is_ok_and(|hosts| hosts <= admin.peak_quota), || {
-                    format!("{shard} creates {machine} as host {hosts}, with a quota of {}", admin.peak_quota)
-                })?;
-        }
-        let Some(index) = (0..self.demands.len()).find(|index| shard_id(*index) == *shard) else {
-            return Ok(());
-        };
-        let is_staying = |machine: &Machine| {
-            machine.state != MachineState::Draining && !self.leaving.contains(machine.id.as_str())
-        };
-        let bound =
-            world.machines().filter(|(machine, owner)| *owner == Some(shard) && is_staying(machine)).count();
-        let creating = world
-            .shard(index)
-            .map_or(0, |control| control.machines().filter(|m| m.state == MachineState::Creating).count());
-        let demand = &self.demands[index];
-        let recent = demand.earlier.iter().filter(|(_, ended)| world.now().since(*ended) < DEMAND_LAG);
-        let pods = recent.fold(demand.pods, |most, (pods, _)| most.max(*pods));
-        // A machine that arrives while a Create is under way may be used first; only a new Create is one too many.
-        let machines = bound + if *call == Call::Create { creating } else { 0 };
-        Rule::NoDoublePurchase.require(machines <= pods, || {
-            format!("with {call:?} of {machine}, {shard} has {machines} machines for {pods} pods")
-        })
-    }
-
-    /// Checks what happened in the clusters since the last time.
-    pub(crate) fn history(&mut self, world: &World) -> Result<(), Violation> {
-        for entry in &world.history()[self.checked..] {
-            match &entry.event {
-                Event::Instructed { machine, proposal: false } => drop(self.leaving.insert(machine.clone())),
-                Event::Bound { .. } => self.demands[entry.cluster.unwrap_or(0)].waited = world.now(),
-                Event::Evicted { .. } => {
-                    self.note_waiting(world);
-                    let mut higher = self.demands[..entry.cluster.unwrap_or(0)].iter();
-                    let is_justified = higher.any(|demand| world.now().since(demand.waited) < DEMAND_LAG);
-                    Rule::NoHarmfulEviction
-                        .require(is_justified, || format!("{}, and no higher priority waits", entry.event))?;
-                }
-                Event::Killed { .. } => Rule::NoHarmfulEviction.require(false, || entry.event.to_string())?,
-                Event::Defect(text) => Rule::NoDefect.require(false, || text.clone())?,
-                _ => {}
+    /// No two shards may have a machine as an unbound one, or in one cluster. A shard that is recovering, refused or
+    /// frozen uses none.
+    pub(crate) fn inventories(&self, world: &mut World, links: &[Link]) -> Result<(), Violation> {
+        let mut held = Vec::new();
+        for (index, Link { status, .. }) in links.iter().enumerate().take(self.shards) {
+            if !status.is_recovering && status.refused_since.is_none() && !status.is_frozen {
+                let machines = world.shard(index).into_iter().flat_map(|control| control.machines());
+                held.extend(machines.map(|machine| (machine.id.clone(), cluster_of(machine))));
             }
         }
-        self.checked = world.history().len();
-        Ok(())
-    }
-
-    /// What must hold once the fleet is at rest.
-    pub(crate) fn at_rest(
-        &self,
-        world: &mut World,
-        admin: &Admin<'_>,
-        spare_quota: bool,
-    ) -> Result<(), Violation> {
-        let machines: Vec<_> =
-            world.machines().map(|(machine, owner)| (machine.clone(), owner.map(str::to_owned))).collect();
-        for (machine, owner) in &machines {
-            let holders = self.holders(world, &machine.id, false);
-            let is_right = holders.len() == 1 && owner.iter().all(|owner| *owner == holders[0]);
-            Rule::SingleOwner.require(is_right, || format!("at rest, {holders:?} have {}", machine.id))?;
-        }
-        let is_free = |machine: &Machine| machine.cluster.is_none() && (has_host(machine) || spare_quota);
-        let free =
-            machines.iter().find(|(machine, _)| is_free(machine)).map(|(machine, _)| machine.id.to_string());
-        for (cluster, demand) in self.demands.iter().enumerate() {
-            // A machine that is bound outside its shard's domains cannot be drained for another shard, and with three
-            // shards it may be borrowed from a third.
-            let may_drain = cluster == 0 && self.demands.len() == 2 && !admin.has_moved_domains;
-            let victim = || machines.iter().find(|(_, owner)| may_drain && *owner == Some(shard_id(1)));
-            let usable = free.clone().or_else(|| victim().map(|(machine, _)| machine.id.to_string()));
-            let running = world.running(cluster);
-            Rule::DemandIsServed.require(running == demand.pods || usable.is_none(), || {
-                format!(
-                    "{running} of {} pods run in c{cluster}, which could have {}",
-                    demand.pods,
-                    usable.unwrap_or_default()
-                )
-            })?;
-        }
-        Ok(())
+        held.sort_unstable();
+        let Some([(id, cluster), _]) = held.array_windows().find(|[one, other]| one == other) else {
+            return Ok(());
+        };
+        Rule::SingleOwner
+            .require(false, || format!("{:?} all have {id}", self.holders(world, id, cluster.is_none())))
     }
 }

@@ -43,6 +43,8 @@ pub(crate) struct Coordinator {
     /// The first one leads.
     replicas: [Replica; 3],
     pub(crate) leader: Leader,
+    /// The id of the group, which a restore keeps.
+    pub(crate) group: &'static str,
     deposed: Option<Deposed>,
     /// The leader's proposals, which may overtake each other.
     proposals: Timers<Command>,
@@ -57,6 +59,7 @@ impl Coordinator {
             log: Vec::new(),
             replicas: [replica.clone(), replica.clone(), replica],
             leader: Leader::new(config(), 0, now),
+            group: "first",
             deposed: None,
             proposals: Timers::default(),
             next_pass: now,
@@ -112,11 +115,27 @@ impl Coordinator {
         Ok(())
     }
 
-    /// The answer of whichever leader the report reaches.
+    /// The answer of whichever leader the report reaches. The rules for groups copy those of the gRPC service.
     pub(crate) fn answer(&mut self, now: UnixNanos, report: ShardReport) -> Result<Option<ReportAck>> {
+        if !["", self.group].contains(&report.coordinator_group.as_str()) && !self.state().is_held() {
+            return Ok(None);
+        }
+        let highest_term = report.coordinator_term;
+        let mut answer = self.answer_as_leader(now, report)?;
+        if let Some(ack) =
+            answer.as_mut().filter(|ack| ack.acknowledged && ack.coordinator_term >= highest_term)
+        {
+            self.group.clone_into(&mut ack.coordinator_group);
+        }
+        Ok(answer)
+    }
+
+    fn answer_as_leader(&mut self, now: UnixNanos, report: ShardReport) -> Result<Option<ReportAck>> {
+        // Only the leader's lease keeps a shard without a disk from obeying a deposed one, and leases are not simulated.
+        let has_fence = !report.recovering;
         let report = Report::validate(report)?;
         if let Some(deposed) =
-            self.deposed.as_mut().filter(|deposed| now < deposed.until && self.rng.percent(50))
+            self.deposed.as_mut().filter(|deposed| has_fence && now < deposed.until && self.rng.percent(50))
         {
             return Ok(deposed.leader.report(&deposed.state, now, report).ok().map(|answer| answer.ack));
         }

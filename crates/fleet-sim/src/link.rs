@@ -1,12 +1,14 @@
-//! What surrounds a shard's core towards the coordinator: its disk, its report loop and the network.
+//! What surrounds a shard's core: its disk, its policy file, its report loop and the network to the coordinator.
+
+mod planted;
 
 use std::time::Duration;
 
 use anyhow::Result;
 use bigfleet_cluster_sim::{Rng, Timers, World};
-use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
-use bigfleet_proto::v1alpha1::{ReportAck, ShardReport, TransferPhase};
-use bigfleet_shard::control::{Config, Control};
+use bigfleet_decide::policy::PolicyFile;
+use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
+use bigfleet_shard::control::{self, Config, Control};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_shard::ownership::Settings;
 use bigfleet_types::chance::Seeded;
@@ -14,18 +16,21 @@ use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::registry::Registry;
 
 use crate::coordinator::Coordinator;
-use crate::scenario::{Bug, Scenario, shard_id};
+use crate::drill::{Defect, Drill};
+use crate::scenario::{Bug, shard_id};
 
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 const REPORT_GAP: Duration = Duration::from_secs(1);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
+/// As in a shard with an election.
+const RECONNECT_WAIT: Duration = Duration::from_secs(10);
 /// How long the page cache keeps a write that was not synced.
 const WRITE_BACK: Duration = Duration::from_secs(30);
 
 enum Message {
     Report(Box<ShardReport>),
     /// The shard epoch and cycle of the report, and its answer.
-    Answer((i64, i64), ReportAck),
+    Answer((i64, i64), Box<ReportAck>),
 }
 
 struct Write {
@@ -34,13 +39,44 @@ struct Write {
     done_at: UnixNanos,
 }
 
+#[derive(Default)]
+struct Disk {
+    assignments: Option<Vec<u8>>,
+    epoch: i64,
+    coordinator_group: String,
+}
+
+/// What the running process has reported and been told.
+#[derive(Default)]
+pub(crate) struct Status {
+    pub(crate) is_recovering: bool,
+    /// Since when the coordinator refuses its reports.
+    pub(crate) refused_since: Option<UnixNanos>,
+    /// It has been sent a set.
+    pub(crate) has_set: bool,
+    pub(crate) is_frozen: bool,
+}
+
 pub(crate) struct Link {
+    /// The index of its process in the world, which is also its address.
     index: usize,
+    /// The index of the shard whose id it has. Only for a twin is that another one.
+    pub(crate) shard: usize,
     bug: Option<Bug>,
+    defect: Option<Defect>,
+    has_standby: bool,
+    /// The error of the clock from which it takes its epoch.
+    pub(crate) clock_ahead: Duration,
+    pub(crate) status: Status,
+    /// When one of its reports last reached the current leader.
+    pub(crate) heard_at: UnixNanos,
+    policy: Option<PolicyFile>,
+    /// When the process notices that the policy file has changed.
+    reload_at: Option<UnixNanos>,
     pub(crate) loss: u32,
     pub(crate) partitioned_until: UnixNanos,
     pub(crate) disk_full_until: UnixNanos,
-    disk: Option<Vec<u8>>,
+    disk: Disk,
     writing: Option<Write>,
     /// With [`Bug::AckBeforePersist`], the writes that are not on the disk yet.
     page_cache: Timers<Vec<u8>>,
@@ -55,29 +91,43 @@ pub(crate) struct Link {
     highest_term: i64,
     pub(crate) reports: usize,
     pub(crate) writes: usize,
+    /// How often the coordinator has made it start again.
+    pub(crate) raised_epochs: usize,
+    /// How many answers have restored transfers.
+    pub(crate) restored_loans: usize,
     rng: Rng,
 }
 
 impl Link {
-    pub(crate) fn new(index: usize, scenario: &Scenario, rng: Rng) -> Self {
-        let never = UnixNanos(0);
+    pub(crate) fn new(index: usize, drill: &Drill, rng: Rng) -> Self {
+        let (never, scenario) = (UnixNanos(0), &drill.scenario);
         Self {
             index,
+            shard: index,
             bug: scenario.bug,
+            defect: drill.defect,
+            has_standby: false,
+            clock_ahead: Duration::ZERO,
+            status: Status::default(),
+            heard_at: never,
+            policy: None,
+            reload_at: None,
             loss: scenario.loss,
             partitioned_until: never,
             disk_full_until: never,
-            disk: None,
+            disk: Disk::default(),
             writing: None,
             page_cache: Timers::default(),
             network: Timers::default(),
-            next_report: never,
+            next_report: UnixNanos(i64::MAX),
             earliest_report: never,
             has_looked: true,
             latest: (0, 0),
             highest_term: 0,
             reports: 0,
             writes: 0,
+            raised_epochs: 0,
+            restored_loans: 0,
             rng,
         }
     }
@@ -87,20 +137,79 @@ impl Link {
         if world.shard(self.index).is_some() {
             return Ok(());
         }
-        let id = shard_id(self.index);
+        let (id, now) = (shard_id(self.shard), world.now());
         let mut settings = Settings::new(ShardId::trusted(id.as_str()), "provider:1");
         settings.require_assignment = true;
         settings.return_borrowed_after = Duration::from_secs(20);
-        self.next_report = world.now();
-        world.start_shard(self.index, &id, |epoch| {
+        settings.advertise_addr = self.index.to_string();
+        settings.report_interval = Some(REPORT_INTERVAL);
+        let epoch = (self.disk.epoch + 1).max(now.after(self.clock_ahead).0 / 1_000_000);
+        (self.next_report, self.disk.epoch) = (now, epoch);
+        world.note(None, format!("start {}", self.name()));
+        world.start_shard(self.index, &id, |_| {
             // Fewer cycles and a shorter hold than in production keep a run cheap.
             let mut config = Config { epoch, cycle_interval: Duration::from_secs(3), ..Config::default() };
             config.policy.on_demand_idle_hold = Duration::from_secs(45);
+            let mut own = control::Settings::default();
+            own.reconnect_wait = if self.has_standby { RECONNECT_WAIT } else { Duration::ZERO };
             let metrics = Metrics::register(&mut Registry::default());
-            let mut control = Control::new(config, Box::new(Seeded::new(self.rng.bits())), metrics);
-            control.start_ownership(settings, self.disk.as_deref())?;
+            let mut control =
+                Control::new(config, Box::new(Seeded::new(self.rng.bits())), metrics).with_settings(own);
+            control.start_ownership(settings, self.disk.assignments.as_deref())?;
+            self.load_policy(now, &mut control);
             Ok(control)
         })
+    }
+
+    fn name(&self) -> String {
+        format!("{}{}", if self.index == self.shard { "" } else { "the twin of " }, shard_id(self.shard))
+    }
+
+    /// The epoch of the latest process.
+    pub(crate) fn epoch(&self) -> i64 {
+        self.disk.epoch
+    }
+
+    pub(crate) fn set_policy(&mut self, now: UnixNanos, file: PolicyFile) {
+        self.policy = Some(file);
+        self.reload_at = Some(now.after(self.rng.millis(2000..=10_000)));
+    }
+
+    fn load_policy(&mut self, now: UnixNanos, control: &mut Control) {
+        self.reload_at = None;
+        if let Some(file) = &self.policy {
+            let now = self.plant_on_reload(now, control);
+            control.set_fleet_policy(now, Some(file.for_shard(&shard_id(self.shard), true)));
+        }
+    }
+
+    pub(crate) fn lose_disk(&mut self, world: &mut World) {
+        self.crash(world);
+        (self.disk, self.disk_full_until) = (Disk::default(), UnixNanos(0));
+    }
+
+    pub(crate) fn freeze(&mut self, world: &mut World, is_frozen: bool) {
+        self.status.is_frozen = is_frozen;
+        world.freeze_shard(self.index, is_frozen);
+    }
+
+    /// Replaces a frozen process by a standby, which has the same stored state. When the old one wakes, it executes
+    /// nothing without the lease, but it may report once more.
+    pub(crate) fn take_over(&mut self, world: &mut World, wakes_at: UnixNanos) -> Result<()> {
+        if let Some(control) = world.shard(self.index) {
+            let report = self.report(wakes_at, control);
+            self.network.set(wakes_at, Message::Report(Box::new(report)));
+        }
+        self.has_standby = true;
+        self.crash(world);
+        self.start(world)
+    }
+
+    fn report(&self, now: UnixNanos, control: &mut Control) -> ShardReport {
+        ShardReport {
+            coordinator_group: self.disk.coordinator_group.clone(),
+            ..control.coordinator_report(now)
+        }
     }
 
     /// A write that was under way may or may not have reached the disk.
@@ -110,15 +219,19 @@ impl Link {
         if let Some(write) =
             self.writing.take().filter(|_| self.bug != Some(Bug::AckBeforePersist) && self.rng.percent(50))
         {
-            self.disk = Some(write.bytes);
+            self.disk.assignments = Some(write.bytes);
         }
+        self.status = Status::default();
         (self.next_report, self.latest, self.has_looked) = (UnixNanos(i64::MAX), (0, 0), true);
     }
 
     pub(crate) fn next_wake(&self) -> UnixNanos {
+        if self.status.is_frozen {
+            return self.network.next().unwrap_or(UnixNanos(i64::MAX));
+        }
         let write = self.writing.as_ref().map(|write| write.done_at);
         let look = (!self.has_looked).then_some(self.earliest_report);
-        [write, look, self.network.next(), self.page_cache.next()]
+        [write, look, self.reload_at, self.network.next(), self.page_cache.next()]
             .into_iter()
             .flatten()
             .fold(self.next_report, Ord::min)
@@ -130,25 +243,44 @@ impl Link {
         while let Some(message) = self.network.pop(now) {
             match message {
                 _ if now < self.partitioned_until => {}
-                Message::Report(report) => {
+                Message::Report(mut report) => {
                     let position = (report.shard_epoch, report.cycle);
-                    if let Some(ack) = coordinator.answer(now, *report)? {
-                        self.send(now, || Message::Answer(position, ack.clone()));
+                    self.plant_in_report(&mut report);
+                    if let Some(mut ack) = coordinator.answer(now, *report)? {
+                        self.plant_in_answer(&mut ack, coordinator);
+                        if ack.coordinator_term == coordinator.state().epoch() {
+                            self.heard_at = now;
+                        }
+                        self.send(now, || Message::Answer(position, Box::new(ack.clone())));
                     }
                 }
                 // The connection of an earlier process is gone.
-                Message::Answer((epoch, _), _) if epoch != self.latest.0 => {}
-                Message::Answer((_, cycle), ack) => changed |= self.receive(world, cycle, ack),
+                Message::Answer((epoch, _), _) if epoch != self.latest.0 || self.status.is_frozen => {}
+                Message::Answer((_, cycle), ack) => changed |= self.receive(world, cycle, *ack),
             }
         }
         while let Some(bytes) = self.page_cache.pop(now) {
-            self.disk = Some(bytes);
+            self.disk.assignments = Some(bytes);
         }
-        let Some(control) = world.shard(self.index) else { return Ok(()) };
+        let Some(control) = world.shard(self.index).filter(|_| !self.status.is_frozen) else {
+            self.reload_at.take_if(|_| !self.status.is_frozen);
+            return Ok(());
+        };
+        if let Some(epoch) = control.wanted_epoch() {
+            self.raised_epochs += 1;
+            self.disk.epoch = self.disk.epoch.max(epoch);
+            self.crash(world);
+            return self.start(world);
+        }
+        if self.reload_at.is_some_and(|at| at <= now) {
+            self.load_policy(now, control);
+            changed = true;
+        }
         changed |= self.write(now, control);
         self.has_looked |= self.earliest_report <= now;
         if self.next_report <= now || (self.earliest_report <= now && control.is_coordinator_report_due()) {
-            let report = control.coordinator_report(now);
+            let report = self.report(now, control);
+            self.status.is_recovering = report.recovering;
             self.latest = (report.shard_epoch, report.cycle);
             self.next_report = now.after(REPORT_INTERVAL);
             (self.earliest_report, self.has_looked) = (now.after(REPORT_TIMEOUT), false);
@@ -169,49 +301,35 @@ impl Link {
         }
     }
 
-    /// Returns whether the answer had a set or an instruction.
+    /// Returns whether the answer may have given the core something to do.
     fn receive(&mut self, world: &mut World, cycle: i64, mut ack: ReportAck) -> bool {
         let now = world.now();
         self.highest_term = self.highest_term.max(ack.coordinator_term);
-        self.plant_bug(&mut ack);
-        let has_content = ack.assignment.is_some() || !ack.instructions.is_empty();
+        self.plant_on_receipt(&mut ack);
+        let mut parts = describe(&ack);
+        if !ack.coordinator_group.is_empty() {
+            self.disk.coordinator_group.clone_from(&ack.coordinator_group);
+        }
         if cycle == self.latest.1 {
+            let refused_since = self.status.refused_since.take();
+            self.status.refused_since = (!ack.acknowledged).then(|| refused_since.unwrap_or(now));
+            parts.extend((ack.acknowledged && refused_since.is_some()).then(|| "acceptance".to_owned()));
+            self.status.has_set |= ack.assignment.is_some();
+            self.restored_loans += usize::from(!ack.restored_transfers.is_empty());
             self.earliest_report = self.earliest_report.min(now.after(REPORT_GAP));
             if ack.more {
                 self.next_report = self.next_report.min(now.after(REPORT_GAP));
             }
         }
-        if has_content {
-            let set = ack.assignment.iter().map(|set| {
-                let domains: Vec<_> = set.domains.iter().map(|domain| &domain.topology_value).collect();
-                let slices: Vec<_> = set.quotas.iter().map(|slice| slice.limit).collect();
-                format!("set {} with {domains:?} and slices {slices:?}", set.revision)
-            });
-            let parts: Vec<_> =
-                set.chain(ack.instructions.iter().map(|one| one.instruction_id.clone())).collect();
-            world.note(
-                None,
-                format!("s{} gets from leader {}: {}", self.index, ack.coordinator_term, parts.join(", ")),
-            );
+        if !parts.is_empty() {
+            let text =
+                format!("{} gets from leader {}: {}", self.name(), ack.coordinator_term, parts.join(", "));
+            world.note(None, text);
         }
         if let Some(control) = world.shard(self.index) {
             control.coordinator_answer(now, cycle, ack);
         }
-        has_content
-    }
-
-    fn plant_bug(&self, ack: &mut ReportAck) {
-        if self.bug == Some(Bug::NoEpochFence) {
-            ack.coordinator_term = self.highest_term;
-        }
-        for instruction in &mut ack.instructions {
-            instruction.coordinator_term = instruction.coordinator_term.max(ack.coordinator_term);
-            if let Some(Payload::TransferOwnership(step)) = &mut instruction.payload
-                && (self.bug, step.phase()) == (Some(Bug::DonorTakesBack), TransferPhase::Close)
-            {
-                step.machine_ids.clear();
-            }
-        }
+        !parts.is_empty()
     }
 
     /// Returns whether a write was completed.
@@ -224,7 +342,7 @@ impl Link {
             } else if self.bug == Some(Bug::AckBeforePersist) {
                 self.page_cache.set(now.after(WRITE_BACK), bytes);
             } else {
-                self.disk = Some(bytes);
+                self.disk.assignments = Some(bytes);
             }
             if written {
                 self.writes += 1;
@@ -238,4 +356,23 @@ impl Link {
         }
         written
     }
+}
+
+/// The content of an answer, for the timeline.
+fn describe(ack: &ReportAck) -> Vec<String> {
+    let set = ack.assignment.iter().map(|set| {
+        let domains: Vec<_> = set.domains.iter().map(|domain| &domain.topology_value).collect();
+        let slices: Vec<_> = set.quotas.iter().map(|slice| slice.limit).collect();
+        format!("set {} with {domains:?} and slices {slices:?}", set.revision)
+    });
+    let instructions = ack.instructions.iter().map(|one| one.instruction_id.clone());
+    let owners = ack.cluster_owners.iter().map(|one| {
+        format!("{} belongs to {} in generation {}", one.cluster_id, one.shard_id, one.generation)
+    });
+    let restored = ack
+        .restored_transfers
+        .iter()
+        .map(|one| format!("{} as {:?} of {:?}", one.transfer_id, one.role(), one.machine_ids));
+    let refusal = (!ack.acknowledged).then(|| "a refusal".to_owned());
+    set.chain(instructions).chain(owners).chain(restored).chain(refusal).collect()
 }

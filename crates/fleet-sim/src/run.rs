@@ -1,18 +1,22 @@
 //! Plays a scenario, and then lets the fleet come to rest.
 
+mod incidents;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_cluster_sim::{Event, MachineClass, Process, Rng, Settings, Timers, Workload, World};
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Rng, Settings, Timers, Workload, World};
 use bigfleet_coordinator::leader::Event as LeaderEvent;
 use bigfleet_coordinator::state::State;
 use bigfleet_types::UnixNanos;
 
 use crate::admin::{Admin, RACK, rack_name, total_quota};
-use crate::checks::{Checks, Rule, Violation};
+use crate::checks::{Checks, RUNAWAY_PRIORITY, Rule, Violation, priority};
 use crate::coordinator::Coordinator;
+use crate::drill::{Drill, Incident};
 use crate::link::{Link, REPORT_INTERVAL};
-use crate::scenario::{Action, Scenario};
+use crate::policy::{CENTS_AN_HOUR, CPUS};
+use crate::scenario::{Action, Scenario, cluster_id, index_of, seconds};
 
 /// So long without a change counts as rest. It is longer than every hold and cooldown.
 const QUIET: Duration = Duration::from_secs(100);
@@ -35,15 +39,26 @@ pub struct Outcome {
 
 enum Task {
     Act(Action),
+    Incident(Incident),
+    /// The freeze of the process with this epoch ends, or its lease does.
+    EndFreeze {
+        shard: usize,
+        epoch: i64,
+        wakes_at: UnixNanos,
+    },
+    StopTwin,
     StartShard(usize),
     StartOperator(usize),
 }
 
 struct Run<'a> {
-    scenario: &'a Scenario,
+    drill: &'a Drill,
     world: World,
     coordinator: Coordinator,
+    /// One for each shard, and the last one for a twin.
     links: Vec<Link>,
+    /// The shard of the twin was silent for so long that the twin may replace it.
+    may_twin_win: bool,
     admin: Admin<'a>,
     checks: Checks,
     tasks: Timers<Task>,
@@ -54,14 +69,16 @@ struct Run<'a> {
     rng: Rng,
 }
 
-fn seconds(count: u32) -> Duration {
-    Duration::from_secs(count.into())
-}
-
 /// Plays a scenario. With `trace`, the outcome has its timeline.
 #[must_use]
 pub fn run(scenario: &Scenario, trace: bool) -> Outcome {
-    match Run::new(scenario, trace) {
+    run_drill(&Drill::new(scenario.clone()), trace)
+}
+
+/// Plays a drill. With `trace`, the outcome has its timeline.
+#[must_use]
+pub fn run_drill(drill: &Drill, trace: bool) -> Outcome {
+    match Run::new(drill, trace) {
         Err(error) => {
             Outcome { violation: Some(error.into()), counts: BTreeMap::new(), timeline: String::new() }
         }
@@ -69,7 +86,10 @@ pub fn run(scenario: &Scenario, trace: bool) -> Outcome {
             let violation = run.play().err();
             let evictions =
                 run.world.history().iter().filter(|entry| matches!(entry.event, Event::Evicted { .. }));
+            let sum = |count: fn(&Link) -> usize| run.links.iter().map(count).sum::<usize>() as u64;
             run.counts.extend([
+                ("raised epochs", sum(|link| link.raised_epochs)),
+                ("restored loans", sum(|link| link.restored_loans)),
                 ("evictions", evictions.count() as u64),
                 ("seconds", run.world.elapsed().as_secs()),
             ]);
@@ -83,42 +103,57 @@ pub fn run(scenario: &Scenario, trace: bool) -> Outcome {
 }
 
 impl<'a> Run<'a> {
-    fn new(scenario: &'a Scenario, trace: bool) -> anyhow::Result<Self> {
+    fn new(drill: &'a Drill, trace: bool) -> anyhow::Result<Self> {
+        let scenario = &drill.scenario;
         let mut rng = Rng::new(!scenario.seed);
         let fleet = scenario.racks.iter().enumerate().map(|(rack, count)| MachineClass {
             capacity_type: if scenario.elastic { "on-demand" } else { "reserved" }.to_owned(),
             labels: [(RACK.to_owned(), rack_name(rack))].into(),
-            ..MachineClass::new(&rack_name(rack), *count, "8", "32Gi", 0.4)
+            ..MachineClass::new(
+                &rack_name(rack),
+                *count,
+                &CPUS.to_string(),
+                "32Gi",
+                f64::from(CENTS_AN_HOUR) / 100.0,
+            )
         });
         let settings = Settings {
             seed: rng.bits(),
             fleet: fleet.collect(),
-            clusters: scenario.shards,
+            clusters: drill.clusters,
             trace,
             ..Settings::default()
         };
         let mut world = World::new(settings)?;
-        world.share_provider(scenario.shards);
+        world.share_provider(scenario.shards + 1);
         let mut links: Vec<_> =
-            (0..scenario.shards).map(|at| Link::new(at, scenario, Rng::new(rng.bits()))).collect();
-        for (at, link) in links.iter_mut().enumerate() {
-            link.start(&mut world)?;
+            (0..=scenario.shards).map(|at| Link::new(at, drill, Rng::new(rng.bits()))).collect();
+        if let Some(policy) = &drill.policy {
+            let file = policy.file(scenario.shards)?;
+            links.iter_mut().for_each(|link| link.set_policy(world.now(), file.clone()));
+        }
+        links[..scenario.shards].iter_mut().try_for_each(|link| link.start(&mut world))?;
+        for at in 0..drill.clusters {
+            world.point_operator(at, at % scenario.shards);
             world.start(Process::PodController(at));
             world.start(Process::Operator(at));
             // A victim must have both a lower priority and a lower penalty.
-            let rank = i32::try_from(scenario.shards - at)?;
-            let workload = Workload::deployment("app", 0, "6").priority(rank * 1000);
-            let workload =
-                workload.annotation("bigfleet.lucy.sh/interruption-penalty", &(4 << rank).to_string());
-            world.apply(at, &workload.manifests())?;
+            let usual = ("app", priority(drill, at), 4 << (drill.clusters - at));
+            for (name, priority, penalty) in [usual, ("runaway", RUNAWAY_PRIORITY, 1024)] {
+                let workload = Workload::deployment(name, 0, "6").priority(priority);
+                let workload =
+                    workload.annotation("bigfleet.lucy.sh/interruption-penalty", &penalty.to_string());
+                world.apply(at, &workload.manifests())?;
+            }
         }
         Ok(Self {
-            scenario,
+            drill,
+            may_twin_win: false,
             coordinator: Coordinator::start(world.now(), State::default(), Rng::new(rng.bits()))?,
             world,
             links,
             admin: Admin::new(scenario),
-            checks: Checks::new(scenario),
+            checks: Checks::new(drill),
             tasks: Timers::default(),
             counts: BTreeMap::new(),
             calls: 0,
@@ -133,8 +168,11 @@ impl<'a> Run<'a> {
                 .require(self.world.elapsed() < PATIENCE, || "the shards never register".to_owned())?;
             self.run_until(self.world.now().after(seconds(1)))?;
         }
-        for (at, action) in &self.scenario.actions {
+        for (at, action) in &self.drill.scenario.actions {
             self.tasks.set(self.world.now().after(seconds(*at)), Task::Act(*action));
+        }
+        for (at, incident) in &self.drill.incidents {
+            self.tasks.set(self.world.now().after(seconds(*at)), Task::Incident(*incident));
         }
         while let Some(at) = self.tasks.next() {
             self.run_until(at)?;
@@ -164,7 +202,8 @@ impl<'a> Run<'a> {
             } else if now.since(since) < QUIET {
                 continue;
             } else {
-                let due = self.links.len() as u64 * now.since(since).as_secs() / REPORT_INTERVAL.as_secs();
+                let due = self.drill.scenario.shards as u64 * now.since(since).as_secs()
+                    / REPORT_INTERVAL.as_secs();
                 let sent = (reports(self) - reported) as u64;
                 Rule::SteadyDemandIsQuiet
                     .require(sent <= due * 3 / 2, || format!("{sent} reports, where {due} are due"))?;
@@ -188,16 +227,40 @@ impl<'a> Run<'a> {
         Rule::SteadyDemandIsQuiet.require(stuck.is_none() && waiting.is_none() && !is_moving, || {
             format!("something never ends: {stuck:?} {waiting:?} {slices:?}")
         })?;
-        self.checks.at_rest(&mut self.world, &self.admin, slices.is_empty() || spare > 0)
+        for Link { shard, status, .. } in &self.links {
+            Rule::SteadyDemandIsQuiet
+                .require(!status.is_recovering, || format!("s{shard} stays recovering"))?;
+            Rule::SteadyDemandIsQuiet
+                .require(status.refused_since.is_none(), || format!("s{shard} stays superseded"))?;
+        }
+        let shards: Vec<_> =
+            (0..self.drill.clusters).map(|at| self.settled_shard(at)).collect::<Result<_, _>>()?;
+        self.checks.at_rest(&mut self.world, &self.admin, &shards, slices.is_empty() || spare > 0)
+    }
+
+    /// The shard of a cluster, on which the administrator, the coordinator and the operator must agree.
+    fn settled_shard(&self, cluster: usize) -> Result<usize, Violation> {
+        let wanted =
+            self.admin.destinations.get(&cluster).copied().unwrap_or(cluster % self.drill.scenario.shards);
+        let bound = self.coordinator.state().binding(&cluster_id(cluster)).map(|id| index_of(id.as_str()));
+        let connected = self.world.connected_shard(cluster);
+        Rule::SteadyDemandIsQuiet.require([bound, connected] == [Some(wanted); 2], || {
+            format!("c{cluster} should be with s{wanted}, but is bound to {bound:?} and connected to {connected:?}")
+        })?;
+        let step = self.coordinator.leader.move_step(self.coordinator.state(), &cluster_id(cluster));
+        Rule::SteadyDemandIsQuiet.require(matches!(step, Some(("done", _))), || {
+            format!("the move of c{cluster} stays at {step:?}")
+        })?;
+        Ok(wanted)
     }
 
     fn carry_out(&mut self, task: Task) -> Result<(), Violation> {
         match task {
             Task::Act(action) => self.act(action)?,
-            Task::StartShard(shard) => {
-                self.world.note(None, format!("start s{shard}"));
-                self.links[shard].start(&mut self.world)?;
-            }
+            Task::Incident(incident) => self.begin(incident)?,
+            Task::EndFreeze { shard, epoch, wakes_at } => self.end_freeze(shard, epoch, wakes_at)?,
+            Task::StopTwin => self.stop_twin(),
+            Task::StartShard(shard) => self.links[shard].start(&mut self.world)?,
             Task::StartOperator(cluster) => self.world.start(Process::Operator(cluster)),
         }
         self.check_quota()
@@ -208,7 +271,7 @@ impl<'a> Run<'a> {
         self.world.note(None, format!("{action:?}"));
         match action {
             Action::Scale { shard, pods } => {
-                self.checks.scale(&self.world, shard, pods as usize);
+                self.checks.scale(&self.world, shard, false, pods);
                 self.world.kubectl(shard, &format!("scale deployment app --replicas={pods}"))?;
             }
             Action::CrashShard { shard, seconds: down } => {
@@ -247,17 +310,22 @@ impl<'a> Run<'a> {
     fn step(&mut self) -> Result<(), Violation> {
         let (now, commits) = (self.world.now(), self.coordinator.commits());
         self.checks.history(&self.world)?;
-        for attempt in self.world.take_attempts() {
+        for (attempt, epoch) in self.world.take_attempts_with_epochs() {
             self.calls += 1;
+            if attempt.is_accepted && matches!(attempt.call, Call::Create | Call::Drain) {
+                self.count(if attempt.call == Call::Create { "creates" } else { "drains" });
+            }
             self.world.note(None, format!("{} calls {:?} {}", attempt.shard, attempt.call, attempt.machine));
-            self.checks.call(&mut self.world, &self.admin, &attempt, !self.scenario.slices.is_empty())?;
+            self.check_caller(&attempt, epoch)?;
+            self.checks.call(&mut self.world, &self.admin, &attempt)?;
         }
         for link in &mut self.links {
             link.step(&mut self.world, &mut self.coordinator)?;
         }
+        self.check_twin()?;
         if self.next_audit <= now {
             self.next_audit = now.after(AUDIT_GAP);
-            self.checks.inventories(&mut self.world)?;
+            self.checks.inventories(&mut self.world, &self.links)?;
         }
         let (committed, events) = self.coordinator.step(now)?;
         for command in &committed {
@@ -265,17 +333,23 @@ impl<'a> Run<'a> {
         }
         for event in events {
             if let LeaderEvent::Moved { tier, .. } = event {
-                *self.counts.entry(tier.name()).or_default() += 1;
+                self.count(tier.name());
             }
             self.world.note(None, format!("leader: {event}"));
         }
         self.admin.step(now, &mut self.coordinator)?;
+        self.admin.poll_moves(now, &mut self.coordinator)?;
         if self.coordinator.commits() == commits { Ok(()) } else { self.check_quota() }
+    }
+
+    fn count(&mut self, name: &'static str) {
+        *self.counts.entry(name).or_default() += 1;
     }
 
     fn check_quota(&self) -> Result<(), Violation> {
         let (total, given) = (total_quota(&self.coordinator), self.admin.quota);
-        Rule::QuotaIsConserved
-            .require(total == given, || format!("the slices add up to {total}, not {given}"))
+        Rule::QuotaIsConserved.require(total == given || self.admin.awaits_restore, || {
+            format!("the slices add up to {total}, not {given}")
+        })
     }
 }

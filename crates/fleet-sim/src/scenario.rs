@@ -1,9 +1,11 @@
 //! What a run is made of: a small fleet, and what happens to it when.
 
+use std::time::Duration;
+
 use bigfleet_cluster_sim::Rng;
 
 /// The seconds during which things happen. Afterwards the fleet must come to rest.
-const EVENTFUL_SECONDS: u32 = 240;
+pub(crate) const EVENTFUL_SECONDS: u32 = 240;
 
 /// Something that happens to the fleet. Shards, their clusters and racks are given by index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,4 +123,17 @@ impl Scenario {
 
 pub(crate) fn shard_id(index: usize) -> String {
     format!("s{index}")
+}
+
+pub(crate) fn cluster_id(index: usize) -> String {
+    format!("c{index}")
+}
+
+/// The index in the id of a shard or a cluster.
+pub(crate) fn index_of(id: &str) -> usize {
+    id.get(1..).and_then(|index| index.parse().ok()).unwrap_or(0)
+}
+
+pub(crate) fn seconds(count: u32) -> Duration {
+    Duration::from_secs(count.into())
 }

@@ -154,6 +154,7 @@ impl Cluster {
             needs: needs.map(|(need, pending)| row(need, self.reports.then_some(pending))).collect(),
             placement: self.reports,
             node_report: send_report.then_some(report),
+            workload_report: None,
         }
     }
 }

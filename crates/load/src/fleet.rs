@@ -56,6 +56,11 @@ pub(crate) fn thousands(number: u32) -> String {
     }
 }
 
+/// The name under which `fakecloud` seeds the machines of a cluster.
+pub(crate) fn cluster_id(number: u32) -> String {
+    format!("kwok-cluster-{number}")
+}
+
 /// The executable under test, its options and the timeouts.
 #[derive(Debug, Clone)]
 pub struct Setup {
@@ -139,7 +144,7 @@ impl Fleet {
             .collect();
         let deadline = Instant::now() + setup.limit;
         for n in 0..size.sessions {
-            let (cluster, phase) = (format!("kwok-cluster-{n}"), f64::from(n) / f64::from(size.sessions));
+            let (cluster, phase) = (cluster_id(n), f64::from(n) / f64::from(size.sessions));
             let mut options = setup.operator.clone();
             options.channel.tls = fleet.certificates.client(&format!("cluster/{cluster}"))?;
             fleet.operators.push(Operator::start(&fleet.shard.addr, cluster, needs.clone(), &options, phase));

@@ -8,6 +8,7 @@
 //! * [`process`]: a server process, its CPU time, memory and metrics.
 //! * [`fleet`]: a provider, a shard and their operators, and the check of the result.
 //! * [`stages`]: the workloads.
+//! * [`policy`]: what a fleet policy adds to the CPU time of a ramp.
 //! * [`results`] and [`table`]: measurements, and their comparison with the targets.
 //! * [`coordinator`]: the same for three replicas of `bigfleet coordinator`.
 //! * [`dashboard`]: what viewers of `bigfleet dashboard` cost.
@@ -17,6 +18,7 @@ pub mod coordinator;
 pub mod dashboard;
 pub mod fleet;
 pub mod operator;
+pub mod policy;
 pub mod process;
 pub mod results;
 pub mod stages;

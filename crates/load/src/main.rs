@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
+use bigfleet_load::policy::Comparison;
 use bigfleet_load::process::{built_executable, raise_open_file_limit, run_benchmark};
 use bigfleet_load::results::{self, Measurement, Outcome, Variant};
 use bigfleet_load::stages::{self, CHURN_PERIOD, Ramp};
@@ -23,7 +24,7 @@ struct Args {
     /// An older `bigfleet` executable, measured in the same run without node reports
     #[arg(long, value_name = "PATH")]
     baseline: Option<PathBuf>,
-    /// Only these stages [default: all, or none with --soak]
+    /// Only these stages [default: all but policy, or none with --soak]
     #[arg(long, value_delimiter = ',')]
     stage: Vec<Stage>,
     /// Only these sizes: 5k, 50k or 500k machines, with a session for every 100. The backlog stage has its own size
@@ -38,6 +39,9 @@ struct Args {
     /// How long the steady stage measures. The shard's periodic work counts only if its interval fits in
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     window: u64,
+    /// How often the policy stage runs each of its two ramps
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
+    pairs: u32,
     /// How long a start, a ramp or a check may take
     #[arg(long, value_name = "SECONDS", default_value_t = 240, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     limit: u64,
@@ -63,6 +67,8 @@ enum Stage {
     Ramp,
     /// CPU, cycles and memory with unchanged roll-ups, and the memory of `ctl`
     Steady,
+    /// The ramp at the largest selected size, without and with a policy for every cluster. Not kept in --results
+    Policy,
 }
 
 fn size(text: &str) -> Result<Size, String> {
@@ -169,9 +175,23 @@ async fn run(args: &Args) -> Result<()> {
         }
     }
     let table = Table::new(&measurements);
-    print!("{}", if args.markdown { table.markdown() } else { table.text() });
+    if args.stage != [Stage::Policy] || !measurements.is_empty() {
+        print!("{}", if args.markdown { table.markdown() } else { table.text() });
+    }
+    let mut misses = Vec::from_iter(table.misses().into_iter().map(str::to_owned));
+    let largest = args.size.iter().max_by_key(|size| size.machines);
+    if let Some(size) = largest.filter(|_| args.stage.contains(&Stage::Policy)) {
+        for (variant, setup) in setups.iter().filter(|(variant, _)| *variant != Variant::Baseline) {
+            let name = format!("the policy at {size} ({variant:?})");
+            eprintln!("measuring {name}");
+            let comparison =
+                Comparison::run(setup, Ramp::of(*size), args.pairs).await.context(name.clone())?;
+            print!("{variant:?}: {comparison}");
+            misses.extend((!comparison.is_met()).then_some(name));
+        }
+    }
     ensure!(failures.is_empty(), "failed: {}", failures.join("; "));
-    ensure!(table.misses().is_empty(), "missed: {}", table.misses().join("; "));
+    ensure!(misses.is_empty(), "missed: {}", misses.join("; "));
     Ok(())
 }
 

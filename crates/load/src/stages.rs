@@ -69,7 +69,13 @@ impl Ramp {
     /// When the fleet fails or ends with the wrong machines.
     pub async fn run(self, setup: &Setup) -> Result<RampResult> {
         let fleet = Fleet::start(setup, self.size, self.bound_percent).await?;
-        let cycles_before = cycles(&fleet).await?;
+        let result = self.measure(&fleet).await?;
+        fleet.stop().await;
+        Ok(result)
+    }
+
+    pub(crate) async fn measure(self, fleet: &Fleet) -> Result<RampResult> {
+        let cycles_before = cycles(fleet).await?;
         let (start, shard, provider) = (Instant::now(), fleet.shard.cpu()?, fleet.provider.cpu()?);
         let mut types = (0..TYPES.len()).cycle();
         for operator in &fleet.operators {
@@ -90,12 +96,11 @@ impl Ramp {
             shard_cpu_seconds: (fleet.shard.cpu()? - shard).as_secs_f64(),
             provider_cpu_seconds: (fleet.provider.cpu()? - provider).as_secs_f64(),
             binds: fleet.status()?.binds,
-            cycles: cycles(&fleet).await? - cycles_before,
+            cycles: cycles(fleet).await? - cycles_before,
         };
         if result.complete {
             fleet.check(0).await?;
         }
-        fleet.stop().await;
         Ok(result)
     }
 }
@@ -246,7 +251,7 @@ async fn cycles(fleet: &Fleet) -> Result<f64> {
     fleet.shard.metrics().await?.sum(CYCLES)
 }
 
-fn median(samples: &mut [f64]) -> f64 {
+pub(crate) fn median(samples: &mut [f64]) -> f64 {
     samples.sort_by(f64::total_cmp);
     samples[samples.len() / 2]
 }

@@ -17,7 +17,13 @@ pub(super) fn strip_rollup(rollup: ClusterCapacityNeeds) -> ClusterCapacityNeeds
         never_preempts: false,
         ..need
     });
-    ClusterCapacityNeeds { needs: needs.collect(), placement: false, node_report: None, ..rollup }
+    ClusterCapacityNeeds {
+        needs: needs.collect(),
+        placement: false,
+        node_report: None,
+        workload_report: None,
+        ..rollup
+    }
 }
 
 pub(super) fn strip_answer(mut payload: Payload) -> Option<Payload> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{Input, Output, Render, Rendered, Write, WriteId};
 use bigfleet_operator::placement::{self, Effect, Observation};
@@ -52,11 +53,16 @@ pub(crate) struct Operator {
     pub(crate) core: Core,
     index: usize,
     mode: Mode,
+    pod_demand: Option<PodDemand>,
     inbox: Inbox<Message>,
     requests: Timers<Request>,
     /// When the last request reaches the API server.
     requests_until: UnixNanos,
     pub(crate) session: Option<u64>,
+    /// The shard that it uses instead of the configured one.
+    pub(crate) redirect: Option<usize>,
+    /// The last redirect, while it tries the configured shard. The two alternate until that one accepts a session.
+    unused_redirect: Option<usize>,
     connect_at: Option<UnixNanos>,
     core_wake: Option<UnixNanos>,
     /// The nodes whose pods are watched for a drain.
@@ -67,7 +73,8 @@ pub(crate) struct Operator {
 impl Operator {
     pub(crate) fn start(
         index: usize,
-        (mode, real_hosts, timeouts): (Mode, bool, placement::Config),
+        (mode, real_hosts, mut placement): (Mode, bool, placement::Config),
+        pod_demand: Option<PodDemand>,
         cluster: &Cluster,
         stored: &Stored,
         mut rng: Rng,
@@ -76,16 +83,20 @@ impl Operator {
         let config = Config { seed: rng.bits(), ..Config::new(cluster_id(index)) };
         let mut core = Core::new(config, if real_hosts { like_kubeadm(index) } else { Arc::new(LabelsOnly) });
         if mode != Mode::Aggregate {
-            core.enable_placement(timeouts);
+            pod_demand.iter().for_each(|demand| demand.configure(&mut placement));
+            core.enable_placement(placement);
         }
         let mut this = Self {
             core,
             index,
             mode,
+            pod_demand,
             inbox: Inbox::new(rng.fork()),
             requests: Timers::default(),
             requests_until: now,
             session: None,
+            redirect: None,
+            unused_redirect: None,
             connect_at: Some(now.after(rng.millis(1..=500))),
             core_wake: None,
             drained_nodes: BTreeSet::new(),
@@ -115,16 +126,21 @@ impl Operator {
 
     pub(crate) fn watch(&mut self, cluster: &Cluster, change: &Change) {
         let stream = watch::stream(change);
-        let message =
-            watch::observation(cluster, change).and_then(|observation| match (self.mode, observation) {
-                (_, Observation::Input(input)) => Some(Message::Input(input)),
-                (Mode::Aggregate, Observation::Request(request, _)) => {
-                    Some(Message::Input(Input::Request(request)))
-                }
-                (Mode::Aggregate, Observation::Node(node, _)) => Some(Message::Input(Input::Node(node))),
-                (Mode::Aggregate, _) | (Mode::Forbidden, Observation::Budget(..)) => None,
-                (_, observation) => Some(Message::Observed(observation)),
-            });
+        let mut observation = watch::observation(cluster, change);
+        if let (Some(demand), Change::Put(Kind::Pod, name)) = (&self.pod_demand, change)
+            && let Some((pod, observation)) = cluster.pods.get(name).zip(observation.as_mut())
+        {
+            demand.attach(&pod.object, observation);
+        }
+        let message = observation.and_then(|observation| match (self.mode, observation) {
+            (_, Observation::Input(input)) => Some(Message::Input(input)),
+            (Mode::Aggregate, Observation::Request(request, _)) => {
+                Some(Message::Input(Input::Request(request)))
+            }
+            (Mode::Aggregate, Observation::Node(node, _)) => Some(Message::Input(Input::Node(node))),
+            (Mode::Aggregate, _) | (Mode::Forbidden, Observation::Budget(..)) => None,
+            (_, observation) => Some(Message::Observed(observation)),
+        });
         let for_drain = match change {
             _ if self.drained_nodes.is_empty() => None,
             Change::Put(Kind::Pod, name) => {
@@ -171,8 +187,16 @@ impl Operator {
                 Message::Observed(observation) => self.core.observe(now, observation),
                 Message::Input(input) => self.core.handle(now, input),
                 Message::Session(session, _) if self.session != Some(session) => {}
-                Message::Session(_, ToOperator::Frame(frame)) => self.core.handle(now, Input::Frame(frame)),
-                Message::Session(_, ToOperator::Closed) => self.disconnect(now),
+                Message::Session(_, ToOperator::Frame(frame)) => {
+                    self.unused_redirect = None;
+                    self.core.handle(now, Input::Frame(frame));
+                }
+                Message::Session(_, ToOperator::Closed { redirect }) => {
+                    self.disconnect(now);
+                    if redirect.is_some() {
+                        (self.redirect, self.unused_redirect) = (redirect, None);
+                    }
+                }
             }
         }
         self.core.poll(now);
@@ -262,6 +286,7 @@ impl Operator {
     }
 
     fn connect_later(&mut self, now: UnixNanos) {
+        std::mem::swap(&mut self.redirect, &mut self.unused_redirect);
         self.connect_at = Some(now.after(self.rng.millis(500..=3000)));
     }
 }

@@ -21,7 +21,10 @@ use crate::time::{Inbox, Rng, Stream, Timers, earliest};
 /// A message that an operator receives on its session.
 pub(crate) enum ToOperator {
     Frame(Box<ShardMessage>),
-    Closed,
+    /// A shard that refuses a cluster may name the index of its owner.
+    Closed {
+        redirect: Option<usize>,
+    },
 }
 
 enum Message {
@@ -47,6 +50,7 @@ pub(crate) struct Shard {
     sessions: BTreeMap<SessionId, Session>,
     last_session: u64,
     pub(crate) core_wake: Option<UnixNanos>,
+    pub(crate) is_frozen: bool,
     ignores_extensions: bool,
     trace: bool,
     /// Messages for operators: cluster, session and message.
@@ -86,6 +90,7 @@ impl Shard {
             // Session numbers must be unique across restarts, because operators identify sessions by number.
             last_session: u64::from(epoch) << 32,
             core_wake: Some(now),
+            is_frozen: false,
             ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,
             trace: settings.trace,
             outbox: Vec::new(),
@@ -93,9 +98,9 @@ impl Shard {
         }
     }
 
-    /// Opens a session for a cluster, unless the shard has not listed its machines yet.
+    /// Opens a session for a cluster, unless the shard is frozen or has not listed its machines yet.
     pub(super) fn connect(&mut self, now: UnixNanos, cluster: usize) -> Option<u64> {
-        if !self.control.ready() {
+        if self.is_frozen || !self.control.ready() {
             return None;
         }
         self.last_session += 1;
@@ -117,6 +122,9 @@ impl Shard {
     }
 
     pub(crate) fn next_wake(&self) -> Option<UnixNanos> {
+        if self.is_frozen {
+            return self.calls.next();
+        }
         earliest([self.inbox.next(), self.calls.next(), self.core_wake])
     }
 
@@ -124,6 +132,18 @@ impl Shard {
         if self.next_wake().is_none_or(|at| at > now) {
             return;
         }
+        if !self.is_frozen {
+            self.run_core(now);
+        }
+        while let Some(output) = self.calls.pop(now) {
+            if let Some(answer) = self.carry_out(now, provider, output) {
+                self.inbox.send(now, Stream::Answers, Message::Input(answer));
+            }
+        }
+        self.core_wake = self.control.next_wake(now);
+    }
+
+    fn run_core(&mut self, now: UnixNanos) {
         while let Some(message) = self.inbox.receive(now) {
             match message {
                 Message::Input(input) => {
@@ -142,12 +162,6 @@ impl Shard {
                 matches!(output, Output::Mutate { .. }) && !self.id.is_empty() && self.rng.percent(20);
             self.calls.set(if is_slow { now.after(self.rng.millis(1..=4000)) } else { now }, output);
         }
-        while let Some(output) = self.calls.pop(now) {
-            if let Some(answer) = self.carry_out(now, provider, output) {
-                self.inbox.send(now, Stream::Answers, Message::Input(answer));
-            }
-        }
-        self.core_wake = self.control.next_wake(now);
     }
 
     fn receive(&mut self, now: UnixNanos, session: SessionId, payload: operator_message::Payload) {
@@ -205,7 +219,8 @@ impl Shard {
                 Some(Input::Got { call, result: provider.get(&machine, &self.control.own_ids()) })
             }
             Output::Mutate { call, machine, mutation } => {
-                let result = provider.mutate(now, (&self.id, &self.control.own_ids()), &machine, mutation);
+                let caller = (self.id.as_str(), self.control.config().epoch, &self.control.own_ids());
+                let result = provider.mutate(now, caller, &machine, mutation);
                 Some(Input::Acked { call, result })
             }
             Output::Send { session, message, .. } => {
@@ -220,7 +235,12 @@ impl Shard {
                 None
             }
             Output::Close { session, .. } => {
-                self.outbox.push((self.sessions.remove(&session)?.cluster, session.0, ToOperator::Closed));
+                let refusal = self.control.take_refusal(session);
+                let cluster = self.sessions.remove(&session)?.cluster;
+                let redirect = refusal.as_ref().and_then(|refusal| refusal.redirect.parse().ok());
+                let text = refusal.map(|refusal| format!("{} refuses: {}", self.id, refusal.message));
+                self.events.extend(text.map(|text| (Some(cluster), Event::Trace(text))));
+                self.outbox.push((cluster, session.0, ToOperator::Closed { redirect }));
                 Some(Input::SessionClosed { session })
             }
             Output::AuditDecision(audit) => {

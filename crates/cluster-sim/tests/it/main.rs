@@ -11,6 +11,7 @@ mod hosts;
 mod kubernetes;
 mod modes;
 mod odd_clusters;
+mod pod_demand;
 mod property;
 mod restarts;
 mod scale_down;

@@ -3,7 +3,7 @@
 use bigfleet_cluster_sim::{MachineClass, Rng, Settings, Workload};
 use bigfleet_what_if::{Change, Prediction, predict};
 
-use crate::harness::{HOSTNAME, Sim};
+use crate::harness::{HOSTNAME, Sim, ZONE};
 
 fn two_clusters(machines: u32) -> Sim {
     let fleet = vec![MachineClass { count: machines, ..MachineClass::default() }];
@@ -80,4 +80,75 @@ fn seeded_workloads_end_as_predicted() {
             Workload::deployment("added", 1 + draw(12), ["1", "2", "5", "7", "500"][draw(5) as usize]);
         predict_and_apply(&mut sim, draw(2) as usize, &added);
     }
+}
+
+/// One to four workloads, each with one kind of constraint or none.
+fn generate(rng: &mut Rng) -> Vec<Workload> {
+    let count = rng.range(1..=4);
+    let workload = |number: u32| {
+        let name = format!("w{number}");
+        let plain = Workload::deployment(&name, rng.range(1..=7), ["300m", "1", "2", "3", "5"][rng.index(5)]);
+        let earlier = format!("w{}", rng.range(0..=number.saturating_sub(1)));
+        match rng.index(13) {
+            0 => plain.anti_affinity(HOSTNAME, &name),
+            1 => plain.anti_affinity(ZONE, &name),
+            2 => plain.anti_affinity(HOSTNAME, &earlier),
+            3 => plain.affinity(ZONE, &earlier),
+            4 => plain.spread(ZONE),
+            5 => plain.spread(HOSTNAME),
+            6 => plain.host_port([80, 443][rng.index(2)]),
+            7 => plain.select(ZONE, ["zone-b", "zone-x"][usize::from(rng.percent(20))]),
+            8 => plain.node_affinity(&[("pool", "In", &["none"]), (ZONE, "NotIn", &["zone-a"])]),
+            9 => plain.select("kubernetes.io/os", "linux").request("memory", ["12Gi", "40Gi"][rng.index(2)]),
+            _ => plain,
+        }
+    };
+    (0..count).map(workload).collect()
+}
+
+/// Machines bought, cents an hour at rest, and pods without a node: as predicted, and in the closed loop.
+fn compare(seed: u64) -> [[i64; 3]; 2] {
+    let workloads = generate(&mut Rng::new(seed));
+    let zones = ["zone-a", "zone-b", "zone-c"].map(str::to_owned).to_vec();
+    let fleet = vec![MachineClass { count: 45, zones, ..MachineClass::default() }];
+    let mut sim = Sim::with(Settings { seed, fleet, trace: false, ..Settings::default() });
+    let objects = Vec::from_iter(workloads.iter().flat_map(Workload::manifests));
+    let manifest = serde_json::json!({ "kind": "List", "items": objects }).to_string();
+    let change = Change::AddManifest { cluster: "c0".to_owned(), manifest };
+    let prediction = predict(&sim.world.export().unwrap(), &[change], None).unwrap();
+    sim.world.apply(0, &objects).unwrap();
+    sim.wait(240);
+    let cents = format!("{:.0}", prediction.with.dollars_per_hour * 100.0).parse().unwrap();
+    let unmet: u64 = prediction.unmet.iter().filter_map(|row| row.pods).sum();
+    let live = sim.world.figure(0);
+    let both = [
+        [prediction.with.bought, cents, unmet.try_into().unwrap()],
+        ["joins", "cents", "pending"]
+            .map(|name| (0..100_000).find(|n| live.expect(&format!("{name}=={n}")).is_ok()).unwrap()),
+    ];
+    if both[0] != both[1] {
+        println!("seed {seed}: {both:?}");
+        workloads.iter().for_each(|workload| println!("  {workload}"));
+    }
+    both
+}
+
+/// The scheduler spreads pods over nodes in the random order in which they join, so it may strand room that the
+/// prediction uses. That is the tolerance. `WHAT_IF_SEEDS=600` runs more seeds.
+#[test]
+fn generated_manifests_end_as_predicted() {
+    let seeds: u64 = std::env::var("WHAT_IF_SEEDS").map_or(16, |count| count.parse().unwrap());
+    let (mut exact, mut same_cost) = (0, 0);
+    for seed in 0..seeds {
+        let [predicted, live] = compare(seed);
+        let [bought, cents, unmet] = [0, 1, 2].map(|at| predicted[at].abs_diff(live[at]));
+        assert!(
+            unmet == 0 && cents <= 80 && bought <= 4,
+            "seed {seed}: predicted {predicted:?}, live {live:?}"
+        );
+        exact += u64::from(predicted == live);
+        same_cost += u64::from(cents == 0);
+    }
+    println!("of {seeds} seeds, {exact} are exact and {same_cost} have the same cost");
+    assert!(exact * 10 >= seeds * 7 && same_cost * 10 >= seeds * 8);
 }

@@ -1,4 +1,4 @@
-//! Random and scripted runs. Each planted bug has a script that passes without it.
+//! Scripted runs. Each planted bug has a script that passes without it.
 
 use bigfleet_fleet_sim::Action::{ChangeLeader, CrashShard, HandOver, Partition, Scale};
 use bigfleet_fleet_sim::{Action, Bug, Outcome, Rule, Scenario, run};
@@ -12,7 +12,7 @@ fn passes(scenario: &Scenario) -> Outcome {
 }
 
 /// Two shards with three reserved machines each, on a network that loses nothing.
-fn script(actions: &[(u32, Action)]) -> Scenario {
+pub(crate) fn script(actions: &[(u32, Action)]) -> Scenario {
     let (racks, slices, actions) = (vec![3, 3], Vec::new(), actions.to_vec());
     Scenario { seed: 0, shards: 2, racks, nested: false, elastic: false, slices, loss: 0, actions, bug: None }
 }
@@ -24,17 +24,6 @@ fn catches(bug: Bug, rule: Rule, scenario: &Scenario) {
     let (seed, violation) = (0..10).find_map(violation).expect("no run shows the bug");
     assert_eq!(violation.rule, rule, "{violation}");
     passes(&seeded(seed));
-}
-
-#[test]
-fn the_guarantees_hold_on_random_scenarios() {
-    let outcomes: Vec<_> = (0..6).chain([6450]).map(|seed| passes(&Scenario::random(seed))).collect();
-    assert!(outcomes.iter().any(|outcome| outcome.counts.contains_key("slots")));
-}
-
-#[test]
-fn a_seed_gives_the_same_history_twice() {
-    assert_eq!(passes(&Scenario::random(1)).timeline, passes(&Scenario::random(1)).timeline);
 }
 
 #[test]

@@ -1,0 +1,136 @@
+//! Checks each call that reaches the provider.
+
+use bigfleet_cluster_sim::{Attempt, Call, World};
+use bigfleet_types::{Machine, MachineId, MachineState};
+
+use super::{Checks, Rule, Violation, cluster_of, has_host, machines_of};
+use crate::admin::Admin;
+use crate::scenario::{index_of, shard_id};
+
+impl Checks {
+    pub(crate) fn call(
+        &mut self,
+        world: &mut World,
+        admin: &Admin<'_>,
+        attempt: &Attempt,
+    ) -> Result<(), Violation> {
+        let Attempt { shard, call, machine, owner, is_accepted } = attempt;
+        let cluster = world.provider_machines().find(|one| one.id == *machine).and_then(cluster_of);
+        if owner.is_none() && *is_accepted {
+            let others = self.holders(world, machine, true);
+            Rule::SingleOwner.require(others.iter().all(|other| other == shard), || {
+                format!("{shard} calls {call:?} for {machine}, which belongs to {others:?}")
+            })?;
+        }
+        if let Some(cluster) = cluster {
+            self.acts_for(cluster, attempt)?;
+        }
+        match (call, cluster) {
+            _ if !is_accepted => Ok(()),
+            (Call::Create, _) => {
+                self.check_fleet_size(world, admin, index_of(shard), machine)?;
+                self.check_purchase(world, index_of(shard), machine)
+            }
+            (Call::Configure, Some(cluster)) => self.check_binding(world, cluster, machine),
+            (Call::Drain, Some(cluster)) => self.check_drain(world, cluster, machine),
+            _ => Ok(()),
+        }
+    }
+
+    /// Shards act for a cluster one after the other, in the order of its moves.
+    fn acts_for(
+        &mut self,
+        cluster: usize,
+        Attempt { shard, call, machine, .. }: &Attempt,
+    ) -> Result<(), Violation> {
+        let shards = &mut self.clusters[cluster].shards;
+        let position = shards.iter().position(|one| *one == index_of(shard));
+        shards.drain(..position.unwrap_or(0));
+        Rule::SingleOwner.require(position.is_some(), || {
+            format!("{shard} calls {call:?} for {machine} of c{cluster}, which belongs to s{}", shards[0])
+        })
+    }
+
+    /// Forgets who bought the hosts that have gone or may have moved with a cluster.
+    pub(crate) fn review_buyers(&mut self, world: &World) {
+        let has_moved = |machine: &Machine| cluster_of(machine).is_some_and(|at| self.clusters[at].has_moved);
+        for machine in world.provider_machines().filter(|machine| !has_host(machine) || has_moved(machine)) {
+            self.buyers.remove(&machine.id);
+        }
+    }
+
+    fn check_fleet_size(
+        &mut self,
+        world: &mut World,
+        admin: &Admin<'_>,
+        shard: usize,
+        machine: &MachineId,
+    ) -> Result<(), Violation> {
+        self.review_buyers(world);
+        self.buyers.insert(machine.clone(), shard);
+        let is_bought = world.provider_machines().any(|one| one.capacity_type.label() == Some("on-demand"));
+        let share = if is_bought { self.loosest(world.now(), |policy| policy.share) } else { usize::MAX };
+        let mut is_held = |id| world.shard(shard).is_some_and(|control| control.machine(id).is_some());
+        let own = self.buyers.iter().filter(|(id, buyer)| **buyer == shard && is_held(id)).count();
+        let require = |hosts: usize, name: &str, bound: usize| {
+            Rule::QuotaIsConserved.require(hosts <= bound, || {
+                format!("{} creates {machine} as host {hosts}, with {name} of {bound}", shard_id(shard))
+            })
+        };
+        require(own, "a share", share)?;
+        if admin.has_moved_domains {
+            return Ok(());
+        }
+        require(self.buyers.len(), "a fleet limit", share.saturating_mul(self.shards))?;
+        require(self.buyers.len(), "a quota", admin.most_hosts())
+    }
+
+    /// A machine that arrives while a Create is under way may be used first; only a new Create is one too many.
+    fn check_purchase(&self, world: &mut World, shard: usize, machine: &MachineId) -> Result<(), Violation> {
+        let creating = world.shard(shard).map_or(0, |control| control.machines_in(MachineState::Creating));
+        let (mut missing, mut allowed) = (0, 0);
+        for (at, cluster) in self.clusters.iter().enumerate().filter(|(_, one)| one.shards.contains(&shard)) {
+            let (pods, limit) =
+                (cluster.most_pods(world.now()), self.loosest(world.now(), |p| p.rules(at).limit));
+            let staying = self.staying(world, at);
+            missing += pods.saturating_sub(staying);
+            allowed += pods.min(limit).saturating_sub(staying);
+        }
+        let detail =
+            |count, what| format!("with {machine}, s{shard} creates {creating} machines for {count} {what}");
+        Rule::NoDoublePurchase.require(creating <= missing, || detail(missing, "pods without one"))?;
+        Rule::QuotaIsConserved.require(creating <= allowed, || detail(allowed, "pods within the limits"))
+    }
+
+    fn check_binding(&mut self, world: &World, cluster: usize, machine: &MachineId) -> Result<(), Violation> {
+        self.leaving.remove(machine.as_str());
+        self.preempted.remove(machine);
+        self.review_buyers(world);
+        let (staying, pods) = (self.staying(world, cluster), self.clusters[cluster].most_pods(world.now()));
+        Rule::NoDoublePurchase.require(staying <= pods, || {
+            format!("with {machine}, c{cluster} has {staying} machines for {pods} pods")
+        })?;
+        let all = machines_of(world, cluster).count();
+        let limit = self.loosest(world.now(), |policy| policy.rules(cluster).limit);
+        Rule::QuotaIsConserved.require(all <= limit, || {
+            format!("with {machine}, c{cluster} has {all} machines and a limit of {limit}")
+        })
+    }
+
+    fn check_drain(&mut self, world: &World, cluster: usize, machine: &MachineId) -> Result<(), Violation> {
+        let left = machines_of(world, cluster).filter(|one| one.state != MachineState::Draining).count();
+        let pods = self.clusters[cluster].fewest_pods(world.now());
+        let is_justified =
+            left >= pods || self.preempted.contains(machine) || self.may_preempt(world, cluster);
+        Rule::NoHarmfulEviction.require(is_justified, || {
+            format!("the drain of {machine} leaves c{cluster} {left} machines for {pods} pods, and nobody may preempt")
+        })
+    }
+
+    fn staying(&self, world: &World, cluster: usize) -> usize {
+        let is_staying = |machine: &&Machine| {
+            machine.state != MachineState::Draining && !self.leaving.contains_key(machine.id.as_str())
+        };
+        machines_of(world, cluster).filter(is_staying).count()
+    }
+}
