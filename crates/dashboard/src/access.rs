@@ -1,5 +1,6 @@
 //! Who may read, and who a request counts against.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use axum::http::request::Parts;
@@ -7,11 +8,13 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderName, StatusCode, header};
 use bigfleet_net::grpc::Connection;
 use bigfleet_net::tls::access::READERS;
+use bigfleet_types::ClusterId;
 use ipnet::IpNet;
 use jiff::Timestamp;
 
 use crate::problem::Problem;
 use crate::rate::RateLimit;
+use crate::scope::{MAX_CLUSTERS, Scope};
 use crate::session::{COOKIE, Token};
 use crate::{Auth, Error, Options};
 
@@ -31,6 +34,9 @@ pub(crate) struct Access {
     mode: Mode,
     trusted_proxies: Vec<IpNet>,
     rate: RateLimit,
+    /// Empty for all.
+    clusters: BTreeSet<String>,
+    clusters_header: Option<HeaderName>,
 }
 
 pub(crate) fn header_text(request: &Parts, name: impl header::AsHeaderName) -> Option<&str> {
@@ -67,8 +73,26 @@ impl Access {
                 Err(_) => return refuse(format!("--auth-proxy-header: {name:?} is no header name")),
             },
         };
+        if options.clusters.len() > MAX_CLUSTERS {
+            return refuse(format!("--clusters: give at most {MAX_CLUSTERS}"));
+        }
+        for id in &options.clusters {
+            ClusterId::parse(id).map_err(|error| Error::Setting(format!("--clusters: {id:?} {error}")))?;
+        }
+        let clusters_header = match (&options.clusters_header, &mode) {
+            (None, _) => None,
+            (Some(name), Mode::Proxy(_)) => match name.parse() {
+                Ok(name) => Some(name),
+                Err(_) => return refuse(format!("--auth-proxy-clusters-header: {name:?} is no header name")),
+            },
+            _ => {
+                return refuse("--auth-proxy-clusters-header: has no effect without --auth=proxy".to_owned());
+            }
+        };
         Ok(Self {
             mode,
+            clusters: options.clusters.iter().cloned().collect(),
+            clusters_header,
             trusted_proxies: options.trusted_proxies.clone(),
             rate: RateLimit::per_second(options.rate_limit),
         })
@@ -119,6 +143,27 @@ impl Access {
         }
         let hint = "ask less often, or raise --rate-limit; behind a proxy, set --trusted-proxy so that clients are told apart";
         Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many requests from this client", hint))
+    }
+
+    /// The clusters that an authenticated request may see; `None` for the whole fleet.
+    pub(crate) fn scope(&self, request: &Parts) -> Result<Option<Scope>, Problem> {
+        let given = (!self.clusters.is_empty()).then(|| Scope(self.clusters.clone()));
+        let Some(name) = &self.clusters_header else { return Ok(given) };
+        let list = self.forwarded(request, name.as_str()).unwrap_or_default();
+        if list.trim() == "*" {
+            return Ok(given);
+        }
+        let is_allowed =
+            |id: &&str| ClusterId::parse(id).is_ok() && (given.is_none() || self.clusters.contains(*id));
+        let ids = BTreeSet::from_iter(list.split(',').map(str::trim).filter(is_allowed).map(str::to_owned));
+        if (1..=MAX_CLUSTERS).contains(&ids.len()) {
+            return Ok(Some(Scope(ids)));
+        }
+        Err(Problem::new(
+            StatusCode::FORBIDDEN,
+            format!("the header {name} names {} clusters that this dashboard shows", ids.len()),
+            &format!("the proxy must list 1 to {MAX_CLUSTERS} clusters for each user, or * for all"),
+        ))
     }
 
     pub(crate) fn authenticate(&self, request: &Parts) -> Result<(), Problem> {

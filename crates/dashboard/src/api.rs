@@ -4,6 +4,7 @@ mod actions;
 mod clusters;
 mod coordinator;
 mod cost;
+mod cost_history;
 mod csv;
 mod domains;
 mod dry_run;
@@ -13,6 +14,7 @@ mod machines;
 mod need;
 mod needs;
 mod overview;
+mod policy;
 mod problems;
 mod providers;
 mod search;
@@ -21,6 +23,7 @@ mod shards;
 mod stream;
 mod topology;
 mod what_if;
+mod workloads;
 
 use schemars::SchemaGenerator;
 
@@ -29,10 +32,12 @@ use crate::route::{Content, Route};
 pub(crate) fn routes() -> Vec<Route> {
     let (spreadsheet, events) = (Content::Other("text/csv"), Content::Other("text/event-stream"));
     let prediction = Content::Json(SchemaGenerator::subschema_for::<what_if::WhatIf>);
-    vec![
+    let public = [
         Route::get("/health", "Whether the dashboard itself runs", service::health).public(),
         Route::post("/login", "Exchanges the token for a session cookie", Content::Nothing, service::login)
             .public(),
+    ];
+    let by_cluster = [
         Route::get("/config", "The dashboard's version and sources", service::config),
         Route::raw("/openapi.json", "This document", Content::Other("application/json"), service::openapi),
         Route::raw(
@@ -42,13 +47,18 @@ pub(crate) fn routes() -> Vec<Route> {
             stream::notices,
         ),
         Route::get("/overview", "What needs attention, and the fleet's totals", overview::overview),
-        Route::get("/search", "Clusters, machines and Needs that contain a text", search::search),
+        Route::get(
+            "/search",
+            "Namespaces, workloads, pods, clusters, machines and Needs that contain a text",
+            search::search,
+        ),
         Route::get("/history", "Series of the last hour or day", history::history),
         Route::get(
-            "/capacity/forecast",
-            "Percentiles of use and shortage over the last hour or day",
-            history::forecast,
+            "/workloads",
+            "A page of workloads, with what their pending pods wait for",
+            workloads::list,
         ),
+        Route::get("/workload", "One workload, its nodes and the machines chosen for it", workloads::detail),
         Route::get("/needs/query", "A page of Needs, with exact counts", needs::query),
         Route::get("/needs/{shard}/{cluster}/{key}", "What was decided for one Need, and why", need::detail),
         Route::get("/machines", "A page of machines, with why each is kept", machines::list),
@@ -62,6 +72,34 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::get("/sessions", "A page of clusters with their sessions", clusters::sessions),
         Route::get("/shards", "Every shard's status", shards::list),
         Route::get("/shards/{pod}", "One shard, by its id", shards::detail),
+        Route::get("/cost/summary", "Dollars an hour, waste and warnings", cost::summary),
+        Route::get("/cost/breakdown", "Dollars an hour by one dimension", cost::breakdown),
+        Route::get("/cost/history", "Dollars a day by cluster, namespace or workload", cost_history::history),
+        Route::get("/dry-run", "What shards in a dry run would have done", dry_run::report),
+        Route::raw("/export/needs.csv", "All Needs that match", spreadsheet, csv::needs),
+        Route::raw("/export/machines.csv", "All machines that match", spreadsheet, csv::machines),
+        Route::raw("/export/actions.csv", "All audit records that match", spreadsheet, csv::actions),
+        Route::raw("/export/sessions.csv", "All clusters that match", spreadsheet, csv::sessions),
+        Route::raw("/export/cost.csv", "Dollars an hour by one dimension", spreadsheet, csv::cost),
+        Route::raw("/export/workloads.csv", "All workloads that match", spreadsheet, csv::workloads),
+        Route::raw(
+            "/export/cost-history.csv",
+            "Dollars for each day and series",
+            spreadsheet,
+            csv::cost_history,
+        ),
+        // Paths of the Go dashboard.
+        Route::get("/fleet/overview", "The fleet's totals", overview::totals),
+        Route::get("/needs", "One shard's most important Needs", needs::of_shard),
+        Route::get("/clusters", "Every cluster", clusters::list),
+        Route::get("/clusters/{id}", "One cluster", clusters::detail),
+    ];
+    let whole_fleet = [
+        Route::get(
+            "/capacity/forecast",
+            "Percentiles of use and shortage over the last hour or day",
+            history::forecast,
+        ),
         Route::get(
             "/coordinator",
             "Replicas, shards, quotas, loans and shortfalls",
@@ -69,27 +107,15 @@ pub(crate) fn routes() -> Vec<Route> {
         ),
         Route::get("/providers", "Each provider's offerings, operations and failures", providers::providers),
         Route::get("/domains", "A page of zones, racks or other domains", domains::list),
-        Route::get("/cost/summary", "Dollars an hour, waste and warnings", cost::summary),
-        Route::get("/cost/breakdown", "Dollars an hour by one dimension", cost::breakdown),
-        Route::get("/dry-run", "What shards in a dry run would have done", dry_run::report),
         Route::post(
             "/what-if",
             "Predicts the effect of changes; never acts on the fleet",
             prediction,
             what_if::predict,
         ),
-        Route::raw("/export/needs.csv", "All Needs that match", spreadsheet, csv::needs),
-        Route::raw("/export/machines.csv", "All machines that match", spreadsheet, csv::machines),
-        Route::raw("/export/actions.csv", "All audit records that match", spreadsheet, csv::actions),
-        Route::raw("/export/sessions.csv", "All clusters that match", spreadsheet, csv::sessions),
-        Route::raw("/export/cost.csv", "Dollars an hour by one dimension", spreadsheet, csv::cost),
-        // The remaining paths of the Go dashboard.
-        Route::get("/fleet/overview", "The fleet's totals", overview::totals),
+        // Paths of the Go dashboard.
         Route::get("/fleet/actions", "Actions a second, by kind", history::action_rates),
         Route::get("/shards/{pod}/trends", "One shard's cycle times and action rates", history::trends),
-        Route::get("/needs", "One shard's most important Needs", needs::of_shard),
-        Route::get("/clusters", "Every cluster", clusters::list),
-        Route::get("/clusters/{id}", "One cluster", clusters::detail),
         Route::get(
             "/available-capacity",
             "The free machines of each cluster's shard",
@@ -102,5 +128,6 @@ pub(crate) fn routes() -> Vec<Route> {
             "Machines by capacity type and interruption penalty",
             finops::snapshot,
         ),
-    ]
+    ];
+    public.into_iter().chain(by_cluster.map(Route::scoped)).chain(whole_fleet).collect()
 }

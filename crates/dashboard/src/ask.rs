@@ -18,6 +18,7 @@ use crate::cache::Reading;
 use crate::fleet::Shard;
 use crate::problem::Problem;
 use crate::query::{Query, ShardQuery};
+use crate::scope::{Scope, ScopedQuery};
 use crate::values::format_time;
 
 /// Shards that one request asks at once.
@@ -59,21 +60,51 @@ pub(crate) struct Member {
     pub(crate) id: String,
     pub(crate) shard: Arc<Shard>,
     pub(crate) status: Option<(Arc<GetStatusResponse>, Timestamp)>,
+    /// For a limited reader: the one cluster that the shard is asked about.
+    pub(crate) cluster: Option<String>,
 }
 
 /// Clones share the record.
 #[derive(Debug, Clone)]
 pub(crate) struct Ask {
     pub(crate) app: Arc<App>,
+    /// `None` for a reader of the whole fleet.
+    pub(crate) scope: Option<Arc<Scope>>,
     sources: Arc<Mutex<BTreeMap<(&'static str, String), Source>>>,
+    /// The shards that lack an optional method.
+    outdated: Arc<Mutex<BTreeSet<String>>>,
 }
 
 /// Answers with the shards that gave them.
 pub(crate) type Answers<T> = Vec<(Member, Arc<T>)>;
 
 impl Ask {
-    pub(crate) fn new(app: Arc<App>) -> Self {
-        Self { app, sources: Arc::default() }
+    pub(crate) fn new(app: Arc<App>, scope: Option<Arc<Scope>>) -> Self {
+        Self { app, scope, sources: Arc::default(), outdated: Arc::default() }
+    }
+
+    /// A note for each shard that was left out because it is too old.
+    pub(crate) fn outdated(&self) -> Vec<String> {
+        let note = |id| format!("shard {id} is too old to report workloads and their cost; upgrade it");
+        self.outdated.lock().iter().map(note).collect()
+    }
+
+    /// The parts that a list or a sum is made of: the shards, for a limited reader once for each cluster.
+    pub(crate) fn parts(&self, members: &[Member]) -> Vec<Member> {
+        let Some(scope) = &self.scope else { return members.to_vec() };
+        let mut parts = Vec::new();
+        for member in members {
+            let ids = scope.0.iter().filter(|id| member.cluster.as_ref().is_none_or(|only| only == *id));
+            parts.extend(ids.map(|id| Member { cluster: Some(id.clone()), ..member.clone() }));
+        }
+        parts
+    }
+
+    fn redacted<Q: ScopedQuery>(&self, query: &Q, mut answer: Arc<Q::Answer>) -> Arc<Q::Answer> {
+        if let Some(scope) = &self.scope {
+            query.redact(Arc::make_mut(&mut answer), scope);
+        }
+        answer
     }
 
     pub(crate) fn sources(&self) -> Vec<Source> {
@@ -127,7 +158,8 @@ impl Ask {
                 *shard.id.lock() = Some(status.shard_id.clone());
             }
             self.record("shard", &shard.name(), &reading, GetStatusRequest::is_computed);
-            Member { id: shard.name(), shard, status: reading.value }
+            let status = reading.value.map(|(status, at)| (self.redacted(&GetStatusRequest {}, status), at));
+            Member { id: shard.name(), shard, status, cluster: None }
         }));
         futures::stream::iter(calls).buffered(FAN_OUT).collect().await
     }
@@ -163,11 +195,34 @@ impl Ask {
         Ok(members)
     }
 
-    /// `None` if the shard has no usable answer; the record then says why.
+    /// Asks one of the [`parts`](Self::parts). `None` if the shard has no usable answer; the record then says why.
     ///
     /// # Errors
     /// The shard refuses the request, or does not have what it names.
-    pub(crate) async fn shard<Q: ShardQuery>(
+    pub(crate) async fn shard<Q: ScopedQuery>(
+        &self,
+        part: &Member,
+        mut query: Q,
+    ) -> Result<Option<Arc<Q::Answer>>, Refusal> {
+        if self.scope.is_none() {
+            return self.read(part, query).await;
+        }
+        let (Some(own), Some(asked)) = (&part.cluster, query.cluster()) else { return Ok(None) };
+        let is_named = !asked.is_empty();
+        if is_named && asked != own {
+            return Err(Refusal::NotFound(format!(
+                "cluster {asked} is not among the clusters that you may see, or is unknown"
+            )));
+        }
+        asked.clone_from(own);
+        match self.read(part, query.clone()).await {
+            // The reader's cluster is at another shard, or has not connected yet.
+            Err(Refusal::NotFound(_)) if !is_named => Ok(Some(Arc::default())),
+            result => Ok(result?.map(|answer| self.redacted(&query, answer))),
+        }
+    }
+
+    async fn read<Q: ShardQuery>(
         &self,
         member: &Member,
         query: Q,
@@ -180,17 +235,22 @@ impl Ask {
             Some((status, _)) if status.code() == Code::InvalidArgument => {
                 return Err(Refusal::Invalid(status.message().into()));
             }
+            Some((status, _)) if status.code() == Code::Unimplemented && Q::IS_OPTIONAL => {
+                self.outdated.lock().insert(member.id.clone());
+                return Ok(None);
+            }
             _ => self.record("shard", &member.id, &reading, Q::is_computed),
         }
         Ok(reading.value.map(|(answer, _)| answer).filter(|answer| Q::is_computed(answer)))
     }
 
     /// The usable answers of `members` to one query.
-    pub(crate) async fn each<Q: ShardQuery>(
+    pub(crate) async fn each<Q: ScopedQuery>(
         &self,
         members: &[Member],
         query: Q,
     ) -> Result<Answers<Q::Answer>, Problem> {
+        let members = self.parts(members);
         let calls = members.iter().map(|member| self.shard(member, query.clone()));
         let answers = gather(calls.collect()).await?;
         Ok(members
@@ -217,8 +277,11 @@ impl Ask {
 
     /// An error that names a source which is not live, if there is one.
     pub(crate) fn require_live(&self) -> Result<(), Problem> {
+        if let Some(note) = self.outdated().pop() {
+            return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, note, ""));
+        }
         let Some(source) = self.sources().into_iter().find(|source| source.stale) else { return Ok(()) };
-        let why = source.error.as_deref().unwrap_or("it has not had its first List from the provider");
+        let why = source.error.as_deref().unwrap_or("it has not read the provider's machines yet");
         Err(Problem::upstream(format!("{} {} has no current answer: {why}", source.kind, source.name)))
     }
 

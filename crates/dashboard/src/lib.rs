@@ -16,6 +16,7 @@ mod problem;
 mod query;
 mod rate;
 mod route;
+mod scope;
 mod server;
 mod session;
 mod values;
@@ -75,6 +76,10 @@ pub struct Options {
     pub tls: Option<Tls>,
     /// How viewers are authenticated.
     pub auth: Auth,
+    /// The only clusters that viewers see, at most 100; empty for the whole fleet.
+    pub clusters: Vec<String>,
+    /// With [`Auth::Proxy`]: the header in which the proxy lists the clusters that the user may see, or `*`.
+    pub clusters_header: Option<String>,
     /// Peers whose `X-Forwarded-For` and `X-Forwarded-Prefix` headers are believed.
     pub trusted_proxies: Vec<IpNet>,
     /// The path under which everything is served, such as `/bigfleet`.
@@ -96,6 +101,8 @@ impl Default for Options {
             coordinator: None,
             tls: None,
             auth: Auth::Loopback,
+            clusters: Vec::new(),
+            clusters_header: None,
             trusted_proxies: Vec::new(),
             base_path: "/".to_owned(),
             rate_limit: 20,

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::ask::{Ask, Member, Refusal, gather};
 use crate::problem::Problem;
-use crate::query::ShardQuery;
+use crate::scope::ScopedQuery;
 
 /// Orders rows as their shard does.
 pub(crate) type SortKey = (i64, i64, [String; 3]);
 
 /// A request for a page of rows.
-pub(crate) trait Paged: ShardQuery {
+pub(crate) trait Paged: ScopedQuery {
     type Row: Clone + Send;
 
     fn with_token(&self, token: &str) -> Self;
@@ -28,7 +28,7 @@ pub(crate) trait Paged: ShardQuery {
 struct Cursor {
     /// The last row that was shown, and its shard.
     after: Option<(SortKey, String)>,
-    /// By shard: the token of the page with its next row; `None` when it has no more. Absent for its first page.
+    /// By part: the token of the page with its next row; `None` when it has no more. Absent for its first page.
     tokens: BTreeMap<String, Option<String>>,
 }
 
@@ -39,9 +39,13 @@ pub(crate) struct Page<R> {
     pub(crate) next: Option<String>,
 }
 
-/// The next rows of one shard, each with the token of its page.
+fn part_name(member: &Member) -> String {
+    member.cluster.as_ref().map_or_else(|| member.id.clone(), |cluster| format!("{} {cluster}", member.id))
+}
+
+/// The next rows of one part, each with the part's name and the token of its page.
 struct Part<R> {
-    rows: Vec<((SortKey, String), String, R)>,
+    rows: Vec<((SortKey, String), [String; 2], R)>,
     /// The token that follows them; `None` at the end.
     next: Option<String>,
 }
@@ -55,15 +59,16 @@ async fn part<Q: Paged>(
 ) -> Result<Option<Part<Q::Row>>, Refusal> {
     let mut part = Part {
         rows: Vec::new(),
-        next: cursor.tokens.get(&member.id).cloned().unwrap_or(Some(String::new())),
+        next: cursor.tokens.get(&part_name(member)).cloned().unwrap_or(Some(String::new())),
     };
     while part.rows.len() < size
         && let Some(token) = part.next.take()
     {
         let Some(answer) = ask.shard(member, query.with_token(&token)).await? else { return Ok(None) };
         let (rows, next) = Q::page(&answer);
-        let rows =
-            rows.iter().map(|row| ((query.sort_key(row), member.id.clone()), token.clone(), row.clone()));
+        let rows = rows.iter().map(|row| {
+            ((query.sort_key(row), member.id.clone()), [part_name(member), token.clone()], row.clone())
+        });
         part.rows.extend(rows.filter(|(key, ..)| cursor.after.as_ref().is_none_or(|after| key > after)));
         part.next = (!next.is_empty()).then(|| next.to_owned());
     }
@@ -80,18 +85,21 @@ pub(crate) async fn page<Q: Paged>(
 ) -> Result<Page<Q::Row>, Problem> {
     let size = usize::try_from(size).unwrap_or_default();
     let mut cursor = if token.is_empty() { Cursor::default() } else { decode(token)? };
+    let members = ask.parts(members);
     let parts =
         gather(members.iter().map(|member| part(ask, member, &query, size, &cursor)).collect()).await?;
     let (mut rows, mut has_more) = (Vec::new(), false);
     for (member, part) in members.iter().zip(parts) {
         let Some(part) = part else { continue };
         has_more |= part.next.is_some();
-        cursor.tokens.insert(member.id.clone(), part.next);
+        cursor.tokens.insert(part_name(member), part.next);
         rows.extend(part.rows);
     }
     rows.sort_by(|a, b| a.0.cmp(&b.0));
-    for ((_, shard), token, _) in rows.split_off(size.min(rows.len())).into_iter().rev() {
-        cursor.tokens.insert(shard, Some(token));
+    // A preemption between two of a limited reader's clusters is in both parts.
+    rows.dedup_by(|a, b| a.0 == b.0);
+    for (_, [name, token], _) in rows.split_off(size.min(rows.len())).into_iter().rev() {
+        cursor.tokens.insert(name, Some(token));
         has_more = true;
     }
     cursor.tokens.retain(|_, token| token.as_deref() != Some(""));

@@ -5,19 +5,23 @@ use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_proto::v1alpha1::coordinator_admin_client::CoordinatorAdminClient;
 use bigfleet_proto::v1alpha1::coordinator_client::CoordinatorClient;
 use bigfleet_proto::v1alpha1::shard_inspect_client::ShardInspectClient;
+use bigfleet_proto::v1alpha1::workload_inspect_client::WorkloadInspectClient;
 use futures::future::BoxFuture;
 use tonic::transport::Channel;
 use tonic::{Response, Status};
 
 /// A request that knows its method.
 pub(crate) trait Query: prost::Message + Clone + 'static {
-    type Answer: prost::Message + 'static;
+    type Answer: prost::Message + Clone + Default + 'static;
 
     fn send(self, channel: Channel) -> BoxFuture<'static, Result<Response<Self::Answer>, Status>>;
 }
 
 /// A request to a shard.
 pub(crate) trait ShardQuery: Query {
+    /// A shard that lacks the method is left out with a note, and does not count as failing.
+    const IS_OPTIONAL: bool;
+
     /// False before the shard's first cycle, when empty lists and zeros mean "unknown".
     fn is_computed(answer: &Self::Answer) -> bool;
 }
@@ -35,9 +39,11 @@ macro_rules! queries {
 }
 
 macro_rules! shard_queries {
-    ($($method:ident($request:ident) -> $answer:ident,)*) => {
-        queries! { ShardInspectClient: $($method($request) -> $answer,)* }
+    ($client:ident, optional = $optional:literal: $($method:ident($request:ident) -> $answer:ident,)*) => {
+        queries! { $client: $($method($request) -> $answer,)* }
         $(impl ShardQuery for wire::$request {
+            const IS_OPTIONAL: bool = $optional;
+
             fn is_computed(answer: &Self::Answer) -> bool {
                 answer.freshness.is_some_and(|freshness| freshness.computed)
             }
@@ -45,7 +51,12 @@ macro_rules! shard_queries {
     };
 }
 
-shard_queries! {
+shard_queries! { WorkloadInspectClient, optional = true:
+    list_workloads(ListWorkloadsRequest) -> ListWorkloadsResponse,
+    get_cost_history(GetCostHistoryRequest) -> GetCostHistoryResponse,
+}
+
+shard_queries! { ShardInspectClient, optional = false:
     get_status(GetStatusRequest) -> GetStatusResponse,
     get_history(GetHistoryRequest) -> GetHistoryResponse,
     get_cost(GetCostRequest) -> GetCostResponse,

@@ -37,6 +37,16 @@ pub(crate) enum Content {
     Nothing,
 }
 
+/// Who is served.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Audience {
+    /// Without authentication.
+    Anybody,
+    Readers,
+    /// Only readers who are not limited to some clusters.
+    FleetReaders,
+}
+
 #[derive(Clone)]
 pub(crate) struct Route {
     pub(crate) path: &'static str,
@@ -46,8 +56,7 @@ pub(crate) struct Route {
     /// A route with a JSON body takes POST.
     pub(crate) body: Option<Describe>,
     pub(crate) content: Content,
-    /// Served without authentication.
-    pub(crate) is_public: bool,
+    audience: Audience,
     handler: Handler,
 }
 
@@ -72,6 +81,8 @@ struct Meta {
     sources: Vec<Source>,
     /// A source is left out, so lists and sums are incomplete.
     partial: bool,
+    /// The only clusters that the reader may see; null for the whole fleet.
+    clusters: Option<Vec<String>>,
 }
 
 impl Route {
@@ -92,7 +103,15 @@ impl Route {
                 handler(ask, parameters, request).await
             })
         });
-        Self { path, summary, parameters: Q::json_schema, body: None, content, is_public: false, handler }
+        Self {
+            path,
+            summary,
+            parameters: Q::json_schema,
+            body: None,
+            content,
+            audience: Audience::FleetReaders,
+            handler,
+        }
     }
 
     pub(crate) fn get<Q, T, F>(
@@ -136,24 +155,36 @@ impl Route {
             parameters: NoParameters::json_schema,
             body,
             content,
-            is_public: false,
+            audience: Audience::FleetReaders,
             handler,
         }
     }
 
     pub(crate) fn public(self) -> Self {
-        Self { is_public: true, ..self }
+        Self { audience: Audience::Anybody, ..self }
+    }
+
+    /// Also serves readers who are limited to some clusters. The handler must read shards through [`Ask`] only.
+    pub(crate) fn scoped(self) -> Self {
+        Self { audience: Audience::Readers, ..self }
     }
 
     pub(crate) fn service(&self) -> MethodRouter<Arc<App>> {
-        let (handler, is_public) = (self.handler.clone(), self.is_public);
+        let (handler, audience) = (self.handler.clone(), self.audience);
         let serve = move |State(app): State<Arc<App>>, request: Request| async move {
             let (request, body) = request.into_parts();
             app.access.check_rate(&request)?;
-            if !is_public {
+            let scope = if audience == Audience::Anybody {
+                None
+            } else {
                 app.access.authenticate(&request)?;
+                app.access.scope(&request)?
+            };
+            if scope.is_some() && audience == Audience::FleetReaders {
+                let error = "this view covers the whole fleet, and you may see only some clusters";
+                return Err(Problem::new(StatusCode::FORBIDDEN, error, "ask the fleet's administrator"));
             }
-            handler(Ask::new(app), request, body).await
+            handler(Ask::new(app, scope.map(Arc::new)), request, body).await
         };
         if self.body.is_some() { routing::post(serve) } else { routing::get(serve) }
     }
@@ -194,10 +225,11 @@ async fn json_body(request: &Parts, body: Body) -> Result<axum::body::Bytes, Pro
 
 /// `data` is an object with at least one member.
 pub(crate) fn json(ask: &Ask, request: &Parts, data: &impl Serialize) -> Result<Response, Problem> {
-    respond(ask.sources(), request, serde_json::to_vec(data).map_err(Problem::internal)?)
+    respond(ask, request, serde_json::to_vec(data).map_err(Problem::internal)?)
 }
 
-fn respond(sources: Vec<Source>, request: &Parts, mut body: Vec<u8>) -> Result<Response, Problem> {
+fn respond(ask: &Ask, request: &Parts, mut body: Vec<u8>) -> Result<Response, Problem> {
+    let sources = ask.sources();
     // The tag is weak: answers that differ only in their times count as equal.
     let states = String::from_iter(
         sources
@@ -213,8 +245,11 @@ fn respond(sources: Vec<Source>, request: &Parts, mut body: Vec<u8>) -> Result<R
     } else {
         let now = format_time(Timestamp::now());
         let partial = sources.iter().any(|source| source.state > SourceState::Stale);
-        let envelope =
-            Envelope { queried_at: now.clone(), meta: Meta { generated_at: now, sources, partial } };
+        let clusters = ask.scope.as_ref().map(|scope| scope.0.iter().cloned().collect());
+        let envelope = Envelope {
+            queried_at: now.clone(),
+            meta: Meta { generated_at: now, sources, partial, clusters },
+        };
         // The two objects become one.
         body.pop();
         body.push(b',');

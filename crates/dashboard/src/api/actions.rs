@@ -1,6 +1,6 @@
 //! Audit records from the shards' memory.
 
-use bigfleet_inspect::names::{ACTION_KINDS, OUTCOMES, choices};
+use bigfleet_inspect::names::{RECORD_KINDS, RECORD_OUTCOMES, choices};
 use bigfleet_proto::v1alpha1::{self as wire, ActionFilter, ListActionsRequest, ListActionsResponse};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,10 +18,11 @@ pub(super) struct Action {
     id: String,
     time: Option<String>,
     shard: String,
-    /// `Bootstrap`, `Provision`, `Preempt`, `Reclaim` or `Delete`.
-    kind: String,
+    /// `Bootstrap`, `Provision`, `Preempt`, `Reclaim` or `Delete`; `Policy` for a reading of the policy file.
+    pub(super) kind: String,
     /// `success`, `dryrun`, `suppressed`, or how it failed.
     outcome: String,
+    /// Empty for a `Policy` record.
     machine: String,
     /// The destination; for a Preempt or Reclaim the source.
     pub(super) cluster: Option<String>,
@@ -168,8 +169,8 @@ fn words(parameter: &str, list: &str, known: &[&'static str]) -> Result<Vec<Stri
 
 pub(super) async fn list(ask: Ask, query: ActionsQuery) -> Result<Actions, Problem> {
     let filter = ActionFilter {
-        kinds: words("kind", &query.kind, &ACTION_KINDS)?,
-        outcomes: words("outcome", &query.outcome, &OUTCOMES)?,
+        kinds: words("kind", &query.kind, RECORD_KINDS)?,
+        outcomes: words("outcome", &query.outcome, RECORD_OUTCOMES)?,
         since_unix_nanos: unix_nanos("since", &query.since)?,
         until_unix_nanos: unix_nanos("until", &query.until)?,
         cluster_id: query.cluster,

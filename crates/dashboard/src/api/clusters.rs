@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::machines::ById;
 use super::needs::Requirement;
+use super::policy::ClusterPolicy;
 use crate::ask::{Ask, sum};
 use crate::merge::{self, Paged, SortKey};
 use crate::problem::Problem;
@@ -23,7 +24,7 @@ const MAX_CAPACITY_ITEMS: usize = 20_000;
 pub(super) struct Session {
     pub(super) cluster: String,
     shard: String,
-    connected: bool,
+    pub(super) connected: bool,
     /// When the session began, or when the last one ended.
     pub(super) since: Option<String>,
     /// Its demand is known, so excess machines may be reclaimed.
@@ -31,7 +32,7 @@ pub(super) struct Session {
     /// When the roll-up in force arrived.
     pub(super) rollup_at: Option<String>,
     /// Of that roll-up.
-    rows: Option<i64>,
+    pub(super) rows: Option<i64>,
     /// Null for a cluster that sends only totals.
     pending_pods: Option<i64>,
     /// Much smaller roll-ups that were held in a row.
@@ -43,6 +44,12 @@ pub(super) struct Session {
     configured_machines: Option<i64>,
     /// By use: empty, movable, drained, failed, busy. Null if it does not report on its nodes.
     nodes: Option<BTreeMap<String, i64>>,
+    /// Pending pods that nothing reports as demand: there is neither `--pod-demand` nor a pod controller.
+    pub(super) unreported_pods: i64,
+    /// Why its workloads are not known by name, or only in part.
+    names_note: Option<String>,
+    /// Null without a fleet policy.
+    policy: Option<ClusterPolicy>,
 }
 
 impl Session {
@@ -61,6 +68,9 @@ impl Session {
             outbox_frames: row.outbox_frames,
             configured_machines: row.configured_machines,
             nodes: row.reports_nodes.then_some(row.nodes),
+            unreported_pods: row.unreported_pods,
+            names_note: values::text(&row.names_note),
+            policy: row.policy.map(ClusterPolicy::from),
         }
     }
 }
@@ -124,7 +134,7 @@ pub(super) async fn sessions(ask: Ask, query: SessionsQuery) -> Result<Sessions,
     })
 }
 
-async fn all_sessions(ask: &Ask, cluster: &str) -> Result<Vec<Session>, Problem> {
+pub(super) async fn all_sessions(ask: &Ask, cluster: &str) -> Result<Vec<Session>, Problem> {
     let mut query =
         SessionsQuery { cluster: cluster.to_owned(), limit: Some(values::MAX_ROWS), ..Default::default() };
     let mut all = Vec::new();

@@ -11,8 +11,10 @@ use serde_json::Value;
 use super::actions::ActionsQuery;
 use super::clusters::SessionsQuery;
 use super::cost::BreakdownQuery;
+use super::cost_history::{CostHistory, CostHistoryQuery, MAX_SERIES};
 use super::machines::MachinesQuery;
 use super::needs::NeedsQuery;
+use super::workloads::WorkloadsQuery;
 use crate::ask::Ask;
 use crate::assets;
 use crate::problem::Problem;
@@ -25,11 +27,15 @@ const PAGE: Option<u32> = Some(values::MAX_ROWS);
 const NEEDS: &str = "shard clusterId key status priority shape aggregateResources residualDeficit claimedMachineCount \
                      pendingPods unmetReason cause firstSeen";
 const MACHINES: &str = "shard id state since cluster instanceType zone capacityType pricePerHour interruptionProbability why \
-                        priority host lastError";
+                        priority host lastError node/name";
 const ACTIONS: &str = "time shard kind outcome machine cluster priority victimPriority graceSeconds chosen/instanceType \
                        chosen/pricePerHour chosen/effectiveCost reason detail";
 const SESSIONS: &str =
     "cluster shard connected since reported rollupAt rows pendingPods heldRollups configuredMachines";
+const WORKLOADS: &str = "cluster namespace kind name boundPods pendingPods cpuCores memoryBytes dollarsPerHour pending/0/state \
+                         pending/0/message";
+const COST_HISTORY: [&str; 8] =
+    ["date", "category", "cluster", "namespace", "kind", "name", "dollars", "recordedSeconds"];
 const COST: &str = "label machines dollarsPerHour idleMachines idleWastePerHour";
 
 fn cell(value: Option<&Value>) -> Cell {
@@ -83,9 +89,42 @@ where
             rows.iter().map(|row| pointers.iter().map(|pointer| cell(row.pointer(pointer))).collect());
         text += &spreadsheet::csv(None, cells).map_err(Problem::internal)?;
     }
+    Ok(attachment(request, text))
+}
+
+fn attachment(request: &Parts, text: String) -> Response {
     let mut response = assets::body(request, "text/csv; charset=utf-8", text.into_bytes());
     response.headers_mut().insert(header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment"));
-    Ok(response)
+    response
+}
+
+pub(super) async fn workloads(ask: Ask, query: WorkloadsQuery, request: Parts) -> Result<Response, Problem> {
+    let page =
+        |page| super::workloads::list(ask.clone(), WorkloadsQuery { page, limit: PAGE, ..query.clone() });
+    file(&ask, &request, WORKLOADS, |token| page(token).map_ok(|page| (page.workloads, page.next_page))).await
+}
+
+/// One row for each day on which a series cost anything. The limits on series and days bound its size.
+pub(super) async fn cost_history(
+    ask: Ask,
+    mut query: CostHistoryQuery,
+    request: Parts,
+) -> Result<Response, Problem> {
+    let _turn = ask.app.csv.acquire().await;
+    query.limit = query.limit.or(Some(MAX_SERIES));
+    let CostHistory { days, series, .. } = super::cost_history::history(ask.clone(), query).await?;
+    ask.require_live()?;
+    let rows = days.iter().enumerate().flat_map(|(at, day)| {
+        series.iter().filter(move |one| one.dollars[at] > 0.0).map(move |one| {
+            let names = [&one.cluster, &one.namespace, &one.kind, &one.name];
+            let mut row =
+                vec![Cell::Text(day.date.clone()), cell(serde_json::to_value(one.category).ok().as_ref())];
+            row.extend(names.map(|name| Cell::Text(name.clone().unwrap_or_default())));
+            row.extend([Cell::Number(one.dollars[at]), Cell::Number(day.recorded_seconds as f64)]);
+            row
+        })
+    });
+    Ok(attachment(&request, spreadsheet::csv(Some(&COST_HISTORY), rows).map_err(Problem::internal)?))
 }
 
 pub(super) async fn needs(ask: Ask, query: NeedsQuery, request: Parts) -> Result<Response, Problem> {

@@ -12,7 +12,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::actions::{self, Action, ActionsQuery};
-use crate::ask::{Answers, Ask, sum};
+use crate::ask::{Answers, Ask, Member, sum};
 use crate::merge::{self, Paged, SortKey};
 use crate::problem::Problem;
 use crate::values::{
@@ -48,10 +48,39 @@ pub(super) struct Machine {
     reclamation_penalty: Option<Dollars>,
     /// What its cluster reports: `empty`, `movable`, `drained`, `failed` or `busy`.
     node_use: Option<String>,
+    /// Null unless its cluster reports its Node.
+    node: Option<Node>,
     host: Option<String>,
     allocatable: Amounts,
     labels: BTreeMap<String, String>,
     pub(super) last_error: Option<String>,
+}
+
+/// A machine's Node, and what its pods request.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct Node {
+    /// Null if its cluster reports no names.
+    name: Option<String>,
+    /// Including those of DaemonSets.
+    pods: u32,
+    requested_cpu_cores: f64,
+    allocatable_cpu_cores: f64,
+    requested_memory_bytes: u64,
+    allocatable_memory_bytes: u64,
+}
+
+impl From<wire::NodeLoad> for Node {
+    fn from(load: wire::NodeLoad) -> Self {
+        Self {
+            name: text(&load.name),
+            pods: load.pods,
+            requested_cpu_cores: load.requested_cpu_millis as f64 / 1000.0,
+            allocatable_cpu_cores: load.allocatable_cpu_millis as f64 / 1000.0,
+            requested_memory_bytes: load.requested_memory_mib.saturating_mul(1 << 20),
+            allocatable_memory_bytes: load.allocatable_memory_mib.saturating_mul(1 << 20),
+        }
+    }
 }
 
 impl Machine {
@@ -77,6 +106,7 @@ impl Machine {
             interruption_penalty: row.interruption_penalty.map(Dollars::from),
             reclamation_penalty: row.reclamation_penalty.map(Dollars::from),
             node_use: text(&row.node_use),
+            node: row.node.map(Node::from),
             host: machine.host.and_then(|host| text(&host.r#ref)),
             allocatable: amounts(allocatable.or(machine.resources.as_ref())),
             last_error: text(&machine.last_error),
@@ -128,7 +158,7 @@ pub(super) struct MachinesQuery {
     pub(super) why: String,
     /// `KEY=VALUE`.
     pub(super) label: String,
-    /// Searched in id, host, cluster, type, zone and last error.
+    /// Searched in id, host, node name, cluster, type, zone and last error.
     pub(super) q: String,
     /// 1 to 2000; 100 by default.
     pub(super) limit: Option<u32>,
@@ -190,10 +220,10 @@ pub(super) async fn list(ask: Ask, query: MachinesQuery) -> Result<Machines, Pro
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct MachineFacets {
-    total: Option<i64>,
-    dollars_per_hour: Option<f64>,
+    pub(super) total: Option<i64>,
+    pub(super) dollars_per_hour: Option<f64>,
     /// By state, disposition (the values of `why`), cluster, instance_type, zone, capacity_type, priority and last_error.
-    facets: Facets,
+    pub(super) facets: Facets,
 }
 
 impl MachineFacets {
@@ -235,15 +265,26 @@ pub(super) struct MachineDetail {
     command: Option<String>,
 }
 
+/// A machine, and the shard that has it.
+pub(super) async fn find(
+    ask: &Ask,
+    members: &[Member],
+    id: &str,
+) -> Result<Option<(Member, Machine)>, Problem> {
+    let filter = Some(MachineFilter { machine_id: id.to_owned(), ..MachineFilter::default() });
+    let answers = ask.each(members, ListMachinesRequest { filter, ..Default::default() }).await?;
+    Ok(answers.into_iter().find_map(|(member, answer)| {
+        let machine = Machine::new(member.id.clone(), answer.machines.first()?.clone());
+        Some((member, machine))
+    }))
+}
+
 pub(super) async fn detail(ask: Ask, ById { id }: ById) -> Result<MachineDetail, Problem> {
-    let filter = Some(MachineFilter { machine_id: id.clone(), ..MachineFilter::default() });
-    let answers =
-        ask.each(&ask.shards("").await?, ListMachinesRequest { filter, ..Default::default() }).await?;
-    let found = answers.iter().find_map(|(member, answer)| Some((member, answer.machines.first()?)));
-    let (member, row) = found.ok_or_else(|| ask.absent(format!("machine {id} is not in any shard")))?;
+    let found = find(&ask, &ask.shards("").await?, &id).await?;
+    let (member, machine) = found.ok_or_else(|| ask.absent(format!("machine {id} is not in any shard")))?;
     let history = ActionsQuery { shard: member.id.clone(), machine: id.clone(), ..ActionsQuery::default() };
     Ok(MachineDetail {
-        machine: Machine::new(member.id.clone(), row.clone()),
+        machine,
         actions: actions::list(ask.clone(), history).await?.actions,
         command: ctl_command("explain", &[("shard", &member.shard.address), ("machine", &id)]),
     })

@@ -42,7 +42,7 @@ pub(super) struct Need {
     /// Of the claimed machines, those that the provider has configured.
     delivered_machine_count: Option<i32>,
     /// Null for a cluster that sends only totals.
-    pending_pods: Option<i64>,
+    pub(super) pending_pods: Option<i64>,
     bootstrap_count: i32,
     provision_count: i32,
     same_domain: String,
@@ -251,7 +251,7 @@ pub(super) struct Needs {
     /// The Needs that match, on all pages.
     pub(super) total: Option<i64>,
     /// By status, reason, cluster, priority_class and gang.
-    facets: Facets,
+    pub(super) facets: Facets,
     /// What they lack together.
     pub(super) deficit: Amounts,
 }
@@ -278,7 +278,9 @@ pub(super) async fn query(ask: Ask, query: NeedsQuery) -> Result<Needs, Problem>
     let members = ask.shards(&query.shard).await?;
     // The counts are the same for every order and page, so all of those share one answer.
     let counting = ListNeedsRequest { facets_only: true, page_size: 0, order: 0, ..request.clone() };
-    let counts = ask.each(&members, counting).await?;
+    // The counts of a search include matches in what a limited reader may not see.
+    let may_count = ask.scope.is_none() || request.text.is_empty();
+    let counts = if may_count { ask.each(&members, counting).await? } else { Vec::new() };
     let page = merge::page(&ask, &members, request.clone(), request.page_size, &query.page).await?;
     let deficits = counts.iter().flat_map(|(_, answer)| &answer.deficit).filter_map(|deficit| {
         Resources::parse(deficit.resources.iter().map(|(name, amount)| (&**name, &**amount)), Rounding::Up)

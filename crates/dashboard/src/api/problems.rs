@@ -1,66 +1,28 @@
 //! The rules for what needs attention.
 
+pub(super) mod finding;
+mod pending;
+mod policy;
+
 use std::time::{Duration, SystemTime};
 
-use bigfleet_inspect::{describe, remedy};
+use bigfleet_inspect::remedy;
 use bigfleet_proto::v1alpha1::CoordinatorStatusRequest;
 use jiff::Timestamp;
-use schemars::JsonSchema;
-use serde::Serialize;
 
+use self::finding::{Finding, NAMED, Severity, counted, link};
 use super::clusters::{self, SessionsQuery};
 use super::machines::{self, MachinesQuery};
 use super::needs::Needs;
 use super::shards::Shard;
+use super::workloads::Workload;
 use crate::ask::{Ask, SourceState};
 use crate::problem::Problem;
 use crate::values::format_time;
 
-/// Findings of one kind that are listed singly.
-pub(super) const NAMED: u32 = 5;
 const SLOW_CYCLE_SECONDS: f64 = 5.0;
 const MAX_SKEW_SECONDS: f64 = 2.0;
 const CERTIFICATE_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub(super) enum Severity {
-    Critical,
-    Warning,
-    Info,
-}
-
-/// Something that needs attention.
-#[derive(Debug, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Finding {
-    pub(super) severity: Severity,
-    title: String,
-    cause: String,
-    remedy: Option<String>,
-    since: Option<String>,
-    /// The screen with the details, relative to the dashboard's base path.
-    link: String,
-}
-
-impl Finding {
-    fn new(severity: Severity, title: String, cause: impl ToString, remedy: &str, link: String) -> Self {
-        let remedy = (!remedy.is_empty()).then(|| remedy.to_owned());
-        Self { severity, title, cause: cause.to_string(), remedy, since: None, link }
-    }
-
-    fn since(self, since: &Option<String>) -> Self {
-        Self { since: since.clone(), ..self }
-    }
-}
-
-pub(super) fn link(screen: &str, parameters: &[(&str, &str)]) -> String {
-    format!("{screen}?{}", serde_urlencoded::to_string(parameters).unwrap_or_default())
-}
-
-fn counted(count: i64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
 
 fn of_shard(shard: &Shard) -> Vec<Finding> {
     use Severity::{Critical, Info, Warning};
@@ -79,13 +41,13 @@ fn of_shard(shard: &Shard) -> Vec<Finding> {
                 Critical,
                 "does not answer",
                 error,
-                "clusters keep running meanwhile; check the shard with `bigfleet ctl doctor`",
+                "a shard decides on the machines of its clusters, which keep running meanwhile; check it with `bigfleet ctl doctor`",
             )
             .since(&shard.as_of),
         ),
         (SourceState::Rebuilding, _) => {
             let cause =
-                "it has not had its first List from the provider, so its machines and Needs are unknown";
+                "this process, which decides on machines, has not read the provider's list of them yet";
             Some(
                 finding(Warning, "is rebuilding", cause, "if this lasts, check the provider")
                     .since(&shard.started_at),
@@ -102,9 +64,10 @@ fn of_shard(shard: &Shard) -> Vec<Finding> {
         ));
     }
     if shard.dry_run == Some(true) {
-        let finding =
+        let mut finding =
             finding(Info, "is in a dry run", "it records what it would do, and executes nothing", "");
-        found.push(Finding { link: "dry-run".to_owned(), ..finding });
+        "dry-run".clone_into(&mut finding.link);
+        found.push(finding);
     }
     let breakers = shard.breakers.iter().filter(|breaker| !matches!(&*breaker.cause, "paused" | "dry_run"));
     for breaker in breakers.take(NAMED as usize) {
@@ -129,21 +92,22 @@ fn of_shard(shard: &Shard) -> Vec<Finding> {
         let cause = format!("{lost} could not be written to its audit log");
         found.push(finding(Warning, "has lost audit records", &cause, "check the disk of its --audit-log"));
     }
+    found.extend(shard.policy.iter().flat_map(|policy| policy::of_shard(&shard.pod, policy)));
     found
 }
 
 async fn of_clusters(ask: &Ask, shards: &[Shard]) -> Result<Vec<Finding>, Problem> {
     let (query, mut found) = (SessionsQuery { limit: Some(NAMED), ..SessionsQuery::default() }, Vec::new());
-    if shards.iter().any(|shard| shard.held_rollups.is_some_and(|held| held > 0)) {
+    if shards.iter().any(|shard| shard.held_rollups != Some(0)) {
         for session in
             clusters::sessions(ask.clone(), SessionsQuery { held: true, ..query.clone() }).await?.sessions
         {
             let (cluster, held, limit) = (&session.cluster, session.held_rollups, session.held_rollups_limit);
             found.push(Finding::new(
                 Severity::Warning,
-                format!("Cluster {cluster}: roll-up held {held} of {limit}"),
-                "its latest roll-up is much smaller than the one before, which stays in force",
-                "nothing, if the demand has really dropped: it is accepted when enough roll-ups in a row agree",
+                format!("Cluster {cluster}: a sudden drop in demand awaits confirmation ({held} of {limit})"),
+                "its operator reports much less demand than before, and the earlier demand stays in force",
+                "nothing, if the demand has really dropped: it is accepted when enough reports in a row agree",
                 link("cluster", &[("id", cluster)]),
             ));
         }
@@ -168,8 +132,7 @@ async fn of_clusters(ask: &Ask, shards: &[Shard]) -> Result<Vec<Finding>, Proble
     Ok(found)
 }
 
-async fn of_machines(ask: &Ask, shards: &[Shard]) -> Result<Option<Finding>, Problem> {
-    let failed: i64 = shards.iter().filter_map(|shard| shard.machines_by_state.get("Failed")).sum();
+async fn of_machines(ask: &Ask, failed: i64) -> Result<Option<Finding>, Problem> {
     if failed == 0 {
         return Ok(None);
     }
@@ -186,48 +149,6 @@ async fn of_machines(ask: &Ask, shards: &[Shard]) -> Result<Option<Finding>, Pro
     let (title, link) = (counted(failed, "Failed machine"), link("machines", &[("state", "Failed")]));
     let finding = Finding::new(Severity::Warning, title, cause.unwrap_or_default(), remedy, link);
     Ok(Some(finding.since(&first.and_then(|machine| machine.since))))
-}
-
-fn of_needs(unmet: &Needs, shards: &[Shard]) -> Vec<Finding> {
-    let mut found = Vec::new();
-    for need in &unmet.needs {
-        let shard = shards.iter().find(|shard| shard.pod == need.shard);
-        let age = shard
-            .and_then(|shard| shard.cycle_interval_seconds)
-            .map(|interval| interval * f64::from(need.age_cycles_unmet));
-        let since = age
-            .and_then(|age| Timestamp::now().checked_sub(Duration::try_from_secs_f64(age).ok()?).ok())
-            .map(format_time);
-        let lack = match describe::vector(&need.residual_deficit) {
-            missing if missing.is_empty() => format!("waits for machines for {}", need.shape),
-            missing => format!("lacks {missing}"),
-        };
-        // The pause or the dry run is the finding; its Needs only wait for it.
-        let is_intended = need.status == "waiting"
-            && shard.is_some_and(|shard| shard.paused == Some(true) || shard.dry_run == Some(true));
-        let finding = Finding::new(
-            if is_intended { Severity::Info } else { Severity::Warning },
-            format!("Cluster {} {lack} at priority {}", need.cluster_id, need.priority),
-            &need.cause,
-            need.remedies.first().unwrap_or(&""),
-            link("need", &[("shard", &need.shard), ("cluster", &need.cluster_id), ("key", &need.key)]),
-        );
-        found.push(finding.since(&need.held_up_since.clone().or(since)));
-    }
-    if let Some(more) = unmet.total.map(|total| total - i64::from(NAMED)).filter(|more| *more > 0) {
-        let (title, link) = (
-            format!("Without machines: {}", counted(more, "more Need")),
-            link("needs", &[("status", "unmet,waiting")]),
-        );
-        found.push(Finding::new(
-            Severity::Warning,
-            title,
-            "these have the same or a lower priority",
-            "",
-            link,
-        ));
-    }
-    found
 }
 
 /// The coordinator is not recorded as a source here: without it, the overview's figures are still current.
@@ -250,13 +171,23 @@ fn of_certificate(ask: &Ask) -> Option<Finding> {
 }
 
 /// The most severe first.
-pub(super) async fn find(ask: &Ask, shards: &[Shard], unmet: &Needs) -> Result<Vec<Finding>, Problem> {
+pub(super) async fn find(
+    ask: &Ask,
+    shards: &[Shard],
+    unmet: &Needs,
+    waiting: &[Workload],
+    failed_machines: i64,
+) -> Result<Vec<Finding>, Problem> {
     let mut found = Vec::from_iter(shards.iter().flat_map(of_shard));
     found.extend(of_clusters(ask, shards).await?);
-    found.extend(of_machines(ask, shards).await?);
-    found.extend(of_needs(unmet, shards));
-    found.extend(of_coordinator(ask).await);
-    found.extend(of_certificate(ask));
+    found.extend(of_machines(ask, failed_machines).await?);
+    found.extend(pending::unreported(ask, shards).await?);
+    found.extend(policy::of_clusters(shards));
+    found.extend(pending::waiting(waiting, unmet, shards));
+    if ask.scope.is_none() {
+        found.extend(of_coordinator(ask).await);
+        found.extend(of_certificate(ask));
+    }
     found.sort_by_key(|finding| finding.severity);
     Ok(found)
 }

@@ -8,12 +8,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::history::{self, ByShard, Recent};
+use super::policy::ShardPolicy;
 use crate::ask::{Ask, Member, SourceState};
 use crate::problem::Problem;
 use crate::route::NoParameters;
 use crate::values::{self, text, time};
 
-/// Every figure is null until the shard has answered, and totals are until its first cycle.
+/// Every figure is null until the shard has answered, and totals are until its first cycle and for a limited reader.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Shard {
@@ -47,6 +48,8 @@ pub(super) struct Shard {
     halted: Option<String>,
     pub(super) breakers: Vec<Breaker>,
     pub(super) limits: Option<SafetyLimits>,
+    /// Null without a fleet policy, and for a limited reader.
+    pub(super) policy: Option<ShardPolicy>,
     queued_actions: Option<i64>,
     operations_in_flight: Option<i64>,
     pub(super) audit_records_lost: Option<u64>,
@@ -59,6 +62,8 @@ pub(super) struct Shard {
     pub(super) demand_rows: Option<i64>,
     pub(super) shortfalls: Option<i64>,
     pub(super) held_rollups: Option<i64>,
+    /// Pending pods that nothing reports as demand.
+    pub(super) unreported_pods: Option<i64>,
     pub(super) actions_by_kind_rate_per_sec: BTreeMap<String, f64>,
     /// Always null: percentiles of phases are in the metrics only.
     cycle_p99_by_phase_seconds: Option<BTreeMap<String, f64>>,
@@ -152,10 +157,11 @@ impl Shard {
                 reclaim_after_seconds: limits.reclaim_after_seconds,
                 empty_rollup_guard: limits.empty_rollup_guard,
             }),
+            policy: status.and_then(|status| ShardPolicy::new(status.policy.as_ref()?)),
             queued_actions: status.map(|status| status.queued_actions),
             operations_in_flight: status.map(|status| status.operations_in_flight),
             audit_records_lost: status.map(|status| status.audit_records_lost),
-            active_sessions: status.map(|status| status.sessions),
+            active_sessions: status.filter(|_| ask.scope.is_none()).map(|status| status.sessions),
             machines: totals.map(|totals| totals.machines.iter().map(|cell| cell.count).sum()),
             machines_by_state: machines_by(totals, |cell| values::state_name(cell.state)),
             machines_by_capacity_type: machines_by(totals, |cell| {
@@ -165,6 +171,7 @@ impl Shard {
             demand_rows: totals.map(|totals| totals.demand_rows),
             shortfalls: totals.map(|totals| totals.shortfalls),
             held_rollups: totals.map(|totals| totals.held_rollups),
+            unreported_pods: totals.map(|totals| totals.unreported_pods),
             actions_by_kind_rate_per_sec: recent.actions_per_second,
             cycle_p99_by_phase_seconds: None,
             occ_committed_per_sec: None,

@@ -37,7 +37,7 @@ async fn versions(ask: &Ask) -> String {
 }
 
 pub(super) async fn notices(
-    Ask { app, .. }: Ask,
+    Ask { app, scope, .. }: Ask,
     _: NoParameters,
     request: Parts,
 ) -> Result<Response, Problem> {
@@ -49,19 +49,21 @@ pub(super) async fn notices(
         )
     })?;
     let last = header_text(&request, "last-event-id").unwrap_or_default().to_owned();
-    let notices =
-        futures::stream::unfold((app, place, last, Instant::now()), async |(app, place, last, due)| {
+    let notices = futures::stream::unfold(
+        (app, scope, place, last, Instant::now()),
+        async |(app, scope, place, last, due)| {
             tokio::time::sleep_until(due).await;
             let due = app.fleet.cache.tick_after(Instant::now());
-            let id = versions(&Ask::new(app.clone())).await;
+            let id = versions(&Ask::new(app.clone(), scope.clone())).await;
             let has_changed = |at: &usize| id.split('.').nth(*at) != last.split('.').nth(*at);
             let topics = Vec::from_iter((0..TOPICS.len()).filter(has_changed).map(|at| TOPICS[at]));
             let notice = Event::default()
                 .id(&id)
                 .retry(TICK)
                 .data(serde_json::json!({ "topics": topics }).to_string());
-            Some((Ok::<_, Infallible>(notice), (app, place, id, due)))
-        });
+            Some((Ok::<_, Infallible>(notice), (app, scope, place, id, due)))
+        },
+    );
     // Without this header, nginx holds the notices back.
     Ok(([("x-accel-buffering", "no")], Sse::new(notices)).into_response())
 }

@@ -106,9 +106,10 @@ pub(super) async fn predict(
     let work = tokio::task::spawn_blocking(move || {
         // Held here, because the work goes on when its client hangs up.
         let _turn = turn;
-        let state = State::read(&file)
+        let mut state = State::read(&file)
             .map_err(|error| Problem::upstream(format!("the shard's export cannot be read: {error}")))?;
         drop(file);
+        state.shard = Some(member.id.clone());
         let prediction =
             bigfleet_what_if::predict(&state, &changes, Some(deadline)).map_err(|error| match error {
                 Error::Timeout => too_slow(),

@@ -24,12 +24,15 @@ import { Search } from "./screens/search";
 import { Shard, Shards } from "./screens/shards";
 import { Topology } from "./screens/topology";
 import { WhatIf } from "./screens/what-if";
+import { Workload } from "./screens/workload";
+import { Workloads } from "./screens/workloads";
 import { useStore } from "./store";
 import { isDark, toggleTheme } from "./theme";
 
 const SCREENS = new Map<string, ComponentType>(
   Object.entries({
     ...{ "": Home, needs: Needs, need: Need, machines: Machines, machine: Machine, actions: Actions, cost: Cost },
+    ...{ workloads: Workloads, workload: Workload },
     ...{ clusters: Clusters, cluster: Cluster, shards: Shards, shard: Shard, coordinator: Coordinator },
     ...{ providers: Providers, topology: Topology, "what-if": WhatIf, "dry-run": DryRun, search: Search, about: About },
   }),
@@ -41,11 +44,11 @@ const MENU: [string, [IconName, string][]][] = [
     "Fleet",
     [
       ["", "Home"],
-      ["needs", "Needs"],
+      ["workloads", "Workloads"],
+      ["clusters", "Clusters"],
       ["machines", "Machines"],
       ["actions", "Actions"],
       ["cost", "Cost"],
-      ["clusters", "Clusters"],
     ],
   ],
   [
@@ -59,6 +62,7 @@ const MENU: [string, [IconName, string][]][] = [
   [
     "System",
     [
+      ["needs", "Needs"],
       ["shards", "Shards"],
       ["coordinator", "Coordinator"],
       ["providers", "Providers"],
@@ -67,7 +71,10 @@ const MENU: [string, [IconName, string][]][] = [
   ],
 ];
 
-function Menu({ screen }: { screen: string }): VNode {
+/** These are refused to a reader who is limited to some clusters. */
+const WHOLE_FLEET = ["what-if", "topology", "coordinator", "providers"];
+
+function Menu({ screen, isLimited }: { screen: string; isLimited: boolean }): VNode {
   const [isOpen, setOpen] = useState(false);
   useEffect(() => setOpen(false), [screen]);
   return (
@@ -81,15 +88,17 @@ function Menu({ screen }: { screen: string }): VNode {
       {MENU.map(([group, items]) => (
         <div key={group} class={isOpen ? "group open" : "group"}>
           <p>{group}</p>
-          {items.map(([path, title]) => (
-            <a
-              key={path}
-              href={href(path)}
-              aria-current={path === screen || path === `${screen}s` ? "page" : undefined}
-            >
-              <Icon name={path} /> {title}
-            </a>
-          ))}
+          {items
+            .filter(([path]) => !(isLimited && WHOLE_FLEET.includes(path)))
+            .map(([path, title]) => (
+              <a
+                key={path}
+                href={href(path)}
+                aria-current={path === screen || path === `${screen}s` ? "page" : undefined}
+              >
+                <Icon name={path} /> {title}
+              </a>
+            ))}
         </div>
       ))}
     </nav>
@@ -111,7 +120,7 @@ function Toolbar(): VNode {
           name="q"
           type="search"
           aria-label="Search"
-          placeholder="Search clusters, machines, Needs  ( / )"
+          placeholder="Search workloads, pods, nodes, namespaces  ( / )"
         />
       </form>
       <button
@@ -154,7 +163,7 @@ function Frame(): VNode {
       <button class="skip" onClick={() => main.current?.focus()}>
         Skip to the content
       </button>
-      <Menu screen={screen} />
+      <Menu screen={screen} isLimited={Boolean(shards.data?.meta.clusters)} />
       <Toolbar />
       <main ref={main} tabIndex={-1}>
         <Banners shards={shards} />

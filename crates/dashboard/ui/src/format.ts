@@ -2,6 +2,8 @@
 
 export const UNKNOWN = "—";
 
+export const HOURS_A_MONTH = 730;
+
 type Maybe<T> = T | null | undefined;
 
 const SUFFIXES: Record<string, number> = {
@@ -32,6 +34,11 @@ export function counted(value: Maybe<number>, noun: string): string {
 export function dollars(value: Maybe<number | string>, decimals = 2): string {
   if (typeof value !== "number") return value ?? UNKNOWN;
   return `${value < 0 ? "−" : ""}$${digits(Math.abs(value), 2, decimals)}`;
+}
+
+/** An amount that may have accrued for only seconds. */
+export function spent(value: number): string {
+  return value > 0 && value < 0.00005 ? "<$0.0001" : dollars(value, value < 0.1 ? 4 : 2);
 }
 
 export function perHour(value: Maybe<number>): string {

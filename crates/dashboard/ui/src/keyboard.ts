@@ -9,7 +9,10 @@ export const KEYS: [string, string][] = [
 
 function moveAmongRows(step: number): void {
   const rows = [...document.querySelectorAll("main tbody tr, main .findings li")];
-  const targets = rows.flatMap((row) => row.querySelector<HTMLElement>("a, button") ?? []);
+  // A row that is named by a link opens that, and not its details.
+  const targets = rows.flatMap(
+    (row) => row.querySelector<HTMLElement>(".toggle + td > a") ?? row.querySelector<HTMLElement>("a, button") ?? [],
+  );
   const at = targets.findIndex((target) => target === document.activeElement);
   targets[at < 0 ? 0 : at + step]?.focus();
 }

@@ -3,6 +3,7 @@ import "uplot/dist/uPlot.min.css";
 import "./styles/base.css";
 import "./styles/layout.css";
 import "./styles/components.css";
+import "./styles/bars.css";
 import { App } from "./app";
 import { listenForKeys } from "./keyboard";
 import { followLinks } from "./router";

@@ -27,7 +27,10 @@ const GO_FIELDS = {
 
 async function busy(lab: Lab) {
   const fleet = await lab.allInOne([offer("large", 3, 0.4)]);
-  lab.operator(fleet.shard, "east").wants(pods(2, { cpu: 8 }, 100), pods(1, { cpu: 500 }, 10));
+  lab.operator(fleet.shard, "east").reports({
+    needs: [pods(2, { cpu: 8 }, 100), pods(1, { cpu: 500 }, 10)],
+    workloadReport: { namespaces: [{ name: "shop", workloads: [{ name: "web", boundPods: 2 }] }] },
+  });
   await eventually(fleet.url, "/fleet/overview", (totals) => totals.machinesByState.Configured).toBe(2);
   return fleet;
 }
@@ -45,6 +48,7 @@ function routes(key: string): [string, string[]][] {
       key,
       q: "large",
       by: "type",
+      ...{ namespace: "shop", kind: "Deployment", name: "web" },
       id: path.includes("machines") ? "large-0" : "east",
     };
     const inQuery = (required: boolean) =>

@@ -86,7 +86,7 @@ test("a shard that dies is stale, then rebuilding, and never zero", async ({ lab
   await menu(page, "Home");
   await expect(page.getByRole("link", { name: "Shard one is rebuilding" })).toBeVisible();
   await expect(tile(page, "Run rate")).toHaveText("—");
-  await expect(tile(page, "Unmet Needs")).toHaveText("—");
+  await expect(tile(page, "Pod groups without machines")).toHaveText("—");
   await menu(page, "Needs");
   await expect(page.getByText("Unknown: shard one is rebuilding")).toBeVisible();
 

@@ -86,6 +86,15 @@ test("the demo's move costs nothing, and its saturate costs the declared prices"
   await move.prints(/scenario move holds/, 300_000);
   await expect(tile(page, "Run rate")).toHaveText("$0.00/h");
   expect(new Set((await api(url, "/history")).series.dollars_per_hour.filter(Number.isFinite))).toEqual(new Set([0]));
+  // The demo's operators are the real ones.
+  await page.goto(`${url}workloads`);
+  await page
+    .getByRole("row", { name: /Deployment/ })
+    .first()
+    .getByRole("link")
+    .first()
+    .click();
+  await expect(card(page, "Its nodes").getByRole("row").nth(1)).toContainText(/\d+%.* cores/);
   await saturate.prints(/scenario saturate holds/, 300_000);
   await page.goto(`${await saturate.prints(/^dashboard: (\S+)\n/m)}cost`);
   const provider = await saturate.ready("provider");

@@ -11,7 +11,11 @@ import { expect } from "@playwright/test";
 
 const BIGFLEET = process.env.BIGFLEET ?? "";
 const includeDirs = [join(import.meta.dirname, "../../../proto/proto")];
-const schema = loadSync("bigfleet/v1alpha1/shard.proto", { includeDirs, enums: String, defaults: true });
+const schema = loadSync(["bigfleet/v1alpha1/shard.proto", "bigfleet/v1alpha1/shardinspect.proto"], {
+  includeDirs,
+  enums: String,
+  defaults: true,
+});
 const wire = (loadPackageDefinition(schema) as any).bigfleet.v1alpha1;
 
 export const ANY = "127.0.0.1:0";
@@ -71,7 +75,11 @@ export class Operator {
   }
 
   wants(...needs: object[]): this {
-    this.stream.write({ rollup: { clusterId: this.clusterId, timestampUnixNanos: Date.now() * 1e6, needs } });
+    return this.reports({ needs });
+  }
+
+  reports(rollup: object): this {
+    this.stream.write({ rollup: { clusterId: this.clusterId, timestampUnixNanos: Date.now() * 1e6, ...rollup } });
     return this;
   }
 
@@ -147,9 +155,20 @@ export class Lab {
 
   /** A provider that only lists these machines. Gives its address. */
   fixedProvider(machines: object[]): Promise<string> {
+    return this.serve(wire.CapacityProvider.service, { List: (_: unknown, answer: any) => answer(null, { machines }) });
+  }
+
+  /** Passes on only the service that shards had before they knew workloads. Gives its address. */
+  oldShard(shard: string): Promise<string> {
+    const client = new wire.ShardInspect(shard, credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
+    const pass = (name: string) => [name, ({ request }: any, answer: any) => client[name](request, answer)];
+    return this.serve(wire.ShardInspect.service, Object.fromEntries(Object.keys(wire.ShardInspect.service).map(pass)));
+  }
+
+  private serve(service: any, methods: any): Promise<string> {
     const server = new Server();
     this.servers.push(server);
-    server.addService(wire.CapacityProvider.service, { List: (_: unknown, answer: any) => answer(null, { machines }) });
+    server.addService(service, methods);
     return new Promise((done) =>
       server.bindAsync(ANY, ServerCredentials.createInsecure(), (_, port) => done(`127.0.0.1:${port}`)),
     );

@@ -11,8 +11,8 @@ test("a fresh all-in-one shows live totals and its safety limits", async ({ lab,
   await page.goto(url);
   await expect(page.getByRole("heading", { name: "All is well" })).toBeVisible();
   await expect(page.getByRole("button", { name: "Live" })).toBeVisible();
-  await expect(page.getByText("Safety limits: reclaim cap on (5% of a cluster in 10 s)")).toContainText(
-    "roll-up guard on",
+  await expect(page.getByText("Safety limits:")).toContainText(
+    "at most 5% of a cluster in 10 s; a sudden drop in demand must be confirmed first",
   );
   await expect(tile(page, "Machines in use")).toHaveText("0");
   lab.operator(shard, "east").wants(pods(1, { cpu: 1 }, 100));
@@ -40,7 +40,7 @@ test("the keyboard alone leads from Home to the cause and remedy of a Need that 
     /Unmet: no matching supply.*What to do: .*add a matching offering/,
   );
   await expect(card(page, "What was decided")).toContainText(
-    /Missing8 nvidia.com\/gpu.*0 idle \/ 0 configured \/ 0 speculative/,
+    /Missing8 nvidia.com\/gpu.*0 idle, 0 in clusters, 0 not created/,
   );
   await page.keyboard.press("/");
   await page.keyboard.type("small-3");
@@ -101,12 +101,14 @@ test("a roll-up that drops 95 % of its rows is held until the third", async ({ l
   await eventually(url, "/needs/query", (page) => page.total).toBe(20);
   for (const held of [1, 2]) {
     operator.wants(rows[0]);
-    await expect(page.getByRole("link", { name: `Cluster east: roll-up held ${held} of 3` })).toBeVisible();
+    await expect(
+      page.getByRole("link", { name: `Cluster east: a sudden drop in demand awaits confirmation (${held} of 3)` }),
+    ).toBeVisible();
     expect((await api(url, "/needs/query")).total).toBe(20);
   }
   operator.wants(rows[0]);
   await eventually(url, "/needs/query", (page) => page.total).toBe(1);
-  await expect(page.getByText("roll-up held")).toBeHidden();
+  await expect(page.getByText("awaits confirmation")).toBeHidden();
 });
 
 test("a pause shows on every screen, and its suppressed actions are listed", async ({ lab, page }) => {
@@ -131,7 +133,7 @@ test("the dry-run report prices what would be bought", async ({ lab, page }) => 
   await page.getByRole("link", { name: "Report" }).click();
   await expect(tile(page, "Change in run rate")).toHaveText("+$1.20/h");
   await page.getByRole("link", { name: "Provision", exact: true }).click();
-  await expect(page.getByRole("row", { name: /dryrun/ })).toHaveCount(3);
+  await expect(page.getByRole("row", { name: /dry run/ })).toHaveCount(3);
 });
 
 test("50,000 Needs are filtered on the server, and the URL reproduces the view", async ({ lab, page }) => {

@@ -1,15 +1,15 @@
-// Every screen, empty, busy and failing: accessible, without overflow, and with other programs' text as text. The screenshots
-// are kept in test-results for people to look at.
+// Every screen, empty, busy and failing: accessible, without overflow, and with other programs' text as text.
 
 import { execFileSync } from "node:child_process";
 import { chmodSync } from "node:fs";
-import { AxeBuilder } from "@axe-core/playwright";
 import type { Page } from "@playwright/test";
 import { api, card, eventually, expect, test } from "./fixtures";
+import { inspect, type Look } from "./looks";
 import { offer, onType, pods } from "./processes";
 
 const LISTS = [
   "",
+  "workloads",
   "needs",
   "machines",
   "actions",
@@ -23,34 +23,8 @@ const LISTS = [
   "providers",
   "about",
 ];
-const LOOKS = { light: ["light", 1360], dark: ["dark", 1360], narrow: ["light", 420] } as const;
 
-async function inspect(page: Page, name: string, looks: (keyof typeof LOOKS)[]) {
-  await expect(page.getByRole("heading", { level: 1 })).toBeVisible();
-  await expect(page.locator(".loading")).toHaveCount(0);
-  for (const look of looks) {
-    const [colorScheme, width] = LOOKS[look];
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 860 });
-    await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
-    await expect
-      .poll(() => page.evaluate(() => document.documentElement.scrollWidth), `${name} ${look}`)
-      .toBeLessThanOrEqual(width);
-    await page.screenshot({ path: test.info().outputPath(`${name}-${look}.png`), fullPage: true });
-    // The narrow page has the markup and the colours of the light one.
-    if (look === "narrow") continue;
-    const axe = look === "dark" ? new AxeBuilder({ page }).withRules("color-contrast") : new AxeBuilder({ page });
-    const { violations } = await axe.options({ resultTypes: ["violations"] }).analyze();
-    expect
-      .soft(
-        violations.flatMap(({ id, nodes }) => nodes.slice(0, 2).map(({ html }) => `${id}: ${html}`)),
-        `${name} ${look}`,
-      )
-      .toEqual([]);
-  }
-}
-
-async function visit(page: Page, url: string, screens: string[], looks: (keyof typeof LOOKS)[]) {
+async function visit(page: Page, url: string, screens: string[], looks: Look[]) {
   for (const screen of screens) {
     await page.goto(url + screen);
     await inspect(page, screen.split("?")[0] || "home", looks);

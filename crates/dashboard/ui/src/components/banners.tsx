@@ -20,6 +20,7 @@ export function Banners({ shards: { data, failure } }: { shards: Reading<Answer<
   const [paused, dry] = [shards.filter((shard) => shard.paused), shards.filter((shard) => shard.dryRun)];
   return (
     <div class="banners" role="status">
+      {data?.meta.clusters && <p class="muted small">You see only these clusters: {data.meta.clusters.join(", ")}.</p>}
       {failure && (
         <Notice tone="bad">
           <b>Not updating:</b> {failure.error}.{" "}
@@ -35,7 +36,8 @@ export function Banners({ shards: { data, failure } }: { shards: Reading<Answer<
           <b>
             {shards.length - silent.length} of {counted(shards.length, "shard")} answering.
           </b>{" "}
-          No answer from {names(silent)}; what is shown of it is old or missing. <a href="shards">Shards</a>
+          No answer from {names(silent)}, which decides on machines; what is shown of its clusters is old or missing.{" "}
+          <a href="shards">Shards</a>
         </Notice>
       )}
       {paused.length > 0 && (

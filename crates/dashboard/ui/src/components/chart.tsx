@@ -6,6 +6,7 @@ import uPlot from "uplot";
 import type { Schema } from "../api";
 import { clock } from "../format";
 import { useStore } from "../store";
+import { label as labelOf } from "../terms";
 import { isDark } from "../theme";
 import { Empty } from "./layout";
 import { Table, type Column } from "./table";
@@ -46,7 +47,7 @@ export function seriesOf(history: Schema<"History">, prefix: string): Series[] {
   const matching = Object.entries(history.series).filter(([name]) => name.startsWith(prefix));
   return matching.map(([name, values], at) => {
     const label = name.slice(prefix.length);
-    return { label, values, colour: FIXED[label] ?? PALETTE[at % PALETTE.length] ?? "blue" };
+    return { label: labelOf(label), values, colour: FIXED[label] ?? PALETTE[at % PALETTE.length] ?? "blue" };
   });
 }
 
@@ -131,7 +132,7 @@ export function Sparkline({ times, values }: { times: number[]; values: Values }
 
 export function Chart({ label, times, series, format }: Required<PlotProps> & { label: string }): VNode {
   const [asTable, setAsTable] = useState(false);
-  if (times.length < 2) return <Empty>No history yet. A shard records a point every 10 seconds, from its start.</Empty>;
+  if (times.length < 2) return <Empty>No history yet. A point is recorded every 10 seconds.</Empty>;
   if (series.length === 0) return <Empty>Nothing in this period.</Empty>;
   const columns: Column<number>[] = [
     ["Time", (at) => clock(new Date((times[at] ?? 0) * 1000))],

@@ -7,6 +7,7 @@ const CIRCLE = "M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0z";
 const PATHS = {
   brand: "M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM17 14v6M14 17h6",
   "": "M4 11l8-7 8 7v9h-5v-6H9v6H4z",
+  workloads: "M4 4h7v7H4zM13 4h7v7h-7zM4 13h7v7H4zM13 13h7v7h-7z",
   needs: "M9 6h11M9 12h11M9 18h11M4 6h1M4 12h1M4 18h1",
   machines: "M4 4h16v7H4zM4 13h16v7H4zM7 7.5h1M7 16.5h1",
   actions: "M13 3L5 14h6l-1 7 8-11h-6z",

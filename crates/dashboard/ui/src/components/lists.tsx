@@ -1,11 +1,13 @@
-// The tables of Needs, machines and actions, which several screens show.
+// The tables of Needs, actions and clusters, which several screens show.
 
 import type { ComponentChildren, VNode } from "preact";
 import type { Schema } from "../api";
-import { count, dollars, duration, parseQuantity, percent, price, sentence } from "../format";
+import { count, counted, dollars, duration, parseQuantity, percent, price, resources, sentence } from "../format";
 import { href } from "../router";
+import { isImplied, label } from "../terms";
 import { Facts, Meter } from "./layout";
-import { Table } from "./table";
+import { PolicySummary } from "./policy";
+import { Table, type Column } from "./table";
 import { Age, Clock, Name, Resources, Status, Unknown } from "./values";
 
 interface Props<Row> {
@@ -45,7 +47,9 @@ export function NeedTable({ rows, empty }: Props<Schema<"Need">>): VNode {
                 <Resources of={need.aggregateResources} none="no requests" />
               </a>
               <p class="muted small">
-                {[...need.requirements.map(({ text }) => text), need.group].filter(Boolean).join("; ")}
+                {[...need.requirements.filter((term) => !isImplied(term)).map(({ text }) => text), need.group]
+                  .filter(Boolean)
+                  .join("; ")}
               </p>
             </>
           ),
@@ -55,7 +59,7 @@ export function NeedTable({ rows, empty }: Props<Schema<"Need">>): VNode {
         ["Cluster", (need) => <Name of="cluster" id={need.clusterId} />],
         ["Priority", (need) => count(need.priority), "number"],
         ["Covered", (need) => <Coverage need={need} />],
-        ["Machines", (need) => count(need.claimedMachineCount), "number"],
+        ["Pending pods", (need) => count(need.pendingPods), "number"],
         ["Age", (need) => <Age of={need.firstSeen} />, "number"],
         ["Why", (need) => (need.status === "satisfied" ? "" : sentence(need.cause)), "prose"],
       ]}
@@ -63,60 +67,27 @@ export function NeedTable({ rows, empty }: Props<Schema<"Need">>): VNode {
   );
 }
 
-export function MachineTable({ rows, empty }: Props<Schema<"Machine">>): VNode {
-  const why = (machine: Schema<"Machine">): VNode => (
-    <>
-      <b>{machine.why}</b>
-      {machine.until && (
-        <>
-          {" "}
-          for <Age of={machine.until} />
-        </>
-      )}
-      <p class="muted small">{machine.lastError ?? sentence(machine.cause)}</p>
-    </>
-  );
-  return (
-    <Table
-      {...{ rows, empty, label: "Machines" }}
-      id={(machine) => `${machine.shard} ${machine.id}`}
-      columns={[
-        ["Machine", (machine) => <Name of="machine" id={machine.id} />],
-        ["State", (machine) => <Status of={machine.state} />],
-        ["Cluster", (machine) => <Name of="cluster" id={machine.cluster} />],
-        [
-          "Type",
-          (machine) => (
-            <>
-              {machine.instanceType}
-              <p class="muted small">{machine.capacityType}</p>
-            </>
-          ),
-        ],
-        ["Zone", (machine) => machine.zone],
-        [
-          "Price",
-          (machine) => (
-            <span class={machine.state === "Speculative" ? "muted" : ""}>{price(machine.pricePerHour)}</span>
-          ),
-          "number",
-        ],
-        ["For", (machine) => <Age of={machine.since} />, "number"],
-        ["Why it is kept", why, "prose"],
-      ]}
-    />
-  );
-}
-
 const REASONS: Record<string, string> = {
-  Reclaim: "no Need claims it",
-  Delete: "its idle hold has ended",
+  Reclaim: "its cluster no longer needs this node",
+  Delete: "no cluster has needed it for a while",
 };
 
+const DETAILS = new Map([
+  ["not_found", "the provider does not know this machine"],
+  ["unimplemented", "the provider does not support this operation"],
+]);
+
 function summary(action: Schema<"Action">): string {
-  if (action.outcome !== "success" && action.detail) return action.detail;
+  if (action.kind === "Policy")
+    return action.outcome === "success"
+      ? "the policy file was read, and is in force"
+      : "the policy file is invalid; the last valid one stays in force";
+  if (action.outcome !== "success" && action.detail) return DETAILS.get(action.detail) ?? action.detail;
+  const size = resources(action.shape);
   if (action.kind !== "Preempt")
-    return REASONS[action.kind] ?? `a Need at priority ${count(action.priority)} lacks a machine`;
+    return (
+      REASONS[action.kind] ?? `pods${size && ` of up to ${size}`} at priority ${count(action.priority)} need a node`
+    );
   return `priority ${count(action.victimPriority)} gives way to priority ${count(action.priority)} in ${action.need?.cluster ?? "another cluster"}`;
 }
 
@@ -130,9 +101,9 @@ export function OfferTable({ action }: { action: Schema<"Action"> }): VNode {
         ["Choice", (offer) => (offer === action.chosen ? <b>chosen</b> : "runner-up")],
         ["Type", (offer) => `${offer.instanceType} (${offer.capacityType})`],
         ["Zone", (offer) => offer.zone],
-        ["State", (offer) => offer.state],
+        ["Machine", (offer) => (offer.state === "Speculative" ? "new" : label(offer.state).toLowerCase())],
         ["Price", (offer) => price(offer.pricePerHour), "number"],
-        ["Effective cost", (offer) => price(offer.effectiveCost), "number"],
+        ["With interruption risk", (offer) => price(offer.effectiveCost), "number"],
       ]}
     />
   );
@@ -148,11 +119,12 @@ function ActionDetails({ action }: { action: Schema<"Action"> }): VNode {
         of={{
           [action.kind === "Preempt" ? "Preemptor" : "For"]: need && (
             <a href={href("need", { shard: action.shard, ...need })}>
-              a Need of {need.cluster} at priority {count(priority)}
+              pods of {need.cluster} at priority {count(priority)}
             </a>
           ),
           "Largest pod": need && <Resources of={action.shape} />,
-          Victim: action.kind === "Preempt" && `${action.cluster} at priority ${count(victimPriority)}`,
+          Victim:
+            action.kind === "Preempt" && `${action.cluster ?? "another cluster"} at priority ${count(victimPriority)}`,
           "Score terms":
             action.kind === "Preempt" &&
             `priority gap ${count(gap)}, interruption penalty ${dollars(action.victimInterruptionPenalty)}, reclamation penalty ` +
@@ -163,7 +135,7 @@ function ActionDetails({ action }: { action: Schema<"Action"> }): VNode {
           Shard: <Name of="shard" id={action.shard} />,
         }}
       />
-      <OfferTable action={action} />
+      {action.kind !== "Policy" && <OfferTable action={action} />}
     </>
   );
 }
@@ -188,19 +160,23 @@ export function ActionTable({ rows, empty }: Props<Schema<"Action">>): VNode {
 }
 
 export function ClusterTable({ rows, empty }: Props<Schema<"Session">>): VNode {
+  const policy: Column<Schema<"Session">> = [
+    "Fleet policy",
+    (session) => session.policy && <PolicySummary of={session.policy} />,
+    "prose",
+  ];
   return (
     <Table
       {...{ rows, empty, label: "Clusters" }}
       id={(session) => `${session.shard} ${session.cluster}`}
       columns={[
         ["Cluster", (session) => <Name of="cluster" id={session.cluster} />],
-        ["Session", (session) => <Connection session={session} />],
+        ["Operator", (session) => <Connection session={session} />],
         ["Demand", (session) => demand(session), "prose"],
-        ["Last roll-up", (session) => <Age of={session.rollupAt} suffix=" ago" />, "number"],
-        ["Needs", (session) => count(session.rows), "number"],
-        ["Machines", (session) => count(session.configuredMachines), "number"],
+        ["Last report", (session) => <Age of={session.rollupAt} suffix=" ago" />, "number"],
+        ["Nodes", (session) => count(session.configuredMachines), "number"],
         ["Pending pods", (session) => count(session.pendingPods), "number"],
-        ["Shard", (session) => <Name of="shard" id={session.shard} />],
+        ...(rows.some((session) => session.policy) ? [policy] : []),
       ]}
     />
   );
@@ -222,8 +198,9 @@ export function Connection({ session }: { session: Schema<"Session"> }): VNode {
 
 /** Whether the shard believes a cluster's demand. */
 export function demand(session: Schema<"Session">): string {
+  if (session.unreportedPods > 0) return `${counted(session.unreportedPods, "Pending pod")} that nothing reports`;
   if (session.heldRollups > 0)
-    return `held ${session.heldRollups} of ${session.heldRollupsLimit}; the earlier demand stays in force`;
-  if (!session.reported) return "unknown; nothing is reclaimed";
+    return `a sudden drop awaits confirmation (${session.heldRollups} of ${session.heldRollupsLimit}); the earlier demand stays in force`;
+  if (!session.reported) return "unknown; no node is removed";
   return session.connected ? "reported" : "as last reported";
 }

@@ -5,8 +5,8 @@ import { useState } from "preact/hooks";
 import { useParams, withParams } from "../router";
 import { NoRows } from "./layout";
 
-/** Header, cell, and how it is set: `number` to the right, `prose` with line breaks. */
-export type Column<Row> = [string, (row: Row) => ComponentChildren, ("number" | "prose")?];
+/** Header, cell, and how it is set: `number` to the right, `prose` with line breaks, `rest` cut off. */
+export type Column<Row> = [string, (row: Row) => ComponentChildren, ("number" | "prose" | "rest")?];
 
 interface Props<Row> {
   label: string;

@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { clock, duration, resources, UNKNOWN } from "../format";
 import { href } from "../router";
+import { label } from "../terms";
 import { Badge, Card, Text, type Tone } from "./layout";
 
 type Time = string | null | undefined;
@@ -21,7 +22,7 @@ export const STATES = [
 
 const TONES: Record<Exclude<Tone, "neutral">, string[]> = {
   good: ["Configured", "satisfied", "success", "live", "connected", "leader"],
-  info: ["Idle", "coming", "pending", "dryrun", "replacement"],
+  info: ["Idle", "coming", "pending", "dryrun", "replacement", "undecided", "scheduler", "machine-coming"],
   warn: [
     "Creating",
     "Configuring",
@@ -33,14 +34,33 @@ const TONES: Record<Exclude<Tone, "neutral">, string[]> = {
     "rebuilding",
     "suspect",
     "paused",
+    "machine-delayed",
+    "cannot-help",
   ],
-  bad: ["Failed", "unmet", "failed", "missing", "dead", "disconnected", "unreachable", "fenced", "no_session"],
+  bad: [
+    "Failed",
+    "unmet",
+    "failed",
+    "invalid",
+    "missing",
+    "dead",
+    "disconnected",
+    "unreachable",
+    "fenced",
+    "no_session",
+    "no-machine",
+    "unreported",
+  ],
 };
 
-/** A state, status or outcome, in the word that `ctl` uses. */
+export function toneOf(code: string): Tone {
+  const known = (Object.keys(TONES) as (keyof typeof TONES)[]).find((tone) => TONES[tone].includes(code));
+  return known ?? (code.endsWith("_error") ? "bad" : "neutral");
+}
+
+/** A state, status or outcome. */
 export function Status({ of }: { of: string }): VNode {
-  const known = (Object.keys(TONES) as (keyof typeof TONES)[]).find((tone) => TONES[tone].includes(of));
-  return <Badge tone={known ?? (of.endsWith("_error") ? "bad" : "neutral")}>{of}</Badge>;
+  return <Badge tone={toneOf(of)}>{label(of)}</Badge>;
 }
 
 export function Unknown({ why = "Not known" }: { why?: string }): VNode {

@@ -5,18 +5,7 @@ import { useApi } from "../api";
 import { Card, Columns, Facts, Page } from "../components/layout";
 import { Loaded } from "../components/loaded";
 import { KEYS } from "../keyboard";
-
-const TERMS = {
-  Need: "What one cluster wants for pods with the same requirements, priority and penalties.",
-  "Roll-up": "A cluster's complete demand, as its operator sends it.",
-  Speculative: "A slot at a provider. No host exists, and nothing is billed.",
-  Idle: "A host that serves no cluster.",
-  Configured: "A host that has joined a cluster.",
-  "Effective cost": "Price plus interruption probability times the Need's interruption penalty. The lowest is chosen.",
-  Preempt: "To take a machine from one cluster for a higher priority in another.",
-  Reclaim: "To drain a machine that no Need claims.",
-  Gang: "Pods that must share a zone, rack or other domain.",
-};
+import { TERMS } from "../terms";
 
 export function About(): VNode {
   return (
@@ -42,7 +31,7 @@ export function About(): VNode {
                   ),
                   History: (
                     <>
-                      The last day, from the shards' memory
+                      Cost for 30 days, and other charts for a day
                       {config.grafanaUrl && (
                         <>
                           ; for more, see{" "}

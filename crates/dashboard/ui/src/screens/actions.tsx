@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useApi } from "../api";
-import { Choice, CsvLink, Filters, Input, plain, type Option } from "../components/filters";
+import { Choice, CsvLink, Filters, Input, type Option } from "../components/filters";
 import { Card, Page } from "../components/layout";
 import { ActionTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
@@ -10,13 +10,21 @@ import { Pager } from "../components/table";
 import { counted } from "../format";
 import { useParams } from "../router";
 
-const KINDS = ["Bootstrap", "Provision", "Preempt", "Reclaim", "Delete"];
+const KINDS: Option[] = [
+  ["Provision", "Provision: create a machine"],
+  ["Bootstrap", "Bootstrap: join it to a cluster"],
+  ["Preempt", "Preempt: take it for a higher priority"],
+  ["Reclaim", "Reclaim: drain an unneeded node"],
+  ["Delete", "Delete: give it back"],
+  ["Policy", "Policy: read the policy file"],
+];
 const OUTCOMES: Option[] = [
   ["success", "success"],
   ["failed,no_session,transition_error,blob_error,configure_error,ctx_canceled,fenced", "any failure"],
   ["refused,unanswered,called_off,preempted", "reclaim without a drain"],
   ["suppressed", "suppressed by a pause"],
   ["dryrun", "dry run"],
+  ["invalid", "invalid policy file"],
 ];
 
 export function Actions(): VNode {
@@ -26,7 +34,7 @@ export function Actions(): VNode {
   return (
     <Page title="Actions" question="What did BigFleet do, and why?" tools={<CsvLink view="actions" params={params} />}>
       <Filters>
-        <Choice label="Action" name="kind" options={plain(KINDS)} />
+        <Choice label="Action" name="kind" options={KINDS} />
         <Choice label="Outcome" name="outcome" options={OUTCOMES} />
         <Input label="Cluster" name="cluster" />
         <Input label="Contains" name="q" placeholder="machine, error" />
@@ -35,7 +43,7 @@ export function Actions(): VNode {
       </Filters>
       <Card
         title="Newest first"
-        aside={evicted ? `${counted(evicted, "older record")} only in the audit log` : "since the shards started"}
+        aside={evicted ? `${counted(evicted, "older record")} only in the audit log` : "since BigFleet last started"}
       >
         <Loaded reading={actions}>
           {({ actions, nextPage }) => (
@@ -45,7 +53,7 @@ export function Actions(): VNode {
                 empty={
                   Object.values(params).some(Boolean)
                     ? "No action matches these filters."
-                    : "No action since the shards started."
+                    : "No action since BigFleet last started."
                 }
               />
               <Pager next={nextPage} />

@@ -6,8 +6,11 @@ import { Choice, CsvLink, Filters, Input } from "../components/filters";
 import { Card, Facts, Notice, Page, Tile, Tiles } from "../components/layout";
 import { ActionTable, ClusterTable, Connection, demand, NeedTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
+import { NodeTable } from "../components/machines";
+import { ClusterPolicy } from "../components/policy";
 import { Pager } from "../components/table";
 import { Age, Name } from "../components/values";
+import { Notes, WorkloadTable } from "../components/workloads";
 import { count, counted, perHour } from "../format";
 import { href, useParams } from "../router";
 
@@ -23,8 +26,8 @@ export function Clusters(): VNode {
     >
       <Filters>
         <Input label="Contains" name="q" />
-        <Choice label="Session" name="disconnected" options={[["true", "disconnected"]]} />
-        <Choice label="Demand" name="held" options={[["true", "held"]]} />
+        <Choice label="Operator" name="disconnected" options={[["true", "disconnected"]]} />
+        <Choice label="Demand" name="held" options={[["true", "a sudden drop awaits confirmation"]]} />
       </Filters>
       <Card title={sessions.data?.total == null ? "Clusters" : counted(sessions.data.total, "cluster")}>
         <Loaded reading={sessions}>
@@ -44,14 +47,18 @@ export function Clusters(): VNode {
 }
 
 function Report({ session }: { session: Schema<"Session"> }): VNode {
-  const { cluster, nodes } = session;
+  const { cluster, namesNote } = session;
+  const nodes = useApi("/machines", { cluster, limit: "50", ...useParams("page") });
+  const [workloads, waiting] = [
+    useApi("/workloads", { cluster, limit: "1" }),
+    useApi("/workloads", { cluster, pending: "true", limit: "10" }),
+  ];
   const [needs, cost] = [
     useApi("/needs/query", { cluster, limit: "20" }),
     useApi("/cost/breakdown", { cluster, by: "state" }),
   ];
   const actions = useApi("/actions", { cluster, limit: "10" });
-  const unmet =
-    needs.data?.total == null ? null : (needs.data.facets.status?.find(({ value }) => value === "unmet")?.count ?? 0);
+  const hasNames = Boolean(workloads.data?.total);
   return (
     <>
       {!session.connected && (
@@ -63,57 +70,93 @@ function Report({ session }: { session: Schema<"Session"> }): VNode {
           </p>
         </Notice>
       )}
+      {session.unreportedPods > 0 && (
+        <Notice tone="bad">
+          <h2>{counted(session.unreportedPods, "Pending pod")} that nothing reports</h2>
+          <p>
+            No machine will come for them: the operator runs without --pod-demand, and no pod controller has written
+            their CapacityRequests.
+          </p>
+          <p>
+            <b>What to do:</b> run the cluster's operator with --pod-demand, or run the pod controller.
+          </p>
+        </Notice>
+      )}
+      <Notes of={namesNote ? [namesNote] : (workloads.data?.notes ?? [])} />
       <Tiles>
         <Tile
-          label="Unmet Needs"
-          link={href("needs", { cluster, status: "unmet" })}
-          value={count(unmet)}
-          tone={unmet ? "warn" : undefined}
-          note={`of ${count(session.rows)}`}
+          label="Workloads"
+          link={href("workloads", { cluster })}
+          value={count(namesNote && !hasNames ? null : workloads.data?.total)}
         />
         <Tile
           label="Pending pods"
-          value={count(session.pendingPods)}
-          note={session.pendingPods == null && "it sends only totals"}
+          link={href("workloads", { cluster, pending: "true" })}
+          value={count(hasNames ? workloads.data?.pendingPods : session.pendingPods)}
+          note={!hasNames && session.pendingPods == null && "it sends only totals"}
         />
         <Tile
-          label="Machines"
+          label="Nodes"
           link={href("machines", { cluster })}
           value={count(session.configuredMachines)}
-          note="Configured"
+          note="that BigFleet manages"
         />
-        <Tile label="Run rate" value={perHour(cost.data?.total?.dollarsPerHour)} note="at declared prices" />
+        <Tile
+          label="Run rate"
+          link={href("cost", { by: "namespace", cluster })}
+          value={perHour(cost.data?.total?.dollarsPerHour)}
+          note="at declared prices"
+        />
       </Tiles>
-      <Card title="Session">
+      {session.policy && <ClusterPolicy of={session.policy} />}
+      {waiting.data && waiting.data.workloads.length > 0 && (
+        <Card
+          title="Workloads with pending pods"
+          aside={<a href={href("workloads", { cluster, pending: "true" })}>All of them</a>}
+        >
+          <WorkloadTable rows={waiting.data.workloads} empty="" />
+        </Card>
+      )}
+      <Card title="Nodes" aside="open a row to see its workloads">
+        <Loaded reading={nodes}>
+          {({ machines, nextPage }) => (
+            <>
+              <NodeTable rows={machines} empty="BigFleet manages no node of this cluster." />
+              <Pager next={nextPage} />
+            </>
+          )}
+        </Loaded>
+      </Card>
+      <Card title="Connection">
         <Facts
           of={{
             Operator: <Connection session={session} />,
             Demand: demand(session),
-            "Last roll-up": <Age of={session.rollupAt} suffix=" ago" />,
-            Nodes:
-              nodes &&
-              (Object.entries(nodes)
-                .map(([use, nodes]) => `${count(nodes)} ${use}`)
-                .join(", ") ||
-                "none"),
-            "Unread frames": count(session.outboxFrames),
-            Shard: <Name of="shard" id={session.shard} />,
+            "Last report": <Age of={session.rollupAt} suffix=" ago" />,
+            "Unread messages": session.outboxFrames > 0 && count(session.outboxFrames),
+            "Decided by": (
+              <>
+                shard <Name of="shard" id={session.shard} />
+              </>
+            ),
           }}
         />
       </Card>
-      <Card
-        title={session.connected ? "Needs" : "Needs, as last reported"}
-        aside={<a href={href("needs", { cluster })}>All its Needs</a>}
-      >
-        <Loaded reading={needs}>
-          {({ needs }) => (
-            <NeedTable rows={needs} empty={session.reported ? "It asks for nothing." : "Its demand is unknown."} />
-          )}
-        </Loaded>
-      </Card>
+      {!hasNames && (
+        <Card
+          title={session.connected ? "Needs" : "Needs, as last reported"}
+          aside={<a href={href("needs", { cluster })}>All its Needs: pods summed by priority and requirements</a>}
+        >
+          <Loaded reading={needs}>
+            {({ needs }) => (
+              <NeedTable rows={needs} empty={session.reported ? "It asks for nothing." : "Its demand is unknown."} />
+            )}
+          </Loaded>
+        </Card>
+      )}
       <Card title="Latest actions" aside={<a href={href("actions", { cluster })}>All its actions</a>}>
         <Loaded reading={actions}>
-          {({ actions }) => <ActionTable rows={actions} empty="No action for it since the shard started." />}
+          {({ actions }) => <ActionTable rows={actions} empty="No action for it since BigFleet last started." />}
         </Loaded>
       </Card>
     </>

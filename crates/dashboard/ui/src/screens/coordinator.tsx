@@ -105,7 +105,7 @@ function Capacity({ quotas, transfers, shortfalls, waitingDomains }: State): VNo
       </Columns>
       <Card title="Demand that shards cannot meet">
         <Table
-          label="Shortfalls"
+          label="Pod groups short of machines"
           rows={shortfalls}
           empty="No shard has reported a shortfall."
           columns={[

@@ -8,10 +8,11 @@ import { Card, Columns, Meter, Notice, Page, Tile, Tiles } from "../components/l
 import { Loaded } from "../components/loaded";
 import { Table } from "../components/table";
 import { Name } from "../components/values";
-import { count, counted, dollars, percent, perHour } from "../format";
+import { count, counted, dollars, HOURS_A_MONTH, percent, perHour } from "../format";
 import { href, useParams } from "../router";
+import { label as labelOf } from "../terms";
+import { CostHistory } from "./cost-history";
 
-const HOURS_A_MONTH = 730;
 const SHOWN = 12;
 const DIMENSIONS = {
   cluster: "Cluster",
@@ -61,7 +62,7 @@ function Breakdown({ by, title, lines, total }: { by: string; title: string; lin
             ({ value, label }) =>
               value ? (
                 <a class="name" href={href("machines", { [by]: value })}>
-                  {value}
+                  {by === "state" ? labelOf(value) : value}
                 </a>
               ) : (
                 label
@@ -138,7 +139,7 @@ function Totals({ summary }: { summary: Schema<"CostSummary"> }): VNode {
   );
 }
 
-export function Cost(): VNode {
+function Fleet(): VNode {
   const [summary, history] = [useApi("/cost/summary"), useApi("/history", useParams("range"))];
   const { total, by } = summary.data ?? {};
   const trend = (history: Schema<"History">): VNode => {
@@ -147,15 +148,17 @@ export function Cost(): VNode {
     return <Chart label="Run rate" times={history.timestamps} series={series} format={perHour} />;
   };
   return (
-    <Page
-      title="Cost"
-      question="What do we spend an hour, on what, and for whom? These are declared prices, not the bill."
-      tools={<RangeChoice />}
-    >
+    <>
       <Loaded reading={summary}>{(summary) => <Totals summary={summary} />}</Loaded>
-      <Card title="Run rate over time">
-        <Loaded reading={history}>{trend}</Loaded>
-      </Card>
+      <CostHistory />
+      <div class="section-head">
+        <h2>Machines now</h2>
+      </div>
+      {!history.data?.meta.clusters && (
+        <Card title="Run rate over time" aside={<RangeChoice />}>
+          <Loaded reading={history}>{trend}</Loaded>
+        </Card>
+      )}
       {total && (
         <>
           <Columns>
@@ -170,6 +173,18 @@ export function Cost(): VNode {
           </p>
         </>
       )}
+    </>
+  );
+}
+
+export function Cost(): VNode {
+  const { cluster, namespace } = useParams("cluster", "namespace");
+  return (
+    <Page
+      title="Cost"
+      question="What do we spend, on what, and for whom? These are the providers' declared prices, not the bill."
+    >
+      {cluster || namespace ? <CostHistory /> : <Fleet />}
     </Page>
   );
 }

@@ -13,7 +13,7 @@ const MEANINGS: Record<string, string> = {
   Bootstrap: "Idle machines would join the cluster",
   Provision: "Machines would be created and join the cluster",
   Preempt: "Machines would be taken from the cluster for a higher priority",
-  Reclaim: "Machines that no Need claims would be drained",
+  Reclaim: "Nodes that are no longer needed would be drained",
   Delete: "Idle machines would be given back",
 };
 
@@ -72,7 +72,7 @@ function Report({ lines, since, truncated, dollarsPerHourChange }: Schema<"DryRu
       <Card title="What this report cannot say">
         <Text>
           <p>
-            Nothing is executed, so the shard sees only the first step. A drained machine would later serve another
+            Nothing is executed, so BigFleet sees only the first step. A drained machine would later serve another
             cluster or be given back, and that is not counted.
           </p>
           <p>
@@ -94,8 +94,8 @@ export function DryRun(): VNode {
             <Report {...report} />
           ) : (
             <Notice tone="info">
-              No shard is in a dry run. Start one with <code>--dry-run</code> to see its decisions without acting on
-              them.
+              BigFleet is not in a dry run. Start <code>bigfleet shard</code> with <code>--dry-run</code> to see its
+              decisions without acting on them.
             </Notice>
           )
         }

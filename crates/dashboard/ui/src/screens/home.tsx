@@ -6,23 +6,26 @@ import { Chart, seriesOf, Sparkline, totalOf } from "../components/chart";
 import { Badge, Card, Columns, Page, Tile, Tiles, ToneIcon, type Tone } from "../components/layout";
 import { ActionTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
+import { FleetPolicy } from "../components/policy";
 import { Age, Clock } from "../components/values";
-import { count, counted, duration, perHour, resources, sentence } from "../format";
+import { WorkloadTable } from "../components/workloads";
+import { count, counted, perHour, resources, sentence } from "../format";
+import { label } from "../terms";
 import { limits } from "./shards";
 
 const SEVERITIES: Record<Schema<"Severity">, Tone> = { critical: "bad", warning: "warn", info: "info" };
 const VERDICTS: Record<Schema<"Verdict">, [Tone, string]> = {
   ok: ["good", "All is well"],
-  degraded: ["warn", "Needs attention"],
+  degraded: ["warn", "Attention required"],
   blind: ["bad", "No current view of the fleet"],
 };
 
 function Findings({ overview }: { overview: Answer<"/overview"> }): VNode {
   const [tone, verdict] = VERDICTS[overview.verdict];
   const meaning = {
-    ok: "No Need lacks a machine, and every cluster is connected.",
-    degraded: `${counted(overview.findings.length, "finding")}, the most severe first.`,
-    blind: "No shard has a current answer. Clusters keep running meanwhile.",
+    ok: `${overview.pendingPods ? "No pending pod is stuck" : "No pod lacks a machine"}, and every cluster is connected.`,
+    degraded: overview.findings.length > 1 && `${counted(overview.findings.length, "finding")}, the most severe first.`,
+    blind: "No shard (the process that decides on machines) answers. Clusters keep running meanwhile.",
   };
   return (
     <section class="card" aria-label="Findings">
@@ -60,22 +63,34 @@ function Findings({ overview }: { overview: Answer<"/overview"> }): VNode {
 }
 
 function Totals({ overview, history }: { overview: Answer<"/overview">; history?: Schema<"History"> }): VNode {
-  const { totals, unmetNeeds, deficit } = overview;
+  const { totals, unmetNeeds, deficit, pendingPods, pendingWorkloads, notes } = overview;
+  // Where names are missing, a count of 0 pods would hide the demand that is known only as sums.
+  const isNamed = pendingPods != null && (pendingPods > 0 || (notes.length === 0 && !unmetNeeds));
   const inState = (state: string): number | null =>
     totals.machines == null ? null : (totals.machinesByState[state] ?? 0);
   const spark = (prefix: string): VNode | undefined =>
     history && <Sparkline times={history.timestamps} values={totalOf(history, prefix)} />;
   return (
     <Tiles>
-      <Tile
-        label="Unmet Needs"
-        link="needs?status=unmet,waiting"
-        value={count(unmetNeeds)}
-        tone={unmetNeeds ? "warn" : undefined}
-        note={resources(deficit) ? `lack ${resources(deficit)}` : `of ${count(totals.demandRows)}`}
-      >
-        {spark("unmet/")}
-      </Tile>
+      {isNamed ? (
+        <Tile
+          label="Pending pods"
+          link="workloads?pending=true"
+          value={count(pendingPods)}
+          tone={unmetNeeds ? "warn" : undefined}
+          note={pendingPods ? `in ${counted(pendingWorkloads, "workload")}` : "no workload waits"}
+        />
+      ) : (
+        <Tile
+          label="Pod groups without machines"
+          link="needs?status=unmet,waiting"
+          value={count(unmetNeeds)}
+          tone={unmetNeeds ? "warn" : undefined}
+          note={resources(deficit) ? `lack ${resources(deficit)}` : `of ${count(totals.demandRows)}`}
+        >
+          {spark("unmet/")}
+        </Tile>
+      )}
       <Tile
         label="Machines in use"
         link="machines?state=Configured"
@@ -94,7 +109,7 @@ function Totals({ overview, history }: { overview: Answer<"/overview">; history?
         label="Actions a minute"
         link="actions"
         value={count(totals.actionsPerMinute && Math.round(totals.actionsPerMinute * 10) / 10)}
-        note={`cycle p99 ${duration(totals.cycleP99Seconds)}`}
+        note="in the last 5 minutes"
       >
         {spark("actions/")}
       </Tile>
@@ -113,41 +128,49 @@ export function Home(): VNode {
           <>
             <Findings overview={overview} />
             <Totals overview={overview} history={history.data} />
+            <FleetPolicy shards={shards.data?.shards ?? []} />
+            {overview.waiting.length > 0 && (
+              <Card title="Workloads with pending pods" aside={<a href="workloads?pending=true">All of them</a>}>
+                <WorkloadTable rows={overview.waiting} empty="" />
+              </Card>
+            )}
           </>
         )}
       </Loaded>
-      <Columns>
-        <Card title="Machines by state" aside="last hour, without Speculative slots">
-          <Loaded reading={history}>
-            {(history) => (
-              <Chart
-                label="Machines by state"
-                times={history.timestamps}
-                format={count}
-                series={seriesOf(history, "machines/").filter(({ label }) => label !== "Speculative")}
-              />
-            )}
-          </Loaded>
-        </Card>
-        <Card title="Actions by kind" aside="last hour, in 10 s">
-          <Loaded reading={history}>
-            {(history) => (
-              <Chart
-                label="Actions by kind"
-                times={history.timestamps}
-                format={count}
-                series={seriesOf(history, "actions/")}
-              />
-            )}
-          </Loaded>
-        </Card>
-      </Columns>
+      {!history.data?.meta.clusters && (
+        <Columns>
+          <Card title="Machines by state" aside="last hour">
+            <Loaded reading={history}>
+              {(history) => (
+                <Chart
+                  label="Machines by state"
+                  times={history.timestamps}
+                  format={count}
+                  series={seriesOf(history, "machines/").filter((series) => series.label !== label("Speculative"))}
+                />
+              )}
+            </Loaded>
+          </Card>
+          <Card title="Actions by kind" aside="last hour, per 10 s">
+            <Loaded reading={history}>
+              {(history) => (
+                <Chart
+                  label="Actions by kind"
+                  times={history.timestamps}
+                  format={count}
+                  series={seriesOf(history, "actions/")}
+                />
+              )}
+            </Loaded>
+          </Card>
+        </Columns>
+      )}
       <Card title="Latest actions" aside={<a href="actions">All actions</a>}>
         <Loaded reading={actions}>
-          {({ actions }) => <ActionTable rows={actions} empty="No action since the shards started." />}
+          {({ actions }) => <ActionTable rows={actions} empty="No action since BigFleet last started." />}
         </Loaded>
       </Card>
-      {safety.length > 0 && <p class="muted small">Safety limits: {safety.join(". Other shards: ")}.</p>}
+      {safety.length > 0 && <p class="muted small">Safety limits: {safety.join(". For other clusters: ")}.</p>}
     </Page>
   );
 }

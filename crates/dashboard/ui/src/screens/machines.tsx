@@ -4,12 +4,15 @@ import type { VNode } from "preact";
 import { useApi, type Schema } from "../api";
 import { Choice, counts, CsvLink, Filters, Input } from "../components/filters";
 import { Card, Columns, Facts, Notice, Page, Tile, Tiles } from "../components/layout";
-import { ActionTable, MachineTable } from "../components/lists";
+import { ActionTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
+import { MachineTable, Requested } from "../components/machines";
 import { Pager, Table } from "../components/table";
 import { Age, Command, Name, Resources, STATES, Status } from "../components/values";
+import { WorkloadsOn } from "../components/workloads";
 import { count, counted, dollars, percent, perHour, price, sentence } from "../format";
 import { href, useParams, withParams } from "../router";
+import { label } from "../terms";
 
 function States({ facet = [] }: { facet?: Schema<"Count">[] }): VNode {
   const isAlwaysShown = (state: string): boolean => ["Configured", "Idle", "Failed", "Speculative"].includes(state);
@@ -21,11 +24,11 @@ function States({ facet = [] }: { facet?: Schema<"Count">[] }): VNode {
         .map(({ state, found }) => (
           <Tile
             key={state}
-            label={state}
+            label={label(state)}
             link={withParams({ state })}
             value={count(found?.count ?? 0)}
             tone={state === "Failed" && found ? "bad" : undefined}
-            note={state === "Speculative" ? "slots, not billed" : perHour(found?.dollarsPerHour ?? 0)}
+            note={state === "Speculative" ? "on offer, not billed" : perHour(found?.dollarsPerHour ?? 0)}
           />
         ))}
     </Tiles>
@@ -57,13 +60,13 @@ export function Machines(): VNode {
     >
       <Loaded reading={fleet}>{({ facets }) => <States facet={facets.state} />}</Loaded>
       <Filters>
-        <Choice label="State" name="state" options={counts(facets?.state)} />
-        <Choice label="Why" name="why" options={counts(facets?.disposition)} />
+        <Choice label="State" name="state" options={counts(facets?.state, label)} />
+        <Choice label="Why" name="why" options={counts(facets?.disposition, label)} />
         <Choice label="Cluster" name="cluster" options={counts(facets?.cluster)} />
         <Choice label="Type" name="type" options={counts(facets?.instance_type)} />
         <Choice label="Capacity" name="capacity" options={counts(facets?.capacity_type)} />
         <Choice label="Zone" name="zone" options={counts(facets?.zone)} />
-        <Input label="Contains" name="q" placeholder="id, host, error" />
+        <Input label="Contains" name="q" placeholder="id, node, error" />
       </Filters>
       {errors.length > 0 && (
         <Card title="Errors" aside={errors.length > 10 && "the ten most frequent"}>
@@ -91,7 +94,7 @@ export function Machines(): VNode {
                 empty={
                   Object.values(filter).some(Boolean)
                     ? "No machine matches these filters."
-                    : "The providers list no machine or slot."
+                    : "The providers list no machine."
                 }
               />
               <Pager next={nextPage} />
@@ -104,6 +107,7 @@ export function Machines(): VNode {
 }
 
 function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
+  const { node } = machine;
   const labels = Object.entries(machine.labels).map(([key, value]) => (
     <p key={key}>
       <code>
@@ -115,7 +119,7 @@ function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
     <>
       <Notice tone={machine.state === "Failed" || machine.why === "stuck" ? "bad" : "info"}>
         <h2>
-          {sentence(machine.why)}
+          {sentence(label(machine.why))}
           {machine.until && (
             <>
               {" "}
@@ -145,15 +149,18 @@ function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
                 </>
               ),
               Cluster: <Name of="cluster" id={machine.cluster} />,
-              Node: machine.nodeUse,
-              Need: machine.need && (
-                <a href={href("need", { shard: machine.shard, ...machine.need })}>the Need that it serves</a>
+              Node: node?.name,
+              Pods: node && count(node.pods),
+              "CPU requested": node && <Requested of="cpu" node={node} />,
+              "Memory requested": node && <Requested of="memory" node={node} />,
+              "Chosen for": machine.need && (
+                <a href={href("need", { shard: machine.shard, ...machine.need })}>this group of pods</a>
               ),
               Priority: machine.priority != null && count(machine.priority),
               Penalties:
                 machine.interruptionPenalty != null &&
                 `interruption ${dollars(machine.interruptionPenalty)}, reclamation ${dollars(machine.reclamationPenalty)}`,
-              "Effective cost": machine.effectiveCost != null && price(machine.effectiveCost),
+              "With interruption risk": machine.effectiveCost != null && price(machine.effectiveCost),
               Shard: <Name of="shard" id={machine.shard} />,
             }}
           />
@@ -172,8 +179,13 @@ function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
           />
         </Card>
       </Columns>
+      {machine.cluster && (
+        <Card title="Its workloads">
+          <WorkloadsOn machine={machine} />
+        </Card>
+      )}
       <Card title="Timeline">
-        <ActionTable rows={actions} empty="No action on it since the shard started." />
+        <ActionTable rows={actions} empty="No action on it since BigFleet last started." />
       </Card>
       {command && <Command text={command} />}
     </>

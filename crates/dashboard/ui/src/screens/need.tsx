@@ -3,12 +3,14 @@
 import type { VNode } from "preact";
 import { useApi, type Schema } from "../api";
 import { Card, Columns, Facts, Meter, Notice, Page, type Tone } from "../components/layout";
-import { ActionTable, coverage, MachineTable, OfferTable } from "../components/lists";
+import { ActionTable, coverage, OfferTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
+import { MachineTable } from "../components/machines";
 import { Table } from "../components/table";
 import { Age, Command, Name, Resources, Status } from "../components/values";
 import { amount, count, counted, duration, parseQuantity, penalty, percent, sentence, words } from "../format";
 import { href, useParams } from "../router";
+import { isImplied, label } from "../terms";
 
 type Detail = Schema<"NeedDetail">;
 
@@ -51,6 +53,7 @@ function Verdict({ detail: { need, cycleIntervalSeconds, preemptedBy } }: { deta
 
 function Demand({ need }: { need: Schema<"Need"> }): VNode {
   const of = (amounts: Record<string, string>) => (name: string) => amount(name, parseQuantity(amounts[name] ?? "0"));
+  const requirements = need.requirements.filter((term) => !isImplied(term));
   return (
     <Card title="What it asks for">
       <Table
@@ -79,8 +82,8 @@ function Demand({ need }: { need: Schema<"Need"> }): VNode {
           "Pending pods":
             need.pendingPods != null && `${count(need.pendingPods)}${need.pendingPods > 0 ? `: ${need.shape}` : ""}`,
           Requires:
-            need.requirements.length > 0
-              ? need.requirements.map(({ text }) => (
+            requirements.length > 0
+              ? requirements.map(({ text }) => (
                   <p key={text}>
                     <code>{text}</code>
                   </p>
@@ -88,6 +91,7 @@ function Demand({ need }: { need: Schema<"Need"> }): VNode {
               : "any machine",
           Spread: need.spread.map((term) => `over ${term.topologyKey}, skew ${term.maxSkew}`).join("; "),
           Group: need.group,
+          Key: <code>{need.key}</code>,
           Penalties: `interruption ${penalty(need.interruptionPenaltyBucket)}, reclamation ${penalty(need.reclamationPenaltyBucket)}`,
           "First seen": <Age of={need.firstSeen} suffix=" ago" />,
         }}
@@ -124,12 +128,12 @@ function Decision({ detail: { need, fitting } }: { detail: Detail }): VNode {
           ),
           Missing: !need.satisfied && <Resources of={need.residualDeficit} />,
           Domain: need.sameDomain,
-          "Matching supply":
+          "Machines that fit":
             supply &&
-            `${count(supply.idle)} idle / ${count(supply.configured)} configured / ${count(supply.speculative)} speculative${supply.capped ? " (or more)" : ""}`,
+            `${count(supply.idle)} idle, ${count(supply.configured)} in clusters, ${count(supply.speculative)} not created${supply.capped ? " (or more)" : ""}`,
           "Held by cluster": holders("cluster", (id) => <Name of="cluster" id={id} />),
           "At priority": holders("priority", (priority) => count(Number(priority))),
-          "They are": holders("disposition", (why) => <a href={href("machines", { why })}>{why}</a>),
+          "They are": holders("disposition", (why) => <a href={href("machines", { why })}>{label(why)}</a>),
           "With the error": holders("last_error", (error) => error),
         }}
       />
@@ -189,7 +193,7 @@ function Report({ detail }: { detail: Detail }): VNode {
         <MachineTable rows={machines} empty="It claims no machine." />
       </Card>
       <Card title="Its latest actions">
-        <ActionTable rows={actions} empty="No action for it since the shard started." />
+        <ActionTable rows={actions} empty="No action for it since BigFleet last started." />
       </Card>
       {command && <Command text={command} />}
     </>
@@ -203,7 +207,12 @@ export function Need(): VNode {
     <Page
       title={`A Need of ${params.cluster}`}
       parent={[href("needs", { cluster: params.cluster }), "Needs"]}
-      question={<code>{params.key}</code>}
+      question={
+        <>
+          The summed requests of its pods that have this priority and these node requirements.{" "}
+          <a href={href("workloads", { cluster: params.cluster })}>Its workloads</a>
+        </>
+      }
     >
       <Loaded reading={detail}>{(detail) => <Report detail={detail} />}</Loaded>
     </Page>

@@ -20,7 +20,7 @@ export function Needs(): VNode {
   return (
     <Page
       title="Needs"
-      question="Which demand is unmet, by how much, and why?"
+      question="A Need sums the requests of a cluster's pods that have the same priority and node requirements. Machines are chosen for Needs."
       tools={<CsvLink view="needs" params={params} />}
     >
       <Filters>

@@ -74,7 +74,7 @@ export function Prediction({ shard, asOf, prediction }: Schema<"WhatIf">): VNode
         />
         {tile("Machines bought", "bought", false)}
         {tile("Machines preempted", "preempted", true)}
-        {tile("Unmet Needs", "unmetNeeds", true)}
+        {tile("Pod groups without machines", "unmetNeeds", true)}
       </Tiles>
       <Demand title="Demand left unmet" rows={prediction.unmet} />
       {prediction.preempted.length > 0 && (

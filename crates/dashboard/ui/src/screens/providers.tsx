@@ -23,7 +23,7 @@ function Provider({ provider }: { provider: Schema<"Provider"> }): VNode {
       <div class="section-head">
         <h2>{name ? `${name} (${[region, address].filter(Boolean).join(", ")})` : address}</h2>
         <p class="muted">
-          Used by {counted(shards.length, "shard")}; last List <Age of={provider.listedAt} suffix=" ago" />
+          Used by {counted(shards.length, "shard")}; machines last listed <Age of={provider.listedAt} suffix=" ago" />
         </p>
       </div>
       <Breakers of={provider.breakers} />
@@ -62,7 +62,7 @@ function Provider({ provider }: { provider: Schema<"Provider"> }): VNode {
         <Table
           label={`Offerings of ${address}`}
           rows={provider.offerings}
-          empty="No shard knows a machine or slot of it."
+          empty="No shard knows a machine of it."
           columns={[
             [
               "Type",
@@ -101,7 +101,7 @@ function Provider({ provider }: { provider: Schema<"Provider"> }): VNode {
             ["Changing", (row) => count(row.inTransition), "number"],
             ["Idle", (row) => count(row.idle), "number"],
             ["Failed", (row) => <span class={row.failed > 0 ? "figure-bad" : ""}>{count(row.failed)}</span>, "number"],
-            ["Slots", (row) => count(row.speculative), "number"],
+            ["Not created", (row) => count(row.speculative), "number"],
           ]}
         />
       </Card>

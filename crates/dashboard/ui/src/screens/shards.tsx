@@ -6,14 +6,16 @@ import { Chart, seriesOf } from "../components/chart";
 import { RangeChoice } from "../components/filters";
 import { Card, Columns, Facts, Meter, Notice, Page, Tile, Tiles } from "../components/layout";
 import { Loaded } from "../components/loaded";
+import { FleetPolicy } from "../components/policy";
 import { Table } from "../components/table";
 import { Age, Clock, Name, Status, Unknown } from "../components/values";
 import { count, duration, percent, perHour, sentence, words } from "../format";
 import { href, useParams } from "../router";
 
 export function limits({ reclaimCapFraction, reclaimAfterSeconds, emptyRollupGuard }: Schema<"SafetyLimits">): string {
-  const cap = reclaimCapFraction > 0 ? `on (${percent(reclaimCapFraction)} of a cluster in 10 s)` : "off";
-  return `reclaim cap ${cap}, reclaim after ${duration(reclaimAfterSeconds)}, roll-up guard ${emptyRollupGuard ? "on" : "off"}`;
+  const cap = reclaimCapFraction > 0 ? `, and at most ${percent(reclaimCapFraction)} of a cluster in 10 s` : "";
+  const drop = emptyRollupGuard ? "must be confirmed first" : "is believed at once";
+  return `a node is removed after it has been unneeded for ${duration(reclaimAfterSeconds)}${cap}; a sudden drop in demand ${drop}`;
 }
 
 function mode(shard: Schema<"Shard">): VNode | string {
@@ -53,7 +55,10 @@ export function Breakers({ of }: { of: Schema<"Breaker">[] }): VNode {
 
 export function Shards(): VNode {
   return (
-    <Page title="Shards" question="Which shard is slow, full or silent?">
+    <Page
+      title="Shards"
+      question="A shard is a BigFleet process that decides which machines its clusters get. Is one slow, full or silent?"
+    >
       <Card title="All shards">
         <Loaded reading={useApi("/shards")} showsUnknown>
           {({ shards }) => (
@@ -81,8 +86,8 @@ export function Shards(): VNode {
                 ["Mode", mode],
                 ["Cycle p99", (shard) => duration(shard.cycleP99Seconds), "number"],
                 ["Clusters", (shard) => count(shard.activeSessions), "number"],
-                ["Needs", (shard) => count(shard.demandRows), "number"],
-                ["Shortfalls", (shard) => count(shard.shortfalls), "number"],
+                ["Pod groups", (shard) => count(shard.demandRows), "number"],
+                ["Short of machines", (shard) => count(shard.shortfalls), "number"],
                 ["Machines", (shard) => count(shard.machines), "number"],
                 ["Run rate", (shard) => perHour(shard.dollarsPerHour), "number"],
                 ["Version", (shard) => shard.version ?? <Unknown />],
@@ -110,10 +115,10 @@ function Report({ shard }: { shard: Schema<"Shard"> }): VNode {
         <Tile label="Cycle p99" value={duration(shard.cycleP99Seconds)} note="highest in 5 minutes" />
         <Tile label="Clusters" link={href("clusters", only)} value={count(shard.activeSessions)} note="connected" />
         <Tile
-          label="Needs"
+          label="Pod groups"
           link={href("needs", only)}
           value={count(shard.demandRows)}
-          note={`${count(shard.shortfalls)} short`}
+          note={`${count(shard.shortfalls)} short of machines`}
         />
         <Tile
           label="Machines"
@@ -128,6 +133,7 @@ function Report({ shard }: { shard: Schema<"Shard"> }): VNode {
           note={`${count(shard.operationsInFlight)} in flight`}
         />
       </Tiles>
+      <FleetPolicy shards={[shard]} />
       <Columns>
         <Card title="Cycle time">
           <Loaded reading={history}>
@@ -179,7 +185,8 @@ function Report({ shard }: { shard: Schema<"Shard"> }): VNode {
             ),
             Provider: shard.providerAddress && (
               <>
-                <a href="providers">{shard.providerAddress}</a>, last List <Age of={shard.listedAt} suffix=" ago" />
+                <a href="providers">{shard.providerAddress}</a>, machines last listed{" "}
+                <Age of={shard.listedAt} suffix=" ago" />
               </>
             ),
             "Safety limits": shard.limits && limits(shard.limits),
@@ -193,7 +200,12 @@ function Report({ shard }: { shard: Schema<"Shard"> }): VNode {
 export function Shard(): VNode {
   const { id } = useParams("id");
   return (
-    <Page title={`Shard ${id}`} parent={["shards", "Shards"]} tools={<RangeChoice />}>
+    <Page
+      title={`Shard ${id}`}
+      parent={["shards", "Shards"]}
+      question="A BigFleet process that decides which machines its clusters get."
+      tools={<RangeChoice />}
+    >
       <Loaded reading={useApi("/shards/{pod}", { pod: id })} showsUnknown>
         {(shard) => <Report shard={shard} />}
       </Loaded>

@@ -15,10 +15,10 @@ const ZONE = "topology.kubernetes.io/zone";
 type Domain = Schema<"Domain">;
 
 const PARTS: [keyof Domain & ("bound" | "idle" | "other" | "speculative"), string][] = [
-  ["bound", "Bound"],
+  ["bound", "In a cluster"],
   ["idle", "Idle"],
   ["other", "Other"],
-  ["speculative", "Slots"],
+  ["speculative", "Not created"],
 ];
 
 function size(domain: Domain): number {
@@ -117,7 +117,7 @@ export function Topology(): VNode {
       </Filters>
       <Card
         title={`By ${domains.data?.key ?? "domain"}`}
-        aside="a gang fits if there are as many Idle machines and slots"
+        aside="a gang (pods that must share a domain) fits if as many machines are idle or can be created"
       >
         <Loaded reading={domains}>{(answer) => <Domains answer={answer} />}</Loaded>
       </Card>

@@ -23,13 +23,14 @@ interface Input {
   /** The facet of the machines whose values are offered. */
   offers?: string;
   isNumber?: boolean;
+  isFile?: boolean;
   isOptional?: boolean;
 }
 
 const CLUSTER: Input = { name: "cluster", label: "Cluster", offers: "cluster" };
 const TYPE: Input = { name: "instanceType", label: "Instance type", offers: "instance_type" };
 const KINDS = new Map<string, [string, Input[]]>([
-  ["addManifest", ["Add a manifest", [CLUSTER, { name: "manifest", label: "Kubernetes manifest" }]]],
+  ["addManifest", ["Add a manifest", [CLUSTER, { name: "manifest", label: "Kubernetes manifest", isFile: true }]]],
   ["loseZone", ["Lose a zone", [{ name: "zone", label: "Zone", offers: "zone" }]]],
   ["loseSpot", ["Lose spot capacity", [{ ...TYPE, isOptional: true }]]],
   [
@@ -54,6 +55,7 @@ const KINDS = new Map<string, [string, Input[]]>([
       ],
     ],
   ],
+  ["setPolicy", ["Replace the fleet policy", [{ name: "policy", label: "Policy file", isFile: true }]]],
 ]);
 
 const EXAMPLE = `apiVersion: apps/v1
@@ -97,14 +99,14 @@ function fromUrl(): Question | undefined {
 }
 
 function ChangeFields({ draft, edit }: { draft: Draft; edit: (changes: Draft) => void }): VNode {
-  const control = ({ name, offers, isNumber, isOptional }: Input, id: string): VNode => {
+  const control = ({ name, offers, isNumber, isFile, isOptional }: Input, id: string): VNode => {
     const common = {
       id,
       value: draft[name] ?? "",
       required: !isOptional,
       onInput: (event: Event) => edit({ [name]: (event.target as HTMLInputElement).value }),
     };
-    if (name === "manifest") return <textarea {...common} rows={12} spellcheck={false} />;
+    if (isFile) return <textarea {...common} rows={12} spellcheck={false} />;
     const list = offers && `offers-${offers}`;
     return isNumber ? (
       <input {...common} type="number" step="any" list={list} />
@@ -175,7 +177,7 @@ export function WhatIf(): VNode {
   return (
     <Page
       title="What if"
-      question="The production engine runs on a copy of a shard until nothing moves. The fleet is never touched."
+      question="What would a change buy, preempt and cost? BigFleet decides on a copy of its state. The fleet is never touched."
     >
       <Card title="Changes">
         <form onSubmit={submit}>
