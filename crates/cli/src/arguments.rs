@@ -12,8 +12,11 @@ const ALIASES: [(&str, &[&str]); 4] = [
     ("bigfleet-pod-controller", &["pod-controller"]),
 ];
 const PROVIDER_PREFIX: &str = "bigfleet-provider-";
+/// kubectl runs an executable of this name for `kubectl bigfleet`.
+pub(crate) const KUBECTL_PLUGIN: &str = "kubectl-bigfleet";
 
 /// Rewrites the arguments as if `bigfleet SUBCOMMAND` had been typed, with two dashes before every long flag.
+/// Those of [`KUBECTL_PLUGIN`] begin with that name and are unchanged, so that `-ojson` means what it does in kubectl.
 pub(crate) fn normalise(arguments: impl Iterator<Item = OsString>) -> Result<Vec<String>, String> {
     let mut texts = arguments.map(|argument| {
         argument.into_string().map_err(|bytes| format!("argument {} is not UTF-8", bytes.to_string_lossy()))
@@ -21,6 +24,9 @@ pub(crate) fn normalise(arguments: impl Iterator<Item = OsString>) -> Result<Vec
     let program = texts.next().transpose()?.unwrap_or_default();
     let name =
         Path::new(&program).file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    if name == KUBECTL_PLUGIN {
+        return std::iter::once(Ok(name)).chain(texts).collect();
+    }
     let mut out = vec!["bigfleet".to_owned()];
     if let Some((_, words)) = ALIASES.iter().find(|(alias, _)| *alias == name) {
         out.extend(words.iter().map(|word| (*word).to_owned()));
@@ -29,7 +35,7 @@ pub(crate) fn normalise(arguments: impl Iterator<Item = OsString>) -> Result<Vec
     }
     for text in texts {
         let text = text?;
-        let single = text.len() > 2 && text.starts_with('-') && text.as_bytes()[1].is_ascii_alphabetic();
+        let single = matches!(text.as_bytes(), [b'-', first, second, ..] if first.is_ascii_alphabetic() && *second != b'=');
         out.push(if single { format!("-{text}") } else { text });
     }
     Ok(out)
@@ -53,8 +59,8 @@ mod tests {
     #[test]
     fn a_single_dash_is_enough() {
         assert_eq!(
-            normal(&["bigfleet", "shard", "-listen=:0", "-h", "--id", "-1"]),
-            ["bigfleet", "shard", "--listen=:0", "-h", "--id", "-1"]
+            normal(&["bigfleet", "shard", "-listen=:0", "-h", "-o=json", "--id", "-1"]),
+            ["bigfleet", "shard", "--listen=:0", "-h", "-o=json", "--id", "-1"]
         );
     }
 }

@@ -12,6 +12,7 @@ mod demo;
 mod operator;
 mod pod_controller;
 mod provider;
+mod savings;
 mod shard;
 mod simulate;
 mod version;
@@ -41,10 +42,16 @@ pub(crate) fn tree() -> Command {
         .subcommand(certs::command())
         .subcommand(decide::command())
         .subcommand(what_if::command())
+        .subcommand(savings::command())
         .subcommand(simulate::command())
         .subcommand(ctl::command())
         .subcommand(version::command())
         .subcommand(completions::command())
+}
+
+/// The command line of `kubectl bigfleet`.
+pub(crate) fn kubectl_plugin() -> Command {
+    ctl::command().name(crate::arguments::KUBECTL_PLUGIN).bin_name(ctl::PLUGIN).version(version::LINE)
 }
 
 /// Runs the selected subcommand.
@@ -63,6 +70,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some(("certs", m)) => certs::run(m),
         Some(("decide", m)) => decide::run(m),
         Some(("what-if", m)) => what_if::run(m),
+        Some(("savings", m)) => savings::run(m),
         Some(("simulate", m)) => simulate::run(m),
         Some(("ctl", m)) => ctl::run(m),
         Some(("version", m)) => version::run(m),

@@ -40,11 +40,14 @@ pub(crate) use world::{Pace, Stage};
 /// The maximum number of machines in a class.
 pub(crate) const MOST_MACHINES: u32 = 100;
 
+/// How long a billed machine stays Idle before it is deleted, so that a saving shows within a minute.
+pub(crate) const IDLE_HOLD: Duration = Duration::from_secs(3);
+
 /// The note on which parts of the demo are real and which are simulated.
 const HONESTY: [&str; 3] = [
-    "Real: the decisions and their costs, the wire (gRPC on loopback), operators, safety limits, durable files, metrics.",
+    "Real: the shard, the operators in pods mode, their decisions, gRPC on loopback, safety limits, files, metrics.",
     "Simulated: the cloud, its machines, prices, probabilities and latencies; the clusters, their nodes and pods.",
-    "No saving is measured or claimed.",
+    "Dollars are the simulated prices of the machines in use. They do not predict your own saving.",
 ];
 /// How often the fleet is sampled and the view is redrawn.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
@@ -56,7 +59,7 @@ pub(crate) struct Settings {
     /// `None` for a temporary folder.
     pub(crate) data_dir: Option<PathBuf>,
     /// The scenario to run at start.
-    pub(crate) scenario: Option<Scenario>,
+    pub(crate) scenario: Scenario,
     pub(crate) scenario_timeout: Duration,
     pub(crate) afterwards: Afterwards,
     /// Print lines even on a terminal.
@@ -149,9 +152,15 @@ fn shortened(config: &Config) -> Option<String> {
     let values = |config: &Config| {
         let seconds = |time: Duration| format!("{}s", time.as_secs_f64());
         let cap = format!("{:.0}%", config.reclaim_cap_fraction * 100.0);
-        [seconds(config.cycle_interval), seconds(config.policy.reclaim_after), cap]
+        let policy = &config.policy;
+        [
+            seconds(config.cycle_interval),
+            seconds(policy.reclaim_after),
+            cap,
+            seconds(policy.on_demand_idle_hold),
+        ]
     };
-    let timers = ["cycle", "reclaim after", "reclaim cap"]
+    let timers = ["cycle", "reclaim", "cap", "idle hold"]
         .into_iter()
         .zip(values(config))
         .zip(values(&Config::default()));
@@ -174,9 +183,7 @@ async fn shown(
     let live = !settings.plain && std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
     let hints = hints(world, log);
     let mut show = Show::new(Arc::clone(world), hints.clone(), notices.clone(), settings.scenario_timeout);
-    if let Some(scenario) = settings.scenario {
-        show.play(scenario);
-    }
+    show.play(settings.scenario);
     let (mut surface, events) = if live {
         let (live, events) = Live::start().context("cannot draw on the terminal; try --plain")?;
         show.tell("press ? for keys and addresses, s for scenarios");
@@ -267,6 +274,7 @@ fn say(lines: impl IntoIterator<Item = String>) -> anyhow::Result<()> {
 fn hints(world: &World, log: &Path) -> Vec<String> {
     let places = world.places();
     let mut hints = vec![
+        format!("bigfleet ctl explain deployment/storefront -n shop --shard {}", places.shard),
         format!("bigfleet ctl needs --shard {}", places.shard),
         format!("bigfleet ctl machines --provider {}", places.provider),
         format!("bigfleet ctl watch --shard {} --provider {}", places.shard, places.provider),

@@ -33,7 +33,9 @@ fn main() -> ExitCode {
         Ok(arguments) => arguments,
         Err(message) => return finish(Err(Failure::Usage(message))),
     };
-    let matches = match command::tree().try_get_matches_from(arguments) {
+    let is_plugin = arguments.first().is_some_and(|name| name == arguments::KUBECTL_PLUGIN);
+    let tree = if is_plugin { command::kubectl_plugin() } else { command::tree() };
+    let matches = match tree.try_get_matches_from(arguments) {
         Ok(matches) => matches,
         Err(error) => {
             // clap also returns --help and --version as errors, with status 0. A failure to print cannot be reported.
@@ -41,5 +43,5 @@ fn main() -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
-    finish(command::run(&matches))
+    finish(if is_plugin { ctl::run_as_plugin(&matches) } else { command::run(&matches) })
 }

@@ -29,33 +29,18 @@ impl ReportingShard for Link {
 }
 
 /// Starts a shard that reports to `coordinator` every `interval`. The shard does not wait for the coordinator.
+/// It also serves the metrics in `registry`.
 pub(crate) async fn start_reporting_shard(
     options: Options,
-    settings: Settings,
-    coordinator: Client,
-    interval: Duration,
-) -> Result<(Handle, Reporter), StartError> {
-    Box::pin(start_reporting_shard_with_metrics(
-        options,
-        settings,
-        coordinator,
-        interval,
-        Registry::default(),
-    ))
-    .await
-}
-
-/// [`start_reporting_shard`], also serving the metrics in `registry`.
-pub(crate) async fn start_reporting_shard_with_metrics(
-    options: Options,
-    settings: Settings,
+    mut settings: Settings,
     coordinator: Client,
     interval: Duration,
     mut registry: Registry,
 ) -> Result<(Handle, Reporter), StartError> {
+    settings.ownership.report_interval = Some(interval);
     let metrics = ReportMetrics::default();
     metrics.register(&mut registry);
-    let shard = Shard::start_with_metrics(options, settings, registry).await?;
+    let shard = Box::pin(Shard::start_with_metrics(options, settings, registry)).await?;
     let reports = report_forever(coordinator, Link(shard.coordinator_link()), interval, metrics);
     Ok((shard, AbortOnDropHandle::new(tokio::spawn(reports))))
 }

@@ -9,18 +9,15 @@ use bigfleet_net::tls::{Expect, Identity, Role, Tls};
 use bigfleet_net::{admin, listen};
 use bigfleet_provider_kit::FileStore;
 use bigfleet_provider_kit::fakecloud::{self, FakeCloud, Profile};
-use bigfleet_shard::service::Shard;
 use bigfleet_types::ShardId;
-use prometheus_client::registry::Registry;
 use tokio::sync::oneshot;
 
-use super::shard::{ControlFlags, PaceFlags, ProviderTlsFlags, TuningFlags, announce, serve};
+use super::shard::{ControlFlags, Launch, PaceFlags, ProviderTlsFlags, TuningFlags};
 use super::{Failure, Outcome, block_on, ready};
 use crate::config::kind::{Address, FilePath, Line, Listen, ListenOrOff, OneOf, Optional};
 use crate::config::{Program, settings};
 use crate::embedded_dashboard::{self, EmbeddedDashboard};
 use crate::logging::LogFlags;
-use crate::reporting::start_reporting_shard_with_metrics;
 use crate::stop::Signals;
 use crate::transport::{self, TlsFlags};
 use embedded::CoordinatorFlags;
@@ -101,30 +98,26 @@ fn run(flags: &Flags) -> Outcome {
         options.listen = flags.shard_listen.clone();
         options.metrics_addr = flags.shard_metrics_addr.clone();
         options.data_dir = flags.data_dir.join("shard");
-        let mut registry = Registry::default();
+        let mut launch = Launch::new(options, settings);
         let coordinator = match plan {
-            Some(plan) => plan.start(&mut registry).await?,
+            Some(plan) => plan.start(&mut launch).await?,
             None => None,
         };
-        let (mut shard, reporter) = match &coordinator {
-            Some(coordinator) => {
-                let client = Client::new(&coordinator.grpc_addr().to_string())?.with_tls(tls.as_ref());
-                let start =
-                    start_reporting_shard_with_metrics(options, settings, client, REPORT_INTERVAL, registry);
-                Box::pin(start).await.map(|(shard, reporter)| (shard, Some(reporter)))?
-            }
-            None => (Shard::start_with(options, settings).await?, None),
-        };
+        if let Some(coordinator) = &coordinator {
+            let client = Client::new(&coordinator.grpc_addr().to_string())?.with_tls(tls.as_ref());
+            launch.coordinator = Some((client, REPORT_INTERVAL));
+        }
+        let running = Box::pin(launch.start(0)).await?;
         transport::warn_of_plaintext(tls.as_ref());
-        announce(&shard)?;
+        running.announce()?;
         let leader = coordinator.as_ref().map(|coordinator| coordinator.grpc_addr().to_string());
         let dashboard =
-            dashboard.map(|dashboard| dashboard.start(&[shard.grpc_addr()], leader)).transpose()?;
+            dashboard.map(|dashboard| dashboard.start(&[running.shard.grpc_addr()], leader)).transpose()?;
         dashboard.iter().try_for_each(|dashboard| ready("dashboard", dashboard.address()))?;
         let (shard_running, shard_ended) = oneshot::channel::<()>();
         let run_shard = async {
-            let _dropped_when_the_shard_stops = (reporter, shard_running);
-            serve(&mut shard, signals).await
+            let _dropped_when_the_shard_stops = shard_running;
+            Box::pin(launch.serve(running, signals)).await
         };
         let (outcome, ()) = tokio::join!(run_shard, embedded::serve(coordinator, shard_ended));
         if let Some(provider) = provider {

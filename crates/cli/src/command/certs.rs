@@ -1,5 +1,10 @@
 //! `bigfleet certs`: a certificate authority and certificates for a first installation.
 
+mod add_cluster;
+mod keep;
+mod names;
+mod secrets;
+
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -9,6 +14,7 @@ use bigfleet_net::tls::{Files, Identity, Role};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::{Failure, Outcome, print};
+use names::{IDENTITY_LABEL, host, identity, secret_name, service_names};
 
 /// Holds the Secrets of all servers. No id can have this name.
 const SERVER_SECRETS: &str = "control_plane";
@@ -27,6 +33,8 @@ pub(super) fn command() -> Command {
              DIR/control_plane/ for servers and in DIR/ID/secret.yaml for a cluster or readonly. DIR/ca.key can issue any identity: \
              keep it off the clusters.",
         )
+        .subcommands([add_cluster::command(), keep::PROGRAM.command()])
+        .args_conflicts_with_subcommands(true)
         .args([
             Arg::new("identities")
                 .value_name("IDENTITY")
@@ -50,22 +58,15 @@ pub(super) fn command() -> Command {
         ])
 }
 
-fn identity(text: &str) -> Result<Identity, &'static str> {
-    Identity::of_uri(&format!("bigfleet://{}", text.trim_start_matches("bigfleet://"))).ok_or(
-        "write admin, readonly, or ROLE/ID with the role cluster, shard, coordinator or provider and an id of \
-         lower-case letters and digits, with `.` and `-` between them",
-    )
-}
-
-fn host(text: &str) -> Result<String, &'static str> {
-    let is_label =
-        |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
-    let is_host =
-        text.parse::<std::net::IpAddr>().is_ok() || text.trim_start_matches("*.").split('.').all(is_label);
-    is_host.then(|| text.to_owned()).ok_or("write a DNS name or an IP address, without a scheme or a port")
-}
-
 pub(super) fn run(matches: &ArgMatches) -> Outcome {
+    match matches.subcommand() {
+        Some(("add-cluster", matches)) => add_cluster::run(matches),
+        Some((_, matches)) => keep::PROGRAM.start(matches),
+        None => write_files(matches),
+    }
+}
+
+fn write_files(matches: &ArgMatches) -> Outcome {
     let number = |name| matches.get_one::<u16>(name).copied().unwrap_or_default();
     let mut identities: Vec<Identity> =
         matches.get_many("identities").into_iter().flatten().cloned().collect();
@@ -92,46 +93,20 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
                 Role::Cluster | Role::Readonly => dir.join(name).join("secret.yaml"),
                 _ => dir.join(SERVER_SECRETS).join(format!("{secret}.yaml")),
             };
-            write_private(&path, &manifest(&secret, namespace, &files)?)?;
+            write_private(&path, &manifest(&secret, namespace, identity.role, &files)?)?;
         }
         print(&format!("issued {identity} in {}\n", dir.join(name).display()))?;
     }
     Ok(())
 }
 
-/// The names under which the charts' Services reach a server. Loopback is for `kubectl port-forward`.
-fn service_names(identity: &Identity, namespace: &str) -> Vec<String> {
-    let id = &identity.id;
-    let services = match identity.role {
-        Role::Shard => vec![format!("{id}.bigfleet-shard-headless"), "bigfleet-shard".to_owned(), id.clone()],
-        Role::Coordinator => vec![format!("{id}.bigfleet-coordinator"), "bigfleet-coordinator".to_owned()],
-        Role::Provider => vec![id.clone()],
-        _ => return Vec::new(),
-    };
-    let forms = |service: &String| {
-        ["", ".svc", ".svc.cluster.local"].map(|end| format!("{service}.{namespace}{end}"))
-    };
-    services.iter().flat_map(forms).chain(["localhost", "127.0.0.1", "::1"].map(str::to_owned)).collect()
-}
-
-/// The name that the charts expect by default.
-fn secret_name(identity: &Identity) -> Option<String> {
-    let with_ordinal = identity.id.rsplit_once('-').filter(|(_, ordinal)| ordinal.parse::<u16>().is_ok());
-    match (identity.role, with_ordinal) {
-        (Role::Admin, _) => None,
-        (Role::Readonly, _) => Some("bigfleet-dashboard-tls".to_owned()),
-        (Role::Cluster, _) => Some("bigfleet-operator-tls".to_owned()),
-        (_, Some((name, ordinal))) => Some(format!("{name}-tls-{ordinal}")),
-        (_, None) => Some(format!("{}-tls", identity.id)),
-    }
-}
-
-fn manifest(name: &str, namespace: &str, files: &Files) -> std::io::Result<String> {
+fn manifest(name: &str, namespace: &str, role: Role, files: &Files) -> std::io::Result<String> {
     let encoded =
         |path| std::fs::read(path).map(|bytes| base64::engine::general_purpose::STANDARD.encode(bytes));
     Ok(format!(
-        "apiVersion: v1\nkind: Secret\nmetadata:\n  name: {name:?}\n  namespace: {namespace:?}\ntype: kubernetes.io/tls\n\
-         data:\n  tls.crt: {}\n  tls.key: {}\n  ca.crt: {}\n",
+        "apiVersion: v1\nkind: Secret\nmetadata:\n  name: {name:?}\n  namespace: {namespace:?}\n  \
+         labels:\n    {IDENTITY_LABEL}: {}\ntype: kubernetes.io/tls\ndata:\n  tls.crt: {}\n  tls.key: {}\n  ca.crt: {}\n",
+        role.name(),
         encoded(&files.cert)?,
         encoded(&files.key)?,
         encoded(&files.ca)?

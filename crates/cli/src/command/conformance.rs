@@ -12,7 +12,7 @@ use bigfleet_conformance::{
 
 use super::{Failure, Outcome, block_on, print};
 use crate::config::kind::{
-    Address, AnyDuration, Count, FilePath, List, Optional, PositiveDuration, Switch, Text,
+    Address, AnyDuration, Count, FilePath, List, Machines, Optional, PositiveDuration, Switch, Text,
 };
 use crate::config::{Program, Unsupported, settings};
 use crate::logging::LogFlags;
@@ -49,7 +49,7 @@ settings! {
         /// Time allowed for each state transition of a machine; real clouds need minutes
         "settle-timeout" => settle_timeout: PositiveDuration = "30s",
         /// Number of machines in the scale profile; at least 100
-        "scale-seed" => scale_seed: Count<u32, 100> = "8000",
+        "scale-seed" => scale_seed: Machines<u32, 100> = "8000",
         /// How long the scale profile keeps changing machines
         "soak" => soak: AnyDuration = "10s",
         /// Seed of the random number generator, to reproduce a run

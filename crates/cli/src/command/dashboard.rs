@@ -51,6 +51,10 @@ settings! {
         "auth-token-file" => auth_token_file: Optional<FilePath> = "",
         /// For --auth=proxy: request header that contains the user's name
         "auth-proxy-header" => auth_proxy_header: Line = "X-Forwarded-User",
+        /// For --auth=proxy: request header that lists the clusters that the user may see, comma-separated, or * for all
+        "auth-proxy-clusters-header" => auth_proxy_clusters_header: Optional<Line> = "",
+        /// The only clusters that viewers see, at most 100; empty for the whole fleet
+        "clusters" => clusters: List = "",
         /// IP addresses or CIDRs of the proxies whose X-Forwarded headers are trusted
         "trusted-proxy" => trusted_proxy: List = "",
         /// For --auth=mtls: certificate chain (PEM) that is presented to browsers
@@ -128,6 +132,8 @@ fn options(flags: &Flags) -> Result<Options, Failure> {
     options.tls = flags.tls.load("dashboard")?;
     options.auth = auth(flags).map_err(Failure::Usage)?;
     options.trusted_proxies = flags.trusted_proxy.iter().map(network).collect::<Result<_, _>>()?;
+    options.clusters.clone_from(&flags.clusters);
+    options.clusters_header.clone_from(&flags.auth_proxy_clusters_header);
     options.base_path.clone_from(&flags.base_path);
     options.rate_limit = flags.rate_limit;
     options.what_if_max_machines = flags.what_if_max_machines;

@@ -16,6 +16,7 @@ use crate::logging::LogFlags;
 
 impl Choice for Scenario {
     const WORDS: &'static [(&'static str, Self)] = &[
+        ("day", Self::Day),
         ("move", Self::Move),
         ("saturate", Self::Saturate),
         ("critical", Self::Critical),
@@ -25,7 +26,8 @@ impl Choice for Scenario {
 
 settings! {
     pub(super) struct Flags {
-        /// Run a scenario and check its results. move: machines move from one cluster to another. saturate: demand
+        /// Run a scenario and check its results. day, the default, checks nothing: traffic rises and falls, and nodes
+        /// are consolidated. move: machines move from one cluster to another. saturate: demand
         /// exceeds the owned machines. critical: high-priority pods preempt batch work. rebalance: a shard borrows
         /// machines from another while the coordinator's leader is killed
         "scenario" => scenario: Optional<OneOf<Scenario>> = "",
@@ -123,7 +125,7 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
         (true, true) => return usage("--exit: contradicts --keep; give one of them"),
         (true, false) if flags.scenario.is_none() => {
             return usage(
-                "--exit: requires a scenario; give --scenario move, saturate, critical or rebalance",
+                "--exit: requires a scenario; give --scenario day, move, saturate, critical or rebalance",
             );
         }
         (true, false) => Afterwards::Exit,
@@ -137,6 +139,8 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
     };
     // The provider's address is replaced once it listens. Everything else is validated before anything starts.
     let mut shard = flags.control.options(&pace, "127.0.0.1:1")?;
+    let policy = &mut shard.control.policy;
+    (policy.on_demand_idle_hold, policy.spot_idle_hold) = (demo::IDLE_HOLD, demo::IDLE_HOLD);
     shard.listen = flags.shard_listen.clone();
     shard.metrics_addr = admin::Addr::On(flags.shard_metrics_addr.clone());
     let mut classes = Profile::Demo.classes();
@@ -160,7 +164,7 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
             has_two_shards: flags.scenario == Some(Scenario::Rebalance),
         },
         data_dir: flags.data_dir.clone(),
-        scenario: flags.scenario,
+        scenario: flags.scenario.unwrap_or(Scenario::Day),
         scenario_timeout: flags.scenario_timeout,
         afterwards,
         plain: flags.plain,

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use bigfleet_kubernetes::client::Limits;
 use bigfleet_kubernetes::operator::{self, Features, Options};
+use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::{connect, crd, lease, shell};
 use bigfleet_net::tls::{Expect, Role};
 use bigfleet_operator::{placement, service};
 use bigfleet_types::ClusterId;
 use tokio_util::sync::CancellationToken;
 
+use super::pod_controller::DemandFlags;
 use super::{Failure, Outcome, block_on, ready};
 use crate::config::kind::{
     AnyDuration, Choice, Count, FilePath, Line, ListenOrOff, OneOf, Optional, PositiveDuration, Switch,
@@ -53,7 +55,7 @@ settings! {
     pub(super) struct Flags {
         /// ID of this cluster in the fleet. It must not change during the cluster's life
         "cluster-id" => cluster_id: Line,
-        /// Address (host:port) of the shard that serves this cluster
+        /// Address (host:port) of the shard that serves this cluster. Several, separated by commas, are tried in turn
         "shard-addr" => shard_addr: Line,
         /// With TLS, require the shard to present the certificate of shard/ID. By default any shard's certificate is
         /// accepted that names the host of --shard-addr
@@ -75,6 +77,12 @@ settings! {
         /// Content of roll-ups: pods lists the pods that need a machine and reports on each node; aggregate sends only
         /// sums of resources
         "rollup-mode" => rollup_mode: OneOf<RollupMode> = "pods",
+        /// Take demand from pods directly, so that no pod controller is needed. CapacityRequests that pods own are
+        /// ignored; all others still count
+        "pod-demand" => pod_demand: Switch = "false",
+        /// Send the shard the names of namespaces, workloads and nodes, for ctl and the dashboard. They never affect a
+        /// decision
+        "report-names" => report_names: Switch = "true",
         /// How long pods may stay Unschedulable although a node seems to have room, before a machine is requested
         "scheduler-timeout" => scheduler_timeout: PositiveDuration = "30s",
         /// How long a new Ready node may keep an unknown taint before the taint counts as permanent
@@ -104,11 +112,11 @@ settings! {
         /// Maximum delay before reconnecting to the shard
         "reconnect-max-backoff" => reconnect_max_backoff: PositiveDuration = "30s",
         /// Idle time after which a keepalive ping is sent to the shard
-        "keepalive-interval" => keepalive_interval: PositiveDuration = "30s",
+        "keepalive-interval" => keepalive_interval: PositiveDuration = "10s",
         /// Time to wait for the reply to a keepalive ping before reconnecting
-        "keepalive-timeout" => keepalive_timeout: PositiveDuration = "20s",
+        "keepalive-timeout" => keepalive_timeout: PositiveDuration = "10s",
     }
-    include { joining: JoiningFlags, tls: TlsFlags, log: LogFlags }
+    include { demand: DemandFlags, joining: JoiningFlags, tls: TlsFlags, log: LogFlags }
 }
 
 pub(super) const PROGRAM: Program<Flags> = Program {
@@ -160,8 +168,28 @@ fn placement_config(flags: &Flags, template: &str) -> Option<placement::Config> 
     config.node_failure_timeout = flags.node_failure_timeout;
     config.drain_stall_timeout = flags.drain_stall_timeout;
     config.replace_after = flags.replace_after;
+    config.report_names = flags.report_names;
+    config.excluded_namespaces = flags.demand.exclude_namespaces.iter().cloned().collect();
     config.set_bootstrap(template, &flags.joining.node_taints);
     (flags.rollup_mode == RollupMode::Pods).then_some(config)
+}
+
+/// The settings of `--pod-demand`; `None` if it is off.
+fn pod_demand(flags: &Flags) -> Result<Option<PodDemand>, Failure> {
+    if flags.pod_demand && flags.rollup_mode == RollupMode::Aggregate {
+        let message =
+            "--pod-demand: needs --rollup-mode=pods; in aggregate mode, run the pod controller instead";
+        return Err(Failure::Usage(message.to_owned()));
+    }
+    let demand = &flags.demand;
+    if !flags.pod_demand && (demand.priority_class_defaults.is_some() || !demand.default_requests.is_empty())
+    {
+        tracing::warn!(
+            "--priority-class-defaults and --default-requests have no effect without --pod-demand; give them to \
+             the pod controller"
+        );
+    }
+    flags.pod_demand.then(|| demand.pod_demand()).transpose()
 }
 
 /// The options of leader election; `None` if it is disabled.
@@ -176,11 +204,11 @@ fn run(flags: &Flags) -> Outcome {
     let limits = Limits { qps: flags.qps, burst: flags.burst, timeout: CALL_TIMEOUT };
     let metrics_addr = flags.metrics_addr.clone();
     let joining = Joining::read(&flags.joining)?;
+    let pod_demand = pod_demand(flags)?;
     block_on(async {
         let mut signals = Signals::listen()?;
-        // This only validates the address, so that a typo is reported before the wait for the Lease.
-        bigfleet_net::channel::connect_lazy(&service.session.shard_addr, &service.session.channel)
-            .map_err(|error| Failure::Usage(format!("--shard-addr: {error}")))?;
+        // Report a typo before the wait for the Lease.
+        service.session.validate().map_err(|error| Failure::Usage(format!("--shard-addr: {error}")))?;
         let mut config = connect::config(flags.kubeconfig.as_deref()).await?;
         if let Some(namespace) = &flags.namespace {
             config.default_namespace.clone_from(namespace);
@@ -191,6 +219,7 @@ fn run(flags: &Flags) -> Outcome {
         let mut features = Features::default();
         (features.placement, features.tokens) =
             (placement_config(flags, joining.template_source()), joining.tokens.clone());
+        features.pod_demand = pod_demand;
         let bootstrap = Box::pin(joining.bootstrap(service.core.cluster.clone(), &client, &config)).await?;
         transport::warn_of_plaintext(service.session.channel.tls.as_ref());
         let stop = CancellationToken::new();

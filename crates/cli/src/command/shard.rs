@@ -1,23 +1,27 @@
 //! `bigfleet shard`.
 
 mod control;
+mod election;
+mod launch;
 mod ownership;
+mod policy;
+mod relay;
 mod settings;
+mod standby;
 
 use bigfleet_coordinator_client::Client;
 use bigfleet_net::tls::{Expect, Role, Tls};
-use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::ShardId;
-use tokio::signal::unix::{SignalKind, signal};
 
-use super::{Failure, Outcome, block_on, ready};
+use super::{Failure, Outcome, block_on};
 use crate::config::kind::{Address, FilePath, Line, Listen, ListenOrOff, Optional, Switch};
 use crate::config::{Program, Unsupported, settings};
 use crate::logging::LogFlags;
-use crate::reporting::start_reporting_shard;
 use crate::stop::Signals;
 use crate::transport::{self, TlsFlags};
 pub(super) use control::{ControlFlags, PaceFlags};
+use election::ElectionFlags;
+pub(super) use launch::Launch;
 use ownership::OwnershipFlags;
 pub(super) use settings::TuningFlags;
 
@@ -36,6 +40,7 @@ settings! {
     }
     include {
         ownership: OwnershipFlags,
+        election: ElectionFlags,
         pace: PaceFlags,
         control: ControlFlags,
         tuning: TuningFlags,
@@ -124,48 +129,21 @@ fn run(flags: &Flags) -> Outcome {
     let tls = flags.tls.load_as(Role::Shard, options.id.as_str())?;
     settings.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
     settings.tls.clone_from(&tls);
+    flags.election.validate(&options.id)?;
     crate::allocator::return_large_blocks();
     block_on(async {
         let signals = Signals::listen()?;
-        let (mut shard, _reporter) = match &flags.ownership.coordinator_addr {
-            None => (Shard::start_with(options, settings).await?, None),
-            Some(addresses) => {
-                let usage = |error| Failure::Usage(format!("--coordinator-addr: {error}"));
-                let coordinator = Client::new(addresses).map_err(usage)?.with_tls(tls.as_ref());
-                let interval = flags.ownership.heartbeat_interval;
-                let (shard, reporter) =
-                    start_reporting_shard(options, settings, coordinator, interval).await?;
-                (shard, Some(reporter))
-            }
-        };
-        transport::warn_of_plaintext(tls.as_ref());
-        announce(&shard)?;
-        serve(&mut shard, signals).await
-    })
-}
-
-/// Prints the shard's `ready` lines.
-pub(super) fn announce(shard: &Handle) -> Outcome {
-    ready("shard", shard.grpc_addr())?;
-    shard.metrics_addr().map_or(Ok(()), |addr| ready("shard-metrics", addr))
-}
-
-/// Runs a shard until SIGINT or SIGTERM arrives or the shard fails. SIGHUP reopens the audit log.
-pub(super) async fn serve(shard: &mut Handle, mut signals: Signals) -> Outcome {
-    let mut hangups = signal(SignalKind::hangup())?;
-    loop {
-        tokio::select! {
-            signal = signals.next() => {
-                tracing::info!(signal, "stopping");
-                shard.shutdown();
-                shard.wait().await?;
-                return Ok(());
-            }
-            Some(()) = hangups.recv() => shard.reopen_audit_log(),
-            ended = shard.wait() => {
-                ended?;
-                return Err(anyhow::anyhow!("the shard stopped unexpectedly; see the preceding log lines").into());
-            }
+        let client = flags.ownership.coordinator_addr.as_deref().map(Client::new).transpose();
+        let client = client.map_err(|error| Failure::Usage(format!("--coordinator-addr: {error}")))?;
+        let mut launch = Launch::new(options, settings);
+        launch.coordinator =
+            client.map(|client| (client.with_tls(tls.as_ref()), flags.ownership.heartbeat_interval));
+        if flags.election.enabled {
+            return Box::pin(flags.election.run(launch, signals)).await;
         }
-    }
+        let running = Box::pin(launch.start(0)).await?;
+        transport::warn_of_plaintext(tls.as_ref());
+        running.announce()?;
+        Box::pin(launch.serve(running, signals)).await
+    })
 }

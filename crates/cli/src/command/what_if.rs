@@ -8,14 +8,14 @@ use bigfleet_inspect::describe::vector;
 use bigfleet_what_if::{Change, Demand, Error, Machines, Prediction, Totals};
 use clap::{Arg, ArgAction, ArgGroup, ArgMatches, Command};
 
-use super::decide::{content, file, file_arg};
+use super::decide::{content, file, file_arg, shard_arg};
 use super::{Failure, Outcome};
 use crate::ctl::output::{self, Format, printable};
 
 type Parse = fn(&str) -> Result<Change, String>;
 
 /// Each change's flag, value, help and parser.
-const CHANGES: [(&str, &str, &str, Parse); 5] = [
+const CHANGES: [(&str, &str, &str, Parse); 6] = [
     ("add", "CLUSTER=MANIFEST", "Add the workloads of a Kubernetes manifest file to a cluster", add),
     ("lose-zone", "ZONE", "Remove all machines and Speculative slots of this zone", |zone| {
         Ok(Change::LoseZone { zone: zone.to_owned() })
@@ -38,6 +38,10 @@ const CHANGES: [(&str, &str, &str, Parse); 5] = [
         "Change the priority of a cluster's pods from one value to another, such as east:100=2000",
         priority,
     ),
+    ("policy-file", "POLICY", "Set or replace the fleet policy with this file", |path| {
+        let policy = content(Path::new(path), Limits::SETTINGS);
+        Ok(Change::SetPolicy { policy: policy.map_err(|error| format!("{path} cannot be read: {error}"))? })
+    }),
 ];
 
 fn add(text: &str) -> Result<Change, String> {
@@ -79,14 +83,18 @@ pub(super) fn command() -> Command {
         .args(CHANGES.map(flag))
         .mut_arg("lose-spot", |flag| flag.num_args(0..=1).require_equals(true).default_missing_value(""))
         .group(ArgGroup::new("change").args(CHANGES.map(|(name, ..)| name)).multiple(true).required(true))
-        .arg(
-            Arg::new("output")
-                .long("output")
-                .value_name("FORMAT")
-                .value_parser(["table", "json", "yaml"])
-                .default_value("table")
-                .help("Output format"),
-        )
+        .arg(shard_arg())
+        .arg(output_arg())
+}
+
+pub(super) fn output_arg() -> Arg {
+    let formats = ["table", "json", "yaml"];
+    Arg::new("output")
+        .long("output")
+        .value_name("FORMAT")
+        .value_parser(formats)
+        .default_value("table")
+        .help("Output format")
 }
 
 pub(super) fn run(matches: &ArgMatches) -> Outcome {
@@ -109,10 +117,11 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
         .map(|(index, (.., change))| change.clone().map_err(|problem| refuse(index, &problem)));
     let changes: Vec<Change> = changes.collect::<Result<_, _>>()?;
     let (name, bytes) = file(matches, "what-if")?;
-    let state = State::read(&bytes).map_err(|refused| Failure::Refused(format!("{name}: {refused}")))?;
+    let mut state = State::read(&bytes).map_err(|refused| Failure::Refused(format!("{name}: {refused}")))?;
+    state.shard = matches.get_one("shard").cloned();
     let prediction = bigfleet_what_if::predict(&state, &changes, None).map_err(|error| match error {
         Error::Change { index, problem } => refuse(index, &problem),
-        Error::Count(_) => Failure::Usage(format!("what-if: {error}")),
+        Error::Count(_) | Error::TooLarge(_) => Failure::Usage(format!("what-if: {error}")),
         _ => error.into(),
     })?;
     output::document(Format::of(matches), &prediction, || lines(&prediction))

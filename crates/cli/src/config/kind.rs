@@ -210,10 +210,10 @@ impl Kind for PositiveDuration {
     }
 }
 
-/// An integer of at least `MIN` that fits `T`.
-pub(crate) struct Count<T, const MIN: u64 = 0>(PhantomData<T>);
+/// An integer from `MIN` to `MAX` that fits `T`.
+pub(crate) struct Count<T, const MIN: u64 = 0, const MAX: u64 = { u64::MAX }>(PhantomData<T>);
 
-impl<T: FromStr + Display, const MIN: u64> Kind for Count<T, MIN> {
+impl<T: FromStr + Display, const MIN: u64, const MAX: u64> Kind for Count<T, MIN, MAX> {
     type Value = T;
     const PLACEHOLDER: &'static str = "N";
 
@@ -221,13 +221,18 @@ impl<T: FromStr + Display, const MIN: u64> Kind for Count<T, MIN> {
         if !text.parse::<u64>().is_ok_and(|count| count >= MIN) {
             return Err(format!("is not an integer of at least {MIN}"));
         }
-        text.parse().map_err(|_| format!("must be at most {}", u64::MAX >> (64 - 8 * size_of::<T>())))
+        let value = text.parse().ok().filter(|_| text.parse::<u64>().is_ok_and(|count| count <= MAX));
+        value.ok_or_else(|| format!("must be at most {}", MAX.min(u64::MAX >> (64 - 8 * size_of::<T>()))))
     }
 
     fn canonical(value: &T) -> Option<String> {
         Some(value.to_string())
     }
 }
+
+/// A number of simulated machines.
+pub(crate) type Machines<T, const MIN: u64 = 0> =
+    Count<T, MIN, { bigfleet_provider_kit::seeds::MAX_MACHINES }>;
 
 /// A number from 0 to 1.
 pub(crate) struct Fraction;

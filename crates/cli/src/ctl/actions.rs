@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use bigfleet_inspect::names::{ACTION_KINDS, OUTCOMES};
+use bigfleet_inspect::names::{RECORD_KINDS, RECORD_OUTCOMES, outcome};
 use bigfleet_proto::v1alpha1::{ActionFilter, FollowActionsRequest, ListActionsRequest};
 use bigfleet_shard::audit::Line;
 use bigfleet_types::duration;
@@ -22,12 +22,17 @@ pub(super) const HEADERS: [&str; 12] = [
 ];
 
 pub(super) fn filter(matches: &ArgMatches) -> Result<ActionFilter, Failure> {
-    let kinds = ACTION_KINDS.map(str::to_owned);
+    let kinds = RECORD_KINDS.iter().copied().map(str::to_owned);
+    // An outcome is accepted as the table shows it, and as the audit log has it.
+    let codes = RECORD_OUTCOMES.iter().copied();
+    let renamed = codes.clone().filter(|code| outcome(code) != *code).map(|code| (code, code));
+    let outcomes = codes.map(|code| (outcome(code), code)).chain(renamed);
+    let outcomes = names::choices(matches, "outcome", outcomes, |(name, _)| name.to_owned())?;
     Ok(ActionFilter {
         cluster_id: text(matches, "cluster"),
         machine_id: text(matches, "machine"),
         kinds: names::choices(matches, "kind", kinds, |kind| kind)?,
-        outcomes: names::choices(matches, "outcome", OUTCOMES.map(str::to_owned), |outcome| outcome)?,
+        outcomes: outcomes.into_iter().map(|(_, code)| code.to_owned()).collect(),
         fingerprint_prefix: names::fingerprint_prefix(matches)?,
         since_unix_nanos: time::flag(matches, "since")?,
         until_unix_nanos: time::flag(matches, "until")?,
@@ -44,11 +49,11 @@ pub(super) fn cells(line: &Line) -> [String; HEADERS.len()] {
     [
         clock(line),
         line.kind.clone(),
-        line.machine.clone(),
+        or_dash(&line.machine),
         or_dash(&line.cluster),
         or_dash(&line.need.chars().take(8).collect::<String>()),
         optional(line.priority),
-        or_dash(&line.outcome),
+        or_dash(outcome(&line.outcome)),
         optional(line.price),
         optional(line.effective_cost),
         optional(line.alternatives.first().and_then(|next| next.effective_cost)),

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgGroup, Command, value_parser};
 
-use super::flags::{option, switch};
+use super::flags::{option, switch, wide};
 
 fn limit(help: &'static str) -> Arg {
     option("limit", "N", help).value_parser(value_parser!(u32).range(1..))
@@ -12,6 +12,10 @@ fn limit(help: &'static str) -> Arg {
 
 fn cluster() -> Arg {
     option("cluster", "ID", "Show only this cluster")
+}
+
+fn namespace() -> Arg {
+    option("namespace", "NAME", "Show only this namespace").short('n')
 }
 
 fn need() -> Arg {
@@ -32,7 +36,7 @@ fn record_filters() -> [Arg; 7] {
         option("machine", "ID", "Show only this machine"),
         need(),
         option("kind", "KINDS", "Show only these comma-separated action kinds, such as Provision,Preempt"),
-        option("outcome", "OUTCOMES", "Show only these comma-separated outcomes, such as failed,blob_error"),
+        option("outcome", "OUTCOMES", "Show only these comma-separated outcomes, such as failed,join-failed"),
         option("since", "TIME", "Show records from this time on: RFC 3339, or an age such as 15m"),
         option("until", "TIME", "Show records before this time: RFC 3339, or an age such as 15m"),
     ]
@@ -43,10 +47,14 @@ pub(crate) fn command() -> Command {
         option(name, value, help).default_value(default).global(true)
     };
     Command::new("ctl")
-        .about("Inspect a running fleet and administer its coordinator")
+        .about("Explain pods, nodes and costs, inspect a running fleet and administer its coordinator")
         .subcommand_required(true)
         .args([
-            global("shard", "HOST:PORT", "127.0.0.1:7780", "Address of the shard"),
+            global("shard", "HOST:PORT", "127.0.0.1:7780", "Address of the shard [env: BIGFLEET_SHARD]"),
+            switch("kubectl", "Reach the shard through kubectl, with the client certificate from its Secret, as `kubectl bigfleet` does").global(true),
+            option("kubeconfig", "FILE", "Kubeconfig file of the cluster that runs the shard; implies --kubectl").global(true),
+            option("context", "NAME", "Kubeconfig context of the cluster that runs the shard; implies --kubectl").global(true),
+            option("shard-service", "[NAMESPACE/]NAME", "Service of the shard, if that cluster runs several; implies --kubectl").global(true),
             global("provider", "HOST:PORT", "127.0.0.1:9000", "Address of the provider"),
             global(
                 "coordinator",
@@ -55,7 +63,7 @@ pub(crate) fn command() -> Command {
                 "Addresses of the coordinator replicas; one of them is enough",
             ),
             global("timeout", "SECONDS", "10", "Timeout of each call, in seconds (1 to 600) or as a duration such as 2m").value_parser(timeout_seconds),
-            global("output", "FORMAT", "table", "Output format; only `cost` supports csv").value_parser(["table", "json", "yaml", "csv"]),
+            global("output", "FORMAT", "table", "Output format; only `cost` supports csv").short('o').value_parser(["table", "wide", "json", "yaml", "csv"]),
             switch("no-headers", "Omit the header row of tables").global(true),
             option("tls-cert", "FILE", "Client certificate (PEM) of the admin or readonly identity [env: BIGFLEET_TLS_CERT]").global(true),
             option("tls-key", "FILE", "Private key (PEM) of --tls-cert [env: BIGFLEET_TLS_KEY]").global(true),
@@ -63,30 +71,18 @@ pub(crate) fn command() -> Command {
                 .global(true),
         ])
         .subcommands([
-            Command::new("doctor").about("Check connections, certificates, versions, clocks and safety limits").after_help(
+            explain(),
+            workloads(),
+            nodes(),
+            cost(),
+            Command::new("doctor").about("Check connections, certificates, versions, clocks, the provider, the fleet policy, and that Pending pods are reported").after_help(
                 "Checks the shard, and the coordinator and the provider if their flags are given. With only those \
-                 flags, the shard is skipped. Exits with status 1 when a check fails.",
+                 flags, the shard is skipped. Exits with status 1 when a check fails; a warning does not change the status.",
             ),
-            Command::new("status").about("Show the shard's last cycle, safety limits, open circuit breakers and totals"),
+            Command::new("status").about("Show whether the shard decides and acts, what blocks it, and the fleet's totals"),
             needs(),
-            Command::new("explain")
-                .about("Explain why a cluster's Needs are unmet, or why a machine is in its state, and what to do")
-                .args([
-                    option("cluster", "ID", "Explain this cluster's Needs that are not satisfied"),
-                    need()
-                        .conflicts_with("machine")
-                        .help("Explain only the Needs whose fingerprint starts with these hexadecimal digits"),
-                    option("machine", "ID", "Explain this machine"),
-                ])
-                .group(ArgGroup::new("subject").args(["cluster", "machine"]).required(true)),
             machines(),
-            Command::new("cost")
-                .about("Show the cost in dollars per hour by cluster, type and state, and the cost of idle machines")
-                .after_help("The figures are sums of the provider's declared prices, not a bill. WASTE is the cost of Idle on-demand and spot machines.")
-                .args([
-                    cluster(),
-                    option("by", "DIMENSIONS", "Comma-separated dimensions to group by: cluster, type, zone, capacity, state").default_value("cluster,type,state"),
-                ]),
+            policy(),
             Command::new("export")
                 .about("Save the shard's machines and demand as a file for `bigfleet what-if` and `bigfleet decide`")
                 .arg(
@@ -103,8 +99,8 @@ pub(crate) fn command() -> Command {
                     switch("follow", "Keep running and print new records as they are written"),
                 ]),
             Command::new("sessions")
-                .about("List each cluster's connection state, last roll-up and nodes")
-                .args([cluster(), switch("disconnected", "Show only clusters whose operator is not connected")]),
+                .about("List each cluster's connection state, last report, pending pods and nodes")
+                .args([cluster(), switch("disconnected", "Show only clusters whose operator is not connected"), wide()]),
             Command::new("domains")
                 .about("Count machines and gangs by zone, rack or another topology label")
                 .arg(option("key", "LABEL", "Topology label to group by").default_value(bigfleet_types::keys::ZONE)),
@@ -131,14 +127,95 @@ pub(crate) fn command() -> Command {
         .subcommands(super::coordinator::commands())
 }
 
+fn explain() -> Command {
+    const NAMES: [&str; 5] = ["name", "pod", "workload", "node", "machine"];
+    Command::new("explain")
+        .about("Explain what a pod waits for, why its machine's type was chosen, or what keeps a node")
+        .after_help(
+            "Examples of NAME: web, pod/web-6dd6-x7k2p, deploy/web, payments/web, node/worker-1.\n\n\
+             Without a namespace, all are searched. Through kubectl, that of the kubeconfig's context comes first.",
+        )
+        .args([
+            Arg::new("name").value_name("NAME").num_args(1..=2).help("A pod, workload or node: NAME, KIND/NAME or KIND NAME"),
+            option("pod", "[NAMESPACE/]NAME", "Explain this pod"),
+            option("workload", "[NAMESPACE/][KIND/]NAME", "Explain this workload, such as a Deployment"),
+            option("node", "NAME", "Explain this node"),
+            namespace().help("Namespace of the pod or workload"),
+            option("cluster", "ID", "Look for the name in this cluster. Alone: explain the cluster's pods that lack machines"),
+            need()
+                .conflicts_with_all(NAMES)
+                .help("Explain only the Needs whose fingerprint starts with these hexadecimal digits"),
+            option("machine", "ID", "Explain this machine").conflicts_with("cluster"),
+        ])
+        .group(ArgGroup::new("one").args(NAMES))
+        .group(ArgGroup::new("subject").args(NAMES).arg("cluster").multiple(true).required(true))
+}
+
+fn workloads() -> Command {
+    Command::new("workloads")
+        .about("List workloads with their pods, their cost and why pods are pending")
+        .after_help(
+            "A workload is a controller, such as a Deployment, or a pod without one. BOUND counts the pods that have a \
+             node. $/H is their share of the price of their machines, by their requests.",
+        )
+        .args([
+            cluster(),
+            namespace(),
+            switch("all-namespaces", "Show all namespaces, which is the default").short('A').conflicts_with("namespace"),
+            option("kind", "KIND", "Show only this kind, such as StatefulSet"),
+            option("search", "TEXT", "Show only workloads whose cluster, namespace or name contains this text"),
+            switch("pending", "Show only workloads that have pending pods"),
+            limit("Maximum number of workloads to show"),
+            wide(),
+        ])
+}
+
+fn nodes() -> Command {
+    Command::new("nodes")
+        .about("List the nodes of the fleet's machines with their use, their price and what keeps them")
+        .after_help("CPU and MEMORY are what the node's pods request, as a share of what is allocatable.")
+        .args([
+            cluster(),
+            option(
+                "search",
+                "TEXT",
+                "Show only nodes whose name, machine, cluster, type or zone contains this text",
+            ),
+            limit("Maximum number of nodes to show"),
+            wide(),
+        ])
+}
+
+fn cost() -> Command {
+    Command::new("cost")
+        .about("Show the cost by cluster, namespace, workload or kind of machine, now or day by day")
+        .after_help(
+            "The figures are sums of the provider's declared prices, not a bill. WASTE is the cost of Idle on-demand and \
+             spot machines.\n\n\
+             By namespace or workload, and with --days, pods are charged for what they request. Unused capacity is the \
+             rest of a cluster's machines. Idle machines are billed and belong to no cluster.",
+        )
+        .args([
+            cluster(),
+            namespace(),
+            option("by", "DIMENSIONS", "Group by namespace, by workload, or by any of cluster, type, zone, capacity and state, separated by commas")
+                .default_value("cluster,type,state"),
+            option("days", "N", "Show the last 1 to 35 days (UTC), including today, by cluster, namespace or workload")
+                .value_parser(value_parser!(i32).range(1..=35)),
+            limit("Maximum number of clusters, namespaces or workloads to show; the rest are summed [default: 5000]"),
+            wide().help("With --days, print a line for each day"),
+        ])
+}
+
 fn needs() -> Command {
     Command::new("needs")
-        .about("List each Need (a cluster's demand for one kind of machine) with its status, and why it is unmet")
+        .about("List each Need (a cluster's pods that have the same priority and constraints), and why it lacks machines")
         .after_help(
-            "NEED is the pods that need another machine, or else the largest pod. DECIDED counts the machines \
-             chosen for the Need, DELIVERED those of them that the provider has configured, PENDING the pods \
-             that are not bound to a node. Once a cluster reports on a node, that node leaves both counts. AGE counts \
-             the cycle intervals for which the Need has been unmet.\n\n\
+            "`workloads` shows the same pods by name.\n\n\
+             REQUESTS is the pods that need another machine, or else the largest pod. PENDING counts the pods that are \
+             not bound to a node, and FOR is how long machines have been lacking. With --wide, DECIDED counts the \
+             machines chosen for the Need, and DELIVERED those of them that the provider has configured. Once a \
+             cluster reports on a node, that node leaves both counts.\n\n\
              STATUS: unmet (see WHY), waiting (chosen machines are blocked), coming (they are on their way), \
              pending (pods wait for the scheduler), satisfied, or replacement (a cheaper machine is sought \
              for pods that already run).",
@@ -148,7 +225,25 @@ fn needs() -> Command {
             switch("unmet", "Show only Needs that lack machines; the same as --status unmet,waiting").conflicts_with("status"),
             option("status", "STATUSES", "Show only these comma-separated statuses, such as coming,pending"),
             need(),
-            limit("Maximum number of rows to show"),
+            limit("Maximum number of Needs to show"),
+            wide(),
+        ])
+}
+
+fn policy() -> Command {
+    Command::new("policy")
+        .about("Show the fleet policy's limits and how much of them is used, or check a policy file")
+        .after_help(
+            "With --coordinator and no --shard, every registered shard is asked and their files are compared.\n\n\
+             LIMITS and FLOOR are written USED/BOUND. PREEMPTION is how many machines with pods the cluster may lose \
+             now, of how many in a period.",
+        )
+        .args([
+            cluster(),
+            option("check", "FILE", "Validate this policy file without asking a shard; exits with status 2 if it is invalid")
+                .value_parser(value_parser!(PathBuf))
+                .conflicts_with("cluster"),
+            wide(),
         ])
 }
 
@@ -156,8 +251,9 @@ fn machines() -> Command {
     Command::new("machines")
         .about("List machines with their state and price, and why each is in use or not")
         .after_help(
-            "The shard is asked, unless only --provider is given. If the shard cannot answer, the provider is asked \
-             instead; AGE, WHY, --why and --summary are then not available.",
+            "A Speculative machine is one that the provider offers and that has not been bought; it costs nothing.\n\n\
+             The shard is asked, unless only --provider is given. If the shard cannot answer, the provider is asked \
+             instead; NODE, AGE, WHY, --why and --summary are then not available.",
         )
         .args([
             cluster(),
@@ -166,8 +262,8 @@ fn machines() -> Command {
             option("zone", "ZONE", "Show only this zone"),
             option("capacity", "TYPES", "Show only these comma-separated capacity types, such as spot,on-demand"),
             option("why", "REASONS", "Show only machines with these comma-separated values in the WHY column, such as excess,stuck"),
-            option("search", "TEXT", "Show only machines whose ID, host, cluster, type, zone or error contains this text"),
-            limit("Maximum number of rows to show"),
+            option("search", "TEXT", "Show only machines whose ID, host, node, cluster, type, zone or error contains this text"),
+            limit("Maximum number of machines to show"),
             switch("summary", "Print counts and dollars per hour instead of single machines").conflicts_with("limit"),
         ])
 }

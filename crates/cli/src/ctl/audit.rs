@@ -1,11 +1,11 @@
 //! `bigfleet ctl audit`: filters audit log files of any size and version.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, anyhow};
+use bigfleet_inspect::names::POLICY_KIND;
 use bigfleet_proto::v1alpha1::ActionFilter;
 use bigfleet_shard::audit::{KEPT_FILES, Line, rotated_path};
 use clap::ArgMatches;
@@ -19,6 +19,8 @@ use crate::outcome::Outcome;
 const PAGE: usize = 1000;
 /// A longer line cannot be a record, and is not read into memory.
 const LINE_BYTES: u64 = 1 << 20;
+/// A longer line than this is not skipped as damage, because it may never end.
+const DAMAGE_MIB: u64 = 256;
 /// The maximum number of cluster names kept as suggestions for a misspelt `--cluster`.
 const NAMES: usize = 10_000;
 
@@ -66,7 +68,7 @@ fn is_wanted(filter: &ActionFilter, line: &Line) -> bool {
 /// Passes every record of a file to `take`. Other lines are skipped and reported, because a crash can truncate the last one.
 fn read(path: &Path, mut take: impl FnMut(Line) -> Outcome) -> Outcome {
     let unreadable = || format!("cannot read the audit log {}", path.display());
-    let mut file = BufReader::new(File::open(path).with_context(unreadable)?);
+    let mut file = BufReader::new(bigfleet_input::open(path).with_context(unreadable)?.0);
     let (mut bytes, mut records, mut skipped, mut first_skipped) = (Vec::new(), 0_u64, 0_u64, None);
     for number in 1_u64.. {
         bytes.clear();
@@ -74,10 +76,19 @@ fn read(path: &Path, mut take: impl FnMut(Line) -> Outcome) -> Outcome {
             break;
         }
         if !bytes.ends_with(b"\n") {
-            file.skip_until(b'\n').with_context(unreadable)?;
+            let mut rest = file.by_ref().take(DAMAGE_MIB << 20);
+            rest.skip_until(b'\n').with_context(unreadable)?;
+            if rest.limit() == 0 {
+                let advice = "give the file of a shard's --audit-log";
+                let path = path.display();
+                return Err(anyhow!(
+                    "{path}:{number}: is longer than the limit of {DAMAGE_MIB} MiB; {advice}"
+                )
+                .into());
+            }
         }
         match serde_json::from_slice::<Line>(&bytes) {
-            Ok(line) if !line.kind.is_empty() && !line.machine.is_empty() => {
+            Ok(line) if line.kind == POLICY_KIND || (!line.kind.is_empty() && !line.machine.is_empty()) => {
                 records += 1;
                 take(line)?;
             }

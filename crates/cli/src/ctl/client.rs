@@ -1,11 +1,12 @@
-//! Calls to a shard's `ShardInspect` service.
+//! Calls to a shard's `ShardInspect` and `WorkloadInspect` services.
 
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use bigfleet_net::{channel, limits};
 use bigfleet_proto::v1alpha1::shard_inspect_client::ShardInspectClient;
-use bigfleet_proto::v1alpha1::{Freshness, ListSessionsRequest};
+use bigfleet_proto::v1alpha1::workload_inspect_client::WorkloadInspectClient;
+use bigfleet_proto::v1alpha1::{Freshness, ListSessionsRequest, SessionRow};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -18,8 +19,14 @@ const PAGE_ROWS: u32 = 5000;
 /// The delay before retrying a call to a busy shard.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-pub(super) const NOT_COMPUTED: &str =
-    "not computed yet: the shard has not had its first List from the provider; see `bigfleet ctl status`";
+pub(super) const NOT_COMPUTED: &str = "not computed yet: the shard has not had the list of machines from its provider; see `bigfleet ctl doctor`";
+pub(super) const NO_NAMES: &str =
+    "the shard does not know pods, workloads or nodes by name; check the address, or upgrade the shard";
+
+/// The `cluster_ids` for a `--cluster` that may be empty.
+pub(super) fn clusters(cluster: &str) -> Vec<String> {
+    Vec::from_iter((!cluster.is_empty()).then(|| cluster.to_owned()))
+}
 
 /// The `page_size` for `wanted` more rows.
 pub(super) fn page_size(wanted: usize) -> i32 {
@@ -42,17 +49,26 @@ pub(super) fn computed(freshness: Option<Freshness>) -> Result<i64, Failure> {
 
 pub(super) struct Shard<'a> {
     context: &'a Context,
+    /// The shard as errors name it.
+    label: String,
     client: ShardInspectClient<Channel>,
+    workloads: WorkloadInspectClient<Channel>,
 }
 
 impl<'a> Shard<'a> {
     /// Creates a client that connects on its first call.
     pub(super) fn new(context: &'a Context) -> anyhow::Result<Self> {
-        let channel =
-            channel::connect_lazy(&context.shard, &context.to_shard().options).context("--shard")?;
+        Self::at(context, &context.shard, context.shard_label.clone()).context("--shard")
+    }
+
+    /// As [`Self::new`], for another shard than that of `--shard`.
+    pub(super) fn at(context: &'a Context, address: &str, label: String) -> anyhow::Result<Self> {
+        let channel = channel::connect_lazy(address, &context.to_shard().options)?;
         Ok(Self {
             context,
-            client: ShardInspectClient::new(channel).max_decoding_message_size(limits::CALL_BYTES),
+            label,
+            client: ShardInspectClient::new(channel.clone()).max_decoding_message_size(limits::CALL_BYTES),
+            workloads: WorkloadInspectClient::new(channel).max_decoding_message_size(limits::CALL_BYTES),
         })
     }
 
@@ -61,10 +77,26 @@ impl<'a> Shard<'a> {
         &self,
         call: impl AsyncFn(&mut ShardInspectClient<Channel>) -> Result<Response<T>, Status>,
     ) -> Result<T, Status> {
+        self.retry(&self.client, call).await
+    }
+
+    /// As [`Self::call`], for `WorkloadInspect`. An older shard answers UNIMPLEMENTED.
+    pub(super) async fn call_workloads<T>(
+        &self,
+        call: impl AsyncFn(&mut WorkloadInspectClient<Channel>) -> Result<Response<T>, Status>,
+    ) -> Result<T, Status> {
+        self.retry(&self.workloads, call).await
+    }
+
+    async fn retry<C: Clone, T>(
+        &self,
+        client: &C,
+        call: impl AsyncFn(&mut C) -> Result<Response<T>, Status>,
+    ) -> Result<T, Status> {
         let mut last = Status::deadline_exceeded(timed_out(self.context.timeout));
         let attempts = async {
             loop {
-                match call(&mut self.client.clone()).await {
+                match call(&mut client.clone()).await {
                     Err(busy) if busy.code() == Code::ResourceExhausted => last = busy,
                     answer => return answer.map(Response::into_inner),
                 }
@@ -93,11 +125,15 @@ impl<'a> Shard<'a> {
     pub(super) async fn failure(&self, what: &str, cluster: &str, status: Status) -> Failure {
         if status.code() == Code::NotFound
             && !cluster.is_empty()
-            && let Ok(known) = self.clusters().await
-            && !known.iter().any(|known| known == cluster)
+            && let Ok(known) = self.sessions().await
+            && !known.iter().any(|known| known.cluster_id == cluster)
         {
-            let problem = format!("has no session, demand or machine in shard {}", self.context.shard);
-            return names::unknown_cluster(cluster, &problem, known.iter().map(String::as_str));
+            let problem = format!("has no session, demand or machine in shard {}", self.label);
+            return names::unknown_cluster(
+                cluster,
+                &problem,
+                known.iter().map(|known| known.cluster_id.as_str()),
+            );
         }
         self.error(what, status).into()
     }
@@ -109,18 +145,28 @@ impl<'a> Shard<'a> {
             }
             _ => plain(status),
         };
-        cause.context(format!("asking shard {} (--shard) for {what}", self.context.shard))
+        self.asking(what, cause)
     }
 
-    async fn clusters(&self) -> Result<Vec<String>, Status> {
+    /// The error for a shard without `WorkloadInspect`.
+    pub(super) fn lacks_names(&self, what: &str) -> Failure {
+        self.asking(what, anyhow!(NO_NAMES)).into()
+    }
+
+    fn asking(&self, what: &str, cause: anyhow::Error) -> anyhow::Error {
+        cause.context(format!("asking shard {} for {what}", self.label))
+    }
+
+    /// A row for each of the shard's clusters.
+    pub(super) async fn sessions(&self) -> Result<Vec<SessionRow>, Status> {
         let mut request = ListSessionsRequest { page_size: page_size(usize::MAX), ..Default::default() };
-        let mut clusters = Vec::new();
+        let mut rows = Vec::new();
         loop {
             let page = self.call(async |client| client.list_sessions(request.clone()).await).await?;
-            clusters.extend(page.sessions.into_iter().map(|row| row.cluster_id));
+            rows.extend(page.sessions);
             request.page_token = page.next_page_token;
             if request.page_token.is_empty() {
-                return Ok(clusters);
+                return Ok(rows);
             }
         }
     }

@@ -6,6 +6,7 @@ mod clusters;
 mod domain_file;
 mod domains;
 mod drift;
+mod moves;
 mod providers;
 mod quotas;
 mod replicas;
@@ -13,12 +14,18 @@ mod shards;
 mod snapshot;
 mod transfers;
 
+use bigfleet_proto::v1alpha1::ShardStatusEntry;
 use clap::ArgMatches;
 
 use super::Context;
 use crate::outcome::{Failure, Outcome};
 pub(super) use args::commands;
 use client::Coordinator;
+
+/// The registered shards.
+pub(super) async fn registered_shards(context: &Context) -> Result<Vec<ShardStatusEntry>, Failure> {
+    Coordinator::new(context)?.shards("").await
+}
 
 /// Runs the command `name` of [`commands`].
 pub(super) async fn run(context: &Context, name: &str, matches: &ArgMatches) -> Outcome {
@@ -35,6 +42,7 @@ pub(super) async fn run(context: &Context, name: &str, matches: &ArgMatches) -> 
         ("list-clusters", _) => clusters::list(coordinator, m).await,
         ("bind-cluster", _) => clusters::bind(coordinator, m).await,
         ("unbind-cluster", _) => clusters::unbind(coordinator, m).await,
+        ("move-cluster", _) => moves::run(coordinator, m).await,
         ("list-quotas", _) => quotas::list(coordinator, m).await,
         ("set-quota", _) => quotas::set(coordinator, m).await,
         ("move-quota", _) => quotas::move_slice(coordinator, m).await,

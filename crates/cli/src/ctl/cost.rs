@@ -1,16 +1,19 @@
 //! `bigfleet ctl cost`.
 
+mod workloads;
+
 use bigfleet_inspect::cost::{self, Dimension, Line};
 use bigfleet_inspect::spreadsheet::{self, Cell};
-use bigfleet_proto::v1alpha1::{GetCostRequest, MachineFilter};
+use bigfleet_proto::v1alpha1::{CostGrouping, GetCostRequest, MachineFilter};
 use clap::ArgMatches;
+use clap::parser::ValueSource;
 use serde::Serialize;
 
 use super::client::{self, Shard};
 use super::output::{List, printable};
 use super::{Context, names, text};
 use crate::console::print;
-use crate::outcome::Outcome;
+use crate::outcome::{Failure, Outcome};
 
 const HEADERS: [&str; 6] = ["BY", "VALUE", "MACHINES", "$/H", "IDLE", "WASTE $/H"];
 const CSV_HEADERS: [&str; 6] =
@@ -56,7 +59,13 @@ impl Row {
 }
 
 pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
-    let dimensions = names::choices(matches, "by", Dimension::ALL, |by| by.name().to_owned())?;
+    let known = Dimension::ALL.map(Dimension::name).into_iter().chain(["namespace", "workload"]);
+    let by = names::choices(matches, "by", known, str::to_owned)?;
+    if let Some(grouping) = grouping(matches, &by)? {
+        return workloads::run(context, matches, grouping).await;
+    }
+    let dimensions =
+        by.iter().filter_map(|name| Dimension::ALL.into_iter().find(|known| known.name() == *name));
     let cluster = text(matches, "cluster");
     let filter = Some(MachineFilter { cluster_id: cluster.clone(), ..MachineFilter::default() });
     let request = GetCostRequest { filter };
@@ -76,4 +85,24 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let mut list = List::new(context, HEADERS);
     list.page(&rows, Row::cells)?;
     list.finish()
+}
+
+/// How to group what pods request; `None` if the flags ask for the current prices of machines instead.
+fn grouping(matches: &ArgMatches, by: &[&str]) -> Result<Option<CostGrouping>, Failure> {
+    let given = |flag| matches.value_source(flag) == Some(ValueSource::CommandLine);
+    let grouping = match given("by") {
+        false if given("namespace") => return Ok(Some(CostGrouping::Workload)),
+        false if given("days") => return Ok(Some(CostGrouping::Unspecified)),
+        _ if by.contains(&"workload") => CostGrouping::Workload,
+        _ if by.contains(&"namespace") => CostGrouping::Namespace,
+        _ if given("days") || given("namespace") || given("limit") => CostGrouping::Unspecified,
+        _ => return Ok(None),
+    };
+    match by.iter().find(|name| !["cluster", "namespace", "workload"].contains(name)) {
+        Some(other) => Err(Failure::Usage(format!(
+            "--by: {other} cannot be combined with namespace, workload, --namespace, --days or --limit; give --by \
+             cluster, namespace or workload"
+        ))),
+        None => Ok(Some(grouping)),
+    }
 }

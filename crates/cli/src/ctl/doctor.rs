@@ -1,25 +1,29 @@
 //! `bigfleet ctl doctor`.
 
+mod policy;
+
 use std::collections::BTreeSet;
 use std::time::{Duration, SystemTime};
 
 use bigfleet_coordinator_client::Client;
+use bigfleet_inspect::remedy;
 use bigfleet_net::channel;
 use bigfleet_net::tls::{Expect, Summary};
 use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_proto::v1alpha1::coordinator_admin_client::CoordinatorAdminClient;
 use bigfleet_proto::v1alpha1::{
-    CoordinatorStatusRequest, GetStatusRequest, GetStatusResponse, ListShardStatusesRequest, MachineRef,
-    ShardLiveness,
+    CoordinatorStatusRequest, FleetTotals, GetStatusRequest, GetStatusResponse, ListShardStatusesRequest,
+    MachineRef, ShardLiveness,
 };
 use serde::Serialize;
 use tonic::Code;
 
+use super::amounts::count;
 use super::call_error::plain;
 use super::client::Shard;
 use super::fleet::Target;
 use super::output::List;
-use super::{Context, time};
+use super::{Context, sessions, time};
 use crate::outcome::{Failure, Outcome};
 
 /// A certificate should be renewed when its remaining time is below both this and a fifth of its lifetime.
@@ -29,6 +33,7 @@ const CLOCK_WARNS: Duration = Duration::from_secs(5);
 const CLOCK_FAILS: Duration = Duration::from_secs(60);
 /// How old a shard's last List may be beyond three cycle intervals, in seconds.
 const LIST_SLACK: f64 = 30.0;
+const PROVIDER_DOWN: &str = "provider_down";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
@@ -61,9 +66,11 @@ struct Report {
     checks: Vec<Check>,
     /// The component that the next checks apply to.
     target: String,
+    /// The id of the shard whose own checks are in the report.
+    checked_shard: Option<String>,
 }
 
-/// `given` returns whether a flag is on the command line.
+/// `given` returns whether the user asks about `shard`, `coordinator` or `provider`.
 pub(super) async fn run(context: &Context, given: impl Fn(&'static str) -> bool) -> Outcome {
     let mut report = Report { target: "ctl".to_owned(), ..Report::default() };
     match &context.tls {
@@ -74,8 +81,8 @@ pub(super) async fn run(context: &Context, given: impl Fn(&'static str) -> bool)
             "no TLS, so nobody is authenticated; see `bigfleet certs --help`",
         ),
     }
-    if given("shard") || !(given("coordinator") || given("provider")) {
-        Box::pin(report.shard(context)).await;
+    if given("shard") {
+        Box::pin(report.shard(context, given("coordinator"))).await;
     }
     if given("coordinator") {
         Box::pin(report.coordinator(context)).await?;
@@ -171,14 +178,18 @@ impl Report {
         self.add(result, "clock", format!("{span} {direction} this machine's; synchronise both with NTP"));
     }
 
-    async fn shard(&mut self, context: &Context) {
+    async fn shard(&mut self, context: &Context, asks_coordinator: bool) {
         if !self.connect("shard", context.to_shard()).await {
             return;
         }
         let Ok(shard) = Shard::new(context) else { return };
         let asked = SystemTime::now();
         match shard.call(async |client| client.get_status(GetStatusRequest {}).await).await {
-            Ok(status) => self.shard_status(asked, &status),
+            Ok(status) => {
+                self.shard_status(asked, &status);
+                self.shard_policy(&status, asks_coordinator);
+                self.demand(&shard, &status.totals.unwrap_or_default()).await;
+            }
             Err(status) => {
                 self.add(Verdict::Fail, "status", format!("{:#}", shard.error("its status", status)))
             }
@@ -192,17 +203,32 @@ impl Report {
         let provider = &status.provider_address;
         let limit =
             Duration::try_from_secs_f64(3.0 * status.cycle_interval_seconds + LIST_SLACK).unwrap_or_default();
-        match time::seconds_since(status.listed_unix_nanos, now) {
-            Some(age) if age <= limit.as_secs() => {
-                self.add(Verdict::Ok, "provider", format!("{provider} answers"))
+        let outage = status.breakers.iter().find(|breaker| breaker.cause == PROVIDER_DOWN);
+        match (outage, time::seconds_since(status.listed_unix_nanos, now)) {
+            (Some(outage), _) => {
+                let remedy = remedy::for_obstacle(PROVIDER_DOWN);
+                self.add(Verdict::Fail, "provider", format!("{provider}: {}; {remedy}", outage.message));
             }
-            age => {
+            // A pause or a dry run can hide an outage from the breakers.
+            (None, Some(age))
+                if (status.paused || status.dry_run)
+                    && age <= limit.as_secs()
+                    && age as f64 > 2.0 * status.cycle_interval_seconds + 1.0 =>
+            {
+                let message =
+                    format!("{provider} has not answered for {}; see the shard's log", time::span(age));
+                self.add(Verdict::Warn, "provider", message);
+            }
+            (None, Some(age)) if age <= limit.as_secs() => {
+                self.add(Verdict::Ok, "provider", format!("{provider} answered {} ago", time::span(age)))
+            }
+            (None, age) => {
                 let since =
                     age.map_or("the shard started".to_owned(), |age| format!("{} ago", time::span(age)));
                 self.add(
                     Verdict::Fail,
                     "provider",
-                    format!("no List from {provider} since {since}; see the shard's log"),
+                    format!("{provider} has not listed its machines since {since}; see the shard's log"),
                 );
             }
         }
@@ -219,24 +245,33 @@ impl Report {
             (Verdict::Fail, format!("halted: {}", status.halted))
         };
         self.add(result, "actions", message);
-        status.breakers.iter().for_each(|breaker| self.add(Verdict::Warn, "breaker", &breaker.message));
-        let totals = status.totals.clone().unwrap_or_default();
-        let mut warn_of = |count: i64, check, what: &str| {
-            if count > 0 {
-                self.add(Verdict::Warn, check, format!("{count} {what}"));
+        for breaker in &status.breakers {
+            if breaker.message != status.halted && breaker.cause != PROVIDER_DOWN {
+                let message = format!("{}; {}", breaker.message, remedy::for_obstacle(&breaker.cause));
+                self.add(Verdict::Warn, "breaker", message);
+            }
+        }
+    }
+
+    async fn demand(&mut self, shard: &Shard<'_>, totals: &FleetTotals) {
+        if totals.unreported_pods > 0 {
+            let mut clusters = sessions::with_unreported_pods(shard).await.unwrap_or_default();
+            let more = totals.clusters_with_unreported_pods - i64::try_from(clusters.len()).unwrap_or(0);
+            clusters.extend((more > 0).then(|| count(more, "other cluster")));
+            let place = format!(" in {}", clusters.join(", "));
+            self.add(Verdict::Fail, "pods", sessions::unreported(totals.unreported_pods, &place));
+        }
+        let mut warn_of = |number: i64, check, noun: &str, what: &str| {
+            if number > 0 {
+                self.add(Verdict::Warn, check, format!("{} {what}", count(number, noun)));
             }
         };
-        warn_of(
-            totals.unreported_clusters,
-            "clusters",
-            "with machines have not sent a roll-up; see `ctl sessions`",
-        );
-        warn_of(
-            totals.held_rollups,
-            "clusters",
-            "with a roll-up held by --empty-rollup-guard; see `ctl sessions`",
-        );
-        warn_of(totals.shortfalls, "demand", "Needs are not met; see `ctl needs --unmet`");
+        let silent = "with machines and no report of demand; see `bigfleet ctl sessions`";
+        warn_of(totals.unreported_clusters, "clusters", "cluster", silent);
+        let held = "whose sudden drop in demand awaits confirmation (--empty-rollup-guard); see `bigfleet ctl sessions`";
+        warn_of(totals.held_rollups, "clusters", "cluster", held);
+        let unmet = "of pods without enough machines; see `bigfleet ctl workloads --pending` and `bigfleet ctl needs --unmet`";
+        warn_of(totals.shortfalls, "demand", "group", unmet);
     }
 
     async fn coordinator(&mut self, context: &Context) -> Outcome {
@@ -285,7 +320,7 @@ impl Report {
         match client.call(context.timeout, list).await {
             Err(error) => self.add(Verdict::Fail, "shards", error.to_string()),
             Ok(listed) => {
-                for shard in listed.shards {
+                for shard in &listed.shards {
                     let result = match shard.liveness() {
                         ShardLiveness::Dead => Verdict::Fail,
                         ShardLiveness::Suspect => Verdict::Warn,
@@ -297,6 +332,7 @@ impl Report {
                         format!("{} does not report; check that it runs", shard.shard_id),
                     );
                 }
+                self.fleet_policy(context, listed.shards).await;
             }
         }
         Ok(())

@@ -18,8 +18,8 @@ use super::{Context, fleet, names, text, time};
 use crate::outcome::{Failure, Outcome, one_line};
 
 const WHAT: &str = "its machines";
-const HEADERS: [&str; 10] =
-    ["MACHINE", "STATE", "CLUSTER", "TYPE", "ZONE", "CAPACITY", "$/H", "AGE", "WHY", "ERROR"];
+const HEADERS: [&str; 11] =
+    ["MACHINE", "STATE", "CLUSTER", "NODE", "TYPE", "ZONE", "CAPACITY", "$/H", "AGE", "WHY", "ERROR"];
 
 /// One machine as JSON or YAML.
 #[derive(Serialize)]
@@ -31,7 +31,7 @@ pub(super) struct Row {
     pub(super) zone: String,
     pub(super) capacity_type: String,
     pub(super) price_per_hour: f64,
-    interruption_probability: f64,
+    pub(super) interruption_probability: f64,
     pub(super) host: String,
     resources: BTreeMap<String, String>,
     allocatable: BTreeMap<String, String>,
@@ -59,6 +59,42 @@ pub(super) struct Standing {
     interruption_penalty: Option<Cost>,
     reclamation_penalty: Option<Cost>,
     pub(super) node_use: String,
+    /// `None` unless the machine's cluster reports its node.
+    node: Option<Node>,
+}
+
+/// A machine's node, and what its pods request.
+#[derive(Serialize)]
+pub(super) struct Node {
+    name: String,
+    pub(super) pods: u32,
+    pub(super) requested_cpu_millis: u64,
+    pub(super) allocatable_cpu_millis: u64,
+    pub(super) requested_memory_mib: u64,
+    pub(super) allocatable_memory_mib: u64,
+}
+
+impl Standing {
+    /// The cause, for a place that already says that the node is kept.
+    pub(super) fn kept_because(&self) -> &str {
+        self.cause.trim_start_matches("its cluster keeps the node: ")
+    }
+}
+
+impl Row {
+    pub(super) fn load(&self) -> Option<&Node> {
+        self.standing.as_ref()?.node.as_ref()
+    }
+
+    /// The name of its node; empty if that is not known.
+    pub(super) fn node(&self) -> &str {
+        self.load().map_or("", |node| &node.name)
+    }
+
+    /// What pods can use of it.
+    pub(super) fn capacity(&self) -> &BTreeMap<String, String> {
+        if self.allocatable.is_empty() { &self.resources } else { &self.allocatable }
+    }
 }
 
 /// One line of `--summary`.
@@ -108,6 +144,8 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     };
     let first = shard.call(async |client| client.list_machines(request.clone()).await).await;
     let is_early = |page: &ListMachinesResponse| !page.freshness.is_some_and(|freshness| freshness.computed);
+    // The provider's default address is not that of a shard behind a forwarded port.
+    let needs_shard = needs_shard || (context.is_forwarded && !context.provider_given);
     let problem = match first {
         Ok(page) if is_early(&page) && context.provider_given && !needs_shard => NOT_COMPUTED.to_owned(),
         Err(status) if !needs_shard && !matches!(status.code(), Code::NotFound | Code::InvalidArgument) => {
@@ -215,6 +253,7 @@ fn cells(row: &Row) -> [String; HEADERS.len()] {
         row.id.clone(),
         row.state.clone(),
         or_dash(&row.cluster),
+        or_dash(row.node()),
         or_dash(&row.instance_type),
         or_dash(&row.zone),
         row.capacity_type.clone(),
@@ -244,6 +283,14 @@ pub(super) fn shard_row(machine: MachineRow, now: i64) -> Row {
         interruption_penalty: machine.interruption_penalty.map(Cost),
         reclamation_penalty: machine.reclamation_penalty.map(Cost),
         node_use: machine.node_use,
+        node: machine.node.map(|node| Node {
+            name: node.name,
+            pods: node.pods,
+            requested_cpu_millis: node.requested_cpu_millis,
+            allocatable_cpu_millis: node.allocatable_cpu_millis,
+            requested_memory_mib: node.requested_memory_mib,
+            allocatable_memory_mib: node.allocatable_memory_mib,
+        }),
     };
     Row { standing: Some(standing), ..row(machine.machine.unwrap_or_default()) }
 }

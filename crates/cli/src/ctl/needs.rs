@@ -2,23 +2,28 @@
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use bigfleet_inspect::{describe, units};
-use bigfleet_proto::v1alpha1::{ListNeedsRequest, NeedRow, NeedStatus, NeedView};
+use bigfleet_proto::v1alpha1::{
+    CapacityNeed, GetStatusRequest, ListNeedsRequest, NeedRow, NeedStatus, NeedView, Unit,
+};
 use clap::ArgMatches;
 use serde::Serialize;
 use tonic::Code;
 
+use super::amounts::count;
 use super::client::{self, NOT_COMPUTED, Shard};
-use super::output::{Format, List, notice, optional, or_dash};
+use super::output::{Format, List, cut, notice, optional, or_dash};
 use super::{Context, fleet, names, text, time};
 use crate::console::print;
 use crate::outcome::{Failure, Outcome};
 
 /// DECIDED and DELIVERED count machines, PENDING counts pods.
-const HEADERS: [&str; 12] = [
+const HEADERS: [&str; 13] = [
     "CLUSTER",
     "NEED",
+    "REQUESTS",
     "REQUIRES",
     "GROUP",
     "PRIORITY",
@@ -27,9 +32,12 @@ const HEADERS: [&str; 12] = [
     "DELIVERED",
     "PENDING",
     "MISSING",
-    "AGE",
+    "FOR",
     "WHY",
 ];
+const WIDE_ONLY: [&str; 6] = ["NEED", "REQUIRES", "GROUP", "DECIDED", "DELIVERED", "MISSING"];
+/// The width of REQUESTS without `--wide`.
+const REQUESTS_WIDTH: usize = 28;
 
 /// One Need as JSON or YAML.
 #[derive(Serialize)]
@@ -58,6 +66,8 @@ pub(super) struct Row<'a> {
     replacement: bool,
     units: Vec<UnitRow<'a>>,
     obstacle: Option<Obstacle<'a>>,
+    #[serde(skip)]
+    view: &'a NeedView,
 }
 
 /// Why decided machines are not being delivered.
@@ -165,36 +175,84 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
         fingerprint_prefix: names::fingerprint_prefix(matches)?,
         ..ListNeedsRequest::default()
     };
-    let (shard, mut list) = (Shard::new(context)?, List::new(context, HEADERS));
+    let (shard, mut list) = (Shard::new(context)?, List::new(context, HEADERS).narrow(&WIDE_ONLY));
     let mut pages = Pages::new(context, &shard, request, client::limit(matches));
+    let (mut cycle_seconds, mut is_empty) = (None, true);
     while let Some(page) = pages.next().await? {
+        if is_empty && context.format == Format::Table && !page.from_old_shard {
+            let status = shard.call(async |client| client.get_status(GetStatusRequest {}).await).await;
+            cycle_seconds = status.ok().map(|status| status.cycle_interval_seconds);
+        }
+        is_empty &= page.rows.is_empty();
         match (page.computed, context.format) {
-            (true, _) => {
-                list.page(&Vec::from_iter(page.rows.iter().map(|need| row(need, page.now))), cells)?
-            }
+            (true, _) => list
+                .page(&Vec::from_iter(page.rows.iter().map(|need| row(need, page.now))), |row| {
+                    cells(row, context.wide, cycle_seconds)
+                })?,
             (false, Format::Table) => return print(&format!("{NOT_COMPUTED}\n")),
             // Scripts poll this command while a shard starts, so it still prints a list.
             (false, _) => notice(NOT_COMPUTED),
         }
     }
-    list.finish()
+    list.finish()?;
+    if !is_empty && !context.wide {
+        context.hint("`bigfleet ctl workloads` shows these pods by name; --wide shows more");
+    }
+    Ok(())
 }
 
-fn cells(row: &Row<'_>) -> [String; HEADERS.len()] {
+/// `cycle_seconds` is the shard's cycle interval, if that is known.
+fn cells(row: &Row<'_>, wide: bool, cycle_seconds: Option<f64>) -> [String; HEADERS.len()] {
+    let (requests, why) = match wide {
+        true => (row.shape.clone(), describe::explain(row.view)),
+        false => brief(row),
+    };
+    // The nodes of running pods are not counted, so zero would suggest that they have none.
+    let has_machines = row.claimed > 0 || !row.satisfied;
     [
         row.cluster.to_owned(),
-        or_dash(&row.shape),
+        row.fingerprint.chars().take(8).collect(),
+        or_dash(&requests),
         or_dash(&row.requirements),
         or_dash(&row.group),
         row.priority.to_string(),
         row.status.clone(),
-        row.claimed.to_string(),
-        optional(row.delivered),
+        optional(has_machines.then_some(row.claimed)),
+        optional(row.delivered.filter(|_| has_machines)),
         row.pending_pods.to_string(),
         or_dash(&describe::vector(&row.residual)),
-        row.age_cycles_unmet.to_string(),
-        or_dash(&row.explanation),
+        optional(age(row, cycle_seconds)),
+        or_dash(&why),
     ]
+}
+
+/// REQUESTS and WHY of a narrow table. If some pods get no machine, they are about those alone.
+fn brief(row: &Row<'_>) -> (String, String) {
+    let unserved = Vec::from_iter(row.view.unit_verdicts.iter().filter(|verdict| verdict.unserved > 0));
+    if unserved.is_empty() {
+        return (cut(&row.shape, REQUESTS_WIDTH), describe::explain(row.view));
+    }
+    let pods =
+        unserved.iter().filter_map(|verdict| Some(Unit { count: verdict.unserved, ..verdict.unit.clone()? }));
+    let shape = units::shape(&CapacityNeed { units: pods.collect(), ..CapacityNeed::default() });
+    // The note comes first, because the other reasons often follow from it.
+    let note = (!row.note.is_empty()).then(|| row.note.to_owned());
+    let reasons = unserved.into_iter().map(|verdict| units::reason_in(row.view, verdict));
+    let mut reasons = Vec::from_iter(note.into_iter().chain(reasons.filter(|reason| reason != row.note)));
+    reasons.dedup();
+    (cut(&shape, REQUESTS_WIDTH), reasons.join("; "))
+}
+
+/// How long the Need has lacked machines.
+fn age(row: &Row<'_>, cycle_seconds: Option<f64>) -> Option<String> {
+    if let Some(seconds) = row.obstacle.as_ref().and_then(|obstacle| obstacle.age_seconds) {
+        return Some(time::span(seconds));
+    }
+    let cycles = row.age_cycles_unmet;
+    let unmet =
+        cycle_seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds * f64::from(cycles)).ok());
+    (cycles > 0)
+        .then(|| unmet.map_or_else(|| count(cycles.into(), "cycle"), |unmet| time::span(unmet.as_secs())))
 }
 
 /// Derives a Need's status, which a shard without `ShardInspect` does not send.
@@ -235,7 +293,7 @@ pub(super) fn row(answer: &NeedRow, now: i64) -> Row<'_> {
             max_per_machine: unit.max_per_machine,
             unserved: verdict.unserved,
             reason: verdict.reason().as_str_name(),
-            explanation: units::reason(verdict),
+            explanation: units::reason_in(view, verdict),
             machines: verdict.machines.iter().map(|machine| machine.machine_id.as_str()).collect(),
         })
     });
@@ -263,13 +321,14 @@ pub(super) fn row(answer: &NeedRow, now: i64) -> Row<'_> {
         replacement: units::is_replacement(view),
         units: units.collect(),
         obstacle,
+        view,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use bigfleet_proto::v1alpha1::UnitVerdict;
     use bigfleet_proto::v1alpha1::unit_verdict::Reason;
-    use bigfleet_proto::v1alpha1::{CapacityNeed, Unit, UnitVerdict};
 
     use super::*;
 
@@ -299,23 +358,28 @@ mod tests {
     }
 
     fn cell(view: &NeedView, header: &str) -> String {
-        cells(&row(&answer(view), 0))[HEADERS.iter().position(|known| *known == header).unwrap()].clone()
+        cells(&row(&answer(view), 0), true, Some(10.0))
+            [HEADERS.iter().position(|known| *known == header).unwrap()]
+        .clone()
     }
 
     #[test]
     fn decided_delivered_and_pending_are_separate() {
         let mut view = view();
-        let shown = ["NEED", "STATUS", "DECIDED", "DELIVERED", "PENDING"].map(|header| cell(&view, header));
+        let shown =
+            ["REQUESTS", "STATUS", "DECIDED", "DELIVERED", "PENDING"].map(|header| cell(&view, header));
         assert_eq!(shown, ["3 x cpu 5", "coming", "2", "1", "4"]);
         view.delivered_machine_count = Some(2);
         assert_eq!(cell(&view, "STATUS"), "pending");
         view.need = Some(CapacityNeed { min_unit: cpu("2"), ..CapacityNeed::default() });
-        assert_eq!([cell(&view, "NEED"), cell(&view, "STATUS")], ["cpu 2", "satisfied"]);
+        assert_eq!([cell(&view, "REQUESTS"), cell(&view, "STATUS")], ["cpu 2", "satisfied"]);
+        view.claimed_machine_count = 0;
+        assert_eq!(cell(&view, "DECIDED"), or_dash(""));
     }
 
     #[test]
     fn every_unserved_shape_and_blocked_pods_have_their_reason() {
-        let mut view = NeedView { satisfied: false, ..view() };
+        let mut view = NeedView { satisfied: false, age_cycles_unmet: 9, ..view() };
         view.unit_verdicts.push(UnitVerdict {
             unit: Some(Unit { resources: cpu("500"), count: 1, max_per_machine: 0 }),
             unserved: 1,
@@ -329,6 +393,10 @@ mod tests {
             cell(&view, "WHY"),
             "1 x cpu 500: too large for every matching machine, which offer at most cpu 8; \
              no machine can help 2 pods: claim data is not bound"
+        );
+        assert_eq!(
+            (brief(&row(&answer(&view), 0)).0.as_str(), cell(&view, "FOR").as_str()),
+            ("1 x cpu 500", "1m30s")
         );
         let json = serde_json::to_value(row(&answer(&view), 0)).unwrap();
         assert_eq!(json["units"][1]["reason"], "REASON_TOO_LARGE");

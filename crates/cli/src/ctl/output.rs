@@ -1,6 +1,7 @@
 //! Prints tables, JSON and YAML page by page, and escapes control characters in text from other programs.
 
 use std::fmt::Write as _;
+use std::sync::{Mutex, PoisonError};
 
 use comfy_table::{Table, presets};
 use serde::Serialize;
@@ -8,6 +9,13 @@ use serde::Serialize;
 use super::Context;
 use crate::console::print;
 use crate::outcome::{Outcome, say};
+
+/// The width of a narrow table, and the least that is left for its last column.
+const WIDTH: usize = 120;
+const LAST_COLUMN: usize = 30;
+
+/// What [`show_as`] has registered.
+static RENAMED: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
 
 /// `--output`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,9 +60,29 @@ pub(crate) fn printable(text: &str) -> String {
     escape(text, |_| false)
 }
 
+/// From now on, shows `name` for `text` in messages and tables. The shard and the libraries word their messages
+/// without knowing how this command was started.
+pub(super) fn show_as(text: &str, name: &str) {
+    RENAMED.lock().unwrap_or_else(PoisonError::into_inner).push((text.to_owned(), name.to_owned()));
+}
+
+/// As [`printable`], after the replacements of [`show_as`].
+pub(super) fn shown(text: &str) -> String {
+    let renamed = RENAMED.lock().unwrap_or_else(PoisonError::into_inner);
+    printable(&renamed.iter().fold(text.to_owned(), |text, (from, to)| text.replace(from, to)))
+}
+
+/// Shortens a text to `most` characters, the last of which is then an ellipsis.
+pub(super) fn cut(text: &str, most: usize) -> String {
+    match text.chars().nth(most) {
+        Some(_) => text.chars().take(most.saturating_sub(1)).chain(['\u{2026}']).collect(),
+        None => text.to_owned(),
+    }
+}
+
 /// Prints a note on standard error.
 pub(super) fn notice(text: &str) {
-    say(&format!("bigfleet: {}", printable(text)));
+    say(&format!("bigfleet: {}", shown(text)));
 }
 
 /// Replaces an empty cell with a dash.
@@ -82,7 +110,7 @@ pub(crate) fn document(
     text: impl FnOnce() -> Vec<String>,
 ) -> Outcome {
     match format {
-        Format::Table => print(&text().iter().map(|line| printable(line) + "\n").collect::<String>()),
+        Format::Table => print(&text().iter().map(|line| shown(line) + "\n").collect::<String>()),
         _ => print(&encode(format, value)?),
     }
 }
@@ -111,8 +139,13 @@ pub(crate) fn fields(label: &str, values: impl IntoIterator<Item = String>) -> V
 /// apart; a later page may widen them.
 pub(super) struct List<const N: usize> {
     format: Format,
-    /// `None` once they are printed, or with `--no-headers`.
-    headers: Option<[&'static str; N]>,
+    wide: bool,
+    names: [&'static str; N],
+    /// False once they are printed, or with `--no-headers`.
+    prints_headers: bool,
+    hidden: Vec<&'static str>,
+    cuts_last_column: bool,
+    /// Of the visible columns.
     widths: [usize; N],
     is_empty: bool,
 }
@@ -121,10 +154,34 @@ impl<const N: usize> List<N> {
     pub(super) fn new(context: &Context, headers: [&'static str; N]) -> Self {
         Self {
             format: context.format,
-            headers: context.headers.then_some(headers),
+            wide: context.wide,
+            prints_headers: context.headers,
+            ..Self::of(headers)
+        }
+    }
+
+    fn of(names: [&'static str; N]) -> Self {
+        Self {
+            format: Format::Table,
+            wide: false,
+            names,
+            prints_headers: true,
+            hidden: Vec::new(),
+            cuts_last_column: false,
             widths: [0; N],
             is_empty: true,
         }
+    }
+
+    /// Leaves out these columns.
+    pub(super) fn without(mut self, columns: &[&'static str]) -> Self {
+        self.hidden.extend(columns);
+        self
+    }
+
+    /// Without `--wide`, leaves out these columns and shortens the last one to fit a terminal.
+    pub(super) fn narrow(self, wide_only: &[&'static str]) -> Self {
+        if self.wide { self } else { Self { cuts_last_column: true, ..self.without(wide_only) } }
     }
 
     pub(super) fn page<T: Serialize>(&mut self, rows: &[T], cells: impl Fn(&T) -> [String; N]) -> Outcome {
@@ -153,8 +210,16 @@ impl<const N: usize> List<N> {
     }
 
     fn table(&mut self, rows: impl Iterator<Item = [String; N]>) -> String {
-        let headers = self.headers.take().map(|headers| headers.map(str::to_owned));
-        let mut rows = headers.into_iter().chain(rows).map(|row| row.map(|cell| printable(&cell)));
+        let headers = std::mem::take(&mut self.prints_headers).then(|| self.names.map(str::to_owned));
+        let visible = |row: [String; N]| {
+            let cells = row.into_iter().zip(self.names).filter(|(_, name)| !self.hidden.contains(name));
+            Vec::from_iter(cells.map(|(cell, _)| shown(&cell)))
+        };
+        let mut rows = Vec::from_iter(headers.into_iter().chain(rows).map(visible));
+        if self.cuts_last_column {
+            cut_last_column(&mut rows, &self.widths);
+        }
+        let mut rows = rows.into_iter();
         let Some(first) = rows.next() else { return String::new() };
         let mut table = Table::new();
         table.load_style(presets::NOTHING);
@@ -171,6 +236,15 @@ impl<const N: usize> List<N> {
         }
         table.lines().map(|line| line.trim_end().to_owned() + "\n").collect()
     }
+}
+
+/// `earlier` are the widths of the columns on the pages before.
+fn cut_last_column(rows: &mut [Vec<String>], earlier: &[usize]) {
+    let others = rows.first().map_or(0, |row| row.len().saturating_sub(1));
+    let width =
+        |column: usize| rows.iter().map(|row| row[column].chars().count()).fold(earlier[column], usize::max);
+    let room = WIDTH.saturating_sub((0..others).map(|column| width(column) + 2).sum()).max(LAST_COLUMN);
+    rows.iter_mut().filter_map(|row| row.last_mut()).for_each(|last| *last = cut(last, room));
 }
 
 #[cfg(test)]
@@ -191,8 +265,7 @@ mod tests {
 
     #[test]
     fn later_pages_keep_the_columns_of_earlier_ones() {
-        let mut list =
-            List { format: Format::Table, headers: Some(["A", "B"]), widths: [0; 2], is_empty: true };
+        let mut list = List::of(["A", "B"]);
         let mut page = |a: &str| list.table([[a.to_owned(), "x".to_owned()]].into_iter());
         assert_eq!([page("long"), page("s")].concat(), "A     B\nlong  x\ns     x\n");
     }

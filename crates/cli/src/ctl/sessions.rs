@@ -2,18 +2,34 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_inspect::pending::REPORT_PODS;
 use bigfleet_proto::v1alpha1::{ListSessionsRequest, SessionRow};
 use clap::ArgMatches;
 use serde::Serialize;
 
+use super::amounts::count;
 use super::client::{self, Shard};
 use super::output::{List, optional, or_dash};
 use super::{Context, text, time};
-use crate::outcome::Outcome;
+use crate::outcome::{Failure, Outcome};
 
 pub(super) const WHAT: &str = "its sessions";
-const HEADERS: [&str; 10] =
-    ["CLUSTER", "SESSION", "FOR", "DEMAND", "ROLL-UP", "ROWS", "PENDING", "MACHINES", "OUTBOX", "NODES"];
+const HEADERS: [&str; 12] = [
+    "CLUSTER",
+    "SESSION",
+    "FOR",
+    "DEMAND",
+    "REPORT AGE",
+    "NEEDS",
+    "PENDING",
+    "UNREPORTED",
+    "MACHINES",
+    "UNSENT MESSAGES",
+    "NAMES",
+    "NODES",
+];
+/// How many clusters a message names.
+const NAMED: usize = 5;
 
 /// One cluster as JSON or YAML.
 #[derive(Serialize)]
@@ -33,10 +49,13 @@ pub(super) struct Row {
     outbox_frames: i64,
     reports_nodes: bool,
     nodes: BTreeMap<String, i64>,
+    pub(super) unreported_pods: i64,
+    names_note: String,
 }
 
 pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
-    let (shard, mut list) = (Shard::new(context)?, List::new(context, HEADERS));
+    let (shard, mut unreported_pods) = (Shard::new(context)?, 0);
+    let mut list = List::new(context, HEADERS).narrow(&["NEEDS", "UNSENT MESSAGES", "NAMES"]);
     let mut request = ListSessionsRequest {
         page_size: client::page_size(usize::MAX),
         cluster_id: text(matches, "cluster"),
@@ -51,11 +70,42 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
         if !freshness.computed && request.page_token.is_empty() {
             super::output::notice(client::NOT_COMPUTED);
         }
+        unreported_pods += page.sessions.iter().map(|session| session.unreported_pods).sum::<i64>();
         let rows = page.sessions.into_iter().map(|session| row(session, freshness.now_unix_nanos));
         list.page(&rows.collect::<Vec<_>>(), cells)?;
         request.page_token = page.next_page_token;
         if request.page_token.is_empty() {
-            return list.finish();
+            break;
+        }
+    }
+    list.finish()?;
+    if unreported_pods > 0 {
+        context.hint(&unreported(unreported_pods, ""));
+    }
+    Ok(())
+}
+
+/// Describes Pending pods that nothing reports as demand. `place` is empty or names their clusters.
+pub(super) fn unreported(pods: i64, place: &str) -> String {
+    format!(
+        "nothing reports {}{place} to BigFleet, so no machine will come; {REPORT_PODS}",
+        count(pods, "Pending pod")
+    )
+}
+
+/// The first few clusters that have such pods.
+pub(super) async fn with_unreported_pods(shard: &Shard<'_>) -> Result<Vec<String>, Failure> {
+    let mut request = ListSessionsRequest { page_size: client::page_size(usize::MAX), ..Default::default() };
+    let mut clusters = Vec::new();
+    loop {
+        let page = shard.ask(WHAT, "", async |client| client.list_sessions(request.clone()).await).await?;
+        clusters.extend(
+            page.sessions.into_iter().filter(|row| row.unreported_pods > 0).map(|row| row.cluster_id),
+        );
+        request.page_token = page.next_page_token;
+        if clusters.len() >= NAMED || request.page_token.is_empty() {
+            clusters.truncate(NAMED);
+            return Ok(clusters);
         }
     }
 }
@@ -78,6 +128,8 @@ pub(super) fn row(session: SessionRow, now: i64) -> Row {
         outbox_frames: session.outbox_frames,
         reports_nodes: session.reports_nodes,
         nodes: session.nodes,
+        unreported_pods: session.unreported_pods,
+        names_note: session.names_note,
     }
 }
 
@@ -97,8 +149,10 @@ fn cells(row: &Row) -> [String; HEADERS.len()] {
         optional(row.rollup_age_seconds.map(time::span)),
         optional(row.rows),
         optional(row.pending_pods),
+        optional(row.rows.map(|_| row.unreported_pods)),
         optional(row.configured_machines),
         row.outbox_frames.to_string(),
+        if row.names_note.is_empty() { "all".to_owned() } else { row.names_note.clone() },
         or_dash(&nodes.join(", ")),
     ]
 }

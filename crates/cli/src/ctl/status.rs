@@ -6,9 +6,10 @@ use bigfleet_proto::v1alpha1::{FleetTotals, GetStatusRequest, GetStatusResponse}
 use bigfleet_types::MachineState;
 use serde::Serialize;
 
+use super::amounts::count;
 use super::client::Shard;
 use super::output::{self, field, fields};
-use super::{Context, time};
+use super::{Context, sessions, time};
 use crate::outcome::Outcome;
 
 /// The status as JSON or YAML. Values that are not known yet are `None`.
@@ -51,6 +52,8 @@ struct Totals {
     shortfalls: i64,
     held_rollups: i64,
     unreported_clusters: i64,
+    unreported_pods: i64,
+    clusters_with_unreported_pods: i64,
 }
 
 pub(super) async fn run(context: &Context) -> Outcome {
@@ -74,6 +77,8 @@ fn totals(totals: FleetTotals) -> Totals {
         shortfalls: totals.shortfalls,
         held_rollups: totals.held_rollups,
         unreported_clusters: totals.unreported_clusters,
+        unreported_pods: totals.unreported_pods,
+        clusters_with_unreported_pods: totals.clusters_with_unreported_pods,
     }
 }
 
@@ -123,17 +128,32 @@ fn lines(status: &Status) -> Vec<String> {
         if status.halted.is_empty() { String::new() } else { format!("; halted: {}", status.halted) };
     let totals = status.totals.as_ref();
     let machines = totals.map(|totals| {
-        let states =
-            Vec::from_iter(totals.machines.iter().map(|(state, machines)| format!("{machines} {state}")));
+        let existing =
+            totals.machines.iter().filter(|(state, _)| **state != MachineState::Speculative.name());
+        let states = Vec::from_iter(existing.map(|(state, machines)| format!("{machines} {state}")));
         let states = if states.is_empty() { "none".to_owned() } else { states.join(", ") };
-        format!("{states}; ${:.2} an hour", totals.dollars_per_hour)
+        let offered = totals.machines.get(MachineState::Speculative.name());
+        let offered = offered.map(|machines| format!("; {machines} more can be bought")).unwrap_or_default();
+        format!("{states}; ${:.2} an hour{offered}", totals.dollars_per_hour)
     });
-    let demand =
-        totals.map(|totals| format!("{} rows, {} shortfalls", totals.demand_rows, totals.shortfalls));
+    let demand = totals.map(|totals| {
+        let groups = count(totals.demand_rows, "group");
+        match totals.shortfalls {
+            0 => format!("{groups} of similar pods; none lacks machines"),
+            unmet => format!("{groups} of similar pods, {unmet} without enough machines; see `bigfleet ctl workloads --pending`"),
+        }
+    });
+    let unreported = totals.filter(|totals| totals.unreported_pods > 0).map(|totals| {
+        let place = format!(" in {}", count(totals.clusters_with_unreported_pods, "cluster"));
+        sessions::unreported(totals.unreported_pods, &place)
+    });
     let clusters = totals.map(|totals| {
-        format!(
-            ", {} with a held roll-up, {} with machines and no report",
-            totals.held_rollups, totals.unreported_clusters
+        let counts = [
+            (totals.held_rollups, "whose sudden drop in demand awaits confirmation"),
+            (totals.unreported_clusters, "with machines and no report"),
+        ];
+        String::from_iter(
+            counts.iter().filter(|(clusters, _)| *clusters > 0).map(|(n, what)| format!(", {n} {what}")),
         )
     });
     let lost = (status.audit_records_lost > 0).then(|| format!("{} records lost", status.audit_records_lost));
@@ -146,14 +166,15 @@ fn lines(status: &Status) -> Vec<String> {
             "Shard",
             format!("{shard}, version {version}, epoch {epoch}, up {}", time::span(status.uptime_seconds)),
         ),
-        field("Provider", format!("{provider}, last List {}", ago(status.list_age_seconds))),
+        field("Provider", format!("{provider}, last listed its machines: {}", ago(status.list_age_seconds))),
         field("Cycle", cycle.as_deref().unwrap_or(UNKNOWN)),
         field("Machines", machines.as_deref().unwrap_or(UNKNOWN)),
         field("Demand", demand.as_deref().unwrap_or(UNKNOWN)),
+        field("Problem", unreported.unwrap_or_default()),
         field("Clusters", format!("{sessions} connected{}", clusters.unwrap_or_default())),
         field("Actions", format!("{queued_actions} queued, {operations_in_flight} in flight{halted}")),
         field("Audit log", lost.unwrap_or_default()),
-        field("Breakers", if status.breakers.is_empty() { "none open" } else { "" }),
+        field("Blocked by", if status.breakers.is_empty() { "nothing" } else { "" }),
     ];
-    lines.into_iter().flatten().chain(fields("Breakers", breakers)).collect()
+    lines.into_iter().flatten().chain(fields("Blocked by", breakers)).collect()
 }

@@ -29,11 +29,11 @@ impl Entry {
     /// Describes the reason for the user.
     pub(crate) fn why(&self) -> &str {
         match self.reason.as_str() {
-            "phase1.idle" => "the cheapest Idle machine that fits an unmet Need",
-            "phase1.speculative" => "no Idle machine fits an unmet Need; the cheapest that can be bought",
-            "phase2.inversion" => "a Need with a higher priority is unmet",
-            "phase3.excess" => "no Need of its cluster claims it any more",
-            "phase3.release" => "it stayed Idle for its whole hold time",
+            "phase1.idle" => "Pending pods fit on it, and it is the cheapest idle machine",
+            "phase1.speculative" => "no idle machine fits the Pending pods; it is the cheapest to buy",
+            "phase2.inversion" => "pods of a higher priority are Pending",
+            "phase3.excess" => "it is empty, or its pods fit on other nodes",
+            "phase3.release" => "no cluster needs it, and it is billed by the hour",
             other => other,
         }
     }

@@ -1,16 +1,15 @@
 //! A simulated cluster of the demo, with the real operator, and the hosts that join and leave it.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use async_trait::async_trait;
 use bigfleet_operator::memory::{Config, Deployment, MemoryCluster, PodPhase, PodSpec, View, blob};
-use bigfleet_operator::service;
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
+use bigfleet_operator::{placement, service};
 use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::fakecloud::NodeHook;
 use bigfleet_provider_kit::{Blob, Operation};
@@ -37,68 +36,67 @@ pub(crate) enum Tier {
 }
 
 impl Tier {
-    /// The name of its deployment.
-    pub(crate) fn name(self) -> &'static str {
+    pub(crate) fn priority(self) -> i32 {
         match self {
-            Self::Batch => "batch",
-            Self::Production => "production",
-            Self::Critical => "critical",
+            Self::Batch => 100,
+            Self::Production => 100_000,
+            Self::Critical => 1_000_000,
         }
     }
 
     fn pod(self) -> PodSpec {
-        let (priority, interruption) = match self {
-            Self::Batch => (100, None),
-            Self::Production => (100_000, Some("0.5".to_owned())),
-            Self::Critical => (1_000_000, Some("16".to_owned())),
+        let interruption = match self {
+            Self::Batch => None,
+            Self::Production => Some("0.5".to_owned()),
+            Self::Critical => Some("16".to_owned()),
         };
         let requests = [("cpu", "1"), ("memory", "4Gi")];
         PodSpec {
             requests: requests.map(|(name, amount)| (name.to_owned(), amount.to_owned())).into(),
-            priority,
+            priority: self.priority(),
             interruption_penalty: interruption,
             ..PodSpec::default()
         }
     }
 }
 
-impl fmt::Display for Tier {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
+/// A Deployment: its tier, its `namespace/name`, and its initial level. A cluster has at most one in each tier.
+pub(crate) type Workload = (Tier, &'static str, u32);
 
 /// A simulated cluster and its demand in each tier.
 pub(crate) struct Cluster {
     memory: MemoryCluster,
-    opening: BTreeMap<Tier, u32>,
+    workloads: &'static [Workload],
     levels: Mutex<BTreeMap<Tier, u32>>,
 }
 
 impl Cluster {
-    /// Creates a cluster with the initial levels in `opening`. Its operator is not started yet.
+    /// Creates a cluster with these Deployments. Its operator is not started yet.
     pub(crate) fn start(
         name: &str,
-        opening: &[(Tier, u32)],
+        workloads: &'static [Workload],
         clock: Arc<dyn Clock>,
         stop: &CancellationToken,
     ) -> anyhow::Result<Self> {
         let id = ClusterId::parse(name).with_context(|| format!("cluster {name}"))?;
         let memory = MemoryCluster::start(id, Config::default(), clock, stop.clone());
-        let opening: BTreeMap<Tier, u32> = opening.iter().copied().collect();
-        for (tier, level) in &opening {
+        memory.stop_pod_controller();
+        memory.scale_down_evenly();
+        for (tier, deployment, level) in workloads {
+            let (namespace, name) = split(deployment);
             memory.apply_deployment(Deployment {
-                namespace: "demo".to_owned(),
-                name: tier.name().to_owned(),
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
                 replicas: level * PODS_PER_LEVEL,
                 pod: tier.pod(),
                 daemon_set: false,
             })?;
         }
-        Ok(Self { memory, levels: Mutex::new(opening.clone()), opening })
+        let levels = Mutex::new(workloads.iter().map(|(tier, _, level)| (*tier, *level)).collect());
+        Ok(Self { memory, workloads, levels })
     }
 
-    /// Starts the cluster's operator, which connects to the shard.
+    /// Starts the cluster's operator in `pods` mode, with `--pod-demand` and its default timers. It connects to the shard.
     pub(crate) fn operate(
         &self,
         shard: &str,
@@ -110,7 +108,9 @@ impl Cluster {
             Template::parse(blob::TEMPLATE).context("the bootstrap template of simulated machines")?;
         let bootstrap = Bootstrap::new(id.clone(), Some(template), Statics::default(), BLOB_TTL);
         let options = service::Options::new(id, shard);
-        Ok(service::start(options, Arc::new(bootstrap), Arc::new(self.memory.clone()), clock, stop)?)
+        let (mut config, shell) = (placement::Config::default(), Arc::new(self.memory.clone()));
+        config.pod_demand = true;
+        Ok(service::start_with_placement(options, config, Arc::new(bootstrap), shell, clock, stop)?)
     }
 
     pub(crate) fn name(&self) -> &str {
@@ -125,6 +125,17 @@ impl Cluster {
         self.levels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The `namespace/name` of a tier's Deployment; empty if the cluster has none.
+    pub(crate) fn deployment(&self, tier: Tier) -> &'static str {
+        self.workloads.iter().find(|workload| workload.0 == tier).map_or("", |workload| workload.1)
+    }
+
+    /// The phase of each pod of a tier.
+    pub(crate) fn phases<'a>(&self, view: &'a View, tier: Tier) -> impl Iterator<Item = PodPhase> + use<'a> {
+        let (_, name) = split(self.deployment(tier));
+        view.pods.iter().filter(move |pod| pod.deployment == name).map(|pod| pod.phase)
+    }
+
     /// The current level of each tier.
     pub(crate) fn demand(&self) -> Vec<(Tier, u32)> {
         self.levels().iter().map(|(tier, level)| (*tier, *level)).collect()
@@ -135,33 +146,42 @@ impl Cluster {
         self.levels().get(&tier).copied().unwrap_or(0)
     }
 
-    /// Sets a tier's level, capped at [`MOST_LEVELS`]. Returns the level that was set.
-    pub(crate) fn set_level(&self, tier: Tier, level: u32) -> anyhow::Result<u32> {
+    /// Sets a tier's level, capped at [`MOST_LEVELS`]. Returns a sentence that says so.
+    pub(crate) fn set_level(&self, tier: Tier, level: u32) -> anyhow::Result<String> {
         let level = level.min(MOST_LEVELS);
         let mut levels = self.levels();
-        self.memory.scale(tier.name(), level * PODS_PER_LEVEL)?;
+        let (deployment, pods) = (self.deployment(tier), level * PODS_PER_LEVEL);
+        self.memory.scale(split(deployment).1, pods)?;
         levels.insert(tier, level);
-        Ok(level)
+        Ok(format!("{deployment} in {} is scaled to {pods} pods", self.name()))
     }
 
     /// Restores the initial levels.
     pub(crate) fn reset(&self) -> anyhow::Result<()> {
-        for (tier, level) in &self.opening {
+        for (tier, _, level) in self.workloads {
             self.set_level(*tier, *level)?;
         }
         Ok(())
     }
 
+    /// The fewest nodes that hold the desired pods.
+    pub(crate) fn nodes_needed(&self) -> usize {
+        self.levels().values().sum::<u32>() as usize
+    }
+
     /// The desired number of pods.
     pub(crate) fn pods_wanted(&self) -> usize {
-        let levels: u32 = self.levels().values().sum();
-        usize::try_from(levels * PODS_PER_LEVEL).unwrap_or(usize::MAX)
+        self.nodes_needed() * PODS_PER_LEVEL as usize
     }
 
     /// Whether exactly the desired number of pods exist and all are running.
     pub(crate) fn is_content(&self, view: &View) -> bool {
         view.pods.len() == self.pods_wanted() && view.pods_in(PodPhase::Running) == view.pods.len()
     }
+}
+
+fn split(deployment: &str) -> (&str, &str) {
+    deployment.split_once('/').unwrap_or(("default", deployment))
 }
 
 /// Simulates hosts joining and leaving their clusters.
@@ -188,7 +208,8 @@ impl NodeHook for Hosts {
         let of = |vector: &Option<bigfleet_proto::v1alpha1::Resources>| {
             vector.as_ref().map(|vector| vector.resources.clone()).filter(|vector| !vector.is_empty())
         };
-        let allocatable = of(&machine.allocatable).or_else(|| of(&machine.resources)).unwrap_or_default();
+        let mut allocatable = of(&machine.allocatable).or_else(|| of(&machine.resources)).unwrap_or_default();
+        allocatable.insert("pods".to_owned(), "110".to_owned());
         let joined = self.cluster(operation)?.join(operation.id, blob.expose(), labels, &allocatable).await;
         joined.map(|_node| ()).map_err(|error| Error::new(error.to_string()))
     }

@@ -32,13 +32,13 @@ pub(crate) enum Command {
 
 /// The keys as the help shows them.
 pub(crate) const HELP: [(&str, &str); 9] = [
-    ("up, down", "select the demand of a cluster"),
-    ("+, -", "change it by one level: 7 pods that fill a machine"),
-    ("k", "kill a machine of the cluster, as a spot reclaim would"),
+    ("up, down", "select a Deployment"),
+    ("+, -", "scale it by 7 pods, which fill a node"),
+    ("k", "kill a node of its cluster, as a spot reclaim would"),
     ("p", "pause: the file PAUSE stops every action; press again to resume"),
     ("b", "break the provider: every call fails; press again to restore it"),
-    ("s", "play a scenario: m move, a saturate, c critical"),
-    ("0", "reset demand to its initial levels"),
+    ("s", "play a scenario: d day, m move, a saturate, c critical"),
+    ("0", "scale every Deployment to its initial size"),
     ("?", "this help"),
     ("q", "quit"),
 ];
@@ -51,6 +51,7 @@ pub(crate) fn command(event: &Event, overlay: Overlay) -> Option<Command> {
     }
     if overlay != Overlay::None {
         return match (overlay, code) {
+            (Overlay::Scenarios, KeyCode::Char('d')) => Some(Command::Play(Scenario::Day)),
             (Overlay::Scenarios, KeyCode::Char('m')) => Some(Command::Play(Scenario::Move)),
             (Overlay::Scenarios, KeyCode::Char('a')) => Some(Command::Play(Scenario::Saturate)),
             (Overlay::Scenarios, KeyCode::Char('c')) => Some(Command::Play(Scenario::Critical)),

@@ -1,18 +1,20 @@
 //! Samples the running demo into a [`Picture`], and describes each change between two samples in a line.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_inspect::describe;
-use bigfleet_operator::memory::PodPhase;
+use bigfleet_operator::memory::{DisruptionReason, PodPhase};
 use bigfleet_proto::v1alpha1::Machine;
-use bigfleet_types::{CapacityType, MachineState};
+use bigfleet_types::{CapacityType, MachineState, UnixNanos};
 use tokio::sync::watch;
 
 use super::audit::{Entry, Tail};
-use super::cluster::Cluster;
-use super::picture::{ActionLine, ClassLine, ClusterLine, Picture, STATES, UnmetLine};
+use super::cluster::{Cluster, PODS_PER_LEVEL};
+use super::picture::{
+    ActionLine, ClassLine, ClusterLine, DeploymentLine, NodeLine, Picture, STATES, UnmetLine,
+};
 use super::world::{World, state};
 use crate::ctl::fleet;
 use crate::outcome::one_line;
@@ -37,8 +39,10 @@ pub(crate) struct Observer {
     audit: Vec<Tail>,
     answers: watch::Receiver<Answer>,
     asker: tokio::task::JoinHandle<()>,
-    /// The state and cluster of every machine in the last sample.
-    places: BTreeMap<String, (String, String)>,
+    /// The machines that were Failed in the last sample.
+    failed: BTreeSet<String>,
+    /// The time of the last eviction that was described, by cluster.
+    evictions_told: BTreeMap<String, UnixNanos>,
     last: Picture,
 }
 
@@ -58,7 +62,7 @@ impl Observer {
                 loop {
                     // A failed call shows as a missing cycle, and its error is logged.
                     let told = world.needs().await.inspect_err(|error| tracing::warn!("{}", one_line(error)));
-                    answer.send_replace(told.map(|needs| understood(&needs)).unwrap_or_default());
+                    answer.send_replace(told.map(|needs| understood(&world, &needs)).unwrap_or_default());
                     tokio::time::sleep(ASK_EVERY).await;
                 }
             }
@@ -69,7 +73,8 @@ impl Observer {
             audit,
             answers,
             asker,
-            places: BTreeMap::new(),
+            failed: BTreeSet::new(),
+            evictions_told: BTreeMap::new(),
             last: Picture { hints, notices, ..Picture::default() },
         }
     }
@@ -93,8 +98,8 @@ impl Observer {
     pub(crate) fn look(&mut self) -> anyhow::Result<Vec<String>> {
         let mut lines = Vec::new();
         let machines = self.world.control().machines();
-        self.note_demand(&mut lines);
         self.note_machines(&machines, &mut lines);
+        self.note_clusters(&machines, &mut lines);
         for entry in Tail::read_all(&mut self.audit)? {
             lines.push(format!("action {}: {} ({})", entry.headline(), entry.why(), outcome(&entry)));
             self.last.actions.push(action(&entry));
@@ -119,64 +124,39 @@ impl Observer {
         Ok(lines)
     }
 
-    fn note_demand(&mut self, lines: &mut Vec<String>) {
-        let now: Vec<ClusterLine> = self.world.clusters().iter().map(cluster_line).collect();
-        for (at, cluster) in now.iter().enumerate() {
-            let before = self.last.clusters.get(at);
-            if before.is_none_or(|before| before.demand != cluster.demand) {
-                let tiers: Vec<_> =
-                    cluster.demand.iter().map(|(tier, level)| format!("{tier} {level}")).collect();
-                lines.push(format!(
-                    "demand {}: {} ({} pods)",
-                    cluster.name,
-                    tiers.join(", "),
-                    cluster.wanted
-                ));
+    fn note_clusters(&mut self, machines: &[Arc<Machine>], lines: &mut Vec<String>) {
+        let mut before = std::mem::take(&mut self.last.clusters).into_iter();
+        for cluster in self.world.clusters() {
+            let (before, now) = (before.next().unwrap_or_default(), cluster_line(cluster, machines));
+            if now.evicted != before.evicted {
+                let told = self.evictions_told.entry(now.name.clone()).or_default();
+                let mut evictions = cluster.memory().evictions();
+                evictions.retain(|pod| pod.at > *told && pod.reason == DisruptionReason::Evicted);
+                for pod in evictions {
+                    lines.push(format!("pod {}: {} is evicted from {}", now.name, pod.name, pod.node));
+                    *told = pod.at;
+                }
             }
-            let content = |c: &ClusterLine| c.running == c.wanted && c.pending == 0;
-            if content(cluster) && before.is_some_and(|before| !content(before)) {
-                lines.push(format!(
-                    "pods {}: all {} run on {} nodes",
-                    cluster.name, cluster.running, cluster.nodes
-                ));
-            }
+            lines.extend(changes(&before, &now));
+            self.last.clusters.push(now);
         }
-        self.last.clusters = now;
     }
 
     fn note_machines(&mut self, machines: &[Arc<Machine>], lines: &mut Vec<String>) {
-        let first = self.places.is_empty();
-        if first {
-            let totals = classes(machines)
-                .iter()
-                .map(|c| format!("{} {}", c.counts.iter().sum::<usize>(), c.name))
-                .collect::<Vec<_>>();
+        if self.last.classes.is_empty() && !machines.is_empty() {
+            let total = |c: ClassLine| format!("{} {}", c.counts.iter().sum::<usize>(), c.name);
+            let totals = Vec::from_iter(classes(machines).into_iter().map(total));
             lines.push(format!("machines: {}", totals.join(", ")));
         }
-        let mut places = BTreeMap::new();
-        for machine in machines {
-            let place = (fleet::state(machine), machine.cluster.clone());
-            let before = self.places.get(&machine.id);
-            if !first && before != Some(&place) {
-                let from = before.map_or("new", |(state, _)| state.as_str());
-                let at = if place.1.is_empty() { String::new() } else { format!(" ({})", place.1) };
-                let error = if machine.last_error.is_empty() {
-                    String::new()
-                } else {
-                    format!(": {}", machine.last_error)
-                };
-                lines.push(format!("machine {}: {from} -> {}{at}{error}", machine.id, place.0));
-            }
-            places.insert(machine.id.clone(), place);
-        }
-        let gone = self.places.keys().filter(|id| !places.contains_key(*id));
-        lines.extend(gone.map(|id| format!("machine {id}: gone")));
-        self.places = places;
+        let failed = machines.iter().filter(|m| state(m) == Some(MachineState::Failed));
+        let new = failed.clone().filter(|m| !self.failed.contains(&m.id));
+        lines.extend(new.map(|m| format!("machine {} has failed: {}", m.id, m.last_error)));
+        self.failed = failed.map(|m| m.id.clone()).collect();
         let bound = |m: &Arc<Machine>| state(m) == Some(MachineState::Configured);
         if self.last.first_bound.is_none() && machines.iter().any(bound) {
             let after = self.world.uptime();
             self.last.first_bound = Some(after);
-            lines.push(format!("first machine bound after {:.1} s", after.as_secs_f64()));
+            lines.push(format!("first node after {:.1} s", after.as_secs_f64()));
         }
     }
 
@@ -185,13 +165,14 @@ impl Observer {
             lines.push(format!("dollars: ${dollars:.2} an hour"));
         }
         self.last.dollars_per_hour = dollars;
+        self.last.peak_dollars_per_hour = self.last.peak_dollars_per_hour.max(dollars);
     }
 
     fn note_answer(&mut self, lines: &mut Vec<String>) {
         let Answer { cycle, unmet } = self.answers.borrow_and_update().clone();
         for line in unmet.iter().filter(|line| !self.last.unmet.contains(line)) {
-            let UnmetLine { cluster, priority, missing, why } = line;
-            lines.push(format!("unmet {cluster}, priority {priority}: lacks {missing}: {why}"));
+            let UnmetLine { cluster, deployment, why } = line;
+            lines.push(format!("unmet {cluster}: pods of {deployment} get no node: {why}"));
         }
         if unmet.is_empty() && !self.last.unmet.is_empty() {
             lines.push("unmet: none any more".to_owned());
@@ -200,21 +181,78 @@ impl Observer {
     }
 }
 
-/// Formats the running pods of each cluster: `cluster-a 154 of 154, ...`.
-pub(crate) fn pods(world: &World) -> String {
-    let lines = world.clusters().iter().map(cluster_line);
-    lines.map(|c| format!("{} {} of {}", c.name, c.running, c.wanted)).collect::<Vec<_>>().join(", ")
+/// Describes what has changed in a cluster's Deployments, nodes and pods.
+fn changes(before: &ClusterLine, now: &ClusterLine) -> Vec<String> {
+    let (cluster, mut lines) = (&now.name, Vec::new());
+    for (at, DeploymentLine { name, wanted, pending, .. }) in now.deployments.iter().enumerate() {
+        let before = before.deployments.get(at).cloned().unwrap_or_default();
+        if *wanted != before.wanted {
+            lines.push(format!("deployment {cluster}: {name} has {wanted} replicas"));
+        }
+        if *pending > before.pending {
+            lines.push(format!("pods {cluster}: {pending} of {name} are Pending"));
+        }
+    }
+    let find = |cluster: &ClusterLine, name: &str| cluster.nodes.iter().find(|n| n.name == name).cloned();
+    for NodeLine { name, capacity_type, pods, cordoned } in &now.nodes {
+        match find(before, name) {
+            None => {
+                let paid_as = capacity_type.label().unwrap_or("?");
+                lines.push(format!("node {cluster}: {name} is Ready ({paid_as})"));
+            }
+            Some(before) if *cordoned && !before.cordoned => {
+                lines.push(format!("node {cluster}: {name} is cordoned, with {pods} pods to evict"));
+            }
+            Some(_) => {}
+        }
+    }
+    let gone = before.nodes.iter().filter(|node| find(now, &node.name).is_none());
+    lines.extend(gone.map(|node| format!("node {cluster}: {} is removed", node.name)));
+    let all_run = |c: &ClusterLine| {
+        let is_complete = c.deployments.iter().all(|d| d.running == d.wanted && d.pending == 0);
+        is_complete.then(|| (c.pods(|d| d.running), c.nodes.len()))
+    };
+    if let Some((pods, nodes)) = all_run(now).filter(|figures| Some(*figures) != all_run(before)) {
+        lines.push(format!("pods {cluster}: all {pods} run on {nodes} nodes"));
+    }
+    lines
 }
 
-fn cluster_line(cluster: &Cluster) -> ClusterLine {
+/// Formats the running pods of each cluster: `cluster-a 154 of 154, ...`.
+pub(crate) fn pods(world: &World) -> String {
+    let running = |c: &Cluster| c.memory().view().pods_in(PodPhase::Running);
+    let lines =
+        world.clusters().iter().map(|c| format!("{} {} of {}", c.name(), running(c), c.pods_wanted()));
+    Vec::from_iter(lines).join(", ")
+}
+
+fn cluster_line(cluster: &Cluster, machines: &[Arc<Machine>]) -> ClusterLine {
     let view = cluster.memory().view();
+    let deployments = cluster.demand().into_iter().map(|(tier, level)| {
+        let count = |wanted| cluster.phases(&view, tier).filter(|phase| *phase == wanted).count();
+        DeploymentLine {
+            name: cluster.deployment(tier),
+            priority: tier.priority(),
+            wanted: (level * PODS_PER_LEVEL) as usize,
+            running: count(PodPhase::Running),
+            pending: count(PodPhase::Pending),
+        }
+    });
+    let nodes = view.nodes.iter().filter(|node| node.ready).map(|node| {
+        let machine = machines.iter().find(|machine| machine.id == node.machine.as_str());
+        NodeLine {
+            name: node.name.clone(),
+            capacity_type: machine
+                .and_then(|m| CapacityType::from_number(m.capacity_type))
+                .unwrap_or_default(),
+            pods: node.pods,
+            cordoned: node.cordoned,
+        }
+    });
     ClusterLine {
         name: cluster.name().to_owned(),
-        demand: cluster.demand(),
-        wanted: cluster.pods_wanted(),
-        running: view.pods_in(PodPhase::Running),
-        pending: view.pods_in(PodPhase::Pending),
-        nodes: view.nodes.iter().filter(|node| node.ready).count(),
+        deployments: deployments.collect(),
+        nodes: nodes.collect(),
         evicted: view.disruptions.evicted + view.disruptions.deleted,
         lost: view.disruptions.node_lost,
     }
@@ -269,13 +307,17 @@ fn outcome(entry: &Entry) -> String {
     }
 }
 
-fn understood(needs: &fleet::Needs) -> Answer {
-    let unmet = needs.views.iter().filter(|view| !view.satisfied);
-    let unmet = unmet.map(|view| UnmetLine {
-        cluster: view.cluster_id.clone(),
-        priority: view.need.as_ref().map_or(0, |need| need.priority),
-        missing: view.residual_deficit.as_ref().map(|r| describe::vector(&r.resources)).unwrap_or_default(),
-        why: describe::explain(view),
+fn understood(world: &World, needs: &fleet::Needs) -> Answer {
+    let unmet = needs.views.iter().filter(|view| !view.satisfied).filter_map(|view| {
+        // Each Deployment of a cluster has a priority of its own.
+        let (cluster, priority) = (world.cluster(&view.cluster_id).ok()?, view.need.as_ref()?.priority);
+        let (tier, _) = cluster.demand().into_iter().find(|(tier, _)| tier.priority() == priority)?;
+        let waits = cluster.phases(&cluster.memory().view(), tier).any(|phase| phase == PodPhase::Pending);
+        waits.then(|| UnmetLine {
+            cluster: view.cluster_id.clone(),
+            deployment: cluster.deployment(tier),
+            why: describe::explain(view),
+        })
     });
     Answer { cycle: Some(needs.header.cycle), unmet: unmet.collect() }
 }

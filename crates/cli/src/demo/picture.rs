@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use bigfleet_types::MachineState;
-
-use super::cluster::Tier;
+use bigfleet_types::{CapacityType, MachineState};
 
 /// The states in the order of their columns.
 pub(crate) const STATES: [MachineState; 8] = MachineState::ALL;
@@ -20,9 +18,11 @@ pub(crate) struct Picture {
     pub(crate) classes: Vec<ClassLine>,
     /// The sum of the declared prices of all machines except Speculative slots.
     pub(crate) dollars_per_hour: f64,
+    /// The highest `dollars_per_hour` so far.
+    pub(crate) peak_dollars_per_hour: f64,
     /// The most recent actions, newest last.
     pub(crate) actions: Vec<ActionLine>,
-    /// The Needs that lack machines.
+    /// The Deployments whose Pending pods get no machine.
     pub(crate) unmet: Vec<UnmetLine>,
     /// The last cycle that the shard reported; `None` while it does not respond.
     pub(crate) cycle: Option<i64>,
@@ -40,16 +40,39 @@ pub(crate) struct Picture {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ClusterLine {
     pub(crate) name: String,
-    /// The level of each tier, in row order.
-    pub(crate) demand: Vec<(Tier, u32)>,
-    pub(crate) wanted: usize,
-    pub(crate) running: usize,
-    pub(crate) pending: usize,
-    /// Nodes that are Ready.
-    pub(crate) nodes: usize,
+    pub(crate) deployments: Vec<DeploymentLine>,
+    /// The Ready nodes, by name.
+    pub(crate) nodes: Vec<NodeLine>,
     /// Pods that were evicted by a drain. `lost` counts those whose machine was lost.
     pub(crate) evicted: u64,
     pub(crate) lost: u64,
+}
+
+impl ClusterLine {
+    /// The sum of a count over its Deployments.
+    pub(crate) fn pods(&self, count: impl Fn(&DeploymentLine) -> usize) -> usize {
+        self.deployments.iter().map(count).sum()
+    }
+}
+
+/// One Deployment and the number of its pods.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct DeploymentLine {
+    /// `namespace/name`.
+    pub(crate) name: &'static str,
+    pub(crate) priority: i32,
+    pub(crate) wanted: usize,
+    pub(crate) running: usize,
+    pub(crate) pending: usize,
+}
+
+/// One node.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct NodeLine {
+    pub(crate) name: String,
+    pub(crate) capacity_type: CapacityType,
+    pub(crate) pods: usize,
+    pub(crate) cordoned: bool,
 }
 
 /// The machines of one class.
@@ -71,12 +94,11 @@ pub(crate) struct ActionLine {
     pub(crate) outcome: String,
 }
 
-/// One Need that is not satisfied.
+/// One Deployment whose Pending pods get no machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct UnmetLine {
     pub(crate) cluster: String,
-    pub(crate) priority: i32,
-    pub(crate) missing: String,
+    pub(crate) deployment: &'static str,
     pub(crate) why: String,
 }
 

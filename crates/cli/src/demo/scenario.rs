@@ -2,6 +2,7 @@
 //! what the demo requested.
 
 mod critical;
+mod day;
 mod r#move;
 mod rebalance;
 mod saturate;
@@ -16,6 +17,8 @@ use bigfleet_types::MachineState;
 use tokio::sync::mpsc;
 
 use super::audit::Entry;
+use super::cluster::{Cluster, Tier};
+use super::observe;
 use super::world::{World, is_bought, state};
 use crate::ctl::fleet;
 
@@ -27,6 +30,8 @@ const CENT_FRACTION: f64 = 1e-6;
 /// The available scenarios.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scenario {
+    /// Traffic rises and falls, and nodes are consolidated. It plays unless another is chosen, and has no claims.
+    Day,
     /// Machines move from one cluster to another.
     Move,
     /// More demand than owned machines.
@@ -40,6 +45,7 @@ pub(crate) enum Scenario {
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Self::Day => "day",
             Self::Move => "move",
             Self::Saturate => "saturate",
             Self::Critical => "critical",
@@ -90,6 +96,9 @@ impl Report {
 
     /// One line for each claim, followed by a summary.
     pub(crate) fn lines(&self) -> Vec<String> {
+        if self.claims.is_empty() {
+            return Vec::new();
+        }
         let mut lines: Vec<String> = self.claims.iter().map(|claim| format!("claim {claim}")).collect();
         let failed = self.claims.iter().filter(|claim| !claim.holds).count();
         let took = self.took.as_secs_f64();
@@ -123,6 +132,7 @@ pub(crate) async fn play(
         _ if world.coordinators().is_some() => {
             bail!("scenario {scenario}: needs a demo with one shard; start one without --scenario rebalance")
         }
+        Scenario::Day => day::play(&director).await.map(|()| Vec::new())?,
         Scenario::Move => r#move::play(&director).await?,
         Scenario::Saturate => saturate::play(&director).await?,
         Scenario::Critical => critical::play(&director).await?,
@@ -170,6 +180,32 @@ impl Director<'_> {
         }
     }
 
+    /// Polls until `holds`, without a message.
+    async fn until(&self, what: &str, holds: impl Fn() -> bool) -> anyhow::Result<()> {
+        while !holds() {
+            self.check_time(what)?;
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        Ok(())
+    }
+
+    /// Scales a Deployment, and says so.
+    fn scale(&self, cluster: &Cluster, tier: Tier, level: u32) -> anyhow::Result<()> {
+        cluster.set_level(tier, level).map(|told| self.say(told))
+    }
+
+    /// The shard's hourly cost, once it equals `listed` or the scenario's time is up. The shard's gauges are those
+    /// of its last cycle, so they can lag by up to --cycle-interval.
+    async fn dollars_told_by_shard(&self, listed: f64) -> anyhow::Result<f64> {
+        loop {
+            let told = self.world.dollars_told_by_shard().await?;
+            if (told - listed).abs() < CENT_FRACTION || self.began.elapsed() >= self.limit {
+                return Ok(told);
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
     /// Fails if the scenario has timed out. `what` is the condition that it was waiting for.
     fn check_time(&self, what: &str) -> anyhow::Result<()> {
         if self.began.elapsed() >= self.limit {
@@ -182,29 +218,31 @@ impl Director<'_> {
     /// Waits until every pod is running and no machine is in a transitional state.
     async fn rest(&self) -> anyhow::Result<()> {
         let world = self.world;
-        self.wait(
-            "every pod runs and the fleet is at rest",
-            || world.at_rest().then_some(()),
-            || {
-                let contents = world.clusters().iter().map(|cluster| {
-                    let view = cluster.memory().view();
-                    let running = view.pods_in(bigfleet_operator::memory::PodPhase::Running);
-                    format!("{} runs {running} of {} pods", cluster.name(), cluster.pods_wanted())
-                });
-                contents.collect::<Vec<_>>().join(", ")
-            },
-        )
-        .await
+        let running = || format!("running: {}", observe::pods(world));
+        self.wait("every pod runs and the fleet is at rest", || world.at_rest().then_some(()), running).await
     }
 
-    /// Fails if any on-demand or spot machine has been bought.
-    fn insist_on_owned_machines(&self) -> anyhow::Result<()> {
-        let machines = self.world.control().machines();
-        if machines.iter().any(|m| is_bought(m) && state(m) != Some(MachineState::Speculative)) {
+    /// Restores the initial demand, and waits until it runs on as few owned machines as possible.
+    async fn start_on_owned_machines(&self) -> anyhow::Result<()> {
+        let world = self.world;
+        world.reset()?;
+        self.rest().await?;
+        let owned = world.control().machines().iter().filter(|m| !is_bought(m)).count();
+        let needed: usize = world.clusters().iter().map(Cluster::nodes_needed).sum();
+        if needed > owned {
             bail!(
-                "scenario {}: starts on owned machines only, and some are bought; lower the demand and wait",
+                "scenario {}: starts on {needed} owned machines, and there are {owned}; raise --onprem",
                 self.scenario
             );
+        }
+        let bought = || {
+            let machines = world.control().machines();
+            machines.iter().filter(|m| is_bought(m) && state(m) != Some(MachineState::Speculative)).count()
+        };
+        let done = || (bought() == 0 && world.is_consolidated()).then_some(());
+        if done().is_none() {
+            self.wait("the spare nodes are gone", done, || format!("{} machines are billed", bought()))
+                .await?;
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use bigfleet_shard::options::{Options, Settings};
 use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::ShardId;
+use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -84,7 +85,8 @@ async fn start_one(
     let mut settings = Settings::default();
     settings.ownership.require_assignment = true;
     let client = coordinators.client.clone();
-    let (shard, reporter) = start_reporting_shard(options, settings, client, REPORT_INTERVAL).await?;
+    let (shard, reporter) =
+        start_reporting_shard(options, settings, client, REPORT_INTERVAL, Registry::default()).await?;
     Ok((shard, Some(reporter)))
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-use super::cluster::{Cluster, MOST_LEVELS, Tier};
+use super::cluster::{Cluster, MOST_LEVELS, PODS_PER_LEVEL, Tier};
 use super::keys::Command;
 use super::observe::Observer;
 use super::picture::Picture;
@@ -114,10 +114,11 @@ impl Show {
                 let level = cluster.level(tier);
                 let level = if command == Command::More { level + 1 } else { level.saturating_sub(1) };
                 if level > MOST_LEVELS {
-                    anyhow::bail!("demand is limited to {MOST_LEVELS} levels");
+                    anyhow::bail!("a Deployment is limited to {} pods", MOST_LEVELS * PODS_PER_LEVEL);
                 }
-                let level = cluster.set_level(tier, level)?;
-                self.tell(format!("{} wants {tier} {level}", cluster.name()));
+                // A scenario would undo the change, or wait for a size that never comes.
+                self.cancel();
+                self.tell(cluster.set_level(tier, level)?);
             }
             Command::Kill => match world.kill(cluster).await? {
                 Some(machine) => self.tell(format!("{machine} is taken away; the cloud replaces it later")),
@@ -140,7 +141,7 @@ impl Show {
             Command::Reset => {
                 self.cancel();
                 world.reset()?;
-                self.tell("demand is reset to its initial levels");
+                self.tell("every Deployment has its initial size again");
             }
             Command::Play(scenario) => {
                 self.choice.overlay = super::keys::Overlay::None;

@@ -15,7 +15,7 @@ use super::picture::Picture;
 /// The user's current selection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Choice {
-    /// A row of the demand table: one for each tier of a cluster.
+    /// A row of the Deployments table.
     pub(crate) row: usize,
     pub(crate) overlay: Overlay,
 }
@@ -26,15 +26,17 @@ const TABLES_WIDTH: u16 = DEMAND_WIDTH + 78;
 /// Heights of the tables with their borders.
 const DEMAND_HEIGHT: u16 = 10;
 const MACHINES_HEIGHT: u16 = 10;
+const NODES_HEIGHT: u16 = 6;
 
 /// Below this height, frames are left out and the lists show one line each.
-const FULL_HEIGHT: u16 = 38;
-const FULL_HEIGHT_SIDE_BY_SIDE: u16 = 28;
+const FULL_HEIGHT: u16 = 48;
+const FULL_HEIGHT_SIDE_BY_SIDE: u16 = 34;
 
 /// The screen area of each panel.
 struct Areas {
     demand: Rect,
     machines: Rect,
+    nodes: Rect,
     lists: Rect,
     honesty: Rect,
 }
@@ -46,14 +48,15 @@ fn areas(screen: Rect) -> Areas {
     let room = screen.height.saturating_sub(honest_lines);
     let side_by_side = screen.width >= TABLES_WIDTH;
     let tables = if side_by_side { MACHINES_HEIGHT } else { DEMAND_HEIGHT + MACHINES_HEIGHT }.min(room);
-    let lengths = [tables, room - tables, honest_lines].map(Constraint::Length);
-    let [tables, lists, honesty] = Layout::vertical(lengths).areas(screen);
+    let nodes = NODES_HEIGHT.min(room - tables);
+    let lengths = [tables, nodes, room - tables - nodes, honest_lines].map(Constraint::Length);
+    let [tables, nodes, lists, honesty] = Layout::vertical(lengths).areas(screen);
     let [demand, machines] = if side_by_side {
         Layout::horizontal([Constraint::Length(DEMAND_WIDTH), Constraint::Fill(1)]).areas(tables)
     } else {
         Layout::vertical([Constraint::Length(DEMAND_HEIGHT), Constraint::Fill(1)]).areas(tables)
     };
-    Areas { demand, machines, lists, honesty }
+    Areas { demand, machines, nodes, lists, honesty }
 }
 
 /// Draws the whole view. It fits 80 columns and 24 rows, and is clipped on smaller terminals.
@@ -79,21 +82,24 @@ pub(crate) fn render(frame: &mut Frame<'_>, picture: &Picture, choice: Choice) {
 }
 
 fn compact(frame: &mut Frame<'_>, area: Rect, picture: &Picture, row: usize) {
-    let tables = [DEMAND_HEIGHT - 2, MACHINES_HEIGHT - 2].map(Constraint::Length);
-    let [demand, machines, rest] = Layout::vertical([tables[0], tables[1], Constraint::Fill(1)]).areas(area);
-    frame.render_widget(tables::demand(picture, row), demand);
-    frame.render_widget(tables::machines(picture), machines);
+    let tables = [DEMAND_HEIGHT - 2, NODES_HEIGHT - 2, 1].map(Constraint::Length);
+    let [demand, nodes, machines, rest] =
+        Layout::vertical(tables.into_iter().chain([Constraint::Fill(1)])).areas(area);
+    frame.render_widget(tables::deployments(picture, row), demand);
+    frame.render_widget(tables::nodes(picture), nodes);
+    frame.render_widget(tables::machine_totals(picture), machines);
     panels::latest(frame, rest, picture);
 }
 
 fn full(frame: &mut Frame<'_>, area: Rect, picture: &Picture, row: usize) {
-    let Areas { demand, machines, lists, honesty } = areas(area);
+    let Areas { demand, machines, nodes, lists, honesty } = areas(area);
     let [actions, told] =
-        Layout::horizontal([Constraint::Percentage(60), Constraint::Percentage(40)]).areas(lists);
+        Layout::horizontal([Constraint::Percentage(50), Constraint::Percentage(50)]).areas(lists);
     let unmet_lines = u16::try_from(picture.unmet.len().clamp(1, 4)).unwrap_or(4);
     let [unmet, story] =
         Layout::vertical([Constraint::Length(unmet_lines + 2), Constraint::Min(3)]).areas(told);
-    frame.render_widget(tables::demand(picture, row).block(framed("Demand, in machines' worth")), demand);
+    frame.render_widget(tables::deployments(picture, row).block(framed("Deployments")), demand);
+    frame.render_widget(tables::nodes(picture).block(framed("Nodes")), nodes);
     frame.render_widget(tables::machines(picture).block(framed("Machines")), machines);
     panels::actions(frame, actions, picture);
     panels::unmet(frame, unmet, picture);
@@ -113,9 +119,8 @@ fn header(picture: &Picture, width: u16) -> Line<'static> {
         Span::raw(format!("  {:.0} s up  ", picture.uptime.as_secs_f64())),
         Span::styled(format!("${:.2} an hour", picture.dollars_per_hour), bold.fg(Color::Yellow)),
     ];
-    match picture.cycle {
-        Some(cycle) => spans.push(Span::raw(format!("  cycle {cycle}"))),
-        None => spans.push(Span::styled("  the shard does not answer", bold.fg(Color::Red))),
+    if picture.cycle.is_none() {
+        spans.push(Span::styled("  the shard does not answer", bold.fg(Color::Red)));
     }
     if picture.paused {
         spans.push(Span::styled("  PAUSED", bold.fg(Color::Magenta)));
@@ -123,14 +128,18 @@ fn header(picture: &Picture, width: u16) -> Line<'static> {
     if picture.broken {
         spans.push(Span::styled("  PROVIDER BROKEN", bold.fg(Color::Red)));
     }
+    let saving = picture.peak_dollars_per_hour - picture.dollars_per_hour;
+    if saving >= 0.005 {
+        spans.push(Span::styled(format!("  saving ${saving:.2} against the peak"), bold.fg(Color::Green)));
+    }
     if let Some(after) = picture.first_bound.filter(|_| width >= 112) {
-        spans.push(Span::raw(format!("  first machine bound after {:.1} s", after.as_secs_f64())));
+        spans.push(Span::raw(format!("  first node after {:.1} s", after.as_secs_f64())));
     }
     Line::from(spans)
 }
 
 fn footer() -> Line<'static> {
-    let keys = "up/down select  +/- demand  k kill  p pause  b break  s scenario  ? help  q quit";
+    let keys = "up/down select  +/- scale  k kill  p pause  b break  s scenario  ? help  q quit";
     Line::styled(keys, Style::new().fg(Color::DarkGray))
 }
 
@@ -144,9 +153,10 @@ fn help(frame: &mut Frame<'_>, picture: &Picture) {
 
 fn scenarios(frame: &mut Frame<'_>) {
     let lines = [
+        "d  day: traffic rises and falls, and the nodes are consolidated",
         "m  move: machines go from cluster-a to cluster-b, and nothing is bought",
-        "c  critical: nothing can be bought, so batch gives way to a higher priority",
-        "a  saturate: more demand than owned machines, so spot and on-demand are bought",
+        "c  critical: nothing can be bought, so data/etl gives way to checkout",
+        "a  saturate: the owned machines are full, so spot and on-demand are bought",
         "",
         "any other key: close. Starting a scenario cancels the running one.",
     ];

@@ -19,17 +19,24 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::audit::{Entry, Tail};
-use super::cluster::{Cluster, Hosts, Tier};
+use super::cluster::{Cluster, Hosts, Tier, Workload};
 use super::coordinators::Coordinators;
 use super::scrape;
 use super::shards::{self, RunningShard};
 use crate::ctl::fleet;
 
-/// The clusters, with the initial level of each of their tiers.
-const CLUSTERS: [(&str, &[(Tier, u32)]); 3] = [
-    ("cluster-a", &[(Tier::Batch, 6), (Tier::Production, 16)]),
-    ("cluster-b", &[(Tier::Batch, 6), (Tier::Production, 0)]),
-    ("cluster-c", &[(Tier::Batch, 6), (Tier::Production, 0), (Tier::Critical, 0)]),
+/// The clusters and their Deployments.
+const CLUSTERS: [(&str, &[Workload]); 3] = [
+    ("cluster-a", &[(Tier::Batch, "analytics/reports", 6), (Tier::Production, "shop/storefront", 16)]),
+    ("cluster-b", &[(Tier::Batch, "data/etl", 6), (Tier::Production, "search/query", 0)]),
+    (
+        "cluster-c",
+        &[
+            (Tier::Batch, "ci/runners", 6),
+            (Tier::Production, "payments/ledger", 0),
+            (Tier::Critical, "payments/checkout", 0),
+        ],
+    ),
 ];
 /// The timeout of one gRPC call.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -251,6 +258,14 @@ impl World {
     /// Whether every cluster has exactly its desired pods, all running.
     pub(crate) fn all_run(&self) -> bool {
         self.clusters.iter().all(|cluster| cluster.is_content(&cluster.memory().view()))
+    }
+
+    /// Whether the fleet is at rest, no cluster has a node to spare, and no Idle machine is paid for.
+    pub(crate) fn is_consolidated(&self) -> bool {
+        let is_wasted = |m: &Arc<Machine>| is_bought(m) && state(m) == Some(MachineState::Idle);
+        self.at_rest()
+            && self.clusters.iter().all(|c| c.memory().view().nodes.len() == c.nodes_needed())
+            && !self.control.machines().iter().any(is_wasted)
     }
 
     /// Counts the provider's machines whose state matches `is`.

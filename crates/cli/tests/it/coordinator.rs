@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use crate::process::{Program, bigfleet, eventually, finish, get, metric, run, stderr, stdout};
+use crate::quorum::Quorum;
 
 const LOOPBACK: [&str; 4] =
     ["coordinator", "--listen=127.0.0.1:0", "--raft-bind=127.0.0.1:0", "--metrics-addr=127.0.0.1:0"];
@@ -50,6 +51,56 @@ fn a_single_replica_survives_kill_9_and_never_overwrites_a_corrupt_store() {
     assert_eq!(refused.status.code(), Some(1));
     assert!(stderr(&refused).contains("snapshot restore"), "{}", stderr(&refused));
     assert_eq!(std::fs::read(&store).unwrap(), b"not a database");
+}
+
+#[test]
+fn a_shard_keeps_its_domain_from_an_empty_coordinator_until_that_is_restored() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut quorum = Quorum::new(dir.path(), 1, &[]);
+    quorum.start_all();
+    let provider = ["provider", "fakecloud", "--addr=127.0.0.1:0", "--metrics-addr=0"];
+    let mut provider = Program::start(&provider, &dir.path().join("provider.log"));
+    let flags = [
+        format!("--provider-addr={}", provider.ready("provider")),
+        format!("--coordinator-addr={}", quorum.addresses()),
+        format!("--data-dir={}", dir.path().join("shard").display()),
+    ];
+    let mut args =
+        vec!["shard", "--id=a", "--listen=127.0.0.1:0", "--metrics-addr=0", "--require-assignment"];
+    args.extend(flags.iter().map(String::as_str).chain(["--coordinator-heartbeat-interval=200ms"]));
+    let mut shard = Program::start(&args, &dir.path().join("shard.log"));
+    let has_domain = || {
+        std::fs::read_to_string(dir.path().join("shard/assignments.json"))
+            .is_ok_and(|text| text.contains("rack-1"))
+    };
+    eventually("the first report", || quorum.json("list-shards").get(0).cloned());
+    quorum.ctl(0, "assign-domain --key rack --value rack-1 --shard a");
+    eventually("the domain is stored", || has_domain().then_some(()));
+
+    shard.kill();
+    quorum.kill_all();
+    std::fs::remove_dir_all(quorum.data_dir(0)).unwrap();
+    quorum.start_all();
+    quorum.leader();
+    let shard = Program::start(&args, &dir.path().join("restarted.log"));
+    eventually("a refusal", || shard.logged().contains("belongs to coordinator group").then_some(()));
+    assert!(has_domain() && quorum.json("list-shards").get(0).is_none());
+
+    let backup = dir.path().join("empty.tar").display().to_string();
+    quorum.ctl(0, &format!("snapshot save {backup}"));
+    quorum.restore(&backup);
+    eventually("the shard's set", || {
+        (quorum.json("list-assignment-drift")[0]["reported"] == true).then_some(())
+    });
+    quorum.ctl(0, "accept-assignments");
+    quorum.ctl(0, "assign-domain --key rack --value rack-2 --shard a");
+    eventually("the new group is obeyed", || {
+        std::fs::read_to_string(dir.path().join("shard/assignments.json"))
+            .ok()?
+            .contains("rack-2")
+            .then_some(())
+    });
+    assert!(has_domain());
 }
 
 #[test]

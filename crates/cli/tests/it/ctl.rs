@@ -34,7 +34,7 @@ pub(crate) fn refusing() -> (String, tokio::net::TcpSocket) {
     (socket.local_addr().unwrap().to_string(), socket)
 }
 
-fn start_shard(folder: &Path, provider: &str, flags: &[&str]) -> (Program, std::net::SocketAddr) {
+pub(crate) fn start_shard(folder: &Path, provider: &str, flags: &[&str]) -> (Program, std::net::SocketAddr) {
     let data = folder.join("data");
     let args =
         ["shard", "--listen=127.0.0.1:0", "--metrics-addr=0", "--provider-addr", provider, "--data-dir"];
@@ -78,7 +78,7 @@ async fn every_command_answers_from_a_running_shard() {
     );
     let waiting = json(&[at, &["needs", "--status", "waiting"]]);
     assert_eq!(waiting[0]["obstacle"]["cause"], "dry_run", "{waiting}");
-    assert_has(&ctl(0, &[at, &["needs", "--unmet"]]), &["not coming: dry run (for "]);
+    assert_has(&ctl(0, &[at, &["needs", "--unmet", "--wide"]]), &["FOR", "not coming: dry run"]);
     let explained = ctl(0, &[at, &["explain", "--cluster", "east"]]);
     assert_has(
         &explained,
@@ -221,9 +221,13 @@ async fn demand_that_a_dead_provider_cannot_deliver_is_unmet_with_its_age() {
     operator.rollup(rollup("east", 1, vec![need("small", "3")])).await;
     let shard = addr.to_string();
     let table = eventually("the obstacle", || {
-        Some(ctl(0, &[&["--shard", &shard, "needs", "--unmet"]])).filter(|table| table.contains("(for "))
+        let table = ctl(0, &[&["--shard", &shard, "needs", "--unmet"]]);
+        table.contains("the provider ").then_some(table)
     });
-    assert_has(&table, &["unmet", "the provider "]);
+    let row = Vec::from_iter(
+        table.lines().nth(1).unwrap().split("  ").map(str::trim).filter(|cell| !cell.is_empty()),
+    );
+    assert!(row[3] == "unmet" && row[5].ends_with('s'), "{table}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -232,7 +236,10 @@ async fn a_shard_without_a_list_says_not_computed_yet() {
     let (_program, addr) = start_shard(folder.path(), &provider, &[]);
     let shard = addr.to_string();
     let at: &[&str] = &["--shard", &shard];
-    assert_has(&ctl(0, &[at, &["status"]]), &["Machines:   not computed yet", "last List never"]);
+    assert_has(
+        &ctl(0, &[at, &["status"]]),
+        &["Machines:   not computed yet", "last listed its machines: never"],
+    );
     assert_eq!(json(&[at, &["status"]])["totals"], Value::Null);
     assert_has(&ctl(0, &[at, &["needs"]]), &["not computed yet"]);
     for command in [

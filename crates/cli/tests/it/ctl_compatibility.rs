@@ -55,6 +55,9 @@ async fn an_old_shard_and_a_provider_alone_still_answer() {
     for command in [&["sessions"][..], &["actions"], &["status"], &["machines", "--summary"]] {
         assert_has(&ctl(1, &[at, command]), &["has no inspection service", "upgrade the shard"]);
     }
+    for command in [&["workloads"][..], &["explain", "pod/web-0"], &["cost", "--by", "namespace"]] {
+        assert_has(&ctl(1, &[at, command]), &["by name", "upgrade the shard"]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -141,6 +141,28 @@ fn a_snapshot_is_saved_verified_and_restored() {
 }
 
 #[test]
+fn a_lone_follower_gives_a_backup_with_the_last_acknowledged_write() {
+    let (mut quorum, folder) = start(3);
+    quorum.wait_for_voters();
+    let leader = quorum.leader();
+    let (survivor, backup) = ((leader + 1) % 3, folder.path().join("backup.tar").display().to_string());
+    // Without the third replica, a write is acknowledged only once the survivor has it.
+    quorum.kill((leader + 2) % 3);
+    quorum.ctl(0, "assign-domain --key rack --value r1 --shard shard-a");
+    quorum.kill(leader);
+
+    let save = format!("snapshot save --data-dir {} {backup}", quorum.data_dir(survivor));
+    assert_has(&quorum.ctl(4, &save), &["in use by another process"]);
+    let mistyped = folder.path().join("absent");
+    let refused = quorum.ctl(1, &format!("snapshot save --data-dir {} {backup}", mistyped.display()));
+    assert!(refused.contains("holds no data of a group") && !mistyped.exists(), "{refused}");
+    quorum.kill(survivor);
+    quorum.ctl(0, &save);
+    quorum.restore(&backup);
+    assert_has(&quorum.ctl(0, "list-domain-assignments"), &["r1", "shard-a"]);
+}
+
+#[test]
 fn a_file_of_domains_is_sent_in_batches_and_listed_in_pages() {
     let (quorum, folder) = start(1);
     let file = folder.path().join("racks.txt").display().to_string();

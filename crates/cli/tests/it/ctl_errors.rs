@@ -3,21 +3,33 @@
 use crate::ctl::{assert_has, refusing};
 use crate::process::{Program, run, stderr, stdout};
 
-const SHARD_COMMANDS: [&str; 11] = [
+const SHARD_COMMANDS: [&str; 16] = [
     "status",
+    "policy",
     "needs",
     "machines",
     "explain --cluster=c",
     "explain --machine=m",
+    "explain pod/p",
+    "workloads",
+    "nodes",
     "cost",
+    "cost --days=7",
     "export",
     "actions --follow",
     "sessions",
     "domains",
     "watch --count=1",
 ];
-const COORDINATOR_COMMANDS: [&str; 5] =
-    ["coordinator-status", "list-shards", "raft members", "bind-cluster --cluster=c --shard=s", "doctor"];
+const COORDINATOR_COMMANDS: [&str; 7] = [
+    "coordinator-status",
+    "list-shards",
+    "raft members",
+    "bind-cluster --cluster=c --shard=s",
+    "move-cluster --cluster=c --to=s",
+    "policy",
+    "doctor",
+];
 
 /// Runs a command that must fail, and returns all its output.
 fn failure(command: &str, flags: &[&str]) -> String {

@@ -1,5 +1,6 @@
 //! `bigfleet demo` as a process: plain output, the live terminal view, and the scenarios with their claims.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::{Child, ExitStatus, Stdio};
@@ -72,10 +73,15 @@ impl Demo {
         let mut screen = keys.try_clone().unwrap();
         let (tell, output) = channel();
         std::thread::spawn(move || {
-            let mut bytes = [0; 4096];
+            let (mut bytes, mut unsent) = ([0; 4096], Vec::new());
             // Reading fails once the slave side is closed.
             while let Ok(n @ 1..) = screen.read(&mut bytes) {
-                let _ = tell.send(String::from_utf8_lossy(&bytes[..n]).into_owned());
+                unsent.extend(&bytes[..n]);
+                // A read can end inside a character.
+                if let Ok(text) = std::str::from_utf8(&unsent) {
+                    let _ = tell.send(text.to_owned());
+                    unsent.clear();
+                }
             }
         });
         (Self { child, output, seen: String::new(), _temporary: temporary }, keys)
@@ -138,21 +144,24 @@ impl Demo {
     }
 }
 
-/// The visible characters in the order in which they were drawn.
+/// The characters that are on the screen after these bytes, row by row, without whitespace. The view redraws only
+/// the cells that change.
 fn drawn(bytes: &str) -> String {
-    let mut visible = String::new();
+    let (mut screen, mut row, mut column) = (BTreeMap::new(), 0_u32, 0_u32);
     let mut rest = bytes.chars();
     while let Some(c) = rest.next() {
-        if c == '\x1b' {
-            // `ESC [ parameters letter`, the only kind that is used here.
-            if rest.next() == Some('[') {
-                rest.find(|c| c.is_ascii_alphabetic());
-            }
-        } else if !c.is_whitespace() {
-            visible.push(c);
+        if c != '\x1b' {
+            screen.insert((row, column), c);
+            column += 1;
+            continue;
+        }
+        // `ESC [ parameters letter` is the only kind that is used here. The letter H moves the cursor.
+        let parameters: String = rest.clone().skip(1).take_while(|c| !c.is_ascii_alphabetic()).collect();
+        if let (Some('H'), Some((y, x))) = (rest.nth(parameters.len() + 1), parameters.split_once(';')) {
+            (row, column) = (y.parse().unwrap(), x.parse().unwrap());
         }
     }
-    visible
+    screen.into_values().filter(|c| !c.is_whitespace()).collect()
 }
 
 fn forward(from: impl std::io::Read + Send + 'static, to: std::sync::mpsc::Sender<String>) {
@@ -171,18 +180,30 @@ fn readme_demo_runs() {
         "ready provider 127.0.0.1:",
         "ready shard 127.0.0.1:",
         "honesty: Simulated: the cloud",
-        "demand cluster-a: batch 6, production 16 (154 pods)",
-        "first machine bound after ",
+        "deployment cluster-a: shop/storefront has 112 replicas",
+        "pods cluster-a: 112 of shop/storefront are Pending",
         "action Bootstrap ",
         "pods cluster-a: all 154 run on 22 nodes",
         "pods cluster-b: all 42 run on 6 nodes",
         "pods cluster-c: all 42 run on 6 nodes",
+        "is Ready (on-demand)",
+        // 6 spot machines at $0.10, and 8 on demand at $0.38.
+        "at the peak, 434 pods run on 62 nodes for $3.64 an hour",
+        "is cordoned, with ",
+        "pod cluster-c: payments/checkout-",
+        " evictions, 350 pods run on 50 nodes for $",
     ] {
         demo.prints(line);
     }
+    let amount = |text: &str| text.split(' ').next().unwrap().parse::<f64>().unwrap();
+    let saving = amount(&demo.line("scenario day: saving: $"));
+    // The lines about dollars come from the provider's prices, and the saving from the shard's metrics.
+    let now = amount(demo.seen.lines().rev().find_map(|line| line.strip_prefix("dollars: $")).unwrap());
+    assert!(saving > 1.5 && (3.64 - now - saving).abs() < 0.005, "{}", demo.seen);
     demo.signal();
     assert_eq!(demo.ends().code(), Some(0), "{}", demo.seen);
-    assert!(!demo.seen.contains("dollars:"), "owned machines cost nothing:\n{}", demo.seen);
+    let (opening, _) = demo.seen.split_once("shop/storefront has 196 replicas").unwrap();
+    assert!(!opening.contains("dollars:"), "owned machines cost nothing:\n{opening}");
 }
 
 #[test]
@@ -195,10 +216,9 @@ fn keep_prints_commands_to_inspect_the_demo() {
     demo.prints("pods cluster-a: all 154 run");
     let (status, page) = get(metrics.parse().unwrap(), "/metrics");
     assert!(status == 200 && page.contains("bigfleet_shard_actions"), "{page}");
-    let machines =
-        run(&["ctl", "machines", "--provider", &provider, "--cluster", "cluster-b", "--no-headers"]);
+    let machines = run(&["ctl", "machines", "--provider", &provider, "--no-headers"]);
     let table = String::from_utf8(machines.stdout.clone()).unwrap();
-    assert_eq!(table.lines().count(), 6, "{table}{}", stderr(&machines));
+    assert_eq!(table.lines().count(), 120, "{table}{}", stderr(&machines));
     demo.signal();
     assert_eq!(demo.ends().code(), Some(0), "{}", demo.seen);
 }
@@ -227,7 +247,7 @@ fn saturate_buys_and_accounts_for_every_dollar() {
 #[test]
 fn move_takes_machines_from_one_cluster_to_another_and_shows_the_shortened_timers() {
     let told = [
-        "shortened: cycle 2s (10s), reclaim after 3s (60s), reclaim cap 25% (5%)",
+        "shortened: cycle 2s (10s), reclaim 3s (60s), cap 25% (5%), idle hold 3s (600s)",
         "dashboard: http://127.0.0.1:",
         "claim holds  no Create reaches the provider: 0 calls",
         "scenario move holds: 6 claims",
@@ -239,7 +259,7 @@ fn move_takes_machines_from_one_cluster_to_another_and_shows_the_shortened_timer
 fn critical_takes_machines_from_batch_when_nothing_can_be_bought() {
     let told = [
         "bought 2 on-demand; spot $0.10, on demand $0.38",
-        ": a Need with a higher priority is unmet (success)",
+        ": pods of a higher priority are Pending (success)",
         "action Preempt ",
         "42 evicted, 42 wait; others undisturbed: true",
         "scenario critical holds: 6 claims",
@@ -298,7 +318,7 @@ fn a_demo_refuses_the_data_directory_of_an_earlier_one() {
     let folder = tempfile::tempdir().unwrap();
     let flag = format!("--data-dir={}", folder.path().display());
     let mut demo = Demo::plain(&[&flag]);
-    demo.prints("first machine bound after ");
+    demo.prints("first node after ");
     demo.signal();
     assert_eq!(demo.ends().code(), Some(0), "{}", demo.seen);
     for name in ["demo.log", "audit.jsonl", "provider", "shard"] {
@@ -312,11 +332,11 @@ fn a_demo_refuses_the_data_directory_of_an_earlier_one() {
 #[test]
 fn a_terminal_shows_it_live_obeys_keys_and_is_restored() {
     let (mut demo, mut keys) = Demo::in_terminal(&[]);
-    for text in ["BigFleet demo", "Demand, in machines", "What is simulated", "first machine bound after"] {
+    for text in ["BigFleet demo", "payments/checkout", "What is simulated", "first node after"] {
         demo.draws(text);
     }
     for (key, answer) in [
-        ("+", "cluster-a wants batch 7"),
+        ("+", "analytics/reports in cluster-a is scaled to 49 pods"),
         ("p", "PAUSED"),
         ("p", "resumed"),
         ("b", "PROVIDER BROKEN"),

@@ -208,7 +208,7 @@ fn restore(fleet: &mut Fleet) {
     let drift = json!([["shard-a", true, [format!("{ZONE}=d")]], ["shard-b", true, []]]);
     fleet.wait_for_rows("list-assignment-drift", &["shard", "reported", "only_on_shard"], drift);
     fleet.history.allow_loans_of("local");
-    fleet.ctl("accept-assignments --from shards");
+    fleet.ctl("accept-assignments");
     let domains = json!([["a", "shard-a"], ["c", "shard-a"], ["d", "shard-a"], ["b", "shard-b"]]);
     fleet.wait_for_rows("list-domain-assignments", &["value", "shard"], domains);
     fleet.wait_for_rows("list-quotas", &["slice"], json!([[5], [5]]));

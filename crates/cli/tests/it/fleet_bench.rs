@@ -5,6 +5,7 @@ use std::time::Duration;
 use bigfleet_load::dashboard::Watched;
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
+use bigfleet_load::policy::Comparison;
 use bigfleet_load::stages::{Ramp, soak, steady};
 
 const SIZE: Size = Size { machines: 200, sessions: 4 };
@@ -40,6 +41,13 @@ async fn run_every_stage(reports: bool) {
 #[tokio::test]
 async fn every_stage_of_the_fleet_benchmark_ends_with_the_machines_asked_for() {
     tokio::join!(Box::pin(run_every_stage(false)), Box::pin(run_every_stage(true)));
+}
+
+#[tokio::test]
+async fn the_policy_of_the_benchmark_applies_to_every_cluster_and_withholds_no_machine() {
+    let ramp = Ramp { size: SIZE, bound_percent: 50, binds: 40 };
+    let printed = Comparison::run(&setup(false), ramp, 1).await.unwrap().to_string();
+    assert!(printed.contains("ramp of 40") && printed.contains("at most 1.2"), "{printed}");
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Scripted peers of a shard: an operator that sends arbitrary frames, and a provider with fixed machines.
 
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bigfleet_net::channel;
 use bigfleet_net::{grpc, listen};
@@ -16,7 +16,7 @@ use bigfleet_proto::v1alpha1::{
     MachineRef, MachineState, NeedView, NodeSelectorRequirement, OperatorMessage, Resources, ShardMessage,
     TransitionAck, operator_message, shard_message,
 };
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status, Streaming};
@@ -25,6 +25,11 @@ use crate::process::PATIENCE;
 
 fn dial(addr: SocketAddr) -> tonic::transport::Channel {
     channel::connect_lazy(&addr.to_string(), &channel::Options::default()).unwrap()
+}
+
+async fn send(frames: &mpsc::Sender<OperatorMessage>, payload: operator_message::Payload) {
+    // If the session has ended, its reading half notices.
+    drop(frames.send(OperatorMessage { payload: Some(payload) }).await);
 }
 
 /// A scripted session of one cluster.
@@ -36,15 +41,47 @@ pub(crate) struct RawOperator {
 impl RawOperator {
     /// Sends Hello and waits for the resync to finish.
     pub(crate) async fn connect(shard: SocketAddr, cluster: &str) -> Self {
+        let mut operator = Self::hello(shard, cluster).await.unwrap();
+        operator.acknowledged("resync").await;
+        operator
+    }
+
+    async fn hello(shard: SocketAddr, cluster: &str) -> Result<Self, Status> {
         let (frames, outgoing) = mpsc::channel(16);
         let hello = Hello { cluster_id: cluster.into(), protocol_version: "v1alpha1".into() };
         let hello = OperatorMessage { payload: Some(operator_message::Payload::Hello(hello)) };
         frames.send(hello).await.unwrap();
         let mut client = ShardClient::new(dial(shard));
-        let answers = client.session(ReceiverStream::new(outgoing)).await.unwrap().into_inner();
-        let mut operator = Self { frames, answers };
-        operator.acknowledged("resync").await;
-        operator
+        let answers = client.session(ReceiverStream::new(outgoing)).await?.into_inner();
+        Ok(Self { frames, answers })
+    }
+
+    /// Repeats the roll-up of `needs` and responds to the shard, for ever. Connects again when a session ends, and
+    /// follows no redirect.
+    pub(crate) async fn keep_reporting(
+        shard: SocketAddr,
+        cluster: String,
+        needs: watch::Receiver<Vec<CapacityNeed>>,
+    ) {
+        const PAUSE: Duration = Duration::from_millis(200);
+        loop {
+            if let Ok(mut operator) = Self::hello(shard, &cluster).await {
+                let frames = operator.frames.clone();
+                let report = async {
+                    loop {
+                        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_nanos().try_into().unwrap();
+                        let rollup = rollup(&cluster, now, needs.borrow().clone());
+                        send(&frames, operator_message::Payload::Rollup(rollup)).await;
+                        tokio::time::sleep(PAUSE).await;
+                    }
+                };
+                tokio::select! {
+                    () = operator.answer_bootstrap_requests() => {}
+                    () = report => {}
+                }
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
     }
 
     /// Sends a roll-up.
@@ -70,8 +107,7 @@ impl RawOperator {
                     nodes_started: 1,
                     evicting: false,
                 };
-                let payload = Some(operator_message::Payload::ReclaimAck(ack));
-                self.frames.send(OperatorMessage { payload }).await.unwrap();
+                send(&self.frames, operator_message::Payload::ReclaimAck(ack)).await;
             }
             if let Some(shard_message::Payload::BootstrapRequest(request)) = frame.payload {
                 let response = bigfleet_proto::v1alpha1::BootstrapBlobResponse {
@@ -80,8 +116,7 @@ impl RawOperator {
                     ttl_seconds: 600,
                     ..Default::default()
                 };
-                let payload = Some(operator_message::Payload::BootstrapResponse(response));
-                self.frames.send(OperatorMessage { payload }).await.unwrap();
+                send(&self.frames, operator_message::Payload::BootstrapResponse(response)).await;
             }
         }
     }

@@ -55,7 +55,7 @@ impl Quorum {
         Vec::from_iter(self.replicas.iter().map(|replica| replica.grpc.to_string())).join(",")
     }
 
-    fn data_dir(&self, ordinal: usize) -> String {
+    pub(crate) fn data_dir(&self, ordinal: usize) -> String {
         self.folder.join(id(ordinal)).display().to_string()
     }
 

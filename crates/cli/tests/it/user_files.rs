@@ -94,6 +94,27 @@ fn what_if_reads_a_manifest_saved_by_powershell() {
 }
 
 #[test]
+fn decide_and_what_if_read_a_policy_file_and_refuse_an_invalid_one_at_its_line() {
+    let (folder, fleet) = (tempfile::tempdir().unwrap(), example("what-if/fleet.json"));
+    let policy = std::fs::read_to_string(example("policy/policy.yaml")).unwrap();
+    let flag = |content: Vec<u8>| format!("--policy-file={}", write(folder.path(), "policy.yaml", content));
+    let add = format!("--add=shop={}", example("what-if/checkout.yaml"));
+    let predicted = output(&["what-if", &fleet, &add, &flag(utf16(&policy))]);
+    assert!(predicted.contains("the fleet policy limits this cluster to 2 machines"), "{predicted}");
+
+    let shared = "{format: bigfleet.policy/v1, fleet: {limits: {machines: 1}, shares: {a: 1, b: 1}}}";
+    let (pods, shared) = (example("decide/short-of-machines.json"), flag(shared.into()));
+    assert!(refusal(&["decide", &pods, &shared]).contains("add --shard with one of: a, b"));
+    assert!(output(&["decide", &pods, &shared, "--shard=a"]).contains("\"FLEET_LIMIT\""));
+
+    let invalid = flag(policy.replace("machines: 20", "machines: -20").into());
+    for command in ["decide", "what-if"] {
+        let message = refusal(&[command, &fleet, &invalid]);
+        assert!(message.contains("policy.yaml: ") && message.contains("(line 6,"), "{message}");
+    }
+}
+
+#[test]
 fn an_oversized_or_binary_file_is_refused_by_name() {
     let file = tempfile::NamedTempFile::new().unwrap();
     file.as_file().set_len(3 << 30).unwrap();

@@ -3,13 +3,15 @@
 //! With default flags it requires nothing beyond what the shard does: no fixed port, no other interface and no other
 //! writable directory.
 
+use std::sync::Arc;
+
 use bigfleet_coordinator::{Bound, Coordinator, Handle, Options, StartError};
 use bigfleet_net::tls::Role;
 use bigfleet_net::{admin, listen};
-use prometheus_client::registry::Registry;
 
 use super::Flags;
 use crate::command::coordinator::{announce, not_started};
+use crate::command::shard::Launch;
 use crate::config::kind::{Line, ListenOrOff, Optional};
 use crate::config::settings;
 use crate::outcome::Failure;
@@ -75,13 +77,15 @@ impl Plan {
         Ok(Some(Self { options, listen, shard_listen: flags.shard_listen.clone(), shares_metrics }))
     }
 
-    /// `None` when its directory is not writable and no flag asked for it. `registry` is the shard's.
-    pub(super) async fn start(&self, registry: &mut Registry) -> Result<Option<Handle>, Failure> {
+    /// `None` when its directory is not writable and no flag asked for it.
+    pub(super) async fn start(&self, shard: &mut Launch) -> Result<Option<Handle>, Failure> {
         let started = async { self.bind().await?.start(self.options.clone()).await };
         match Box::pin(started).await {
             Ok(coordinator) => {
                 if self.shares_metrics {
-                    registry.register_collector(Box::new(coordinator.metrics()));
+                    let metrics = Arc::new(coordinator.metrics());
+                    shard.register =
+                        Box::new(move |registry| registry.register_collector(Box::new(metrics.clone())));
                 }
                 announce(&coordinator).map(|()| Some(coordinator))
             }

@@ -8,7 +8,7 @@ use bigfleet_provider_kit::{Backend, seeds};
 
 use super::flags::CommonFlags;
 use super::server::Server;
-use crate::config::kind::{Count, FilePath, Listen, Optional};
+use crate::config::kind::{FilePath, Listen, Machines, Optional};
 use crate::config::{Program, settings};
 use crate::outcome::{Failure, Outcome};
 
@@ -19,7 +19,7 @@ settings! {
         /// YAML or JSON file that lists the machines and their hooks. It is reloaded once a minute
         "inventory" => inventory: Optional<FilePath> = "",
         /// Number of simulated machines with --use-fake-backend
-        "seed-count" => seed_count: Count<u64> = "32",
+        "seed-count" => seed_count: Machines<u64> = "32",
     }
     include { common: CommonFlags }
 }

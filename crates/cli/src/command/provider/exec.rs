@@ -6,7 +6,7 @@ use bigfleet_provider_kit::exec::{Exec, schema};
 
 use super::flags::{CommandLine, CommonFlags};
 use super::server::Server;
-use crate::config::kind::{Count, Listen, Switch};
+use crate::config::kind::{Listen, Machines, Switch};
 use crate::config::{Program, settings};
 use crate::console::print;
 use crate::outcome::{Failure, Outcome};
@@ -20,7 +20,7 @@ settings! {
         /// Print the JSON Schema of the backend's requests and responses, and exit
         "print-schema" => print_schema: Switch = "false",
         /// Number of simulated machines; passed to the backend program for use with --use-fake-backend
-        "seed-count" => seed_count: Count<u64> = "0",
+        "seed-count" => seed_count: Machines<u64> = "0",
     }
     include { common: CommonFlags }
 }

@@ -9,8 +9,8 @@ use bigfleet_provider_kit::fakecloud::{
 use super::flags::{CommandLine, CommonFlags};
 use super::server::Server;
 use crate::config::kind::{
-    AnyDuration, Choice, Count, FilePath, Fraction, List, Listen, Number, OneOf, Optional, PositiveDuration,
-    Switch, Text,
+    AnyDuration, Choice, Count, FilePath, Fraction, List, Listen, Machines, Number, OneOf, Optional,
+    PositiveDuration, Switch, Text,
 };
 use crate::config::{Program, settings};
 use crate::outcome::{Failure, Outcome};
@@ -30,21 +30,21 @@ settings! {
         /// Address of the gRPC server for shards
         "addr" => addr: Listen = ":9000",
         /// Number of initial Speculative slots seed-N, split evenly between on-demand and spot in two zones
-        "seed-count" => seed_count: Count<u64> = "0",
+        "seed-count" => seed_count: Machines<u64> = "0",
         /// Name of this instance. Its trailing number selects its clusters under --seed-cluster-stride
         "id" => id: Text = "fakecloud-0",
         /// Built-in set of initial machines: dev has 8 GPU machines and 8 small ones, demo 48 machines and 72 slots
         "seed-profile" => seed_profile: OneOf<Profile> = "none",
         /// Number of initial Idle bare-metal machines, named idle-N
-        "seed-machines" => seed_machines: Count<u32> = "0",
+        "seed-machines" => seed_machines: Machines<u32> = "0",
         /// Number of initial on-demand slots, named spec-N, at $1 an hour
-        "seed-speculative" => seed_speculative: Count<u32> = "0",
+        "seed-speculative" => seed_speculative: Machines<u32> = "0",
         /// Number of initial spot slots, named spot-N, at $0.30 an hour
-        "seed-spot" => seed_spot: Count<u32> = "0",
+        "seed-spot" => seed_spot: Machines<u32> = "0",
         /// Number of machines that are initially Configured in each cluster kwok-cluster-N
-        "seed-configured-per-cluster" => seed_configured_per_cluster: Count<u32> = "0",
+        "seed-configured-per-cluster" => seed_configured_per_cluster: Machines<u32> = "0",
         /// Number of clusters for --seed-configured-per-cluster
-        "seed-cluster-total" => seed_cluster_total: Count<u32> = "0",
+        "seed-cluster-total" => seed_cluster_total: Machines<u32> = "0",
         /// Number of fakecloud instances over which the --seed-cluster-total clusters are spread; 0 means 1
         "seed-cluster-stride" => seed_cluster_stride: Count<u32> = "0",
         /// Factor by which allocatable cpu, memory and ephemeral storage of the initial machines are multiplied

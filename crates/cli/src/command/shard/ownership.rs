@@ -13,7 +13,8 @@ settings! {
         "coordinator-addr" => coordinator_addr: Optional<Text> = "",
         /// Time between two reports to the coordinator
         "coordinator-heartbeat-interval" => heartbeat_interval: PositiveDuration = "10s",
-        /// Address that the coordinator lists for this shard; defaults to the --listen address
+        /// Address at which others reach this process: the coordinator lists it, and a standby passes connections to it.
+        /// Defaults to the --listen address
         "advertise-addr" => advertise_addr: Optional<Address> = "",
         /// Use no unbound machine until the coordinator has assigned domains. Set it on every shard added to a fleet
         "require-assignment" => require_assignment: Switch = "false",

@@ -1,4 +1,4 @@
-//! The shard's flags for reconciliation, failure handling and log rotation, which `shard` and `all-in-one` share.
+//! The shard's flags for the policy, reconciliation, failure handling and log rotation, which `shard` and `all-in-one` share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use bigfleet_shard::options::Settings;
 use bigfleet_types::{CapacityType, MachineState, duration};
 
-use crate::config::kind::{AnyDuration, Count, PositiveDuration, Switch, Text};
+use crate::config::kind::{AnyDuration, Count, FilePath, Optional, PositiveDuration, Switch, Text};
 use crate::config::settings;
 use crate::outcome::Failure;
 
@@ -15,6 +15,8 @@ const STUCK_BY_TYPE: &str =
 
 settings! {
     pub(crate) struct TuningFlags {
+        /// File with the fleet policy: limits, floors, priority ceilings and preemption rates. It is reloaded when it changes
+        "policy-file" => policy_file: Optional<FilePath> = "",
         /// Ask the provider only for changes since the last List, if it supports revisions
         "incremental-reconcile" => incremental_reconcile: Switch = "true",
         /// Maximum time between two full Lists with --incremental-reconcile
@@ -40,6 +42,8 @@ impl TuningFlags {
     /// The shard's settings, except for TLS and ownership.
     pub(crate) fn settings(&self) -> Result<Settings, Failure> {
         let mut settings = Settings::default();
+        settings.policy_fallback = self.policy_file.as_deref().map(super::policy::read_valid).transpose()?;
+        settings.policy_file.clone_from(&self.policy_file);
         settings.audit.max_bytes = self.audit_log_max_mb.saturating_mul(1 << 20);
         let control = &mut settings.control;
         control.incremental_reconcile = self.incremental_reconcile;

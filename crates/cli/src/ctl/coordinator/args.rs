@@ -3,11 +3,12 @@
 //! Here `--shard` and `--provider` are names, not addresses. An argument with the id of a global one replaces it.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Arg, ArgAction, ArgGroup, Command, value_parser};
 
-use crate::ctl::flags::{option, switch};
+use crate::ctl::flags::{option, switch, wide};
 
 fn name(name: &'static str, value: &'static str, help: &'static str) -> Arg {
     option(name, value, help).value_parser(NonEmptyStringValueParser::new())
@@ -23,10 +24,6 @@ fn path(help: &'static str) -> Arg {
 
 fn shard_filter() -> Arg {
     name("shard", "ID", "Show only the shard with this ID")
-}
-
-fn wide() -> Arg {
-    switch("wide", "Print additional columns")
 }
 
 pub(in crate::ctl) fn commands() -> Vec<Command> {
@@ -98,15 +95,32 @@ fn clusters() -> Vec<Command> {
     let cluster = || required("cluster", "ID", "ID of the cluster");
     vec![
         Command::new("list-clusters")
-            .about("List clusters and the shard that serves each")
+            .about("List clusters, the shard that serves each, and moves in progress")
             .arg(shard_filter()),
         Command::new("bind-cluster")
             .about("Record a cluster's shard before the cluster first connects")
             .args([cluster(), required("shard", "ID", "ID of the shard that serves the cluster")]),
         Command::new("unbind-cluster")
-            .about("Remove a cluster's binding to its shard, after the cluster has moved")
+            .about("Remove a cluster's binding to its shard, after the cluster is deleted")
             .arg(cluster()),
+        Command::new("move-cluster")
+            .about("Move a cluster and its machines to another shard, and wait until it reports there")
+            .after_help(
+                "The move goes on if this command is interrupted. Repeat the command to wait for it again.",
+            )
+            .args([
+                cluster(),
+                required("to", "ID", "ID of the shard that takes the cluster over"),
+                option("wait", "DURATION", "How long to wait for the move to finish")
+                    .default_value("5m")
+                    .value_parser(wait),
+            ]),
     ]
+}
+
+fn wait(text: &str) -> Result<Duration, &'static str> {
+    let wait = bigfleet_types::duration::parse(text).ok().filter(|wait| *wait <= Duration::from_hours(24));
+    wait.ok_or("write a duration of up to 24h, such as 90s or 10m")
 }
 
 /// Parses `SHARD=MACHINES`.
@@ -209,8 +223,12 @@ fn recovery() -> Vec<Command> {
             .subcommand_required(true)
             .subcommands([
                 Command::new("save")
-                    .about("Save the leader's state to a file")
-                    .arg(path("File to write the snapshot to")),
+                    .about("Save the leader's state, or that of a stopped replica, to a file")
+                    .args([
+                        path("File to write the snapshot to"),
+                        name("data-dir", "DIR", "Read a stopped replica's --data-dir instead of asking the leader, when the quorum is lost")
+                            .value_parser(value_parser!(PathBuf)),
+                    ]),
                 Command::new("verify").about("Check a backup without restoring it").arg(backup()),
                 Command::new("restore")
                     .about("Rebuild a stopped replica's data directory from a backup")
@@ -235,9 +253,9 @@ fn recovery() -> Vec<Command> {
         Command::new("accept-assignments")
             .about("After a restore, resolve the differences that `list-assignment-drift` shows")
             .args([
-                option("from", "SOURCE", "Whose domains and quotas to keep")
+                option("from", "SOURCE", "Whose domains and quotas to keep. `coordinator` undoes every change since the backup")
                     .value_parser(["coordinator", "shards"])
-                    .default_value("coordinator"),
+                    .default_value("shards"),
                 switch("force", "Do not wait for shards that have not reported. Stop them first"),
             ]),
     ]

@@ -6,7 +6,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{Coordinator, PAGE_ROWS, Purpose, SEE_SHARDS, admin};
-use crate::ctl::output::{List, or_dash};
+use super::moves::{self, DONE};
+use crate::ctl::output::{List, optional, or_dash};
 use crate::ctl::text;
 use crate::outcome::Outcome;
 
@@ -15,13 +16,15 @@ struct Row {
     cluster: String,
     shard: String,
     also_reported_by: Vec<String>,
+    /// `None` unless the cluster is being moved to `shard`.
+    move_step: Option<String>,
+    waiting_for: Option<String>,
 }
 
 pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) -> Outcome {
     let shard_id = coordinator.shard_filter(matches).await?;
-    let mut request =
-        ListClusterBindingsRequest { shard_id, page_size: PAGE_ROWS, page_token: String::new() };
-    let mut list = List::new(coordinator.context, ["CLUSTER", "SHARD", "ALSO_REPORTED_BY"]);
+    let mut request = ListClusterBindingsRequest { shard_id, page_size: PAGE_ROWS, ..Default::default() };
+    let mut list = List::new(coordinator.context, ["CLUSTER", "SHARD", "ALSO_REPORTED_BY", "MOVE"]);
     loop {
         let call = async |channel| admin(channel).list_cluster_bindings(request.clone()).await;
         let page = coordinator.call(Purpose::read("list clusters"), call).await?;
@@ -29,9 +32,13 @@ pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
             cluster: binding.cluster_id,
             shard: binding.shard_id,
             also_reported_by: binding.conflicting_shards,
+            move_step: Some(binding.move_step).filter(|step| !step.is_empty() && step != DONE),
+            waiting_for: Some(binding.waiting_for).filter(|shard| !shard.is_empty()),
         }));
         list.page(&rows, |row| {
-            [row.cluster.clone(), row.shard.clone(), or_dash(&row.also_reported_by.join(","))]
+            let old_shard = row.waiting_for.as_deref().unwrap_or_default();
+            let step = row.move_step.as_ref().map(|step| moves::describe(step, old_shard, &row.shard));
+            [row.cluster.clone(), row.shard.clone(), or_dash(&row.also_reported_by.join(",")), optional(step)]
         })?;
         request.page_token = page.next_page_token;
         if request.page_token.is_empty() {
@@ -42,7 +49,8 @@ pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
 
 pub(super) async fn bind(coordinator: &Coordinator<'_>, matches: &ArgMatches) -> Outcome {
     let (cluster, shard) = (text(matches, "cluster"), text(matches, "shard"));
-    let request = BindClusterRequest { cluster_id: cluster.clone(), shard_id: shard.clone() };
+    let request =
+        BindClusterRequest { cluster_id: cluster.clone(), shard_id: shard.clone(), move_cluster: false };
     let purpose = Purpose::write("bind the cluster").if_not_found(SEE_SHARDS);
     coordinator.call(purpose, async |channel| admin(channel).bind_cluster(request.clone()).await).await?;
     coordinator

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::client::{Coordinator, PAGE_ROWS, Purpose, SEE_SHARDS, admin};
 use super::domain_file;
+use crate::ctl::flags::is_wide;
 use crate::ctl::output::{notice, or_dash};
 use crate::ctl::{names, text};
 use crate::outcome::{Failure, Outcome};
@@ -63,7 +64,7 @@ pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
         [&row.key, &row.value, &row.shard, &row.state, &row.waiting_for.join(","), &row.reason]
             .map(|cell| or_dash(cell))
     };
-    if request.waiting_only || matches.get_flag("wide") {
+    if request.waiting_only || is_wide(matches) {
         return coordinator.print(headers, &rows, cells);
     }
     coordinator.print_first::<3, _, _>(headers, &rows, cells)?;

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{Coordinator, NOT_FOUND, Purpose, SEE_SHARDS, admin, fail};
+use crate::ctl::flags::is_wide;
 use crate::ctl::output::optional;
 use crate::ctl::text;
 use crate::outcome::{Failure, Outcome};
@@ -53,7 +54,7 @@ pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
             incoming.to_string(),
         ]
     };
-    if matches.get_flag("wide") {
+    if is_wide(matches) {
         coordinator.print(headers, &rows, cells)
     } else {
         coordinator.print_first::<4, _, _>(headers, &rows, cells)

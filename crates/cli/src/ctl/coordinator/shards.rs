@@ -12,6 +12,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::client::{CONFLICT, Coordinator, Purpose, SEE_SHARDS, admin, fail, seconds};
+use crate::ctl::flags::is_wide;
 use crate::ctl::output::{optional, or_dash};
 use crate::ctl::{names, text, time};
 use crate::outcome::Outcome;
@@ -78,7 +79,7 @@ pub(super) async fn list(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
             optional(row.reported_revision.map(is_applied)),
         ]
     };
-    if matches.get_flag("wide") {
+    if is_wide(matches) {
         coordinator.print(headers, &rows, cells)
     } else {
         coordinator.print_first::<4, _, _>(headers, &rows, cells)

@@ -47,7 +47,18 @@ fn summary(backup: &Backup, path: &Path) -> Value {
 }
 
 pub(super) async fn save(coordinator: &Coordinator<'_>, matches: &ArgMatches) -> Outcome {
-    let (target, purpose) = (path(matches, "path"), Purpose::read("save a snapshot"));
+    let target = path(matches, "path");
+    let backup = match matches.get_one::<PathBuf>("data-dir") {
+        Some(data_dir) => Backup::from_data_dir(data_dir).map_err(failure)?,
+        None => download(coordinator).await?,
+    };
+    backup.save(target).map_err(failure)?;
+    coordinator
+        .done(format!("saved {} to {}", position(&backup), target.display()), &summary(&backup, target))
+}
+
+async fn download(coordinator: &Coordinator<'_>) -> Result<Backup, Failure> {
+    let purpose = Purpose::read("save a snapshot");
     // `--timeout` limits the search for the leader, but not the snapshot.
     coordinator
         .call(purpose, async |channel| service(channel).list_quotas(ListQuotasRequest {}).await)
@@ -62,10 +73,7 @@ pub(super) async fn save(coordinator: &Coordinator<'_>, matches: &ArgMatches) ->
             &format!("cannot save a snapshot of {address}: {problem}; nothing was written, try again"),
         )
     })?;
-    let backup = Backup::from_parts(&meta, state).map_err(failure)?;
-    backup.save(target).map_err(failure)?;
-    coordinator
-        .done(format!("saved {} to {}", position(&backup), target.display()), &summary(&backup, target))
+    Backup::from_parts(&meta, state).map_err(failure)
 }
 
 /// Receives a snapshot, and returns its metadata and its state.

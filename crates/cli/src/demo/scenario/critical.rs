@@ -31,8 +31,7 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
 
     let offered = director.list().await?;
     let level = critical.level(Tier::Critical) + BOUGHT;
-    director.say(format!("{CRITICAL} asks for {BOUGHT} levels more: critical {level}"));
-    critical.set_level(Tier::Critical, level)?;
+    director.scale(critical, Tier::Critical, level)?;
     director.rest().await?;
     let before = director.list().await?;
 
@@ -41,12 +40,11 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     let calm = [production, critical].map(disrupted);
     let evicted = batch.memory().view().disruptions.evicted;
     let level = level + TAKEN;
-    director.say(format!("{CRITICAL} asks for {TAKEN} levels more: critical {level}"));
-    critical.set_level(Tier::Critical, level)?;
+    director.scale(critical, Tier::Critical, level)?;
     let served =
         || critical.is_content(&critical.memory().view()) && world.count(MachineState::is_transitional) == 0;
     let have = || format!("{CRITICAL} has {} nodes", critical.memory().view().nodes.len());
-    director.wait("every critical pod runs", || served().then_some(()), have).await?;
+    director.wait("every pod of payments/checkout runs", || served().then_some(()), have).await?;
     let after = director.list().await?;
 
     let audit = world.audit()?;
@@ -63,7 +61,7 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     Ok(vec![
         bought_on_demand(&offered, &before)?,
         Claim::new(
-            "6 machines go from batch in cluster-b over Idle to cluster-c, by the provider's List and the audit log",
+            "6 machines go from data/etl in cluster-b over Idle to cluster-c, by the provider's List and the audit log",
             given.len() == taken && told == taken,
             format!("{} by the List, {told} by the log: {}", given.len(), given.join(", ")),
         ),
@@ -73,17 +71,17 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
             format!("{} Preempts with a grace of {graces:?} s", preempts.len()),
         ),
         Claim::new(
-            "the pods that make room are those of batch, and no more than fit on 6 machines",
+            "the pods that make room are those of data/etl, and no more than fit on 6 machines",
             usize::try_from(evicted)? == pods && waiting == pods && undisturbed,
             format!("{evicted} evicted, {waiting} wait; others undisturbed: {undisturbed}"),
         ),
         Claim::new(
-            "every pod of production and every critical pod runs",
+            "every pod of shop/storefront and payments/checkout runs",
             served() && production.is_content(&production.memory().view()),
             super::super::observe::pods(world),
         ),
         Claim::same_dollars(
-            "dollars an hour do not change when batch gives way",
+            "dollars an hour do not change when data/etl gives way",
             ("before", declared(&before)),
             ("after", declared(&after)),
         ),
@@ -97,11 +95,7 @@ async fn set_the_stage(
     batch: &Cluster,
     critical: &Cluster,
 ) -> anyhow::Result<()> {
-    director.rest().await?;
-    director.insist_on_owned_machines()?;
-    if batch.level(Tier::Production) + critical.level(Tier::Production) > 0 {
-        anyhow::bail!("scenario critical: production runs outside {PRODUCTION}; press 0 to reset demand");
-    }
+    director.start_on_owned_machines().await?;
     // Replace the batch pods of these clusters, on the same machines.
     become_one_tier(director, production, Tier::Production).await?;
     become_one_tier(director, critical, Tier::Critical).await?;
@@ -110,27 +104,22 @@ async fn set_the_stage(
     let level = batch.level(Tier::Batch) + u32::try_from(idle)?;
     if !(TAKEN..=MOST_LEVELS).contains(&level) {
         anyhow::bail!(
-            "scenario critical: {BATCH} would run {level} levels of batch; give sizes for {TAKEN} to {MOST_LEVELS}"
+            "scenario critical: {BATCH} would have {level} nodes; give sizes for {TAKEN} to {MOST_LEVELS}"
         );
     }
-    director.say(format!("{BATCH} takes the {idle} Idle machines: batch {level}"));
-    batch.set_level(Tier::Batch, level)?;
+    director.say(format!("{BATCH} takes the {idle} Idle machines"));
+    director.scale(batch, Tier::Batch, level)?;
     director.rest().await
 }
 
 /// Converts the cluster's batch demand to the same number of levels of `tier`.
 async fn become_one_tier(director: &Director<'_>, cluster: &Cluster, tier: Tier) -> anyhow::Result<()> {
     let level = cluster.level(tier) + cluster.level(Tier::Batch);
-    if level > MOST_LEVELS {
-        anyhow::bail!("scenario critical: {} cannot run {level} levels of {tier}", cluster.name());
-    }
-    director.say(format!("{}: what was batch becomes {tier} {level}", cluster.name()));
-    cluster.set_level(Tier::Batch, 0)?;
+    director.scale(cluster, Tier::Batch, 0)?;
     // Wait for the old pods to go first. A brief increase in total demand would acquire more machines.
-    let gone = || cluster.memory().view().pods.iter().all(|pod| pod.deployment != Tier::Batch.name());
-    director.wait("its batch pods are gone", || gone().then_some(()), String::new).await?;
-    cluster.set_level(tier, level)?;
-    Ok(())
+    let gone = || cluster.phases(&cluster.memory().view(), Tier::Batch).next().is_none();
+    director.until("its batch pods are gone", gone).await?;
+    director.scale(cluster, tier, level)
 }
 
 /// The number of pods that were evicted, deleted or lost with their node.
@@ -159,7 +148,7 @@ fn bought_on_demand(offered: &[Machine], now: &[Machine]) -> anyhow::Result<Clai
         |price: Option<f64>| price.map_or("nothing offered".to_owned(), |price| format!("${price:.2}"));
     let kinds: Vec<_> = bought.iter().map(|(kind, n)| format!("{n} {kind}")).collect();
     Ok(Claim::new(
-        "critical demand is bought on demand, although spot is offered for less",
+        "machines for payments/checkout are bought on demand, although spot is offered for less",
         cheaper && bought == BTreeMap::from([(CapacityType::OnDemand, BOUGHT)]),
         format!("bought {}; spot {}, on demand {}", kinds.join(", "), price(spot), price(on_demand)),
     ))

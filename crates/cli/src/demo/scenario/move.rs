@@ -20,8 +20,7 @@ const TO: &str = "cluster-b";
 pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> {
     let world = director.world;
     let (from, to) = (world.cluster(FROM)?, world.cluster(TO)?);
-    director.rest().await?;
-    director.insist_on_owned_machines()?;
+    director.start_on_owned_machines().await?;
 
     // Use up the Idle machines first. All machines have the same size, so any of them would serve the other
     // cluster.
@@ -35,19 +34,17 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     let full = from.level(Tier::Production) + u32::try_from(idle)?;
     if full < FALL {
         anyhow::bail!(
-            "scenario move: {FROM} runs {full} levels of production, and {FALL} must be removed; give larger sizes"
+            "scenario move: {FROM} has {full} nodes for production, and {FALL} must be removed; give larger sizes"
         );
     }
-    director.say(format!("{FROM} takes the {idle} Idle machines: production {full}"));
-    from.set_level(Tier::Production, full)?;
+    director.say(format!("{FROM} takes the {idle} Idle machines"));
+    director.scale(from, Tier::Production, full)?;
     director.rest().await?;
     let before = director.list().await?;
     let creates = world.control().total_calls(Method::Create);
 
-    director.say(format!(
-        "{FROM}'s demand falls by {FALL} levels; reclaims wait for --reclaim-after and the cap"
-    ));
-    from.set_level(Tier::Production, full - FALL)?;
+    director.say(format!("{FROM} needs {FALL} nodes fewer, and is consolidated after --reclaim-after"));
+    director.scale(from, Tier::Production, full - FALL)?;
     let givers = bound_to(&before, FROM);
     let returned = || {
         let machines = world.control().machines();
@@ -71,8 +68,8 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     let between = director.list().await?;
 
     let wanted = to.level(Tier::Batch) + TRAVELLERS;
-    director.say(format!("{TO} asks for {TRAVELLERS} levels more: batch {wanted}"));
-    to.set_level(Tier::Batch, wanted)?;
+    director.say(format!("{TO} needs {TRAVELLERS} nodes more"));
+    director.scale(to, Tier::Batch, wanted)?;
     let content = || to.is_content(&to.memory().view()).then_some(());
     let have = || format!("{TO} has {} nodes", to.memory().view().nodes.len());
     director.wait(&format!("every pod of {TO} runs"), content, have).await?;

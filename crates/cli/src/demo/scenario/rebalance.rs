@@ -35,8 +35,8 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     let is_free = |m: &&Machine| m.zone == OWN_ZONE && state(m) == Some(MachineState::Idle);
     let cluster = world.cluster(CLUSTER)?;
     let wanted = cluster.level(Tier::Batch) + u32::try_from(before.iter().filter(is_free).count())? + SHORT;
-    director.say(format!("{CLUSTER} asks for {SHORT} machines more than {borrower} has: batch {wanted}"));
-    cluster.set_level(Tier::Batch, wanted)?;
+    director.say(format!("{CLUSTER} needs {SHORT} machines more than {borrower} has"));
+    director.scale(cluster, Tier::Batch, wanted)?;
 
     let offer = format!("{lender} has set machines aside");
     let transfer = wait_for_transfer(director, coordinators, &offer, |state| state != "planned").await?;

@@ -21,19 +21,14 @@ pub(super) async fn play(director: &Director<'_>) -> anyhow::Result<Vec<Claim>> 
     let wanted: u32 = world.clusters().iter().flat_map(Cluster::demand).map(|(_, level)| level).sum();
     let target = u32::try_from(owned + spot + BEYOND)?;
     director.say(format!(
-        "{owned} machines are owned and {spot} spot slots offered; demand rises from {wanted} to {target} levels"
+        "{owned} machines are owned and {spot} spot slots offered; the pods grow from {wanted} to {target} nodes' worth"
     ));
     raise(director, target.saturating_sub(wanted))?;
     director.rest().await?;
 
-    // The shard's gauges reflect its last cycle, so they can lag by up to --cycle-interval.
     let list = director.list().await?;
     let listed = declared(&list);
-    let mut told = world.dollars_told_by_shard().await?;
-    while (told - listed).abs() >= super::CENT_FRACTION && director.began.elapsed() < director.limit {
-        tokio::time::sleep(super::LOOK_EVERY).await;
-        told = world.dollars_told_by_shard().await?;
-    }
+    let told = director.dollars_told_by_shard(listed).await?;
 
     let bought = |kind| of_type(&list, kind).filter(|m| exists(m)).count();
     let (on_demand, spot) = (bought(CapacityType::OnDemand), bought(CapacityType::Spot));
@@ -71,15 +66,14 @@ fn raise(director: &Director<'_>, by: u32) -> anyhow::Result<()> {
         match least.and_then(|key| levels.get_mut(&key)) {
             Some(level) if *level < MOST_LEVELS => *level += 1,
             _ => anyhow::bail!(
-                "scenario saturate: {by} levels more do not fit into the clusters; give smaller sizes"
+                "scenario saturate: pods for {by} more nodes do not fit into the clusters; give smaller sizes"
             ),
         }
     }
     for ((at, tier), level) in levels {
         let cluster = &world.clusters()[at];
         if cluster.level(tier) != level {
-            director.say(format!("{} wants {tier} {level}", cluster.name()));
-            cluster.set_level(tier, level)?;
+            director.scale(cluster, tier, level)?;
         }
     }
     Ok(())

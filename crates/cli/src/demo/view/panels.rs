@@ -1,8 +1,8 @@
-//! The panels below the tables: actions, unmet Needs, messages, and the note on what is simulated.
+//! The panels below the tables: actions, pods that get no node, messages, and the note on what is simulated.
 
 use ratatui::Frame;
-use ratatui::layout::Rect;
-use ratatui::style::{Color, Style};
+use ratatui::layout::{Constraint, Layout, Rect};
+use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Paragraph, Wrap};
 
@@ -28,7 +28,7 @@ fn action_line(action: &ActionLine) -> Line<'_> {
 }
 
 fn unmet_line(line: &UnmetLine) -> Line<'_> {
-    let whose = format!("{} (priority {}) lacks {}: ", line.cluster, line.priority, line.missing);
+    let whose = format!("{} in {} gets no node: ", line.deployment, line.cluster);
     Line::from(vec![Span::styled(whose, Style::new().fg(Color::Yellow)), Span::raw(line.why.as_str())])
 }
 
@@ -36,37 +36,36 @@ fn unmet_line(line: &UnmetLine) -> Line<'_> {
 /// and the note on what is simulated.
 pub(super) fn latest(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let event = picture.unmet.first().map(unmet_line).or_else(|| picture.actions.last().map(action_line));
-    let room = usize::from(area.height.saturating_sub(2));
-    let mut lines = vec![event.unwrap_or_default()];
-    lines.extend(
-        picture.story[picture.story.len().saturating_sub(room)..]
-            .iter()
-            .map(|line| Line::from(line.as_str())),
-    );
-    lines.resize(room + 1, Line::default());
-    lines.push(Line::styled(
-        "Simulated: the cloud, its prices and the clusters. No saving is measured.",
-        Color::DarkGray,
-    ));
-    frame.render_widget(Paragraph::new(lines), area);
+    let [first, told, note] =
+        Layout::vertical([Constraint::Length(1), Constraint::Fill(1), Constraint::Length(1)]).areas(area);
+    frame.render_widget(event.unwrap_or_default(), first);
+    frame.render_widget(messages(picture), told);
+    let simulated = "Simulated: the cloud, its prices and the clusters. The decisions are real.";
+    frame.render_widget(Line::styled(simulated, Color::DarkGray), note);
 }
 
-/// Draws the unmet Needs.
+/// The latest messages, newest first.
+fn messages(picture: &Picture) -> Paragraph<'_> {
+    let lines = picture.story.iter().rev().enumerate().map(|(age, line)| {
+        let text = line.strip_prefix("scenario day: ").unwrap_or(line);
+        Line::styled(text, if age == 0 { Modifier::BOLD } else { Modifier::DIM })
+    });
+    Paragraph::new(Vec::from_iter(lines)).wrap(Wrap { trim: true })
+}
+
+/// Draws the Deployments whose pods get no node.
 pub(super) fn unmet(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     let mut lines = Vec::from_iter(picture.unmet.iter().map(unmet_line));
     if lines.is_empty() {
-        let text = if picture.cycle.is_some() { "none: every Need is satisfied" } else { "not known" };
+        let text = if picture.cycle.is_some() { "none" } else { "not known" };
         lines.push(Line::styled(text, Style::new().fg(Color::DarkGray)));
     }
-    frame.render_widget(Paragraph::new(lines).block(framed("Shortfalls")), area);
+    frame.render_widget(Paragraph::new(lines).block(framed("Pods that get no node")), area);
 }
 
-/// Draws the latest messages, newest at the bottom.
+/// Draws the latest messages.
 pub(super) fn story(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
-    let room = usize::from(area.height.saturating_sub(2));
-    let newest = picture.story.len().saturating_sub(room);
-    let lines: Vec<_> = picture.story[newest..].iter().map(|line| Line::from(line.as_str())).collect();
-    frame.render_widget(Paragraph::new(lines).block(framed("What happens")), area);
+    frame.render_widget(messages(picture).block(framed("What happens, newest first")), area);
 }
 
 /// Draws the note on what is simulated.

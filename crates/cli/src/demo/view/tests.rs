@@ -2,33 +2,36 @@
 
 use std::time::Duration;
 
+use bigfleet_types::CapacityType;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 
 use super::*;
-use crate::demo::cluster::Tier;
-use crate::demo::picture::{ActionLine, ClassLine, ClusterLine, UnmetLine};
+use crate::demo::picture::{ActionLine, ClassLine, ClusterLine, DeploymentLine, NodeLine, UnmetLine};
 
 fn picture() -> Picture {
+    let deployment = |name, running, pending| DeploymentLine {
+        name,
+        priority: 100,
+        wanted: running + pending,
+        running,
+        pending,
+    };
+    let node = |pods| NodeLine { pods, capacity_type: CapacityType::Spot, ..NodeLine::default() };
     Picture {
         uptime: Duration::from_secs(12),
         first_bound: Some(Duration::from_millis(1234)),
         clusters: vec![
             ClusterLine {
                 name: "cluster-a".to_owned(),
-                demand: vec![(Tier::Batch, 6), (Tier::Production, 16)],
-                wanted: 154,
-                running: 147,
-                pending: 7,
-                nodes: 21,
+                deployments: vec![deployment("ci/runners", 42, 0), deployment("shop/storefront", 147, 7)],
+                nodes: [7, 3, 0].map(node).into(),
                 evicted: 3,
                 lost: 7,
             },
             ClusterLine {
                 name: "cluster-b".to_owned(),
-                demand: vec![(Tier::Batch, 6), (Tier::Production, 0), (Tier::Critical, 3)],
-                wanted: 42,
-                running: 42,
+                deployments: vec![deployment("payments/checkout", 21, 0); 3],
                 ..ClusterLine::default()
             },
         ],
@@ -47,6 +50,7 @@ fn picture() -> Picture {
             },
         ],
         dollars_per_hour: 4.92,
+        peak_dollars_per_hour: 6.0,
         actions: vec![
             ActionLine {
                 clock: "01:02:03".to_owned(),
@@ -63,8 +67,7 @@ fn picture() -> Picture {
         ],
         unmet: vec![UnmetLine {
             cluster: "cluster-c".to_owned(),
-            priority: 100,
-            missing: "cpu 7".to_owned(),
+            deployment: "data/etl",
             why: "others go first".to_owned(),
         }],
         cycle: Some(45),
@@ -87,24 +90,24 @@ fn everything_of_a_picture_is_on_the_screen() {
     let screen = drawn(&picture(), Choice { row: 1, overlay: Overlay::None }, (140, 40));
     for text in [
         "$4.92 an hour",
-        "cycle 45",
-        "first machine bound after 1.2 s",
+        "saving $1.08 against the peak",
+        "first node after 1.2 s",
         "PAUSED",
         "PROVIDER BROKEN",
         "cluster-a",
-        "> production",
-        "critical    3",
-        "147/154",
-        "3, 7 lost",
+        "> shop/storefront",
+        "payments/checkout",
+        "147/154  7",
+        "cluster-a  3     3        ▇▃_ 7 pods lost their node",
         "onprem       bare-metal 0.00",
         "gcp-spot",
         "0.10",
         "Bootstrap onprem-3 for cluster-a ok a Need lacks it",
         "Reclaim onprem-9 from cluster-b drain_error excess",
-        "cluster-c (priority 100) lacks cpu 7",
+        "data/etl in cluster-c gets no node: others go first",
         "scenario move: waiting",
         "What is simulated",
-        "No saving is measured",
+        "They do not predict your own saving",
         "q quit",
     ] {
         assert!(screen.contains(text), "{text:?} is not in\n{screen}");
@@ -127,7 +130,7 @@ fn an_unresponsive_shard_is_shown() {
     let screen = drawn(&silent, Choice::default(), (140, 40));
     assert!(screen.contains("the shard does not answer") && screen.contains("not known"), "{screen}");
     let content = Picture { unmet: Vec::new(), ..picture() };
-    assert!(drawn(&content, Choice::default(), (140, 40)).contains("every Need is satisfied"));
+    assert!(drawn(&content, Choice::default(), (140, 40)).contains("│none "));
 }
 
 #[test]
@@ -147,9 +150,9 @@ fn the_whole_demo_fits_80_columns_and_24_rows() {
     picture.clusters.push(ClusterLine { name: "cluster-c".to_owned(), ..picture.clusters[0].clone() });
     picture.classes = picture.classes.iter().cycle().take(6).cloned().collect();
     let screen = drawn(&picture, Choice { row: 6, overlay: Overlay::None }, (80, 24));
-    let tables = ["> production", "147/154", "gcp-spot", "fail", "all  "];
+    let tables = ["> shop/storefront", "147/154", "cordoned", "▇▃_", "78 in use, 9 joining", "30 to buy"];
     let rest =
-        ["PROVIDER BROKEN", "lacks cpu 7", "scenario move: waiting", "No saving is measured.", "q quit"];
+        ["PROVIDER BROKEN", "gets no node", "scenario move: waiting", "Simulated: the cloud", "q quit"];
     for text in tables.into_iter().chain(rest).chain(picture.notices.iter().map(String::as_str)) {
         assert!(screen.contains(text), "{text:?} is not in\n{screen}");
     }

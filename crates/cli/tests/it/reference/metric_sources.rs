@@ -9,8 +9,9 @@ pub(super) const POD_CONTROLLER: &str = "bigfleet_unschedulable_pod_controller_"
 pub(super) const PROVIDER: &str = "bigfleet_fakecloud_";
 
 /// Where metrics are registered, and the prefix that is added to names that lack `bigfleet_`.
-const SOURCES: [(&str, &str); 10] = [
+const SOURCES: [(&str, &str); 11] = [
     ("crates/net/src", ""),
+    ("crates/cli/src/command/shard", "bigfleet_shard_"),
     ("crates/shard/src", "bigfleet_shard_"),
     ("crates/coordinator-client/src", "bigfleet_shard_coordinator_"),
     ("crates/coordinator/src", "bigfleet_coordinator_"),
@@ -26,12 +27,14 @@ const CLIENT: &str = "crates/kubernetes/src/client.rs";
 
 /// The functions that register a metric, with its type and whether it has labels. With `None`, these come
 /// from a scrape.
-const FUNCTIONS: [(&str, Option<(&str, bool)>); 11] = [
+const FUNCTIONS: [(&str, Option<(&str, bool)>); 13] = [
     ("counter", Some(("counter", false))),
     ("counters", Some(("counter", true))),
     ("family", Some(("counter", true))),
     ("gauge", Some(("gauge", false))),
     ("gauges", Some(("gauge", true))),
+    ("float", Some(("gauge", false))),
+    ("float_owned", Some(("gauge", true))),
     ("seconds", Some(("gauge", false))),
     ("histogram", Some(("histogram", false))),
     ("histograms", Some(("histogram", true))),

@@ -46,13 +46,18 @@ const LABELS: &[(&str, &[&str])] = &[
     ("operator_pod_events", &["outcome"]),
     ("operator_rollup_phase_duration_seconds", &["phase"]),
     ("operator_upcoming_node_writes", &["op", "outcome"]),
+    ("shard_cluster_dollars_per_hour", &["cluster"]),
     ("shard_deficit", &["resource"]),
     ("shard_expected_interruption_dollars_per_hour", &["capacity_type"]),
+    ("shard_namespace_dollars_per_hour", &["cluster", "namespace"]),
     ("shard_quota_limit", &["provider", "region"]),
     ("shard_quota_used", &["provider", "region"]),
     ("shard_rollup_age_seconds", &["cluster"]),
     ("shard_rollup_quarantined", &["cluster"]),
     ("shard_rollups_rejected", &["cluster"]),
+    ("shard_unreported_pods", &["cluster"]),
+    ("shard_unused_dollars_per_hour", &["cluster"]),
+    ("shard_workload_dollars_per_hour", &["cluster", "namespace", "kind", "workload"]),
 ];
 
 pub(super) fn page() -> String {

@@ -76,7 +76,9 @@ fn every_method_admits_exactly_its_roles_on_the_leader_and_on_a_follower() {
     for service in schema.file.iter().flat_map(|file| &file.service) {
         let servers = match service.name() {
             "CapacityProvider" => vec![(fleet.provider_addr, &Expect::Host)],
-            name if name.starts_with("Shard") => vec![(fleet.shard_addr, &shard)],
+            name if name.starts_with("Shard") || name == "WorkloadInspect" => {
+                vec![(fleet.shard_addr, &shard)]
+            }
             _ => replicas.map(|ordinal| (fleet.coordinators.address(ordinal), &replica)).into(),
         };
         for (method, server) in

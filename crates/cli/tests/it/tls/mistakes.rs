@@ -72,7 +72,9 @@ fn doctor_names_each_seeded_fault() {
     fleet.coordinators.leader();
     eventually("the first List", || (get(fleet.shard_metrics, "/readyz").0 == 200).then_some(()));
     let healthy = fleet.ctl(0, "readonly", &["doctor", &coordinator, &provider, "--no-headers"]);
-    assert!(healthy.lines().count() > 12 && healthy.lines().all(|line| line.starts_with("OK")), "{healthy}");
+    let (passed, others): (Vec<_>, Vec<_>) = healthy.lines().partition(|line| line.starts_with("OK"));
+    assert!(passed.len() > 12 && others.len() == 1, "{healthy}");
+    assert_says(others[0], &["WARN", "no limit"]);
 
     assert_says(&fleet.ctl(1, "east", &["doctor"]), &["FAIL", "role readonly or admin", "cluster/east"]);
     let wrong_server = format!("--shard={}", fleet.provider_addr);

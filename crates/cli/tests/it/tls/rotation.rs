@@ -90,6 +90,15 @@ fn the_authority_and_all_certificates_are_replaced_without_a_failed_call() {
 }
 
 #[test]
+fn a_file_that_has_grown_past_its_limit_leaves_the_previous_ones_in_use() {
+    let fleet = Fleet::start(1);
+    reload(&fleet, "failed", || {
+        std::fs::File::create(fleet.certs.dir().join("denied")).unwrap().set_len(3 << 30).unwrap();
+    });
+    fleet.settle(&fleet.operator("east"), 2);
+}
+
+#[test]
 fn a_denied_cluster_loses_its_open_session() {
     let fleet = Fleet::start(1);
     let operator = fleet.operator("east");

@@ -1,0 +1,284 @@
+//! Two processes of one shard, a provider and a coordinator, with clusters whose every pod needs one machine.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bigfleet_net::clock::SystemClock;
+use bigfleet_operator::memory::{self, Deployment, MemoryCluster, PodPhase, PodSpec};
+use bigfleet_operator::template::Template;
+use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
+use bigfleet_operator::{placement, service};
+use bigfleet_proto::v1alpha1::{Machine, MachineState};
+use bigfleet_types::ClusterId;
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+use tokio::runtime::Runtime;
+use tokio_util::sync::CancellationToken;
+
+use super::leases::Leases;
+use crate::clusters::{Cluster, start_hosts};
+use crate::peers::machines;
+use crate::process::{PATIENCE, Program, eventually, lasting_port};
+use crate::quorum::Quorum;
+
+pub(super) const DEFAULT_LEASE: Duration = Duration::from_secs(15);
+/// Short, but long enough for a renewal on an overloaded machine.
+pub(super) const LEASE: Duration = Duration::from_secs(5);
+/// The clusters' indexes. Their pods' priorities rise in this order.
+pub(super) const LOW: usize = 0;
+pub(super) const HIGH: usize = 2;
+
+pub(super) struct Fleet {
+    /// Each is `None` until it is started.
+    shards: [Option<Program>; 2],
+    pub(super) addresses: [SocketAddr; 2],
+    pub(super) coordinator: Quorum,
+    _provider: Program,
+    pub(super) provider_addr: SocketAddr,
+    pub(super) leases: Leases,
+    lease: Duration,
+    pub(super) clusters: Vec<Cluster>,
+    pods: [u32; 3],
+    stop: CancellationToken,
+    pub(super) runtime: Runtime,
+    folder: TempDir,
+}
+
+impl Fleet {
+    /// Makes process 0 active and process 1 its standby. The shard owns zone a; zone b has cheaper slots.
+    pub(super) fn start(lease: Duration, slots: u64, create_latency: &str) -> Self {
+        let (folder, runtime, stop) =
+            (tempfile::tempdir().unwrap(), Runtime::new().unwrap(), CancellationToken::new());
+        let addresses = [(); 2].map(|()| SocketAddr::from(([127, 0, 0, 1], lasting_port())));
+        let inside = runtime.enter();
+        let clusters = [("low", 100), ("middle", 1_000), ("high", 1_000_000)].map(|(name, priority)| {
+            let (id, clock) = (ClusterId::trusted(name), Arc::new(SystemClock::start()));
+            let memory = MemoryCluster::start(id, memory::Config::default(), clock, stop.clone());
+            let pod = PodSpec {
+                requests: BTreeMap::from([("cpu".into(), "4".into())]),
+                priority,
+                ..PodSpec::default()
+            };
+            let (namespace, name) = ("default".into(), "web".into());
+            memory
+                .apply_deployment(Deployment { namespace, name, replicas: 0, pod, daemon_set: false })
+                .unwrap();
+            Cluster { operator: operate(&memory, addresses, lease, &stop), memory }
+        });
+        drop(inside);
+        let class = |zone, count, price| {
+            format!(
+                "- {{name: {zone}, count: {count}, idle: false, instance_type: large, zones: [{zone}], \
+                 capacity_type: on-demand, price_per_hour: {price}, resources: {{cpu: '4'}}}}\n"
+            )
+        };
+        let catalogue = folder.path().join("catalogue.yaml");
+        std::fs::write(&catalogue, class("a", slots, 2) + &class("b", 5, 1)).unwrap();
+        let boot = runtime.block_on(start_hosts(folder.path(), &clusters, 1, &stop));
+        let (catalogue, latency) =
+            (format!("--archetypes={}", catalogue.display()), format!("--create-latency={create_latency}"));
+        let args = [
+            "provider",
+            "fakecloud",
+            "--addr=127.0.0.1:0",
+            "--metrics-addr=0",
+            &catalogue,
+            &latency,
+            "--boot-command",
+            &boot,
+        ];
+        let mut provider = Program::start(&args, &folder.path().join("provider.log"));
+        let mut fleet = Self {
+            shards: [None, None],
+            addresses,
+            coordinator: Quorum::new(folder.path(), 1, &[]),
+            provider_addr: provider.ready("provider"),
+            _provider: provider,
+            leases: Leases::start(&folder.path().join("kubeconfig")),
+            lease,
+            clusters: clusters.into(),
+            pods: [0; 3],
+            stop,
+            runtime,
+            folder,
+        };
+        fleet.write_policy("defaults: {limits: {machines: 100000}}");
+        fleet.coordinator.start_all();
+        fleet.start_shard(0).ready("shard");
+        eventually("the first report", || fleet.coordinator.json("list-shards").get(0).cloned());
+        fleet.coordinator.ctl(0, "assign-domain --key topology.kubernetes.io/zone --value a --shard shard-0");
+        fleet.until("the shard has stored its domain", |fleet, _| {
+            fleet.read(0, "data/assignments.json").contains("zone")
+        });
+        fleet.start_shard(1).ready("standby");
+        fleet
+    }
+
+    pub(super) fn write_policy(&self, rules: &str) {
+        std::fs::write(
+            self.folder.path().join("policy.yaml"),
+            format!("format: bigfleet.policy/v1\n{rules}\n"),
+        )
+        .unwrap();
+    }
+
+    /// A file of a process. Its data directory is `data`.
+    pub(super) fn path(&self, process: usize, name: &str) -> PathBuf {
+        self.folder.path().join(process.to_string()).join(name)
+    }
+
+    pub(super) fn read(&self, process: usize, name: &str) -> String {
+        std::fs::read_to_string(self.path(process, name)).unwrap_or_default()
+    }
+
+    pub(super) fn start_shard(&mut self, process: usize) -> &mut Program {
+        let dir = self.path(process, "");
+        std::fs::create_dir_all(&dir).unwrap();
+        let line = format!(
+            "shard --leader-elect --leader-elect-lease-duration={}s --kubeconfig={2}/../kubeconfig --listen={} \
+             --metrics-addr=127.0.0.1:0 --data-dir={2}/data --audit-log={2}/audit --provider-addr={3} \
+             --coordinator-addr={4} --coordinator-heartbeat-interval=1s --require-assignment --cycle-interval=1s \
+             --reclaim-after=1s --reclaim-cap-fraction=0 --policy-file={2}/../policy.yaml",
+            self.lease.as_secs(),
+            self.addresses[process],
+            dir.display(),
+            self.provider_addr,
+            self.coordinator.addresses(),
+        );
+        // The shell writes the process id for `signal`.
+        let pid = dir.join("pid").display().to_string();
+        let shell = ["-c", r#"echo $$ > "$0"; exec "$@""#, &pid, env!("CARGO_BIN_EXE_bigfleet")];
+        let args = Vec::from_iter(shell.into_iter().chain(line.split(' ')));
+        self.shards[process].insert(Program::start_as(Path::new("sh"), &args, &dir.join("log")))
+    }
+
+    pub(super) fn shard(&mut self, process: usize) -> &mut Program {
+        self.shards[process].as_mut().unwrap()
+    }
+
+    pub(super) fn signal(&mut self, process: usize, signal: Signal) {
+        assert!(self.shard(process).runs(), "process {process} has ended: {}", self.story());
+        let pid = self.read(process, "pid").trim().parse().unwrap();
+        kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
+    }
+
+    /// The process that the Lease names.
+    pub(super) fn holder(&self) -> Option<usize> {
+        let identity = self.leases.holder();
+        self.addresses.iter().position(|address| identity.starts_with(&format!("{address}_")))
+    }
+
+    /// Replaces a cluster's operator with one that has these addresses.
+    pub(super) fn restart_operator(&mut self, cluster: usize, addresses: [SocketAddr; 2]) {
+        let _inside = self.runtime.enter();
+        let cluster = &mut self.clusters[cluster];
+        cluster.operator = operate(&cluster.memory, addresses, self.lease, &self.stop);
+    }
+
+    pub(super) fn add_pods(&mut self, cluster: usize, pods: u32) {
+        self.pods[cluster] += pods;
+        self.clusters[cluster].memory.scale("web", self.pods[cluster]).unwrap();
+    }
+
+    /// The machines that were bought. Fails the test if the fleet has done any harm.
+    pub(super) fn bought(&self) -> Vec<Machine> {
+        let mut bought = self.runtime.block_on(machines(self.provider_addr)).expect("the provider answers");
+        bought.retain(|machine| machine.state() != MachineState::Speculative);
+        let pods: u32 = self.pods.iter().sum();
+        assert!(bought.len() <= pods as usize, "{} machines for {pods} pods: {}", bought.len(), self.story());
+        for machine in &bought {
+            let is_lost = matches!(
+                machine.state(),
+                MachineState::Draining | MachineState::Deleting | MachineState::Failed
+            );
+            assert!(!is_lost && machine.zone == "a", "{machine:?}: {}", self.story());
+        }
+        assert!(
+            self.clusters.iter().all(|cluster| cluster.memory.evictions().is_empty()),
+            "{}",
+            self.story()
+        );
+        bought
+    }
+
+    /// Polls [`Self::bought`] until `holds` is true.
+    pub(super) fn until(&mut self, what: &str, mut holds: impl FnMut(&mut Self, &[Machine]) -> bool) {
+        let deadline = Instant::now() + 2 * PATIENCE;
+        loop {
+            let bought = self.bought();
+            if holds(self, &bought) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "never came: {what}: {}", self.story());
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    pub(super) fn watch_for(&mut self, duration: Duration) {
+        let start = Instant::now();
+        self.until("the end of a pause", |_, _| start.elapsed() >= duration);
+    }
+
+    /// Waits until every pod runs, and checks that neither process has ever tried to take a machine away.
+    pub(super) fn settle(&mut self) {
+        self.until("a machine for every pod", |fleet, bought| {
+            let running =
+                fleet.clusters.iter().map(|cluster| cluster.memory.view().pods_in(PodPhase::Running));
+            let pods = fleet.pods.iter().sum::<u32>() as usize;
+            count(bought, MachineState::Configured) == pods && running.sum::<usize>() == pods
+        });
+        self.assert_no_drains();
+    }
+
+    pub(super) fn assert_no_drains(&self) {
+        let audit = self.read(0, "audit") + &self.read(1, "audit");
+        assert!(audit.contains(r#""Provision""#), "{audit}");
+        let drain = audit.lines().find(|line| line.contains(r#""Preempt""#) || line.contains(r#""Reclaim""#));
+        assert_eq!(drain, None, "{}", self.story());
+    }
+
+    fn story(&self) -> String {
+        let tail = |process| {
+            let log = self.read(process, "log");
+            let lines: Vec<&str> = log.lines().collect();
+            format!("\n--- process {process}\n{}", lines[lines.len().saturating_sub(40)..].join("\n"))
+        };
+        tail(0) + &tail(1)
+    }
+}
+
+pub(super) fn count(machines: &[Machine], state: MachineState) -> usize {
+    machines.iter().filter(|machine| machine.state() == state).count()
+}
+
+/// Starts an operator with both addresses. A shorter lease shortens its default timers in proportion.
+fn operate(
+    memory: &MemoryCluster,
+    [a, b]: [SocketAddr; 2],
+    lease: Duration,
+    stop: &CancellationToken,
+) -> service::Handle {
+    let (id, clock) = (memory.id().clone(), Arc::new(SystemClock::start()));
+    let template = Template::parse(memory::blob::TEMPLATE).unwrap();
+    let blobs = Bootstrap::new(id.clone(), Some(template), Statics::default(), Duration::from_secs(600));
+    let mut options = service::Options::new(id, format!("{a},{b}"));
+    if lease < DEFAULT_LEASE {
+        let session = &mut options.session;
+        for timer in [
+            &mut options.core.rollup_interval,
+            &mut session.initial_backoff,
+            &mut session.channel.connect_timeout,
+            &mut session.channel.keep_alive_interval,
+            &mut session.channel.keep_alive_timeout,
+        ] {
+            *timer = timer.mul_f64(lease.div_duration_f64(DEFAULT_LEASE));
+        }
+        // Only a session of 30 s resets the back-off, and faults come more often here.
+        session.max_backoff = lease / 5;
+    }
+    let (config, shell) = (placement::Config::default(), Arc::new(memory.clone()));
+    service::start_with_placement(options, config, Arc::new(blobs), shell, clock, stop).unwrap()
+}
