@@ -29,7 +29,7 @@ jobs:
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.runner }}
-          path: dist/
+          path: dist/bigfleet-*
   publish:
     needs: build
     runs-on: ubuntu-24.04

@@ -14,6 +14,7 @@ tests:
       - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="2.048"}', values: 0+10x90}
       - {series: 'bigfleet_operator_rollup_duration_seconds_bucket{le="+Inf"}', values: 0+10x90}
       - {series: 'bigfleet_operator_bootstrap_total{result="render_error"}', values: 0x90}
+      - {series: 'bigfleet_operator_unreported_pods', values: 0x76 2x3 0x10}
       - {series: 'bigfleet_operator_mass_node_failure', values: 0x90}
       - {series: 'bigfleet_tls_cert_not_after_seconds{job="bigfleet-operator"}', values: 500000x90}
     promql_expr_test:
@@ -83,6 +84,16 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="BigFleetBootstrapFailing"}', value: 1}
+  - name: BigFleetOperatorPodsUnreported
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_unreported_pods', values: 3x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetOperatorPodsUnreported"}', value: 1}
   - name: BigFleetMassNodeFailure
     interval: 1m
     input_series:

@@ -13,7 +13,14 @@ tests:
       - {series: 'bigfleet_shard_shortfalls', values: 0x90}
       - {series: 'bigfleet_shard_shortfalls_aged{bucket="300+"}', values: 0x90}
       - {series: 'bigfleet_shard_failure_breakers_open{operation="join"}', values: 0x90}
+      - {series: 'bigfleet_shard_unreported_pods{cluster="a"}', values: 0x76 2x3 0x10}
       - {series: 'bigfleet_shard_failed_hosts', values: 0x90}
+      - {series: 'bigfleet_shard_obstructed_needs{cause="policy_limit"}', values: 0x90}
+      - {series: 'bigfleet_shard_policy_file_invalid', values: 0x90}
+      - {series: 'bigfleet_shard_policy_unknown_clusters', values: 0x90}
+      - {series: 'bigfleet_shard_superseded', values: 0x90}
+      - {series: 'bigfleet_shard_recovering', values: 0x90}
+      - {series: 'bigfleet_shard_refused_clusters', values: 0x90}
       - {series: 'bigfleet_shard_action_execute_outcomes_total{outcome="fenced"}', values: 0x90}
       - {series: 'bigfleet_identity_rejected_total', values: 0x90}
       - {series: 'bigfleet_shard_rollup_quarantined', values: 0x90}
@@ -109,6 +116,16 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="BigFleetShortfallAged"}', value: 1}
+  - name: BigFleetPodsUnreported
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_unreported_pods{cluster="a"}', values: 3x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetPodsUnreported"}', value: 1}
   - name: BigFleetMachinesKeepFailing
     interval: 1m
     input_series:
@@ -290,3 +307,147 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="BigFleetCertificateReloadFailed"}', value: 1}
+  - name: healthy shards with standbys
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard",instance="0",pod="bigfleet-shard-0"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="0",pod="bigfleet-shard-0"}', values: 1x90}
+      - {series: 'up{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 0x90}
+      - {series: 'up{job="bigfleet-shard",instance="1",pod="bigfleet-shard-1"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="1",pod="bigfleet-shard-1"}', values: 0x90}
+      - {series: 'up{job="bigfleet-shard",instance="standby-1",pod="bigfleet-shard-standby-1"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="standby-1",pod="bigfleet-shard-standby-1"}', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: []
+  - name: BigFleetNoActiveShard
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard",instance="0",pod="bigfleet-shard-0"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="0",pod="bigfleet-shard-0"}', values: 1x90}
+      - {series: 'up{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 0x90}
+      - {series: 'up{job="bigfleet-shard",instance="1",pod="bigfleet-shard-1"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="1",pod="bigfleet-shard-1"}', values: 0x90}
+      - {series: 'up{job="bigfleet-shard",instance="standby-1",pod="bigfleet-shard-standby-1"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="standby-1",pod="bigfleet-shard-standby-1"}', values: 0x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetNoActiveShard"}', value: 1}
+  - name: BigFleetStandbyMissing, with one pod down and one Pending
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard",instance="0",pod="bigfleet-shard-0"}', values: 0x90}
+      - {series: 'up{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 1x90}
+      - {series: 'up{job="bigfleet-shard",instance="1",pod="bigfleet-shard-1"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="1",pod="bigfleet-shard-1"}', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetStandbyMissing"}', value: 2}
+  - name: both pods of one shard are down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard",instance="0",pod="bigfleet-shard-0"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="0",pod="bigfleet-shard-0"}', values: 1x90}
+      - {series: 'up{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 1x90}
+      - {series: 'bigfleet_shard_leader{job="bigfleet-shard",instance="standby-0",pod="bigfleet-shard-standby-0"}', values: 0x90}
+      - {series: 'up{job="bigfleet-shard",instance="1",pod="bigfleet-shard-1"}', values: 0x90}
+      - {series: 'up{job="bigfleet-shard",instance="standby-1",pod="bigfleet-shard-standby-1"}', values: 0x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetShardDown"}', value: 2}
+  - name: BigFleetShardSuperseded
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_superseded', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetShardSuperseded"}', value: 1}
+  - name: BigFleetShardRecovering
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_recovering', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetShardRecovering"}', value: 1}
+  - name: BigFleetClustersRefused
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_refused_clusters', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetClustersRefused"}', value: 1}
+  - name: BigFleetPolicyLimitReached
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_shortfalls', values: 2x90}
+      - {series: 'bigfleet_shard_shortfalls_aged{bucket="300+"}', values: 2x90}
+      - {series: 'bigfleet_shard_obstructed_needs{cause="policy_limit"}', values: 2x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetPolicyLimitReached"}', value: 1}
+  - name: a shortfall beside those of the policy
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_shortfalls', values: 3x90}
+      - {series: 'bigfleet_shard_shortfalls_aged{bucket="300+"}', values: 3x90}
+      - {series: 'bigfleet_shard_obstructed_needs{cause="policy_limit"}', values: 2x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetPolicyLimitReached"}', value: 1}
+          - {labels: '{alertname="BigFleetShortfallSustained"}', value: 1}
+          - {labels: '{alertname="BigFleetShortfallAged"}', value: 1}
+  - name: BigFleetPolicyFileInvalid
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_policy_file_invalid', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetPolicyFileInvalid"}', value: 1}
+  - name: BigFleetPolicyUnknownClusters
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_policy_unknown_clusters', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetPolicyUnknownClusters"}', value: 1}
+  - name: two shards that have not seen each other's cluster
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_policy_unknown_clusters{instance="0"}', values: 1x90}
+      - {series: 'bigfleet_shard_policy_unknown_clusters{instance="1"}', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: []

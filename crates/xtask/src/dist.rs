@@ -1,5 +1,7 @@
 //! `cargo xtask dist`: the files of a release for this machine's architecture.
 
+mod bundle;
+pub(crate) mod charts;
 mod image;
 mod sbom;
 
@@ -25,12 +27,32 @@ pub(crate) struct Options {
     /// The cargo profile; `dev` is quick, for trying out the image.
     #[arg(long, default_value = "dist")]
     profile: String,
+    /// Also push the image to this repository, such as registry.example/bigfleet, with skopeo.
+    #[arg(long, value_name = "REPOSITORY", value_parser = repository)]
+    push: Option<String>,
 }
 
-/// Writes the executable, the image, the SBOM and their checksums.
+fn repository(text: &str) -> Result<String, &'static str> {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "./_-:".contains(c);
+    match text.rsplit_once('/') {
+        Some((_, name))
+            if text.chars().all(is_allowed)
+                && !text.contains("//")
+                && !name.is_empty()
+                && !name.contains(':') =>
+        {
+            Ok(text.to_owned())
+        }
+        _ => Err(
+            "write your registry and a name in lower case, without a scheme or a tag, such as registry.example/bigfleet",
+        ),
+    }
+}
+
+/// Writes the executable, an archive of it, the image, the SBOM and their checksums.
 ///
 /// # Errors
-/// This is not Linux on amd64 or arm64, the build fails, or a file cannot be written.
+/// This is not Linux on amd64 or arm64, the build fails, a file cannot be written, or the push fails.
 pub(crate) fn run(options: &Options) -> Result<()> {
     let architecture = match (std::env::consts::OS, std::env::consts::ARCH) {
         ("linux", "x86_64") => "amd64",
@@ -39,6 +61,11 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             "releases are built on Linux for amd64 or arm64, not on {os} for {arch}; use the Dockerfile"
         ),
     };
+    if options.push.is_some() {
+        // Before the build, which takes minutes.
+        workspace::output(Command::new("skopeo").arg("--version"))
+            .context("--push needs skopeo; install the package skopeo")?;
+    }
     let target = format!("{}-unknown-linux-gnu", std::env::consts::ARCH);
     let metadata = MetadataCommand::new()
         .current_dir(workspace::root())
@@ -56,6 +83,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let files = [
         (format!("{name}.oci.tar"), image::archive(&executable, architecture, &format!("v{VERSION}"))?),
         (format!("{name}.spdx.json"), sbom::document(&metadata, &sha256(&executable), &created)?),
+        (format!("{name}.tar.gz"), bundle::archive(&executable)?),
         (name.clone(), executable),
     ];
     std::fs::create_dir_all(&options.out)
@@ -67,7 +95,18 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         write(&options.out.join(name), bytes)?;
         writeln!(sums, "{}  {name}", sha256(bytes))?;
     }
-    write(&options.out.join(format!("{name}.sha256")), sums.as_bytes())
+    write(&options.out.join(format!("{name}.sha256")), sums.as_bytes())?;
+    bundle::unpack(&options.out.join(format!("{name}.tar.gz")), &options.out.join("bin"))?;
+    if let Some(repository) = &options.push {
+        let from = format!("oci-archive:{}", options.out.join(format!("{name}.oci.tar")).display());
+        workspace::run(Command::new("skopeo").args([
+            "copy",
+            &from,
+            &format!("docker://{repository}:v{VERSION}"),
+        ]))?;
+        println!("pushed {repository}:v{VERSION}; install a chart with --set image.repository={repository}");
+    }
+    Ok(())
 }
 
 fn write(path: &Path, bytes: &[u8]) -> Result<()> {
@@ -86,4 +125,18 @@ fn commit_time() -> Result<String> {
     let mut git = Command::new("git");
     git.args(["log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"]).env("TZ", "UTC");
     workspace::output(git.current_dir(workspace::root())).map(|time| time.trim().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::repository;
+
+    #[test]
+    fn a_placeholder_a_tag_and_a_scheme_are_not_a_repository() {
+        assert!(repository("localhost:5000/team/bigfleet").is_ok());
+        for wrong in ["REGISTRY/bigfleet", "r.example/bigfleet:v1", "https://r.example/bigfleet", "bigfleet"]
+        {
+            assert!(repository(wrong).is_err(), "{wrong}");
+        }
+    }
 }

@@ -23,6 +23,7 @@ const GUARDS: &[Guard] = &[
     ("files are short, well named and free of paths of one machine", files::check),
     ("every command in a document is exercised", docs::check),
     ("links between documents lead somewhere", links::check),
+    ("the packed dependencies of the charts match their sources", crate::dist::charts::check),
 ];
 
 /// Runs every guard and prints its violations.

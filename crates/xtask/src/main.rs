@@ -43,14 +43,20 @@ enum Command {
     Guards,
     /// Builds the manual and checks its links (needs mdBook).
     Book,
+    /// Packs the dependencies of each Helm chart into its `charts` folder; run it after a change in deploy/helm.
+    Charts,
     /// Compares the wire schema with the committed one.
     Schema {
         /// Write additions to the committed schema. A change that breaks peers is never accepted.
         #[arg(long)]
         accept: bool,
     },
-    /// Compares the public Rust API with that of the last release (needs cargo-semver-checks).
-    Semver,
+    /// Compares the public Rust API with that of each release (needs cargo-semver-checks).
+    Semver {
+        /// The releases to compare with.
+        #[arg(default_values = semver::RELEASES, value_parser = semver::RELEASES)]
+        releases: Vec<String>,
+    },
     /// Checks licences, banned crates and sources of all dependencies (needs cargo-deny).
     Licenses,
     /// Regenerates the golden traces of the simulator and the shard; review them with `git diff`.
@@ -94,6 +100,9 @@ enum Command {
     /// Measures BigFleet on this machine, with release builds.
     #[command(subcommand)]
     Bench(bench::Bench),
+    /// Starts a local Kubernetes control plane, BigFleet and a simulated cloud, on which your own Deployments get
+    /// simulated nodes (needs Go).
+    Trial(e2e::cases::trial::Options),
     /// Runs the end-to-end steps on a real Kubernetes control plane on loopback, which is built once (needs Go).
     E2e(e2e::Options),
     /// Runs the workloads of e2e/cases and the fleet scenarios on real control planes, with shortened timers (needs
@@ -135,8 +144,9 @@ fn main() -> ExitCode {
         Command::Test => test::run(),
         Command::Guards => guards::run(),
         Command::Book => book::run(),
+        Command::Charts => dist::charts::run(),
         Command::Schema { accept } => schema::run(accept),
-        Command::Semver => semver::run(),
+        Command::Semver { releases } => semver::run(&releases),
         Command::Licenses => licenses::run(),
         Command::Traces => traces::run(),
         Command::Kill9 { points, seed, provider } => kill9::run(points, seed, provider),
@@ -146,6 +156,7 @@ fn main() -> ExitCode {
         Command::Fuzz(options) => fuzz::run(&options),
         Command::Sim(options) => sim::run(&options),
         Command::Bench(what) => bench::run(&what),
+        Command::Trial(options) => e2e::cases::trial::run(&options),
         Command::E2e(options) => e2e::run(&options),
         Command::E2eCases(options) => e2e::cases::run(&options),
         Command::E2eFleet { outage_minutes } => e2e_fleet::run(outage_minutes),

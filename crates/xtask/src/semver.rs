@@ -1,4 +1,4 @@
-//! `cargo xtask semver`: compares the public Rust API with that of the last release, using cargo-semver-checks.
+//! `cargo xtask semver`: compares the public Rust API with that of each release, using cargo-semver-checks.
 //!
 //! The tool is given rustdoc's JSON. Left to itself, it would compile the dependencies of each crate separately, twice.
 
@@ -9,8 +9,8 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::workspace::{self, cargo};
 
-/// The commit of the last release.
-const RELEASE: &str = "83f6eb6";
+/// The commits that count as released.
+pub(crate) const RELEASES: [&str; 2] = ["83f6eb6", "7a96b45"];
 const INSTALL: &str = "cargo install --locked cargo-semver-checks --version 0.51.0";
 /// The options that cargo-semver-checks itself gives rustdoc.
 const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
@@ -21,19 +21,32 @@ const WIRE_FILE: &str = "/bigfleet.v1alpha1.rs:";
 /// `crates/decide/tests/it/released_api.rs` checks their signatures instead.
 const MOVED_FILE: &str = "previously in file crates/decide/src/json.rs:";
 
-/// Checks every library of the release, and fails with the changes that would break a user's program.
-pub(crate) fn run() -> Result<()> {
+/// Checks every library of these releases, and fails with the changes that would break a user's program.
+pub(crate) fn run(releases: &[String]) -> Result<()> {
     workspace::output(Command::new("cargo-semver-checks").arg("--version"))
         .with_context(|| format!("cargo-semver-checks is needed; install it with `{INSTALL}`"))?;
     let metadata = cargo_metadata::MetadataCommand::new().current_dir(workspace::root()).no_deps().exec();
     let folder =
         metadata.context("cargo metadata failed")?.target_directory.into_std_path_buf().join("semver");
-    let release = check_out(&folder.join(RELEASE))?;
     // Separate target folders, because cargo cannot distinguish two checkouts of one workspace.
-    let old = document(&release, &release.join("target"))?;
     let new = document(&workspace::root(), &folder.join("current"))?;
+    let mut total = 0;
+    for release in releases {
+        let root = check_out(release, &folder.join(release))?;
+        println!("== {release}");
+        total += count_breaks(&document(&root, &root.join("target"))?, &new)?;
+    }
+    if total > 0 {
+        bail!(
+            "{total} changes break programs written for a release; add new items and deprecate the old ones"
+        );
+    }
+    Ok(())
+}
 
-    let mut files = std::fs::read_dir(&old)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
+/// Compares each library's JSON in the folder `old` with that in `new`, and prints the breaks.
+fn count_breaks(old: &Path, new: &Path) -> Result<usize> {
+    let mut files = std::fs::read_dir(old)?.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
     files.retain(|file| file.extension().is_some_and(|extension| extension == "json"));
     files.sort();
     ensure!(!files.is_empty(), "rustdoc wrote no JSON to {}", old.display());
@@ -45,20 +58,15 @@ pub(crate) fn run() -> Result<()> {
         found.iter().for_each(|line| println!("         {line}"));
         total += found.len();
     }
-    if total > 0 {
-        bail!(
-            "{total} changes break programs written for {RELEASE}; add new items and deprecate the old ones"
-        );
-    }
-    Ok(())
+    Ok(total)
 }
 
 /// Unpacks the release into `folder`, unless it is there.
-fn check_out(folder: &Path) -> Result<PathBuf> {
+fn check_out(release: &str, folder: &Path) -> Result<PathBuf> {
     if !folder.join("Cargo.toml").exists() {
         let archive = tempfile::NamedTempFile::new()?;
         let mut git = Command::new("git");
-        git.current_dir(workspace::root()).args(["archive", RELEASE, "--output"]).arg(archive.path());
+        git.current_dir(workspace::root()).args(["archive", release, "--output"]).arg(archive.path());
         workspace::run(&mut git).context("the clone lacks the release; run `git fetch --unshallow`")?;
         let unpacked = tar::Archive::new(archive.reopen()?).unpack(folder);
         unpacked.with_context(|| format!("cannot unpack the release into {}", folder.display()))?;

@@ -29,6 +29,7 @@ service:
   port: 8080
   # The name of a port of extraContainers, to put the Service in front of a sidecar such as oauth2-proxy.
   targetPort: http
+  annotations: {}
 ingress:
   enabled: false
   className: ""
@@ -52,10 +53,12 @@ tolerations: []
 affinity: {}
 
 image:
-  # No image is published: build one and push it to your registry. See docs/install.md.
-  repository: bigfleet
+  # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
+  repository: ""
   # By default the chart's version, after a "v".
   tag: ""
+  # Such as sha256:1f2e...; it takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 # By default the namespace of the release.
@@ -63,6 +66,12 @@ namespace: ""
 priorityClassName: ""
 # Creates the ResourceQuota without which GKE refuses pods of a system priority class.
 priorityQuota: true
+
+# The dashboard uses no Kubernetes API. By default an account is created only if it has annotations.
+serviceAccount:
+  create: null
+  name: ""
+  annotations: {}
 
 networkPolicy:
   enabled: true
@@ -76,3 +85,19 @@ podMonitor:
   enabled: false
   interval: 30s
   labels: {}
+
+# The values from here on are common to BigFleet's charts. docs/install.md describes them, and lists further ones.
+enabled: true
+nameOverride: ""
+fullnameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+# Keeps the pods off the nodes that BigFleet manages, so that it never waits for itself.
+avoidManagedNodes: false
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {}
+securityContext: {}
+topologySpreadConstraints: []
+extraVolumes: []
+extraVolumeMounts: []

@@ -5,3 +5,9 @@ type: application
 version: 0.1.0
 appVersion: "0.1.0"
 kubeVersion: ">= 1.31.0-0"
+annotations:
+  # What nameOverride and fullnameOverride replace.
+  bigfleet.lucy.sh/prefix: bigfleet-operator
+dependencies:
+  # Packed into charts/ by `cargo xtask charts`.
+  - {name: bigfleet-common, version: 0.1.0}

@@ -1,14 +1,36 @@
 # The cluster's id in the fleet, for life. Required.
 clusterID: ""
-# The cluster's shard, as host:port. Required.
+# The cluster's shard, as host:port. Several addresses, separated by commas, are tried in turn. Required.
 shardAddress: ""
 # Requires the certificate of shard/ID.
 shardID: ""
+
+# Takes demand from the pods directly, without the pod controller. Set it in every new installation. It is off by default
+# so that an upgrade changes nothing; docs/install.md says how to switch.
+podDemand: false
+# The next five values apply with podDemand, and are the same as in the pod controller's chart.
+# Penalties by PriorityClass, such as {critical: {interruptionPenalty: "100", reclamationPenalty: "10"}}. A change needs
+# no restart.
+priorityClassDefaults: {}
+# Pods of these namespaces get no machine.
+excludeNamespaces: []
+# By default control plane nodes. Pods on nodes with these labels get no machine; "" selects none.
+unmanagedNodeSelector: null
+# How long a pod that outlives its grace period counts as demand; by default 5m.
+terminatingPodGrace: ""
+# Assumed for a pod that has no requests, such as cpu=100m,memory=200Mi.
+defaultRequests: ""
+# Sends the names of namespaces, workloads, pods and nodes to the shard, for `ctl` and the dashboard.
+reportNames: true
 
 tls:
   enabled: true
   # Has tls.crt, tls.key and ca.crt, for bigfleet://cluster/CLUSTER_ID.
   secretName: bigfleet-operator-tls
+  # PEM, from `bigfleet certs add-cluster`. With these the chart creates that Secret.
+  cert: ""
+  key: ""
+  ca: ""
   certManager:
     enabled: false
     issuerRef: {name: "", kind: ClusterIssuer}
@@ -48,10 +70,12 @@ tolerations: []
 affinity: {}
 
 image:
-  # No image is published: build one and push it to your registry. See docs/install.md.
-  repository: bigfleet
+  # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
+  repository: ""
   # By default the chart's version, after a "v".
   tag: ""
+  # Such as sha256:1f2e...; it takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 # By default the namespace of the release.
@@ -65,7 +89,9 @@ rbac:
   create: true
 serviceAccount:
   create: true
-  name: bigfleet-operator
+  # By default bigfleet-operator.
+  name: ""
+  annotations: {}
 
 networkPolicy:
   enabled: true
@@ -82,3 +108,19 @@ prometheusRule:
   labels: {}
   # Where your copy of docs/runbooks.md is served.
   runbookURL: docs/runbooks.md
+
+# The values from here on are common to BigFleet's charts. docs/install.md describes them, and lists further ones.
+enabled: true
+nameOverride: ""
+fullnameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+# Keeps the pods off the nodes that BigFleet manages, so that it never waits for itself.
+avoidManagedNodes: false
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {}
+securityContext: {}
+topologySpreadConstraints: []
+extraVolumes: []
+extraVolumeMounts: []

@@ -3,6 +3,12 @@
 priorityClassDefaults: {}
 # Pods of these namespaces get no machine.
 excludeNamespaces: []
+# By default control plane nodes. Pods on nodes with these labels get no machine; "" selects none.
+unmanagedNodeSelector: null
+# How long a pod that outlives its grace period counts as demand; by default 5m.
+terminatingPodGrace: ""
+# Assumed for a pod that has no requests, such as cpu=100m,memory=200Mi.
+defaultRequests: ""
 # Further replicas stand by.
 replicas: 1
 metricsPort: 8080
@@ -17,10 +23,12 @@ tolerations: []
 affinity: {}
 
 image:
-  # No image is published: build one and push it to your registry. See docs/install.md.
-  repository: bigfleet
+  # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
+  repository: ""
   # By default the chart's version, after a "v".
   tag: ""
+  # Such as sha256:1f2e...; it takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 # By default the namespace of the release.
@@ -34,7 +42,9 @@ rbac:
   create: true
 serviceAccount:
   create: true
-  name: bigfleet-unschedulable-pod-controller
+  # By default bigfleet-unschedulable-pod-controller.
+  name: ""
+  annotations: {}
 
 networkPolicy:
   enabled: true
@@ -46,3 +56,19 @@ podMonitor:
   enabled: false
   interval: 30s
   labels: {}
+
+# The values from here on are common to BigFleet's charts. docs/install.md describes them, and lists further ones.
+enabled: true
+nameOverride: ""
+fullnameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+# Keeps the pods off the nodes that BigFleet manages, so that it never waits for itself.
+avoidManagedNodes: false
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {}
+securityContext: {}
+topologySpreadConstraints: []
+extraVolumes: []
+extraVolumeMounts: []

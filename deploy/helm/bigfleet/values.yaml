@@ -1,8 +1,10 @@
 image:
-  # No image is published: build one and push it to your registry. See docs/install.md.
-  repository: bigfleet
+  # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
+  repository: ""
   # By default the chart's version, after a "v".
   tag: ""
+  # Such as sha256:1f2e...; it takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 # By default the namespace of the release.
@@ -67,7 +69,12 @@ shard:
     # Dials the provider without TLS although tls.enabled is set.
     plaintext: false
   dataDir: /var/lib/bigfleet-shard
-  storage: {size: 1Gi, storageClassName: ""}
+  storage:
+    # claim needs a default StorageClass or storageClassName. With emptyDir, the cost history and the audit log end with
+    # the pod. auto is claim if the cluster has a default StorageClass at installation. It applies to fakecloud too.
+    type: claim
+    size: 1Gi
+    storageClassName: ""
   # Each shard has a Service bigfleet-shard-ORDINAL of this type.
   service: {grpcPort: 7780, metricsPort: 8780, type: ClusterIP, annotations: {}}
   tls:
@@ -84,6 +91,29 @@ shard:
   emptyRollupGuard: true
   # A file in dataDir. Rotation keeps up to 2.3 GiB, so raise storage.size too.
   auditLog: ""
+  # The fleet policy, without its `format` line. Empty means no limits. See docs/policy.md. Adding or removing the policy
+  # restarts the shards; other changes do not. With the coordinator, fleet limits without fleet.shares are divided
+  # equally between this release's shards.
+  policy: {}
+  # policy:
+  #   fleet:
+  #     # Counts on-demand and spot hosts. A limit stops purchases, and never releases a machine.
+  #     limits: {dollarsPerHour: 50, machines: 100}
+  #   # A cluster's entry overrides these key by key.
+  #   defaults:
+  #     limits: {machines: 20}
+  #   clusters:
+  #     prod:
+  #       limits: {machines: 60, resources: {nvidia.com/gpu: 8}}
+  #       preemption: {machines: 5, per: 10m, sparePinned: true}
+  # Instead of policy: a ConfigMap with the whole file under the key policy.yaml. The chart adds no shares to it.
+  existingPolicyConfigMap: ""
+  standby:
+    # Gives each shard a second pod, with its own volume and on another node, that takes over when the first fails.
+    # See docs/standby.md.
+    enabled: false
+    # How long the standby waits for an active process that has stopped renewing its Lease. By default 15s.
+    leaseDuration: ""
   # The limit holds 500,000 machines. See docs/benchmarks.md.
   resources:
     requests: {cpu: 500m, memory: 512Mi}
@@ -109,12 +139,14 @@ fakecloud:
   tolerations: []
   affinity: {}
 
-# The control plane uses no Kubernetes API, so there is no role to create. The key exists for the Go chart's values.
+# The only role is for the Leases of shard.standby. Without a standby, the control plane uses no Kubernetes API.
 rbac:
   create: true
 serviceAccount:
   create: true
-  name: bigfleet
+  # By default bigfleet.
+  name: ""
+  annotations: {}
 
 networkPolicy:
   enabled: true
@@ -139,3 +171,23 @@ prometheusRule:
 grafanaDashboards:
   enabled: false
   labels: {grafana_dashboard: "1"}
+
+# The values from here on are common to BigFleet's charts. docs/install.md describes them, and lists further ones.
+enabled: true
+nameOverride: ""
+fullnameOverride: ""
+commonLabels: {}
+commonAnnotations: {}
+# Keeps the pods off the nodes that BigFleet manages, so that it never waits for itself.
+avoidManagedNodes: false
+podLabels: {}
+podAnnotations: {}
+podSecurityContext: {}
+securityContext: {}
+topologySpreadConstraints: []
+extraVolumes: []
+extraVolumeMounts: []
+nodeSelector: {}
+tolerations: []
+affinity: {}
+extraEnv: []

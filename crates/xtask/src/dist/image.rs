@@ -50,17 +50,21 @@ pub(super) fn archive(executable: &[u8], architecture: &str, tag: &str) -> Resul
     tar_of(&files, 0o644)
 }
 
-/// Builds a tar archive. Files belong to root and have mtime 0, so that the archive is reproducible.
-fn tar_of(files: &[(String, Vec<u8>)], mode: u32) -> Result<Vec<u8>> {
+/// A file's header. Files belong to root and have mtime 0, so that an archive is reproducible.
+pub(super) fn header(bytes: &[u8], mode: u32) -> Result<tar::Header> {
+    let mut header = tar::Header::new_ustar();
+    header.set_size(u64::try_from(bytes.len())?);
+    header.set_mode(mode);
+    header.set_uid(0);
+    header.set_gid(0);
+    header.set_mtime(0);
+    Ok(header)
+}
+
+pub(super) fn tar_of(files: &[(String, Vec<u8>)], mode: u32) -> Result<Vec<u8>> {
     let mut archive = tar::Builder::new(Vec::new());
     for (path, bytes) in files {
-        let mut header = tar::Header::new_ustar();
-        header.set_size(u64::try_from(bytes.len())?);
-        header.set_mode(mode);
-        header.set_uid(0);
-        header.set_gid(0);
-        header.set_mtime(0);
-        archive.append_data(&mut header, path, bytes.as_slice())?;
+        archive.append_data(&mut header(bytes, mode)?, path, bytes.as_slice())?;
     }
     Ok(archive.into_inner()?)
 }

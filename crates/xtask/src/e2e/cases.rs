@@ -12,9 +12,11 @@ mod hosts;
 mod play;
 mod scenarios;
 mod setup;
+mod switch;
 mod terminating;
 mod testbed;
 mod tracker;
+pub(crate) mod trial;
 mod upgrade;
 
 use std::path::{Path, PathBuf};
@@ -33,10 +35,11 @@ use setup::Setup;
 
 /// The default selection, which CI runs: one case of each kind whose outcome is the same on a slow machine.
 /// The longest come first.
-const SELECTION: [&str; 10] = [
+const SELECTION: [&str; 11] = [
     "replicas-on-one-node",
     "two-clusters",
     "consolidation",
+    "switch-to-pod-demand",
     "busy-not-empty",
     "anti-affinity-shrink",
     "oversized-pod",
@@ -67,6 +70,9 @@ pub(crate) struct Options {
     /// `until` step or a `kubelet.example/` annotation always run in real time.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=10))]
     speed: u32,
+    /// Run case files with the pod controller instead of the operator's --pod-demand.
+    #[arg(long)]
+    pod_controller: bool,
     /// Keep the logs of runs that pass, too.
     #[arg(long)]
     keep_logs: bool,
@@ -121,6 +127,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
             reaper: &reaper,
             folder: &folder,
             speed: options.speed,
+            pod_demand: matches!(job, Job::Case(_)) && !options.pod_controller,
         };
         run_job(job, &setup, options.keep_logs)
     };

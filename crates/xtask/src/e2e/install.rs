@@ -3,10 +3,14 @@
 //! Everything runs in a network namespace of its own, so the pods listen on the ports that the charts give them.
 
 pub(super) mod charts;
+pub(super) mod guide;
 mod host;
 pub(super) mod leaks;
 mod monitoring;
 pub(super) mod pods;
+mod rendering;
+mod shard_options;
+mod stack;
 mod story;
 
 use std::path::{Path, PathBuf};
@@ -28,6 +32,8 @@ const NAMESPACE: &str = "bigfleet-system";
 const ADMIN: &str =
     "--tls-cert certs/admin/tls.crt --tls-key certs/admin/tls.key --tls-ca certs/admin/ca.crt";
 const DASHBOARD_TOKEN: &str = "a-token-for-this-test-only";
+/// All pods share one network here, and the pod controller has the default port.
+const DASHBOARD_PORT: u16 = 8090;
 /// The timeout for one condition.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
@@ -95,8 +101,8 @@ struct Installation {
     kubectl: Kubectl,
     helm: Helm,
     pods: Pods,
-    /// The secret part of the token with which the host joined.
-    bootstrap_secret: Option<String>,
+    /// The token with which the host joined.
+    bootstrap_token: Option<String>,
 }
 
 impl Installation {
@@ -114,6 +120,16 @@ impl Installation {
         }
     }
 
+    /// Runs a command as a reader of the guides would.
+    fn shell(&self, command: &str) -> Result<String> {
+        workspace::output(&mut guide::shell(&self.folder, self.kubectl.kubeconfig(), command)?)
+    }
+
+    /// Runs the command of `docs/install.md` that contains `part`.
+    fn documented(&self, part: &str) -> Result<String> {
+        self.shell(&guide::installing(part)?)
+    }
+
     /// Runs `bigfleet` as an administrator would, in the run's folder.
     fn bigfleet(&self, args: &str) -> Result<String> {
         let mut command = Command::new(self.folder.join("image/rootfs/bigfleet"));
@@ -125,11 +141,12 @@ impl Installation {
 fn read_dashboard(token: &str, path: &str) -> Result<serde_json::Value> {
     let mut curl = Command::new("curl");
     curl.args(["-sS", "--noproxy", "*", "--oauth2-bearer", token])
-        .arg(format!("http://127.0.0.1:8090/api/v1/{path}"));
+        .arg(format!("http://127.0.0.1:{DASHBOARD_PORT}/api/v1/{path}"));
     Ok(serde_json::from_str(&workspace::output(&mut curl)?)?)
 }
 
 fn run_steps(kubebox: &Kubebox, folder: &Path) -> Result<()> {
+    guide::prepare(folder, kubebox, &workspace::root().join("deploy"))?;
     let reaper = Reaper::start()?;
     let plane = Plane::start(kubebox, folder, &reaper, Timing::Default)?;
     let kubectl = plane.admin().clone();
@@ -140,7 +157,7 @@ fn run_steps(kubebox: &Kubebox, folder: &Path) -> Result<()> {
         reaper,
         plane,
         kubectl,
-        bootstrap_secret: None,
+        bootstrap_token: None,
     };
     for (name, step) in story::STEPS {
         let start = Instant::now();

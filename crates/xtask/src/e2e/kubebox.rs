@@ -95,7 +95,7 @@ fn go<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
 }
 
 fn go_version() -> Result<String> {
-    let missing = "the Kubernetes programs of the end-to-end tests are built with Go, and `go` cannot be run; \
+    let missing = "the local Kubernetes control plane is built with Go, and `go` cannot be run; \
                    install Go 1.26 or newer from https://go.dev/dl and put it on PATH";
     let output = go(["version"]).output().context(missing)?;
     if !output.status.success() {

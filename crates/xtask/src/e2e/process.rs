@@ -17,16 +17,17 @@ const STOP_WITHIN: Duration = Duration::from_secs(15);
 /// The reaper's script. It tracks process ids, and kills the remaining processes when its stdin closes.
 const SHELL: &str = r#"
 trap '' INT TERM HUP
-pids=
+pids= folder=
 while read -r op pid; do
   case $op in
     add) pids="$pids $pid" ;;
     drop) rest=; for p in $pids; do [ "$p" = "$pid" ] || rest="$rest $p"; done; pids=$rest ;;
+    folder) folder=$pid ;;
     keep) exit 0 ;;
   esac
 done
-[ -n "$pids" ] || exit 0
-kill -CONT $pids; kill $pids; sleep 3; kill -KILL $pids
+[ -z "$pids" ] || { kill -CONT $pids; kill $pids; sleep 3; kill -KILL $pids; }
+[ -z "$folder" ] || rm -rf -- "$folder"
 "#;
 
 /// Stops all registered processes when this process exits, even if it is killed.
@@ -47,6 +48,12 @@ impl Reaper {
         let pipe = pipe.as_mut().context("the processes were let go already")?;
         // Write each line in one call, so that a command is never split.
         pipe.write_all(format!("{line}\n").as_bytes()).context("the reaper is gone")
+    }
+
+    /// Sets the folder that is removed after the processes have been stopped.
+    pub(super) fn remove_at_exit(&self, folder: Option<&Path>) -> Result<()> {
+        let path = folder.map_or(Some(""), |path| path.to_str().filter(|path| !path.contains('\n')));
+        self.tell(format_args!("folder {}", path.context("TMPDIR must be one line of UTF-8")?))
     }
 
     /// Stops the reaper without killing anything, so that the processes outlive this one.
@@ -233,6 +240,20 @@ mod tests {
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
+    }
+
+    #[test]
+    fn the_reaper_removes_the_last_folder_that_it_was_given() {
+        let [kept, removed] = [(); 2].map(|()| tempfile::Builder::new().prefix("a b").tempdir().unwrap());
+        let reaper = Reaper::start().unwrap();
+        [&kept, &removed].iter().for_each(|folder| reaper.remove_at_exit(Some(folder.path())).unwrap());
+        drop(reaper);
+        let start = Instant::now();
+        while removed.path().exists() {
+            assert!(start.elapsed() < Duration::from_secs(30), "the folder stays");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        assert!(kept.path().exists());
     }
 
     #[test]

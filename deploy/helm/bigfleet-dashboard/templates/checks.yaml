@@ -1,3 +1,4 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $mode := .Values.auth.mode }}
 {{- if and (eq $mode "proxy") (not .Values.trustedProxies) }}
 {{- fail "auth.mode is proxy; set trustedProxies to the proxy's addresses, such as 127.0.0.1 for a sidecar" }}
@@ -7,4 +8,5 @@
 {{- end }}
 {{- if and .Values.ingress.enabled (not .Values.ingress.host) }}
 {{- fail "ingress.enabled is true; set ingress.host" }}
+{{- end }}
 {{- end }}

@@ -1,6 +1,9 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $it := list $ "bigfleet-dashboard" .Values }}
 {{- $auth := .Values.auth }}
 {{- $authSecret := get (dict "token" $auth.tokenSecretName "mtls" $auth.serverSecretName) $auth.mode }}
+{{- $account := .Values.serviceAccount | default dict }}
+{{- $createsAccount := ternary $account.create (not (empty $account.annotations)) (kindIs "bool" $account.create) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -12,10 +15,12 @@ spec:
       {{- include "bigfleet.selector" $it | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "bigfleet.labels" $it | nindent 8 }}
+      {{- include "bigfleet.podMetadata" (append $it dict) | nindent 6 }}
     spec:
       {{- include "bigfleet.pod" $it | nindent 6 }}
+      {{- if or $createsAccount $account.name }}
+      serviceAccountName: {{ include "bigfleet.serviceAccountName" $it }}
+      {{- end }}
       automountServiceAccountToken: false
       containers:
         - {{- include "bigfleet.container" $it | nindent 10 }}
@@ -58,10 +63,10 @@ spec:
             {{- if $authSecret }}
             - {name: auth, mountPath: /etc/bigfleet/auth, readOnly: true}
             {{- end }}
-        {{- range .Values.extraContainers }}
-        - {{ toJson . }}
-        {{- end }}
+            {{- include "bigfleet.items" (append $it "extraVolumeMounts") | nindent 12 }}
+        {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
       volumes:
+        {{- include "bigfleet.items" (append $it "extraVolumes") | nindent 8 }}
         {{- if .Values.tls.enabled }}
         - name: tls
           secret: {secretName: {{ quote .Values.tls.secretName }}, defaultMode: 0440}
@@ -71,3 +76,8 @@ spec:
           secret: {secretName: {{ quote $authSecret }}, defaultMode: 0440}
         {{- end }}
 {{- include "bigfleet.podMonitor" $it }}
+{{- if $createsAccount }}
+{{- include "bigfleet.serviceAccount" $it }}
+automountServiceAccountToken: false
+{{- end }}
+{{- end }}

@@ -1,8 +1,9 @@
-{{- $it := list $ "bigfleet-dashboard" .Values }}
+{{- if include "bigfleet.enabled" . }}
+{{- $it := list $ "bigfleet-dashboard" }}
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
+  {{- include "bigfleet.metadataWith" (append $it (pick .Values.service "annotations")) | nindent 2 }}
 spec:
   type: {{ .Values.service.type }}
   selector:
@@ -15,8 +16,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-  annotations: {{ toJson .annotations }}
+  {{- include "bigfleet.metadataWith" (append $it (pick . "annotations")) | nindent 2 }}
 spec:
   {{- with .className }}
   ingressClassName: {{ quote . }}
@@ -32,25 +32,15 @@ spec:
           - path: {{ quote $.Values.basePath }}
             pathType: Prefix
             backend:
-              service: {name: bigfleet-dashboard, port: {name: http}}
+              service: {name: {{ include "bigfleet.name" $it }}, port: {name: http}}
 {{- end }}
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-spec:
-  podSelector:
-    matchLabels:
-      {{- include "bigfleet.selector" $it | nindent 6 }}
-  policyTypes: [Ingress]
-  ingress:
+{{- include "bigfleet.networkPolicy" $it }}
     - ports:
         - port: {{ quote .Values.service.targetPort }}
       {{- with .Values.networkPolicy.peers }}
       from: {{ toJson . }}
       {{- end }}
-    {{- include "bigfleet.metricsIngress" . | nindent 4 }}
+{{- end }}
 {{- end }}

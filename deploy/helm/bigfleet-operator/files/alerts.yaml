@@ -49,6 +49,14 @@ groups:
         annotations:
           summary: "The operator cannot render bootstrap data"
           runbook_url: docs/runbooks.md#bigfleetbootstrapfailing
+      - alert: BigFleetOperatorPodsUnreported
+        expr: >-
+          bigfleet_operator_unreported_pods > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Pods are Pending, and nothing requests machines for them"
+          runbook_url: docs/runbooks.md#bigfleetoperatorpodsunreported
       - alert: BigFleetMassNodeFailure
         expr: >-
           bigfleet_operator_mass_node_failure == 1

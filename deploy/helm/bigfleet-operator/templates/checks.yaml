@@ -1,3 +1,4 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $_ := required "clusterID is empty: set it to this cluster's id in the fleet" .Values.clusterID }}
 {{- $_ := required "shardAddress is empty: set it to the host:port of this cluster's shard" .Values.shardAddress }}
 {{- if and .Values.tls.enabled (not (regexMatch "^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$" .Values.clusterID)) }}
@@ -11,4 +12,13 @@
 {{- end }}
 {{- if and .Values.bootstrap.mintTokens (not (include "bigfleet.bootstrapTemplate" .)) }}
   {{- fail "bootstrap.mintTokens is set, but nothing would use the tokens: set bootstrapTemplate or bootstrap.distribution" }}
+{{- end }}
+{{- with compact (list .Values.tls.cert .Values.tls.key .Values.tls.ca) }}
+  {{- if ne (len .) 3 }}
+    {{- fail "only some of tls.cert, tls.key and tls.ca are set: set all three, as `bigfleet certs add-cluster` does" }}
+  {{- end }}
+  {{- if or (not $.Values.tls.enabled) $.Values.tls.certManager.enabled }}
+    {{- fail "tls.cert is set, but would not be used: set tls.enabled and unset tls.certManager.enabled" }}
+  {{- end }}
+{{- end }}
 {{- end }}

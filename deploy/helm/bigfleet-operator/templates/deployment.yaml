@@ -1,3 +1,4 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $it := list $ "bigfleet-operator" .Values }}
 apiVersion: apps/v1
 kind: Deployment
@@ -10,14 +11,12 @@ spec:
       {{- include "bigfleet.selector" $it | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "bigfleet.labels" $it | nindent 8 }}
-      annotations:
-        # The template is read at start.
-        checksum/bootstrap: {{ include "bigfleet.bootstrapTemplate" . | sha256sum | quote }}
+      {{- /* The template is read at start. */}}
+      {{- $checksum := dict "checksum/bootstrap" (include "bigfleet.bootstrapTemplate" . | sha256sum) }}
+      {{- include "bigfleet.podMetadata" (append $it $checksum) | nindent 6 }}
     spec:
       {{- include "bigfleet.pod" $it | nindent 6 }}
-      serviceAccountName: {{ .Values.serviceAccount.name }}
+      serviceAccountName: {{ include "bigfleet.serviceAccountName" $it }}
       containers:
         - {{- include "bigfleet.container" $it | nindent 10 }}
           args:
@@ -26,6 +25,13 @@ spec:
             - {{ print "--shard-addr=" .Values.shardAddress | quote }}
             - --pod-name=$(POD_NAME)
             - --force-delete-at-deadline={{ .Values.forceDeleteAtDeadline }}
+            {{- if .Values.podDemand }}
+            - --pod-demand
+            {{- include "bigfleet.demandArgs" . | nindent 12 }}
+            {{- end }}
+            {{- if eq (toString .Values.reportNames) "false" }}
+            - --report-names=false
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - --require-tls
             {{- include "bigfleet.tlsArgs" "/etc/bigfleet/tls" | nindent 12 }}
@@ -54,17 +60,28 @@ spec:
           ports:
             - {name: metrics, containerPort: {{ .Values.metricsPort }}}
           volumeMounts:
+            {{- if .Values.podDemand }}
+            - {name: defaults, mountPath: /etc/bigfleet/defaults, readOnly: true}
+            {{- end }}
             {{- if include "bigfleet.bootstrapTemplate" . }}
             - {name: bootstrap, mountPath: /etc/bigfleet/bootstrap, readOnly: true}
             {{- end }}
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /etc/bigfleet/tls, readOnly: true}
             {{- end }}
+            {{- include "bigfleet.items" (append $it "extraVolumeMounts") | nindent 12 }}
+        {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
       volumes:
+        {{- include "bigfleet.items" (append $it "extraVolumes") | nindent 8 }}
+        {{- if .Values.podDemand }}
+        - name: defaults
+          configMap:
+            name: {{ include "bigfleet.name" $it }}-defaults
+        {{- end }}
         {{- if include "bigfleet.bootstrapTemplate" . }}
         - name: bootstrap
           configMap:
-            name: bigfleet-operator-bootstrap
+            name: {{ include "bigfleet.name" $it }}-bootstrap
         {{- end }}
         {{- if .Values.tls.enabled }}
         - name: tls
@@ -73,31 +90,10 @@ spec:
             defaultMode: 0440
         {{- end }}
 {{- if gt (int .Values.replicas) 1 }}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow
-  selector:
-    matchLabels:
-      {{- include "bigfleet.selector" $it | nindent 6 }}
+{{- include "bigfleet.disruptionBudget" $it }}
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-spec:
-  podSelector:
-    matchLabels:
-      {{- include "bigfleet.selector" $it | nindent 6 }}
-  policyTypes: [Ingress]
-  ingress:
-    {{- include "bigfleet.metricsIngress" . | nindent 4 }}
+{{- include "bigfleet.networkPolicy" $it }}
 {{- end }}
 {{- include "bigfleet.podMonitor" $it }}
 {{- include "bigfleet.prometheusRule" $it }}
@@ -109,6 +105,21 @@ metadata:
   {{- include "bigfleet.metadata" (list $ "bigfleet-operator-bootstrap") | nindent 2 }}
 data:
   bootstrap.tmpl: {{ toJson . }}
+{{- end }}
+{{- if .Values.podDemand }}
+{{- include "bigfleet.demandDefaults" (list $ "bigfleet-operator-defaults") }}
+{{- end }}
+{{- if .Values.tls.key }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "bigfleet.metadataWith" (list $ "bigfleet-operator" (dict "name" .Values.tls.secretName)) | nindent 2 }}
+type: kubernetes.io/tls
+data:
+  tls.crt: {{ b64enc .Values.tls.cert }}
+  tls.key: {{ b64enc .Values.tls.key }}
+  ca.crt: {{ b64enc .Values.tls.ca }}
 {{- end }}
 {{- if .Values.tls.certManager.enabled }}
 ---
@@ -123,4 +134,5 @@ spec:
   usages: [digital signature, client auth]
   issuerRef: {{ toJson .Values.tls.certManager.issuerRef }}
   uris: ["bigfleet://cluster/{{ .Values.clusterID }}"]
+{{- end }}
 {{- end }}

@@ -1,19 +1,15 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $it := list $ "bigfleet-operator" }}
 {{- $namespace := include "bigfleet.namespace" . }}
 {{- if .Values.serviceAccount.create }}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  {{- include "bigfleet.metadata" (list $ .Values.serviceAccount.name) | nindent 2 }}
+{{- include "bigfleet.serviceAccount" $it }}
 {{- end }}
 {{- if .Values.rbac.create }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: bigfleet-operator
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- include "bigfleet.clusterMetadata" $it | nindent 2 }}
 rules:
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacityrequests]
@@ -73,24 +69,12 @@ rules:
     resourceNames: [kubernetes]
     verbs: [get]
   {{- end }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: bigfleet-operator
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: bigfleet-operator}
-subjects:
-  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+{{- include "bigfleet.binding" (append $it "ClusterRole") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: bigfleet-operator
-  namespace: {{ $namespace | quote }}
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- include "bigfleet.metadata" $it | nindent 2 }}
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -100,26 +84,14 @@ rules:
     resources: [configmaps]
     resourceNames: [bigfleet-operator-state]
     verbs: [get, create, patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: bigfleet-operator
-  namespace: {{ $namespace | quote }}
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: bigfleet-operator}
-subjects:
-  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+{{- include "bigfleet.binding" (append $it "Role") }}
 {{- if include "bigfleet.tokenGroup" . }}
+{{- $tokens := append $it (dict "name" (print (include "bigfleet.name" $it) "-tokens") "namespace" "kube-system") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: bigfleet-operator-tokens
-  namespace: kube-system
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- include "bigfleet.metadataWith" $tokens | nindent 2 }}
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -128,25 +100,22 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: bigfleet-operator-tokens
-  namespace: kube-system
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: bigfleet-operator-tokens}
+  {{- include "bigfleet.metadataWith" $tokens | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "bigfleet.name" $it }}-tokens}
 subjects:
-  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+  - {kind: ServiceAccount, name: {{ include "bigfleet.serviceAccountName" $it }}, namespace: {{ $namespace | quote }}}
 {{- if not .Values.bootstrap.distribution }}
 {{- range $name, $role := dict "request" "system:node-bootstrapper" "approve" "system:certificates.k8s.io:certificatesigningrequests:nodeclient" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: bigfleet-{{ $name }}-kubelet-certificates
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- $prefix := include "bigfleet.name" $it | trimSuffix "-operator" }}
+  {{- include "bigfleet.metadataWith" (append $it (dict "name" (printf "%s-%s-kubelet-certificates" $prefix $name) "namespace" "")) | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $role }}}
 subjects:
   - {apiGroup: rbac.authorization.k8s.io, kind: Group, name: {{ include "bigfleet.tokenGroup" $ | quote }}}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

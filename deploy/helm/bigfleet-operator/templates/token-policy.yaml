@@ -1,20 +1,20 @@
+{{- if include "bigfleet.enabled" . }}
 {{- /* RBAC cannot limit creating and deleting to some Secrets, and a service account token in kube-system would give the
 operator that account's rights. */}}
 {{- if and .Values.rbac.create (include "bigfleet.tokenGroup" .) }}
 {{- $it := list $ "bigfleet-operator" }}
+{{- $name := print (include "bigfleet.name" $it) "-tokens" }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: bigfleet-operator-tokens
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- include "bigfleet.metadataWith" (append $it (dict "name" $name "namespace" "")) | nindent 2 }}
 spec:
   matchConstraints:
     resourceRules:
       - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, DELETE], resources: [secrets]}
   matchConditions:
     - name: by-the-operator
-      expression: request.userInfo.username == "system:serviceaccount:{{ include "bigfleet.namespace" . }}:{{ .Values.serviceAccount.name }}"
+      expression: request.userInfo.username == "system:serviceaccount:{{ include "bigfleet.namespace" . }}:{{ include "bigfleet.serviceAccountName" $it }}"
   variables:
     - name: secret
       expression: 'request.operation == "DELETE" ? oldObject : object'
@@ -27,10 +27,9 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: bigfleet-operator-tokens
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- include "bigfleet.metadataWith" (append $it (dict "name" $name "namespace" "")) | nindent 2 }}
 spec:
-  policyName: bigfleet-operator-tokens
+  policyName: {{ $name }}
   validationActions: [Deny]
+{{- end }}
 {{- end }}

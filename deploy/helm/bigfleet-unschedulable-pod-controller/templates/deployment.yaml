@@ -1,3 +1,4 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $it := list $ "bigfleet-unschedulable-pod-controller" .Values }}
 apiVersion: apps/v1
 kind: Deployment
@@ -10,19 +11,15 @@ spec:
       {{- include "bigfleet.selector" $it | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "bigfleet.labels" $it | nindent 8 }}
+      {{- include "bigfleet.podMetadata" (append $it dict) | nindent 6 }}
     spec:
       {{- include "bigfleet.pod" $it | nindent 6 }}
-      serviceAccountName: {{ .Values.serviceAccount.name }}
+      serviceAccountName: {{ include "bigfleet.serviceAccountName" $it }}
       containers:
         - {{- include "bigfleet.container" $it | nindent 10 }}
           args:
             - pod-controller
-            - --priority-class-defaults=/etc/bigfleet/defaults/priority-class-defaults.yaml
-            {{- with .Values.excludeNamespaces }}
-            - {{ print "--exclude-namespaces=" (join "," .) | quote }}
-            {{- end }}
+            {{- include "bigfleet.demandArgs" . | nindent 12 }}
             - --metrics-addr=:{{ .Values.metricsPort }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -31,42 +28,19 @@ spec:
             - {name: metrics, containerPort: {{ .Values.metricsPort }}}
           volumeMounts:
             - {name: defaults, mountPath: /etc/bigfleet/defaults, readOnly: true}
+            {{- include "bigfleet.items" (append $it "extraVolumeMounts") | nindent 12 }}
+        {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
       volumes:
+        {{- include "bigfleet.items" (append $it "extraVolumes") | nindent 8 }}
         - name: defaults
           configMap:
-            name: bigfleet-unschedulable-pod-controller
+            name: {{ include "bigfleet.name" $it }}
 {{- if gt (int .Values.replicas) 1 }}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-spec:
-  maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow
-  selector:
-    matchLabels:
-      {{- include "bigfleet.selector" $it | nindent 6 }}
+{{- include "bigfleet.disruptionBudget" $it }}
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-spec:
-  podSelector:
-    matchLabels:
-      {{- include "bigfleet.selector" $it | nindent 6 }}
-  policyTypes: [Ingress]
-  ingress:
-    {{- include "bigfleet.metricsIngress" . | nindent 4 }}
+{{- include "bigfleet.networkPolicy" $it }}
 {{- end }}
 {{- include "bigfleet.podMonitor" $it }}
----
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-data:
-  priority-class-defaults.yaml: {{ toYaml .Values.priorityClassDefaults | quote }}
+{{- include "bigfleet.demandDefaults" $it }}
+{{- end }}

@@ -1,19 +1,14 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $it := list $ "bigfleet-unschedulable-pod-controller" }}
-{{- $namespace := include "bigfleet.namespace" . }}
 {{- if .Values.serviceAccount.create }}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  {{- include "bigfleet.metadata" (list $ .Values.serviceAccount.name) | nindent 2 }}
+{{- include "bigfleet.serviceAccount" $it }}
 {{- end }}
 {{- if .Values.rbac.create }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: bigfleet-unschedulable-pod-controller
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- include "bigfleet.clusterMetadata" $it | nindent 2 }}
 rules:
   - apiGroups: [""]
     resources: [pods, nodes]
@@ -27,37 +22,16 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: bigfleet-unschedulable-pod-controller
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: bigfleet-unschedulable-pod-controller}
-subjects:
-  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+{{- include "bigfleet.binding" (append $it "ClusterRole") }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: bigfleet-unschedulable-pod-controller
-  namespace: {{ $namespace | quote }}
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
+  {{- include "bigfleet.metadata" $it | nindent 2 }}
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get, create, update, patch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: bigfleet-unschedulable-pod-controller
-  namespace: {{ $namespace | quote }}
-  labels:
-    {{- include "bigfleet.labels" $it | nindent 4 }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: bigfleet-unschedulable-pod-controller}
-subjects:
-  - {kind: ServiceAccount, name: {{ .Values.serviceAccount.name }}, namespace: {{ $namespace | quote }}}
+{{- include "bigfleet.binding" (append $it "Role") }}
+{{- end }}
 {{- end }}

@@ -1,15 +1,59 @@
 groups:
   - name: bigfleet
     rules:
+      # A shard and its standby have the same ordinal. While one of them is active, the shard is not down.
       - alert: BigFleetShardDown
         expr: >-
           up{job="bigfleet-shard"} == 0
+          unless on (job, instance) (label_replace(up{job="bigfleet-shard"}, "ordinal", "$1", "pod", ".*-([0-9]+)")
+          and on (namespace, ordinal) label_replace(bigfleet_shard_leader{pod!=""}, "ordinal", "$1", "pod", ".*-([0-9]+)") == 1)
           or absent(up{job="bigfleet-shard"})
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "A shard is down"
           runbook_url: docs/runbooks.md#bigfleetsharddown
+      - alert: BigFleetNoActiveShard
+        expr: >-
+          max by (job, namespace, ordinal) (label_replace(bigfleet_shard_leader, "ordinal", "$1", "pod", ".*-([0-9]+)")) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A shard has a standby, but no active process"
+          runbook_url: docs/runbooks.md#bigfleetnoactiveshard
+      - alert: BigFleetStandbyMissing
+        expr: >-
+          count by (job, namespace, ordinal) (label_replace(bigfleet_shard_leader, "ordinal", "$1", "pod", ".*-([0-9]+)")) == 1
+          and max by (job, namespace, ordinal) (label_replace(bigfleet_shard_leader, "ordinal", "$1", "pod", ".*-([0-9]+)")) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A shard runs without its standby"
+          runbook_url: docs/runbooks.md#bigfleetstandbymissing
+      - alert: BigFleetShardSuperseded
+        expr: >-
+          bigfleet_shard_superseded == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Another process has taken a shard's id, and this one does nothing"
+          runbook_url: docs/runbooks.md#bigfleetshardsuperseded
+      - alert: BigFleetShardRecovering
+        expr: >-
+          bigfleet_shard_recovering == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A shard has no stored assignments, and waits for the coordinator"
+          runbook_url: docs/runbooks.md#bigfleetshardrecovering
+      - alert: BigFleetClustersRefused
+        expr: >-
+          bigfleet_shard_refused_clusters > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A shard refuses clusters that belong to another shard"
+          runbook_url: docs/runbooks.md#bigfleetclustersrefused
       - alert: BigFleetShardsMissing
         expr: >-
           sum by (job) (bigfleet_coordinator_shards{state=~"suspect|dead"}) > 0
@@ -42,9 +86,11 @@ groups:
         annotations:
           summary: "Decision cycles take over five seconds"
           runbook_url: docs/runbooks.md#bigfleetshardcyclestalled
+      # The two shortfall alerts leave to BigFleetPolicyLimitReached what the policy accounts for.
       - alert: BigFleetShortfallSustained
         expr: >-
           bigfleet_shard_shortfalls > 0
+          unless on (job, instance) bigfleet_shard_shortfalls <= on (job, instance) bigfleet_shard_obstructed_needs{cause="policy_limit"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -53,11 +99,47 @@ groups:
       - alert: BigFleetShortfallAged
         expr: >-
           sum by (job, instance) (bigfleet_shard_shortfalls_aged{bucket=~"60-299|300\\+"}) > 0
+          unless on (job, instance) sum by (job, instance) (bigfleet_shard_shortfalls_aged{bucket=~"60-299|300\\+"})
+          <= on (job, instance) bigfleet_shard_obstructed_needs{cause="policy_limit"}
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "Demand has been unmet for 60 cycles"
           runbook_url: docs/runbooks.md#bigfleetshortfallaged
+      - alert: BigFleetPolicyLimitReached
+        expr: >-
+          bigfleet_shard_obstructed_needs{cause="policy_limit"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A limit of the fleet policy holds back demand"
+          runbook_url: docs/runbooks.md#bigfleetpolicylimitreached
+      - alert: BigFleetPolicyFileInvalid
+        expr: >-
+          bigfleet_shard_policy_file_invalid == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The policy file is invalid, and the last valid policy stays in force"
+          runbook_url: docs/runbooks.md#bigfleetpolicyfileinvalid
+      # With several shards, each also counts the clusters of the others, so even the minimum proves nothing.
+      - alert: BigFleetPolicyUnknownClusters
+        expr: >-
+          min by (job, namespace) (bigfleet_shard_policy_unknown_clusters) > 0
+          and count by (job, namespace) (bigfleet_shard_policy_unknown_clusters) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The policy names a cluster that has not connected"
+          runbook_url: docs/runbooks.md#bigfleetpolicyunknownclusters
+      - alert: BigFleetPodsUnreported
+        expr: >-
+          bigfleet_shard_unreported_pods > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Pods of the cluster {{ $labels.cluster }} are Pending, and nothing requests machines for them"
+          runbook_url: docs/runbooks.md#bigfleetpodsunreported
       - alert: BigFleetMachinesKeepFailing
         expr: >-
           bigfleet_shard_failure_breakers_open > 0

@@ -8,7 +8,7 @@
 
 {{/* The Secret's name, or the prefix of the replicas' Secrets. */}}
 {{- define "bigfleet.secret" -}}
-{{ (index . 2).tls.secretName | default (print (index . 1) "-tls") }}
+{{ (index . 2).tls.secretName | default (print (include "bigfleet.name" .) "-tls") }}
 {{- end }}
 
 {{- define "bigfleet.serverTlsArgs" -}}
@@ -24,14 +24,14 @@
 
 {{/* The pods of a StatefulSet share one template, so each mounts all replicas' Secrets and reads its own. */}}
 {{- define "bigfleet.tlsVolume" -}}
-{{- $name := index . 1 }}
+{{- $name := include "bigfleet.name" . }}
 {{- $secret := include "bigfleet.secret" . -}}
 - name: tls
   projected:
     defaultMode: 0440
     sources:
       - configMap:
-          name: bigfleet-revocations
+          name: {{ include "bigfleet.name" (list (index . 0) "bigfleet-revocations") }}
       {{- if include "bigfleet.perOrdinal" . }}
       {{- range $ordinal := until (int (index . 2).replicas) }}
       - secret:
@@ -47,16 +47,8 @@
       {{- end }}
 {{- end }}
 
-{{- define "bigfleet.claim" -}}
-{{- $storage := (index . 2).storage -}}
-- metadata:
-    name: data
-  spec:
-    accessModes: [ReadWriteOnce]
-    {{- with $storage.storageClassName }}
-    storageClassName: {{ quote . }}
-    {{- end }}
-    resources:
-      requests:
-        storage: {{ $storage.size }}
+{{/* The NetworkPolicy peers in this namespace that may always reach shards and the coordinator, as JSON. Takes $. */}}
+{{- define "bigfleet.localPeers" -}}
+[{"podSelector": {"matchLabels": {"app.kubernetes.io/name": "bigfleet-dashboard"}}},
+ {"podSelector": {"matchLabels": {"app.kubernetes.io/part-of": "bigfleet", "app.kubernetes.io/component": "dashboard"}}}]
 {{- end }}

@@ -1,7 +1,8 @@
+{{- if include "bigfleet.enabled" . }}
 {{- $shard := .Values.shard }}
 {{- if $shard.enabled }}
   {{- if not (or $shard.provider.addr $shard.provider.addrs .Values.fakecloud.enabled) }}
-    {{- fail "shard.provider.addr is empty: set it to your provider's host:port, or use values-trial.yaml" }}
+    {{- fail "shard.provider.addr is empty: set it to your provider's host:port, or use the chart bigfleet-stack for a trial" }}
   {{- end }}
   {{- if and $shard.provider.addrs (ne (len $shard.provider.addrs) (int $shard.replicas)) }}
     {{- fail "shard.provider.addrs must have one address for each of shard.replicas" }}
@@ -12,8 +13,17 @@
   {{- if and .Values.tls.enabled (gt (int $shard.replicas) 1) $shard.tls.secretName (not $shard.tls.perOrdinal) }}
     {{- fail "shard.tls.secretName names one Secret, but a certificate holds one shard's id: set shard.tls.perOrdinal" }}
   {{- end }}
+  {{- if and (gt (int $shard.replicas) 1) (eq (toString $shard.storage.type) "emptyDir") }}
+    {{- fail "shard.storage.type is emptyDir, but several shards keep their domains on their volumes: set it to claim" }}
+  {{- end }}
   {{- if and $shard.auditLog (not (hasPrefix (print $shard.dataDir "/") $shard.auditLog)) }}
     {{- fail "shard.auditLog must be a file in shard.dataDir, the only writable directory" }}
+  {{- end }}
+  {{- if and $shard.policy $shard.existingPolicyConfigMap }}
+    {{- fail "shard.policy and shard.existingPolicyConfigMap are both set, but a shard reads one policy: remove one of them" }}
+  {{- end }}
+  {{- if and ($shard.standby).enabled (gt (len (include "bigfleet.name" (list $ "bigfleet-shard-standby"))) 52) }}
+    {{- fail "the standby's StatefulSet would have a name of over 52 characters, and Kubernetes could not create its pods: shorten fullnameOverride or nameOverride to 38 characters" }}
   {{- end }}
   {{- if and $shard.provider.id (or $shard.provider.plaintext (not .Values.tls.enabled)) }}
     {{- fail "shard.provider.id needs TLS to the provider: set tls.enabled and unset shard.provider.plaintext" }}
@@ -24,4 +34,5 @@
 {{- end }}
 {{- if and (not .Values.tls.enabled) (or .Values.tls.certManager.enabled .Values.tls.deniedIdentities .Values.tls.crl $shard.tls.secretName .Values.coordinator.tls.secretName) }}
   {{- fail "tls.enabled is false, but other TLS values are set: set tls.enabled, or remove them" }}
+{{- end }}
 {{- end }}

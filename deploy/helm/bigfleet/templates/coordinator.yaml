@@ -1,7 +1,8 @@
+{{- if include "bigfleet.enabled" . }}
 {{- if .Values.coordinator.enabled }}
 {{- $values := .Values.coordinator }}
 {{- $it := list $ "bigfleet-coordinator" $values }}
-{{- $host := printf "bigfleet-coordinator.%s.svc" (include "bigfleet.namespace" .) }}
+{{- $host := printf "%s.%s.svc" (include "bigfleet.name" $it) (include "bigfleet.namespace" .) }}
 {{- $replicas := int $values.replicas }}
 apiVersion: v1
 kind: Service
@@ -23,7 +24,7 @@ kind: StatefulSet
 metadata:
   {{- include "bigfleet.metadata" $it | nindent 2 }}
 spec:
-  serviceName: bigfleet-coordinator
+  serviceName: {{ include "bigfleet.name" $it }}
   replicas: {{ $replicas }}
   # In order, a full restart would wait for ever for the first replica to be ready.
   podManagementPolicy: Parallel
@@ -32,11 +33,10 @@ spec:
       {{- include "bigfleet.selector" $it | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "bigfleet.labels" $it | nindent 8 }}
+      {{- include "bigfleet.podMetadata" (append $it dict) | nindent 6 }}
     spec:
       {{- include "bigfleet.pod" $it | nindent 6 }}
-      serviceAccountName: {{ .Values.serviceAccount.name }}
+      serviceAccountName: {{ include "bigfleet.serviceAccountName" (list $ "bigfleet") }}
       automountServiceAccountToken: false
       containers:
         - {{- include "bigfleet.container" $it | nindent 10 }}
@@ -70,7 +70,10 @@ spec:
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /etc/bigfleet/tls, readOnly: true}
             {{- end }}
+            {{- include "bigfleet.items" (append $it "extraVolumeMounts") | nindent 12 }}
+        {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
       volumes:
+        {{- include "bigfleet.items" (append $it "extraVolumes") | nindent 8 }}
         {{- with $values.snapshotExport.existingClaim }}
         - name: export
           persistentVolumeClaim:
@@ -94,17 +97,7 @@ spec:
       {{- include "bigfleet.selector" $it | nindent 6 }}
 {{- end }}
 {{- if .Values.networkPolicy.enabled }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-spec:
-  podSelector:
-    matchLabels:
-      {{- include "bigfleet.selector" $it | nindent 6 }}
-  policyTypes: [Ingress]
-  ingress:
+{{- include "bigfleet.networkPolicy" $it }}
     - ports:
         - port: raft
         - port: grpc
@@ -118,13 +111,10 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "bigfleet.selector" (list $ "bigfleet-shard") | nindent 14 }}
-        - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: bigfleet-dashboard
-        {{- range .Values.networkPolicy.coordinatorPeers }}
+        {{- range concat (include "bigfleet.localPeers" . | fromJsonArray) (.Values.networkPolicy.coordinatorPeers | default list) }}
         - {{ toJson . }}
         {{- end }}
-    {{- include "bigfleet.metricsIngress" . | nindent 4 }}
 {{- end }}
 {{- include "bigfleet.podMonitor" $it }}
+{{- end }}
 {{- end }}

@@ -1,5 +1,6 @@
+{{- if include "bigfleet.enabled" . }}
 {{- if .Values.fakecloud.enabled }}
-{{- $it := list $ "bigfleet-fakecloud" (merge (dict "tls" (dict "secretName" "bigfleet-fakecloud-tls") "storage" (dict "size" "1Gi" "storageClassName" .Values.shard.storage.storageClassName)) .Values.fakecloud) }}
+{{- $it := list $ "bigfleet-fakecloud" (merge (dict "tls" (dict "secretName" (include "bigfleet.name" (list $ "bigfleet-fakecloud-tls"))) "storage" (dict "size" "1Gi" "storageClassName" .Values.shard.storage.storageClassName)) .Values.fakecloud) }}
 {{- $tls := and .Values.tls.enabled (not .Values.shard.provider.plaintext) }}
 apiVersion: v1
 kind: Service
@@ -16,7 +17,7 @@ kind: StatefulSet
 metadata:
   {{- include "bigfleet.metadata" $it | nindent 2 }}
 spec:
-  serviceName: bigfleet-fakecloud
+  serviceName: {{ include "bigfleet.name" $it }}
   replicas: 1
   podManagementPolicy: Parallel
   selector:
@@ -24,11 +25,10 @@ spec:
       {{- include "bigfleet.selector" $it | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "bigfleet.labels" $it | nindent 8 }}
+      {{- include "bigfleet.podMetadata" (append $it dict) | nindent 6 }}
     spec:
       {{- include "bigfleet.pod" $it | nindent 6 }}
-      serviceAccountName: {{ .Values.serviceAccount.name }}
+      serviceAccountName: {{ include "bigfleet.serviceAccountName" (list $ "bigfleet") }}
       automountServiceAccountToken: false
       containers:
         - {{- include "bigfleet.container" $it | nindent 10 }}
@@ -53,31 +53,28 @@ spec:
             {{- if $tls }}
             - {name: tls, mountPath: /etc/bigfleet/tls, readOnly: true}
             {{- end }}
-      {{- if $tls }}
+            {{- include "bigfleet.items" (append $it "extraVolumeMounts") | nindent 12 }}
+        {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
       volumes:
+        {{- include "bigfleet.items" (append $it "extraVolumes") | nindent 8 }}
+        {{- if $tls }}
         {{- include "bigfleet.tlsVolume" $it | nindent 8 }}
-      {{- end }}
+        {{- end }}
+  {{- if include "bigfleet.hasClaims" . }}
   volumeClaimTemplates:
     {{- include "bigfleet.claim" $it | nindent 4 }}
+  {{- else }}
+        - {name: data, emptyDir: {}}
+  {{- end }}
 {{- if .Values.networkPolicy.enabled }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  {{- include "bigfleet.metadata" $it | nindent 2 }}
-spec:
-  podSelector:
-    matchLabels:
-      {{- include "bigfleet.selector" $it | nindent 6 }}
-  policyTypes: [Ingress]
-  ingress:
+{{- include "bigfleet.networkPolicy" $it }}
     - ports:
         - port: grpc
       from:
         - podSelector:
             matchLabels:
               {{- include "bigfleet.selector" (list $ "bigfleet-shard") | nindent 14 }}
-    {{- include "bigfleet.metricsIngress" . | nindent 4 }}
 {{- end }}
 {{- include "bigfleet.podMonitor" $it }}
+{{- end }}
 {{- end }}

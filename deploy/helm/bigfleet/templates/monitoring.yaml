@@ -1,3 +1,4 @@
+{{- if include "bigfleet.enabled" . }}
 {{- include "bigfleet.prometheusRule" (list $ "bigfleet") }}
 {{- if .Values.grafanaDashboards.enabled }}
 {{- range $path, $_ := .Files.Glob "files/dashboards/*.json" }}
@@ -5,12 +6,11 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "bigfleet.metadata" (list $ (print "bigfleet-dashboard-" (base $path | trimSuffix ".json"))) | nindent 2 }}
-    {{- with $.Values.grafanaDashboards.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- $name := print "bigfleet-dashboard-" (base $path | trimSuffix ".json") }}
+  {{- include "bigfleet.metadataWith" (list $ $name (pick $.Values.grafanaDashboards "labels")) | nindent 2 }}
 data:
   bigfleet-{{ base $path }}: |
     {{- $.Files.Get $path | nindent 4 }}
+{{- end }}
 {{- end }}
 {{- end }}

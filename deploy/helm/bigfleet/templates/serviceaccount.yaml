@@ -1,7 +1,6 @@
+{{- if include "bigfleet.enabled" . }}
 {{- if .Values.serviceAccount.create }}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  {{- include "bigfleet.metadata" (list $ .Values.serviceAccount.name) | nindent 2 }}
+{{- include "bigfleet.serviceAccount" (list $ "bigfleet") }}
 automountServiceAccountToken: false
+{{- end }}
 {{- end }}

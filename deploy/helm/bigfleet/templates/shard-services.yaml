@@ -1,6 +1,8 @@
+{{- if include "bigfleet.enabled" . }}
 {{- if .Values.shard.enabled }}
 {{- $service := .Values.shard.service }}
 {{- $it := list $ "bigfleet-shard" }}
+{{- $paired := (.Values.shard.standby).enabled }}
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,18 +25,25 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "bigfleet.metadata" (list $ $name) | nindent 2 }}
-  {{- if and (eq $name $pod) $service.annotations }}
-  annotations: {{ toJson $service.annotations }}
-  {{- end }}
+  {{- include "bigfleet.metadataWith" (list $ $name (ternary (pick $service "annotations") dict (eq $name $pod))) | nindent 2 }}
 spec:
   type: {{ ternary $service.type "ClusterIP" (eq $name $pod) }}
+  {{- if $paired }}
+  # Both pods are ready while they run. One that does not must get no connections.
+  publishNotReadyAddresses: false
+  {{- else }}
   # A shard without its provider is not ready, but must still tell operators and ctl why.
   publishNotReadyAddresses: true
+  {{- end }}
   selector:
     {{- include "bigfleet.selector" $it | nindent 4 }}
-    statefulset.kubernetes.io/pod-name: {{ $pod }}
+    {{- if $paired }}
+    apps.kubernetes.io/pod-index: {{ trimPrefix "bigfleet-shard-" $pod | quote }}
+    {{- else }}
+    statefulset.kubernetes.io/pod-name: {{ include "bigfleet.name" (list $ $pod) }}
+    {{- end }}
   ports:
     - {name: grpc, port: {{ $service.grpcPort }}}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- if include "bigfleet.enabled" . }}
 {{- if .Values.tls.enabled }}
 apiVersion: v1
 kind: ConfigMap
@@ -13,7 +14,7 @@ data:
 {{- $namespace := include "bigfleet.namespace" . }}
 {{- $issuer := .Values.tls.certManager.issuerRef }}
 {{- if not $issuer.name }}
-{{- $issuer = dict "name" "bigfleet-ca" "kind" "Issuer" }}
+{{- $issuer = dict "name" (include "bigfleet.name" (list $ "bigfleet-ca")) "kind" "Issuer" }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
@@ -29,10 +30,10 @@ metadata:
 spec:
   isCA: true
   commonName: BigFleet CA
-  secretName: bigfleet-ca
+  secretName: {{ $issuer.name }}
   duration: 87600h
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Never}
-  issuerRef: {name: bigfleet-self-signed, kind: Issuer}
+  issuerRef: {name: {{ include "bigfleet.name" (list $ "bigfleet-self-signed") }}, kind: Issuer}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
@@ -40,16 +41,20 @@ metadata:
   {{- include "bigfleet.metadata" (list $ "bigfleet-ca") | nindent 2 }}
 spec:
   ca:
-    secretName: bigfleet-ca
+    secretName: {{ $issuer.name }}
 {{- end }}
 {{- /* By Secret: the identity, and the Services through which it is reached. */}}
 {{- $leaves := dict }}
-{{- range $role, $service := dict "coordinator" "bigfleet-coordinator" "shard" "bigfleet-shard-headless" }}
+{{- range $role, $suffix := dict "coordinator" "" "shard" "-headless" }}
 {{- $values := get $.Values $role }}
 {{- $it := list $ (print "bigfleet-" $role) $values }}
+{{- $name := include "bigfleet.name" $it }}
 {{- range $ordinal := until (ternary (int $values.replicas) 0 $values.enabled) }}
-{{- $id := printf "bigfleet-%s-%d" $role $ordinal }}
-{{- $leaf := dict "identity" (print $role "/" $id) "services" (list (print $id "." $service) (print "bigfleet-" $role) $id) }}
+{{- $id := printf "%s-%d" $name $ordinal }}
+{{- $leaf := dict "identity" (print $role "/" $id) "services" (list (print $id "." $name $suffix) $name $id) }}
+{{- if ($values.standby).enabled }}
+{{- $_ := set $leaf "services" (append $leaf.services (printf "%s-standby-%d.%s%s" $name $ordinal $name $suffix)) }}
+{{- end }}
 {{- if include "bigfleet.perOrdinal" $it }}
 {{- $_ := set $leaves (print (include "bigfleet.secret" $it) "-" $ordinal) $leaf }}
 {{- else }}
@@ -58,14 +63,15 @@ spec:
 {{- end }}
 {{- end }}
 {{- if .Values.fakecloud.enabled }}
-{{- $_ := set $leaves "bigfleet-fakecloud-tls" (dict "identity" "provider/bigfleet-fakecloud" "services" (list "bigfleet-fakecloud")) }}
+{{- $name := include "bigfleet.name" (list $ "bigfleet-fakecloud") }}
+{{- $_ := set $leaves (print $name "-tls") (dict "identity" (print "provider/" $name) "services" (list $name)) }}
 {{- end }}
 {{- range $secret, $leaf := $leaves }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  {{- include "bigfleet.metadata" (list $ $secret) | nindent 2 }}
+  {{- include "bigfleet.metadataWith" (list $ "bigfleet" (dict "name" $secret)) | nindent 2 }}
 spec:
   secretName: {{ $secret }}
   duration: {{ $.Values.tls.certManager.duration }}
@@ -85,5 +91,6 @@ spec:
     - {{ quote . }}
     {{- end }}
     {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}

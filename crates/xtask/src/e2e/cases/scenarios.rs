@@ -1,5 +1,5 @@
-//! Scenarios that a case file cannot describe: two clusters on one shard, and an operator that lacks
-//! permissions.
+//! Scenarios that a case file cannot describe: two clusters on one shard, an operator that lacks
+//! permissions, and the switch to `--pod-demand`. They start with a pod controller.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,8 +23,11 @@ pub(super) struct Scenario {
     pub(super) run: fn(&Setup<'_>) -> Result<String>,
 }
 
-pub(super) const ALL: [Scenario; 2] =
-    [Scenario { name: "two-clusters", run: two_clusters }, Scenario { name: "old-rights", run: old_rights }];
+pub(super) const ALL: [Scenario; 3] = [
+    Scenario { name: "two-clusters", run: two_clusters },
+    Scenario { name: "old-rights", run: old_rights },
+    Scenario { name: "switch-to-pod-demand", run: super::switch::run },
+];
 
 /// Indexes of the two clusters.
 const A: usize = 0;

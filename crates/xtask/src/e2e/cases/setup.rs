@@ -15,4 +15,6 @@ pub(super) struct Setup<'a> {
     pub(super) folder: &'a Path,
     /// The factor by which timers and waits are shortened.
     pub(super) speed: u32,
+    /// Whether operators run with `--pod-demand`, in place of a pod controller.
+    pub(super) pod_demand: bool,
 }

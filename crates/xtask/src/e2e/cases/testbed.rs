@@ -57,8 +57,9 @@ pub(super) struct Testbed {
     hosts: Vec<Hosts>,
     launcher: Launcher,
     speed: u32,
+    pod_demand: bool,
     provider: String,
-    shard: String,
+    pub(super) shard: String,
     transcript: File,
     began: Instant,
     /// The clock that waits use. A tick adds at most 1.5 times `TICK`, so slow API servers do not use up
@@ -94,6 +95,7 @@ impl Testbed {
             hosts: ids.iter().map(|_| Hosts::new(folder, classes, setup.speed)).collect(),
             launcher,
             speed: setup.speed,
+            pod_demand: setup.pod_demand,
             provider,
             shard,
             transcript: File::create(folder.join("transcript.log"))?,
@@ -110,8 +112,8 @@ impl Testbed {
         self.speed = 1;
     }
 
-    /// Starts the provider, the shard, and each cluster's pod controller and operator. Each of `flags` is a program
-    /// followed by more flags for it.
+    /// Starts the provider, the shard, and each cluster's operator and any pod controller. Each of `flags` is a
+    /// program followed by more flags for it.
     pub(super) fn start(&mut self, flags: &[Vec<String>]) -> Result<()> {
         let (provider, shard) = (self.provider.clone(), self.shard.clone());
         let hosts =
@@ -130,8 +132,14 @@ impl Testbed {
             let id = *id;
             let [operator, controller] =
                 [operator_config, controller_config].map(|file| format!("--kubeconfig={}", file.display()));
-            let args = ["pod-controller", "--leader-elect=false", &controller];
-            self.launch(&format!("pod-controller-{id}"), &args, flags)?;
+            let mut demand = Vec::new();
+            if self.pod_demand {
+                demand = more_flags("pod-controller", flags, self.speed);
+                demand.push("--pod-demand".to_owned());
+            } else {
+                let args = ["pod-controller", "--leader-elect=false", &controller];
+                self.launch(&format!("pod-controller-{id}"), &args, flags)?;
+            }
             let template = "--bootstrap-template-file=bootstrap.tmpl";
             let args = [
                 "operator",
@@ -143,12 +151,14 @@ impl Testbed {
                 template,
                 &operator,
             ];
+            let args: Vec<&str> = args.into_iter().chain(demand.iter().map(String::as_str)).collect();
             self.launch(&format!("operator-{id}"), &args, flags)?;
         }
         Ok(())
     }
 
-    fn launch(&mut self, name: &str, args: &[&str], flags: &[Vec<String>]) -> Result<()> {
+    /// Starts a program and waits until it is ready. `args` begins with its subcommand.
+    pub(super) fn launch(&mut self, name: &str, args: &[&str], flags: &[Vec<String>]) -> Result<()> {
         let more = more_flags(args[0], flags, self.speed);
         self.run_program(name.to_owned(), args.iter().map(|arg| (*arg).to_owned()).collect(), more)
     }
@@ -163,11 +173,17 @@ impl Testbed {
 
     /// Stops a program with SIGTERM and starts it with the same arguments.
     pub(super) fn restart(&mut self, name: &str) -> Result<()> {
+        self.without(name, |_| Ok(()))
+    }
+
+    /// Like [`Self::restart`], and runs `steps` while the program is down.
+    pub(super) fn without(&mut self, name: &str, steps: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
         self.log(&format!("restart {name}"))?;
         let at = self.programs.iter().position(|launched| launched.name == name);
         let Launched { program, name, args, more } =
             self.programs.remove(at.context("no program has this name")?);
         program::stop(program)?;
+        steps(self)?;
         self.run_program(name, args, more)
     }
 

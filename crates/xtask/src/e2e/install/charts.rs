@@ -10,6 +10,7 @@ use super::{Installation, NAMESPACE};
 use crate::workspace;
 
 pub(super) const SERVERS: &str = "bigfleet";
+pub(super) const STACK: &str = "bigfleet-stack";
 pub(super) const OPERATOR: &str = "bigfleet-operator";
 pub(super) const POD_CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
 pub(super) const DASHBOARD: &str = "bigfleet-dashboard";
@@ -23,14 +24,32 @@ const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (SERVERS, "fakecloud.enabled=true,shard.replicas=2,shard.tls.secretName=one", "set shard.tls.perOrdinal"),
     (SERVERS, "fakecloud.enabled=true,shard.auditLog=/audit.log", "must be a file in shard.dataDir"),
     (SERVERS, "fakecloud.enabled=true,tls.enabled=false,tls.certManager.enabled=true", "set tls.enabled"),
+    (SERVERS, "fakecloud.enabled=true,shard.policy.fleet.limits.dollarsPerHuor=1", "dollarsPerHuor"),
+    (SERVERS, "fakecloud.enabled=true,shard.policy.defaults.limits.machines=-1", "machines"),
+    (
+        SERVERS,
+        "fakecloud.enabled=true,shard.policy.defaults.surge=true,shard.existingPolicyConfigMap=own",
+        "remove one of them",
+    ),
+    (SERVERS, "fakecloud.enabled=true,shard.standby.leaseDuration=soon", "leaseDuration"),
     (OPERATOR, "shardAddress=s:1", "clusterID"),
     (OPERATOR, "clusterID=a", "shardAddress"),
     (OPERATOR, "clusterID=A_b,shardAddress=s:1", "use lower-case letters"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=talos", "distribution"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.mintTokens=true", "set bootstrapTemplate"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,tls.key=k", "set all three"),
+    (POD_CONTROLLER, "podLables.a=b", "podLables"),
     (POD_CONTROLLER, "replicas=many", "replicas"),
     (DASHBOARD, "auth.mode=proxy", "set trustedProxies"),
     (DASHBOARD, "ingress.enabled=true", "set ingress.host"),
+    (STACK, "clusterID=a", "image.repository is empty"),
+    (STACK, "image.repository=r,shard.dryrun=false", "dryrun"),
+    (STACK, "image.repository=r,operator.podDemnad=true", "podDemnad"),
+    (
+        STACK,
+        "image.repository=r,shard.provider.addr=p:1,shard.dryRun=false",
+        "set operator.bootstrap.distribution",
+    ),
 ];
 
 /// Options that the installation does not use, and the kinds that they must add.
@@ -47,11 +66,21 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
          tls.certManager.issuerRef.name=ca,podMonitor.enabled=true,prometheusRule.enabled=true",
         &["Certificate", "PodMonitor", "PrometheusRule", "PodDisruptionBudget", "NetworkPolicy"],
     ),
+    (
+        SERVERS,
+        "fakecloud.enabled=true,shard.standby.enabled=true,shard.policy.fleet.limits.machines=9",
+        &["Role", "RoleBinding", "ConfigMap"],
+    ),
     (POD_CONTROLLER, "podMonitor.enabled=true", &["PodMonitor", "NetworkPolicy"]),
     (
         DASHBOARD,
         "auth.mode=mtls,auth.serverSecretName=s,ingress.enabled=true,ingress.host=h,ingress.tlsSecretName=t",
         &["Ingress", "NetworkPolicy"],
+    ),
+    (
+        STACK,
+        "image.repository=r,tls.certManager.enabled=true,podMonitor.enabled=true,prometheusRule.enabled=true",
+        &["Certificate", "Issuer", "PodMonitor", "PrometheusRule", "CustomResourceDefinition"],
     ),
 ];
 
@@ -85,16 +114,16 @@ pub(super) fn check_values(it: &mut Installation) -> Result<()> {
             other => bail!("{chart} with {values} must fail with {expected:?}, but gave {other:?}"),
         }
     }
-    let shared = |chart: &str| std::fs::read(directory().join(chart).join("templates/_pod.tpl"));
     for (chart, values, kinds) in OPTIONS {
         it.helm.run(&["lint", "--strict", chart, "--set", values])?;
         let rendered = it.helm.run(&["template", chart, "--set", values])?;
         for kind in *kinds {
             ensure(rendered.contains(&format!("\nkind: {kind}\n")), || format!("{chart} renders no {kind}"))?;
         }
-        ensure(shared(chart)? == shared(SERVERS)?, || {
-            format!("_pod.tpl of {chart} differs from that of {SERVERS}")
-        })?;
     }
-    Ok(())
+    // Only an installation is refused, because released charts had a default.
+    match it.helm.run(&["install", "imageless", POD_CONTROLLER, "--dry-run=server"]) {
+        Err(error) if error.to_string().contains("image.repository is empty") => Ok(()),
+        other => bail!("an installation without an image gave {other:?}"),
+    }
 }

@@ -60,9 +60,10 @@ pub(super) fn check(it: &mut Installation) -> Result<()> {
 }
 
 fn secrets(it: &Installation) -> Result<Vec<Named>> {
-    let bootstrap = it.bootstrap_secret.clone().context("no host has joined")?;
+    let bootstrap = it.bootstrap_token.as_ref().and_then(|token| token.split_once('.'));
+    let (_, bootstrap) = bootstrap.context("no host has joined")?;
     let mut secrets = vec![
-        ("the bootstrap token".to_owned(), bootstrap),
+        ("the bootstrap token".to_owned(), bootstrap.to_owned()),
         ("the dashboard's token".to_owned(), DASHBOARD_TOKEN.to_owned()),
     ];
     for path in [files(&it.folder.join("certs"))?, files(&it.folder.join("volumes"))?].concat() {

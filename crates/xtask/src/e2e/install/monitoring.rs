@@ -81,6 +81,8 @@ pub(super) fn check() -> Result<()> {
         let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         expressions.extend(words.filter(|word| word.starts_with("bigfleet_")).map(str::to_owned));
     }
+    // Only a shard with a standby exports it, and `shard_options::take_over` reads it there.
+    expressions.remove("bigfleet_shard_leader");
     let mut empty = Vec::new();
     for expression in &expressions {
         if query(expression)?.is_empty() {

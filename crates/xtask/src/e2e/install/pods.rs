@@ -63,9 +63,17 @@ impl Pods {
         for pod in pods {
             let uid = text(&pod["metadata"]["uid"]).to_owned();
             // A replacement pod uses the same ports, so wait until the old one has released them.
-            let is_port_free = std::net::TcpStream::connect(metrics_address(&pod)).is_err();
+            // So does a shard's standby, and the other process may not be listening yet.
+            let address = metrics_address(&pod);
+            let is_port_free = self.targets().all(|(_, taken)| taken != address)
+                && std::net::TcpStream::connect(&address).is_err();
             if !self.running.contains_key(&uid) && is_port_free {
-                let process = Process::start(name(&pod), self.command(&pod)?, &self.folder, &self.reaper)?;
+                let command = match self.command(&pod) {
+                    // A kubelet waits for a Secret too.
+                    Err(error) if error.to_string().contains("(NotFound): secrets") => continue,
+                    command => command?,
+                };
+                let process = Process::start(name(&pod), command, &self.folder, &self.reaper)?;
                 self.running.insert(uid, Running { process, pod });
             }
         }
@@ -76,6 +84,11 @@ impl Pods {
     pub(super) fn targets(&self) -> impl Iterator<Item = (&str, String)> {
         let pods = self.running.values().map(|running| &running.pod);
         pods.map(|pod| (text(&pod["metadata"]["labels"]["app.kubernetes.io/name"]), metrics_address(pod)))
+    }
+
+    /// The names of the pods that run.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.running.values().map(|running| name(&running.pod))
     }
 
     /// Fails unless `count` pods run and pass all their probes.
@@ -154,10 +167,8 @@ impl Pods {
         for service in self.kubectl.list(&["services", "-n", NAMESPACE])? {
             let host = format!("{}.{NAMESPACE}.svc", name(&service));
             if service["spec"]["clusterIP"] == "None" {
-                names.push(format!(
-                    "{}-0.{host}",
-                    text(&service["spec"]["selector"]["app.kubernetes.io/name"])
-                ));
+                let set = text(&service["spec"]["selector"]["app.kubernetes.io/name"]);
+                names.extend([format!("{set}-0.{host}"), format!("{set}-standby-0.{host}")]);
             }
             names.push(host);
         }
@@ -216,7 +227,11 @@ impl Pods {
 
 /// The pod's field that `selector.fieldRef` names.
 fn field<'a>(pod: &'a Value, selector: &Value) -> &'a str {
-    text(text(&selector["fieldRef"]["fieldPath"]).split('.').fold(pod, |value, key| &value[key]))
+    let path = text(&selector["fieldRef"]["fieldPath"]);
+    match path.strip_prefix("metadata.labels['").and_then(|rest| rest.strip_suffix("']")) {
+        Some(label) => text(&pod["metadata"]["labels"][label]),
+        None => text(path.split('.').fold(pod, |value, key| &value[key])),
+    }
 }
 
 fn metrics_address(pod: &Value) -> String {

@@ -1,4 +1,4 @@
-//! The steps of the installation test, in order. They follow `docs/install.md`.
+//! The steps of the installation test, in order.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
@@ -9,26 +9,43 @@ use super::super::suite::deployment;
 use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
-use super::{ADMIN, DASHBOARD_TOKEN, Installation, NAMESPACE, host, leaks, monitoring, read_dashboard};
+use super::{
+    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, Installation, NAMESPACE, host, leaks, monitoring, read_dashboard,
+    rendering, shard_options, stack,
+};
 
 type Step = (&'static str, fn(&mut Installation) -> Result<()>);
 
 pub(super) const STEPS: &[Step] = &[
-    ("wrong values are refused, and all options render", charts::check_values),
-    ("alerts pass their rule tests and have runbooks", monitoring::test_rules),
     ("a cluster with one node, volumes and restricted Pod Security", prepare_cluster),
     ("the trial values install, run and uninstall", trial),
+    ("each pod of a shard with a standby can take the Lease", shard_options::take_over),
+    ("one command installs everything in a dry run, and one value ends that", stack::install),
+    ("a certificate is renewed, and one command on each side adds a cluster", stack::add_cluster),
     ("the three charts install with TLS, in dry-run mode", install),
     ("after an upgrade a host joins, its pod runs, and the dashboards have data", first_node),
     ("the web dashboard's chart shows that machine with a readonly certificate", web_dashboard),
     ("no key or token is in a log, file, metric, object or answer", leaks::check),
     ("the operator can touch no other Secret", secrets_are_protected),
+    ("the switch to pod demand and back keeps the machine", switch_to_pod_demand),
+    // These need no installation. Here they pass the time until the token expires.
+    ("wrong values are refused, and all options render", charts::check_values),
+    ("every workload of every chart has the common values", rendering::check_common_values),
+    ("an upgrade from the last release keeps names, selectors and arguments", rendering::check_upgrade),
+    ("the policy's values become the shards' policy file", shard_options::check_policy),
+    ("a shard and its standby share an id and a Service", shard_options::check_standby),
+    ("alerts pass their rule tests and have runbooks", monitoring::test_rules),
+    ("the expired token is deleted and refused", token_expires),
     ("a rollback keeps the machine, and uninstalling keeps the pod and the data", roll_back_and_uninstall),
 ];
 
 /// So that the search for secrets covers debug messages too.
 const VERBOSE: &str = "--log-level=debug";
-const SHARD_METRICS: &str = "127.0.0.1:8780";
+pub(super) const IMAGE: &str = "--set=image.repository=registry.example/bigfleet";
+/// The pod controller's release, as `docs/install.md` names it.
+const PODS_RELEASE: &str = "bigfleet-pods";
+const OPERATOR_METRICS: &str = "127.0.0.1:8770";
+pub(super) const SHARD_METRICS: &str = "127.0.0.1:8780";
 /// A coordinator, a shard, fakecloud, the operator and the pod controller.
 const PODS: usize = 5;
 
@@ -52,7 +69,7 @@ fn prepare_cluster(it: &mut Installation) -> Result<()> {
 }
 
 fn trial(it: &mut Installation) -> Result<()> {
-    it.helm.run(&["install", SERVERS, SERVERS, "--values", "bigfleet/values-trial.yaml"])?;
+    it.helm.run(&["install", SERVERS, SERVERS, IMAGE, "--values", "bigfleet/values-trial.yaml"])?;
     it.until("the trial's pods to be ready", |it| it.pods.ready(3))?;
     it.until("`ctl doctor` to pass", |it| it.bigfleet("ctl doctor"))?;
     it.helm.run(&["uninstall", SERVERS])?;
@@ -76,6 +93,7 @@ fn install(it: &mut Installation) -> Result<()> {
     let servers = json!({
         "coordinator": {"replicas": 1, "snapshotExport": {"existingClaim": "backups"}, "extraArgs": [VERBOSE]},
         "shard": {"dryRun": true, "provider": {"id": "bigfleet-fakecloud"},
+            "policy": {"fleet": {"limits": {"dollarsPerHour": 400}}, "clusters": {"prod": {"limits": {"machines": 1_000_000}}}},
             "auditLog": "/var/lib/bigfleet-shard/audit.jsonl", "extraArgs": [VERBOSE]},
         "fakecloud": {"enabled": true, "extraArgs": [boot, VERBOSE]},
     });
@@ -87,7 +105,8 @@ fn install(it: &mut Installation) -> Result<()> {
         "shardAddress": format!("bigfleet-shard-0.{NAMESPACE}.svc:7780"),
         "shardID": "bigfleet-shard-0",
         "bootstrapTemplate": template,
-        "extraArgs": [VERBOSE],
+        // A killed pod keeps its Lease, which would delay each switch. The operator of the stack has used one.
+        "extraArgs": [VERBOSE, "--leader-elect=false"],
         "bootstrap": {"mintTokens": true, "ttl": "30s", "nodeTaints": ["fleet=true:NoSchedule"]},
     });
     for (chart, values) in
@@ -95,7 +114,8 @@ fn install(it: &mut Installation) -> Result<()> {
     {
         let file = it.folder.join(format!("{chart}.json"));
         std::fs::write(&file, values.to_string())?;
-        it.helm.run(&["install", chart, chart, "--values", &file.to_string_lossy()])?;
+        let release = if chart == POD_CONTROLLER { PODS_RELEASE } else { chart };
+        it.helm.run(&["install", release, chart, IMAGE, "--values", &file.to_string_lossy()])?;
     }
     it.until("all pods to be ready", |it| it.pods.ready(PODS))?;
     quotas_cover_the_pods(it)?;
@@ -149,14 +169,17 @@ fn first_node(it: &mut Installation) -> Result<()> {
     it.helm.run(&["upgrade", SERVERS, SERVERS, "--reuse-values", "--set", "shard.dryRun=false"])?;
     let script = it.folder.join(BOOTED).join("Configure");
     it.until("a host to boot", |_| Ok(script.metadata()?))?;
-    let token = host::join(it, &script)?;
+    it.bootstrap_token = Some(host::join(it, &script)?);
     it.until("the pod to run on the new node", running_workload)?;
     let taints = it.kubectl.get(&["node", host::NODE])?["spec"]["taints"].take();
     ensure(taints.to_string().contains("\"fleet\""), || format!("the node's taints are {taints}"))?;
     it.until("`ctl doctor` to pass", |it| it.bigfleet(&format!("ctl {ADMIN} doctor")))?;
-    it.until("every query to return data", |_| monitoring::check())?;
+    it.until("every query to return data", |_| monitoring::check())
+}
 
-    let (id, secret) = token.split_once('.').context("the token has no dot")?;
+fn token_expires(it: &mut Installation) -> Result<()> {
+    let token = it.bootstrap_token.clone().context("no host has joined")?;
+    let (id, _) = token.split_once('.').context("the token has no dot")?;
     it.until("the expired token to be deleted", |it| {
         it.kubectl.refused(
             &["get", "secret", &format!("bootstrap-token-{id}"), "-n", "kube-system"],
@@ -165,7 +188,6 @@ fn first_node(it: &mut Installation) -> Result<()> {
         )
     })?;
     let expired = host::as_token(it, &token)?;
-    it.bootstrap_secret = Some(secret.to_owned());
     it.until("the expired token to be refused", |_| {
         expired.refused(&["get", "--raw", "/api"], "", "logged in")
     })
@@ -177,13 +199,13 @@ fn web_dashboard(it: &mut Installation) -> Result<()> {
     it.kubectl
         .create(&[json!({"apiVersion": "v1", "kind": "Secret", "stringData": {"token": DASHBOARD_TOKEN},
         "metadata": {"name": "bigfleet-dashboard-token", "namespace": NAMESPACE}})])?;
-    // All pods share one network here, and the pod controller has the default port.
     it.helm.run(&[
         "install",
         DASHBOARD,
         DASHBOARD,
+        IMAGE,
         "--set",
-        &format!("port=8090,extraArgs={{{VERBOSE}}}"),
+        &format!("port={DASHBOARD_PORT},extraArgs={{{VERBOSE}}}"),
     ])?;
     it.until("the dashboard to be ready", |it| it.pods.ready(PODS + 1))?;
     it.until("the dashboard to show the machine", |_| {
@@ -203,6 +225,46 @@ fn secrets_are_protected(it: &mut Installation) -> Result<()> {
     operator.refused(&["get", "secret", "other", "-n", "kube-system"], "", "forbidden")
 }
 
+fn switch_to_pod_demand(it: &mut Installation) -> Result<()> {
+    let requests = |it: &Installation| anyhow::Ok(it.documented("wc -l")?.trim().parse::<usize>()?);
+    // The operator's pod is replaced, and the new one must have reported the same demand as the old one.
+    let switch = |it: &mut Installation, value: &str| {
+        let has_all_demand = |it: &Installation| {
+            let needs: Vec<Value> =
+                serde_json::from_str(&it.bigfleet(&format!("ctl {ADMIN} --output=json needs"))?)?;
+            // One each for the workload, the dashboard, and BigFleet's other pods at their higher priority.
+            ensure(needs.len() == 3, || format!("the Needs are {needs:?}"))
+        };
+        it.until("the old operator to report every pod", |it| has_all_demand(it))?;
+        it.documented(value)?;
+        it.until("the new operator to report", |it| {
+            it.pods.ready(PODS + 1)?;
+            let reports = super::super::http::metric(
+                OPERATOR_METRICS,
+                "bigfleet_operator_rollup_duration_seconds_count",
+                &[],
+            )?;
+            ensure(reports.is_some_and(|count| count > 0.0), || "it has not".to_owned())?;
+            has_all_demand(it)
+        })
+    };
+    switch(it, "podDemand=true")?;
+    it.documented("uninstall bigfleet-pods")?;
+    it.until("the pod controller to end", |it| it.pods.ready(PODS))?;
+    it.documented("delete capacityrequests")?;
+    ensure(requests(it)? == 0, || "CapacityRequests are left".to_owned())?;
+
+    it.kubectl.run(&["delete", "leases", "--all", "-n", NAMESPACE])?;
+    it.documented("helm install bigfleet-pods")?;
+    it.until("the pod controller to write requests", |it| {
+        ensure(requests(it)? > 0, || "it has not".to_owned())
+    })?;
+    switch(it, "podDemand=false")?;
+    let node = it.kubectl.get(&["node", host::NODE])?;
+    ensure(node["spec"]["unschedulable"] != true, || "the node was cordoned".to_owned())?;
+    running_workload(it).map(drop)
+}
+
 fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
     it.helm.run(&["uninstall", DASHBOARD])?;
     it.until("the dashboard to end", |it| it.pods.ready(PODS))?;
@@ -219,7 +281,7 @@ fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
         ensure((machines - 1.0).abs() < 0.5, || format!("{machines} machines are Configured"))
     })?;
 
-    it.helm.run(&["uninstall", SERVERS, OPERATOR, POD_CONTROLLER])?;
+    it.helm.run(&["uninstall", SERVERS, OPERATOR, PODS_RELEASE])?;
     it.until("all pods to end", |it| it.pods.ready(0))?;
     ensure(name(&running_workload(it)?) == name(&before), || "the pod was replaced".to_owned())?;
     let kinds = "all,roles,rolebindings,clusterroles,clusterrolebindings,networkpolicies,resourcequotas,validatingadmissionpolicies";

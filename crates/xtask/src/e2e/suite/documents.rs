@@ -4,6 +4,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
+use super::super::fleet::CONTROLLER;
 use super::super::process::{Process, tail};
 use super::super::world::{World, ensure, name};
 use crate::{console_blocks, workspace};
@@ -14,7 +15,8 @@ const DOCUMENT: &str = "docs/on-your-cluster.md";
 /// BigFleet may be left in the cluster.
 pub(super) fn on_your_cluster(world: &mut World) -> Result<()> {
     world.fleet()?.stop()?;
-    // The document does not use the DaemonSet overhead option that earlier steps enabled.
+    // The document uses neither the pod controller nor the DaemonSet overhead option of earlier steps.
+    world.kubectl.run(&["delete", "clusterrole,clusterrolebinding", CONTROLLER])?;
     let more = workspace::root().join("deploy/rbac/operator-daemonset-overhead.yaml").display().to_string();
     world.kubectl.run(&["delete", "-f", &more])?;
     let text = std::fs::read_to_string(workspace::root().join(DOCUMENT))?;

@@ -92,15 +92,21 @@ impl Lab {
         let (operator, controller) = (kubeconfig(OPERATOR)?, kubeconfig(CONTROLLER)?);
 
         // Without leader election: on a busy machine a program could lose its Lease, and would then have to exit.
-        self.launch(
-            &format!("pod-controller-{id}"),
-            &["pod-controller", "--leader-elect=false", &controller],
-        )?;
+        let demand: &[&str] = if self.launcher.output(&["operator", "--help"])?.contains("--pod-demand") {
+            &["--pod-demand"]
+        } else {
+            // An older `bigfleet`.
+            self.launch(
+                &format!("pod-controller-{id}"),
+                &["pod-controller", "--leader-elect=false", &controller],
+            )?;
+            &[]
+        };
         let template = format!("--bootstrap-template-file={path}/files/bootstrap/kubeadm.tmpl");
         let group = "--bootstrap-token-groups=system:bootstrappers:kubeadm:default-node-token";
         let args = ["operator", "--leader-elect=false", "--cluster-id", id, "--shard-addr", SHARD, &operator];
         let joining = [&template, "--mint-bootstrap-tokens", group];
-        self.launch(&format!("operator-{id}"), &[&args[..], &joining, operator_flags].concat())
+        self.launch(&format!("operator-{id}"), &[&args[..], &joining, demand, operator_flags].concat())
     }
 
     fn launch(&mut self, name: &str, args: &[&str]) -> Result<()> {

@@ -7,10 +7,12 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+use base64::Engine as _;
 use serde_json::{Value, json};
 
 use super::life::HETZNER_PREFIX;
 use crate::e2e::fleet::NAMESPACE;
+use crate::e2e::install::guide;
 use crate::e2e::install::pods::Pods;
 use crate::e2e::nodes::backend::{Catalogue, HETZNER_CONFIGURE, HETZNER_DRAIN};
 use crate::e2e::nodes::host::Host;
@@ -18,31 +20,27 @@ use crate::e2e::nodes::lab::{Final, Lab};
 use crate::e2e::plane::KWOK;
 use crate::e2e::process::{Process, tail};
 use crate::e2e::world::ensure;
-use crate::{console_blocks, workspace};
 
-const DOCUMENT: &str = "docs/first-node.md";
+const PAGE: &str = "first-node.md";
+const MOST_COMMANDS: usize = 8;
 const NODE: &str = "static";
 const PROVIDER: &str = "bigfleet-hetzner";
 const CONFIGURE_DELAY: &str = "shard.configureDelay=60s";
 
-/// The shard's process already listens on this machine's port 7780, so its port-forward only finds the Service.
-/// `-x` prints each command, by which the scene follows the shell.
-const PRELUDE: &str = r#"
-kubectl() {
-  case $* in
-    *'port-forward service/'*) command kubectl "$1" "$2" get "$4" && exec sleep inf ;;
-    port-forward*) exec kubectl "$@" ;;
-    *) command kubectl "$@" ;;
-  esac
-}
-set -ex
-"#;
+/// What the page describes without a command: the pod answers, and its machine is given back.
+const ASK_THE_POD: &str = "kubectl port-forward pod/bigfleet-hello 8000 &
+curl --silent --retry 10 --retry-connrefused http://127.0.0.1:8000
+kill $!
+kubectl bigfleet doctor
+";
+const AWAIT_DELETE: &str =
+    "until kubectl bigfleet actions | grep Delete; do sleep 2; done\nkubectl bigfleet cost\n";
 
 pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
     lab.add_cluster("prod")?;
     prepare(lab)?;
     lab.ctl_flags =
-        &["--tls-cert=certs/admin/tls.crt", "--tls-key=certs/admin/tls.key", "--tls-ca=certs/admin/ca.crt"];
+        &["--tls-cert=readonly/tls.crt", "--tls-key=readonly/tls.key", "--tls-ca=readonly/ca.crt"];
     lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder, &lab.reaper));
     let mut shell = Process::start("document", shell(lab)?, &lab.folder, &lab.reaper)?;
     // Waits until the shell has printed `text`, or without one until it has ended.
@@ -58,10 +56,17 @@ pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
         })
     };
 
-    follow(lab, "the certificates are installed", Some("secret/bigfleet-hetzner-tls created"))?;
+    follow(lab, "the chart is installed", Some("+ kubectl create"))?;
+    lab.until("the certificates are issued", |lab| {
+        save_secret(lab, "bigfleet-dashboard-tls", "readonly")?;
+        save_secret(lab, &format!("{PROVIDER}-tls"), PROVIDER)
+    })?;
     start_provider(lab)?;
     follow(lab, "the dry run shows what the shard would buy", Some("+ helm upgrade"))?;
     lab.check("nothing was bought before that", |lab| lab.operations(&[("create", 0)]));
+    lab.check("the shard has a volume claim, as the cluster has a default StorageClass", |lab| {
+        lab.a().kubectl().get(&["pvc", "data-bigfleet-shard-0", "-n", NAMESPACE]).map(drop)
+    });
     follow(lab, "a container on a new host answers a request", Some("\nHello from bigfleet-hello"))?;
     lab.check("the UpcomingNode names the Node", |lab| {
         lab.a().links(&Host::existing(&lab.folder).next().context("there is no host")?)
@@ -91,20 +96,28 @@ fn prepare(lab: &Lab) -> Result<()> {
         "status": {"allocatable": hardware, "capacity": hardware},
     });
     lab.a().api.send("POST", "/api/v1/nodes", &node)?;
-    symlink(lab.shared("deploy"), lab.folder.join("deploy"))?;
-    let programs = lab.folder.join("image/rootfs");
-    std::fs::create_dir_all(&programs)?;
-    symlink(lab.shared("programs/bigfleet"), programs.join("bigfleet"))?;
-    for name in ["kubectl", "helm"] {
-        symlink(lab.kubebox.program(name), programs.join(name))?;
+    // What step 2 installs, without the pod.
+    lab.a().api.send("POST", "/api/v1/namespaces", &json!({"metadata": {"name": NAMESPACE}}))?;
+    let service = json!({"metadata": {"name": PROVIDER}, "spec": {"ports": [{"port": 9000}]}});
+    lab.a().api.send("POST", &format!("/api/v1/namespaces/{NAMESPACE}/services"), &service)?;
+    std::fs::create_dir_all(lab.folder.join("image/rootfs"))?;
+    symlink(lab.shared("programs/bigfleet"), lab.folder.join("image/rootfs/bigfleet"))?;
+    guide::prepare(&lab.folder, &lab.kubebox, &lab.shared("deploy"))
+}
+
+/// Writes a Secret's values into a folder, as a kubelet would mount them.
+fn save_secret(lab: &Lab, name: &str, folder: &str) -> Result<()> {
+    let secret = lab.a().kubectl().get(&["secret", name, "-n", NAMESPACE])?;
+    std::fs::create_dir_all(lab.folder.join(folder))?;
+    for (key, value) in secret["data"].as_object().into_iter().flatten() {
+        let bytes = base64::engine::general_purpose::STANDARD.decode(value.as_str().unwrap_or_default())?;
+        std::fs::write(lab.folder.join(folder).join(key), bytes)?;
     }
     Ok(())
 }
 
-/// Step 2, which the document leaves to the provider's own documentation.
+/// The pod of step 2.
 fn start_provider(lab: &mut Lab) -> Result<()> {
-    let service = json!({"metadata": {"name": PROVIDER}, "spec": {"ports": [{"port": 9000}]}});
-    lab.a().api.send("POST", &format!("/api/v1/namespaces/{NAMESPACE}/services"), &service)?;
     // Hetzner has no spot machines. They stand in for on-demand ones, whose idle hold is ten minutes.
     let (capacity_type, boot_delay) = if lab.default_timers { ("on-demand", 30) } else { ("spot", 3) };
     let catalogue = Catalogue {
@@ -117,37 +130,28 @@ fn start_provider(lab: &mut Lab) -> Result<()> {
         ..Catalogue::default()
     };
     let tls = [("cert", "tls.crt"), ("key", "tls.key"), ("ca", "ca.crt")]
-        .map(|(flag, file)| format!("--tls-{flag}=certs/{PROVIDER}/{file}"));
+        .map(|(flag, file)| format!("--tls-{flag}={PROVIDER}/{file}"));
     lab.start_provider(&catalogue, &tls.each_ref().map(String::as_str))
 }
 
-/// A shell that runs the document's commands, with its placeholders filled in and the timers shortened.
+/// A shell that runs the page's commands from step 3 on, with the timers shortened. It prints each command, by which
+/// the scene follows it.
 fn shell(lab: &Lab) -> Result<Command> {
-    let text = std::fs::read_to_string(workspace::root().join(DOCUMENT))?;
-    let mut script =
-        String::from_iter(console_blocks::commands(&text).into_iter().map(|(_, line)| line + "\n"));
-    let mut replacements = vec![
-        ("/WORKER/", format!("/{NODE}/")),
-        ("=PROVIDER.", format!("={PROVIDER}.")),
-        ("=REGISTRY/", "=registry.example/".to_owned()),
-    ];
+    let commands = guide::commands(PAGE)?;
+    ensure(commands.len() <= MOST_COMMANDS, || format!("{PAGE} has {} commands", commands.len()))?;
+    let storage = guide::installing("local-storage")?.replace("/WORKER/", &format!("/{NODE}/"));
+    let commands = commands.into_iter().skip_while(|command| !command.starts_with("helm install bigfleet "));
+    let mut script = format!("set -x\n{storage}\n{}\n{AWAIT_DELETE}", Vec::from_iter(commands).join("\n"));
+    let mut replacements = vec![("kubectl delete", format!("{ASK_THE_POD}kubectl delete"))];
     if !lab.default_timers {
-        let timers = |program| anyhow::Ok(format!("'{{{}}}'", lab.timers(program)?.join(",")));
-        replacements.push((
-            CONFIGURE_DELAY,
-            format!("shard.configureDelay=20s,shard.extraArgs={}", timers("shard")?),
-        ));
-        replacements.push(("clusterID=", format!("extraArgs={},clusterID=", timers("operator")?)));
+        let timers =
+            |program| anyhow::Ok(format!("{program}.extraArgs='{{{}}}'", lab.timers(program)?.join(",")));
+        let shorter = format!("shard.configureDelay=20s,{},{}", timers("shard")?, timers("operator")?);
+        replacements.push((CONFIGURE_DELAY, shorter));
     }
     for (from, to) in replacements {
-        ensure(script.contains(from), || format!("no command of {DOCUMENT} has {from:?}; adapt this scene"))?;
+        ensure(script.contains(from), || format!("no command of {PAGE} has {from:?}; adapt this scene"))?;
         script = script.replace(from, &to);
     }
-    let path = std::env::var_os("PATH").context("PATH is not set")?;
-    let paths = std::iter::once(lab.folder.join("image/rootfs")).chain(std::env::split_paths(&path));
-    let mut bash = Command::new("bash");
-    bash.args(["-c", &format!("{PRELUDE}{script}")]).current_dir(&lab.folder).env_clear();
-    bash.env("PATH", std::env::join_paths(paths)?).env("HOME", lab.folder.join("home"));
-    bash.env("KUBECONFIG", lab.a().kubectl().kubeconfig());
-    Ok(bash)
+    guide::shell(&lab.folder, lab.a().kubectl().kubeconfig(), &script)
 }

@@ -1,0 +1,104 @@
+//! The chart `bigfleet-stack`, by the commands of `docs/install.md`.
+
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+
+use super::super::suite::deployment;
+use super::super::world::ensure;
+use super::{DASHBOARD_PORT, Installation, NAMESPACE, guide, read_dashboard};
+
+/// The certificates' pod, a shard, fakecloud, the operator and the dashboard.
+const PODS: usize = 5;
+const SHARD_SECRET: &str = "bigfleet-shard-tls-0";
+
+fn secret(it: &Installation, name: &str) -> Result<Value> {
+    Ok(it.kubectl.get(&["secret", name, "-n", NAMESPACE])?["data"].take())
+}
+
+fn issued(it: &Installation) -> Result<String> {
+    let ours = "--selector=app.kubernetes.io/managed-by=bigfleet-certs";
+    it.kubectl.run(&["get", "secrets", ours, "-n", NAMESPACE, "-o=jsonpath={.items[*].data}"])
+}
+
+fn configured(token: &str) -> Result<Value> {
+    Ok(read_dashboard(token, "fleet/overview")?["machinesByState"]["Configured"].take())
+}
+
+/// The cluster has no StorageClass, no cert-manager and no Secret.
+pub(super) fn install(it: &mut Installation) -> Result<()> {
+    it.shell(&format!("{},dashboard.port={DASHBOARD_PORT}", guide::installing("helm install bigfleet ")?))?;
+    let pod = json!({
+        "nodeSelector": {"node.kubernetes.io/instance-type": "m6i.large"},
+        "containers": [{"name": "web", "image": "web:1", "resources": {"requests": {"cpu": "1"}}}],
+    });
+    it.kubectl.create(&[deployment("default", "first", 1, &pod)])?;
+    it.until("all pods to be ready", |it| it.pods.ready(PODS))?;
+    it.until("the dry run to show what it would do", |it| {
+        let actions = it.documented("bigfleet actions")?;
+        ensure(actions.contains("Bootstrap") || actions.contains("Provision"), || actions)
+    })?;
+    it.until("`kubectl bigfleet doctor` to pass", |it| it.documented("bigfleet doctor"))?;
+    let unwanted = it.kubectl.run(&["get", "capacityrequests,upcomingnodes,pvc", "-A", "-o=name"])?;
+    ensure(unwanted.is_empty(), || format!("the dry run has made {unwanted}"))?;
+    let certs = it.kubectl.with_kubeconfig(&it.plane.service_account("bigfleet-certs", NAMESPACE)?);
+    certs.refused(&["create", "secret", "generic", "other", "-n", NAMESPACE], "", "forbidden")?;
+
+    let (before, token) = (issued(it)?, it.documented("bigfleet-dashboard-token")?);
+    it.documented("shard.dryRun=false")?;
+    it.until("the dashboard to show a machine", |_| {
+        let machines = configured(token.trim())?;
+        ensure(machines == 1, || format!("{machines} are Configured"))
+    })?;
+    ensure(!before.is_empty() && issued(it)? == before, || "the upgrade changed a Secret".to_owned())
+}
+
+/// The same cluster stands in for the new one, once its own operator has gone.
+pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
+    let refused = |it: &Installation, command: &str, because: &str| match it.shell(command) {
+        Err(error) if error.to_string().contains(because) => Ok(()),
+        other => anyhow::bail!("`{command}` must fail with {because:?}, but gave {other:?}"),
+    };
+    refused(it, &guide::installing("add-cluster")?, "shard.service.type=LoadBalancer")?;
+    refused(it, "bigfleet certs add-cluster local --shard-addr=a:1", "the shard's own cluster")?;
+
+    // The upgrade restarts the certificates' pod, which then finds this one due.
+    let (ca, old) = (secret(it, "bigfleet-ca")?, secret(it, SHARD_SECRET)?);
+    let due = "bigfleet.lucy.sh/renew-after=2000-01-01T00:00:00Z";
+    it.kubectl.run(&["annotate", "--overwrite", "secret", SHARD_SECRET, due, "-n", NAMESPACE])?;
+    // Nothing gives a load balancer its address here, so Helm cannot wait for it.
+    let expose = guide::installing("=LoadBalancer")?.replace(" --wait", "");
+    it.shell(&format!("{expose},operator.enabled=false"))?;
+    let address = json!({"status": {"loadBalancer": {"ingress": [{"hostname": "localhost"}]}}}).to_string();
+    let patch =
+        ["patch", "service", "bigfleet-shard-0", "--subresource=status", "--type=merge", "-p", &address];
+    it.kubectl.run(&[&patch[..], &["-n", NAMESPACE]].concat())?;
+    it.until("the shard's certificate to be renewed", |it| {
+        ensure(secret(it, SHARD_SECRET)? != old, || "it is not".to_owned())?;
+        it.pods.ready(PODS - 1)
+    })?;
+    ensure(secret(it, "bigfleet-ca")? == ca, || "the CA was replaced".to_owned())?;
+    forget_operator(it)?;
+
+    it.documented("add-cluster")?;
+    it.shell(&guide::installing("--kube-context")?.replace("--kube-context east", ""))?;
+    it.until("the new cluster to connect", |it| {
+        let sessions = it.shell("kubectl bigfleet sessions --output=json")?;
+        sessions.contains("\"east\"").then_some(()).context(sessions)
+    })?;
+
+    it.kubectl.run(&["delete", "deployment", "first"])?;
+    it.helm.run(&["uninstall", "bigfleet-operator"])?;
+    it.documented("uninstall bigfleet ")?;
+    it.until("all pods to end", |it| it.pods.ready(0))?;
+    it.documented("delete secrets")?;
+    let left = it.kubectl.run(&["get", "secrets", "-n", NAMESPACE, "-o=name"])?;
+    ensure(left.is_empty(), || format!("these are left: {left}"))?;
+    forget_operator(it)
+}
+
+/// Deletes what an operator leaves behind for its successor.
+fn forget_operator(it: &Installation) -> Result<()> {
+    it.kubectl.run(&["delete", "crds,leases", "--all", "-n", NAMESPACE])?;
+    let named = ["configmap/bigfleet-operator-state", "secret/bigfleet-operator-tls"];
+    it.kubectl.run(&[&["delete", "--ignore-not-found", "-n", NAMESPACE], &named[..]].concat()).map(drop)
+}

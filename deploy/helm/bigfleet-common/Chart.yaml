@@ -1,0 +1,5 @@
+apiVersion: v2
+name: bigfleet-common
+description: The templates that BigFleet's charts share
+type: library
+version: 0.1.0

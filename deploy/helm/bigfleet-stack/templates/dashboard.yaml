@@ -1,0 +1,1 @@
+{{- include "bigfleet.stack.render" (list $ "dashboard" (list "checks" "deployment" "extras" "network")) }}

@@ -1,0 +1,4 @@
+{{- if include "bigfleet.enabled" . }}
+{{- include "bigfleet.priorityQuota" (list $ "bigfleet-unschedulable-pod-controller") }}
+{{- include "bigfleet.extraObjects" . }}
+{{- end }}

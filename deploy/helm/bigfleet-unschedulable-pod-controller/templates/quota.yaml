@@ -1,1 +1,0 @@
-{{ include "bigfleet.priorityQuota" (list $ "bigfleet-unschedulable-pod-controller") }}
