@@ -6,6 +6,7 @@
 //! The states passed to one [`Leader`] must never go back in time.
 
 mod answer;
+mod claims;
 mod config;
 mod demand;
 mod event;

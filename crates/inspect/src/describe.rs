@@ -49,18 +49,13 @@ pub fn explain(view: &NeedView) -> String {
     if view.satisfied {
         return format!("its machines are chosen but not coming: {}", view.note);
     }
-    if policy_rule(view).is_some()
+    if crate::policy::holding_rule(view).is_some()
         || (view.unmet_reason() == UnmetReason::Unspecified && !view.note.is_empty())
     {
         return view.note.clone();
     }
     let also = if view.note.is_empty() { String::new() } else { format!("; {}", view.note) };
     format!("{}{also}", unmet(view))
-}
-
-/// The rule of the fleet policy that holds the Need back, in words. A view has no field for the cause of its note.
-pub(crate) fn policy_rule(view: &NeedView) -> Option<&str> {
-    view.note.starts_with("the fleet policy ").then_some(&view.note)
 }
 
 /// Describes why a Need has this status. `explanation` is the result of [`explain`].

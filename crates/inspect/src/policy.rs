@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::v1alpha1::PolicyStatus;
+use bigfleet_proto::v1alpha1::{NeedView, PolicyStatus};
 use serde::Serialize;
 
 /// How many names a message lists.
@@ -10,6 +10,11 @@ const NAMED: usize = 10;
 
 /// What to do about a policy file that sets no limit.
 pub const SET_A_LIMIT: &str = "set `fleet.limits` or `defaults.limits`";
+
+/// The rule of the fleet policy that holds the Need back, in words. A view has no field for the cause of its note.
+pub(crate) fn holding_rule(view: &NeedView) -> Option<&str> {
+    view.note.starts_with("the fleet policy ").then_some(&view.note)
+}
 
 /// Something that an administrator should correct.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

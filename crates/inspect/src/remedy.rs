@@ -46,7 +46,7 @@ pub fn for_need(row: &NeedRow) -> Vec<&'static str> {
             UnmetReason::Unspecified => &[],
         });
     }
-    if crate::describe::policy_rule(view).is_some() {
+    if crate::policy::holding_rule(view).is_some() {
         // More machines or a higher priority would not get past the rule.
         remedies.retain(|remedy| ![IN_USE, EXHAUSTED].contains(remedy));
     }

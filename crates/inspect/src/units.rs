@@ -53,7 +53,7 @@ pub(crate) fn problems(view: &NeedView) -> Vec<String> {
 #[must_use]
 pub fn reason_in(view: &NeedView, verdict: &UnitVerdict) -> String {
     let may_be_withheld = matches!(verdict.reason(), Reason::OutOfCapacity | Reason::Unspecified);
-    let rule = crate::describe::policy_rule(view).filter(|_| verdict.unserved > 0 && may_be_withheld);
+    let rule = crate::policy::holding_rule(view).filter(|_| verdict.unserved > 0 && may_be_withheld);
     rule.map_or_else(|| reason(verdict), str::to_owned)
 }
 

@@ -3,6 +3,7 @@
 mod control;
 mod election;
 mod launch;
+mod leader;
 mod ownership;
 mod policy;
 mod relay;

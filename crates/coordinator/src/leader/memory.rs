@@ -13,7 +13,7 @@ use super::config::Config;
 use super::demand::{Demand, Pool};
 use super::event::{Event, Tier};
 use super::legacy::DomainSync;
-use super::moves::{Clusters, Moves};
+use super::claims::{Clusters, Moves};
 use super::outcome::Outcome;
 use super::retry::Attempts;
 use super::transfer::{Abort, Side};

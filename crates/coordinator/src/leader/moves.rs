@@ -4,100 +4,16 @@
 //! writes the next generation when it has stopped acting for the cluster. The leader passes the highest record on, to
 //! the new owner only when no other shard claims the cluster. So any leader can finish a move that has begun.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use bigfleet_proto::v1alpha1::{ClusterOwner, ShardReport};
+use bigfleet_proto::v1alpha1::ClusterOwner;
 use bigfleet_types::ShardId;
 
+use super::claims::{Claim, Clusters, Record};
 use super::memory::{Leader, Peer};
 use super::report::MOVES_CLUSTERS;
 use crate::state::command::{BindClusters, UnbindCluster};
 use crate::state::{Command, Refusal, RefusalKind, State, check_id};
-
-/// A generation and the shard that it names. The greater record counts.
-type Record = (u64, String);
-
-/// How a shard holds a cluster, the weakest first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Claim {
-    /// It has machines of the cluster in its inventory, and has never heard from its operator.
-    Machines,
-    /// It serves the cluster, which has no session.
-    Silent,
-    Connected,
-}
-
-/// What one shard reports about clusters.
-#[derive(Debug, Default)]
-pub(super) struct Clusters {
-    /// From the last report that listed any, because an empty list means that nothing changed.
-    connected: BTreeSet<String>,
-    silent: BTreeSet<String>,
-    unserved: BTreeSet<String>,
-    /// With the shard that it takes for the owner.
-    refused: BTreeMap<String, String>,
-    records: BTreeMap<String, Record>,
-    /// Where it sends the operators of the clusters that it has given up.
-    redirects: BTreeMap<String, String>,
-}
-
-impl Clusters {
-    pub(super) fn update(&mut self, report: &mut ShardReport) {
-        use std::mem::take;
-        if !report.cluster_ids.is_empty() {
-            self.connected = take(&mut report.cluster_ids).into_iter().collect();
-        }
-        self.silent = take(&mut report.silent_clusters).into_iter().collect();
-        self.unserved = take(&mut report.unserved_clusters).into_iter().collect();
-        let refused = take(&mut report.refused_clusters).into_iter();
-        self.refused = refused.map(|owner| (owner.cluster_id, owner.shard_id)).collect();
-        let elsewhere = report.moved_clusters.iter().filter(|owner| owner.shard_id != report.shard_id);
-        self.redirects =
-            elsewhere.map(|owner| (owner.cluster_id.clone(), owner.shard_address.clone())).collect();
-        let moved = take(&mut report.moved_clusters).into_iter();
-        self.records = moved.map(|owner| (owner.cluster_id, (owner.generation, owner.shard_id))).collect();
-        let given_up = self.records.iter().filter(|(_, (_, owner))| *owner != report.shard_id);
-        for cluster in self.silent.iter().chain(given_up.map(|(cluster, _)| cluster)) {
-            self.connected.remove(cluster);
-        }
-    }
-
-    pub(super) fn has_no_session(&self) -> bool {
-        self.connected.is_empty()
-    }
-
-    /// `id` is the reporting shard's.
-    fn claim(&self, id: &ShardId, cluster: &str) -> Option<Claim> {
-        let owner = self.records.get(cluster).map(|(_, owner)| owner.as_str());
-        match owner {
-            Some(owner) if owner != id.as_str() => None,
-            _ if self.connected.contains(cluster) => Some(Claim::Connected),
-            _ if owner.is_some() || self.silent.contains(cluster) => Some(Claim::Silent),
-            _ => self.unserved.contains(cluster).then_some(Claim::Machines),
-        }
-    }
-}
-
-/// What the leader knows about moves.
-#[derive(Debug, Default)]
-pub(super) struct Moves {
-    /// By cluster, the greatest record that any shard has reported.
-    newest: BTreeMap<String, Record>,
-    /// By cluster, where an administrator asked this leader to move it. A binding alone may be out of date, so it
-    /// never takes a cluster from a shard that has its session.
-    ordered: BTreeMap<String, ShardId>,
-}
-
-impl Moves {
-    pub(super) fn learn(&mut self, owners: &[ClusterOwner]) {
-        for owner in owners {
-            let known = self.newest.entry(owner.cluster_id.clone()).or_default();
-            if (owner.generation, &owner.shard_id) > (known.0, &known.1) {
-                *known = (owner.generation, owner.shard_id.clone());
-            }
-        }
-    }
-}
 
 fn rebind(state: &State, cluster: &str, to: &str) -> Vec<Command> {
     let unbind = Command::UnbindCluster(UnbindCluster { cluster: cluster.to_owned() });

@@ -34,6 +34,8 @@ const ADMIN: &str =
 const DASHBOARD_TOKEN: &str = "a-token-for-this-test-only";
 /// All pods share one network here, and the pod controller has the default port.
 const DASHBOARD_PORT: u16 = 8090;
+const IMAGE: &str = "--set=image.repository=registry.example/bigfleet";
+const SHARD_METRICS: &str = "127.0.0.1:8780";
 /// The timeout for one condition.
 const TIMEOUT: Duration = Duration::from_secs(180);
 

@@ -12,7 +12,7 @@ use prometheus_client::registry::Registry;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-use super::election::Leader;
+use super::leader::Leader;
 use crate::console::ready;
 use crate::outcome::{Failure, Outcome};
 use crate::reporting::{Reporter, start_reporting_shard};

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::election::register_leader;
+use super::leader::register_leader;
 use super::launch::Launch;
 use super::relay::{self, Holder};
 use crate::console::ready;

@@ -8,8 +8,7 @@ use super::super::plane::KWOK;
 use super::super::world::{ensure, name};
 use super::charts::{SERVERS, STACK};
 use super::rendering::{has, render};
-use super::story::{IMAGE, SHARD_METRICS};
-use super::{Installation, NAMESPACE};
+use super::{IMAGE, Installation, NAMESPACE, SHARD_METRICS};
 
 const SHARDS: &str = "bigfleet-shard";
 const STANDBYS: &str = "bigfleet-shard-standby";

@@ -10,7 +10,7 @@ use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
 use super::{
-    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, Installation, NAMESPACE, host, leaks, monitoring, read_dashboard,
+    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, host, leaks, monitoring, read_dashboard,
     rendering, shard_options, stack,
 };
 
@@ -41,11 +41,9 @@ pub(super) const STEPS: &[Step] = &[
 
 /// So that the search for secrets covers debug messages too.
 const VERBOSE: &str = "--log-level=debug";
-pub(super) const IMAGE: &str = "--set=image.repository=registry.example/bigfleet";
 /// The pod controller's release, as `docs/install.md` names it.
 const PODS_RELEASE: &str = "bigfleet-pods";
 const OPERATOR_METRICS: &str = "127.0.0.1:8770";
-pub(super) const SHARD_METRICS: &str = "127.0.0.1:8780";
 /// A coordinator, a shard, fakecloud, the operator and the pod controller.
 const PODS: usize = 5;
 
