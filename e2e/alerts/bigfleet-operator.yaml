@@ -104,6 +104,36 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="BigFleetMassNodeFailure"}', value: 1}
+  - name: BigFleetReplacementBlocked
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_due_nodes{reason="drifted",obstacle="backoff"}', values: 3x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetReplacementBlocked"}', value: 1}
+  - name: BigFleetDisruptionFileInvalid
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_disruption_file_invalid', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetDisruptionFileInvalid"}', value: 1}
+  - name: BigFleetMassInterruption
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_mass_interruptions_total', values: 0x75 1x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetMassInterruption"}', value: 1}
   - name: BigFleetOperatorCertificateExpiring
     interval: 1m
     input_series:

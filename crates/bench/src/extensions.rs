@@ -70,6 +70,7 @@ impl Extensions {
             priority: usage.priority,
             interruption_penalty_bucket: wire::PenaltyBucket::from(usage.interruption).into(),
             reclamation_penalty_bucket: wire::PenaltyBucket::from(usage.reclamation).into(),
+            retire: false,
         });
         let types = report.types.iter().map(|(name, offer)| wire::TypeAllocatable {
             instance_type: name.to_string(),
@@ -78,6 +79,6 @@ impl Extensions {
         });
         message.placement = true;
         message.node_report =
-            Some(wire::NodeReport { nodes: nodes.collect(), types: types.collect(), label_keys: Vec::new() });
+            Some(wire::NodeReport { nodes: nodes.collect(), types: types.collect(), ..Default::default() });
     }
 }

@@ -16,13 +16,14 @@ const STEP_LIMIT_SECONDS: u64 = 300;
 pub struct Case {
     settings: Settings,
     flags: Vec<String>,
+    disruption: String,
     steps: Vec<String>,
     expect: String,
     manifests: Vec<Value>,
 }
 
 impl Case {
-    /// Reads the `# fleet:`, `# flags:`, `# step:` and `# expect:` lines and the manifests of a case file.
+    /// Reads the `# fleet:`, `# flags:`, `# disruption:`, `# step:` and `# expect:` lines and the manifests of a case file.
     ///
     /// # Errors
     /// A line is malformed, or names a flag that the simulator does not have.
@@ -36,6 +37,7 @@ impl Case {
         Ok(Self {
             settings,
             flags,
+            disruption: header("# disruption: ").next().unwrap_or("{}").to_owned(),
             steps: header("# step: ").map(str::to_owned).collect(),
             expect: header("# expect: ").next().context("the case has no `# expect:` line")?.to_owned(),
             manifests: bigfleet_input::manifests(text, Limits::SETTINGS)
@@ -50,6 +52,7 @@ impl Case {
     pub fn play(&self, seed: u64) -> Result<()> {
         let mut world = World::new(Settings { seed, ..self.settings.clone() })?;
         set_flags(&mut world, &self.flags)?;
+        world.set_disruption_file(&self.disruption)?;
         world.set_pod_demand(seed.is_multiple_of(2));
         let played = self.steps.iter().try_for_each(|step| self.step(&mut world, step).context(step.clone()));
         played

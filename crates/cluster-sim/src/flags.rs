@@ -1,9 +1,10 @@
 //! The command-line flags that a case may set.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use bigfleet_operator::placement;
+use bigfleet_operator::placement::DisruptionPolicy;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::settings::Flags;
@@ -17,7 +18,8 @@ impl World {
     /// A flag is malformed, or the simulator does not have it.
     pub fn set_flags(&mut self, program: &str, flags: &str) -> Result<()> {
         if program == "operator" {
-            self.flags.operator = placement::Config::default();
+            let disruption = std::mem::take(&mut self.flags.operator).disruption;
+            self.flags.operator.disruption = disruption;
             self.flags.operator.set_bootstrap("", "");
             self.provider.bootstrap_taints.clear();
         }
@@ -32,6 +34,20 @@ impl World {
         self.flags.pod_demand = on;
     }
 
+    /// Writes the `--disruption-file` of every operator. Those that run reload it.
+    ///
+    /// # Errors
+    /// The text is invalid, and the earlier one stays in force.
+    pub fn set_disruption_file(&mut self, text: &str) -> Result<()> {
+        self.note(None, format!("the disruption file is {text}"));
+        let policy = DisruptionPolicy::parse(text).map(Arc::new);
+        for operator in self.sites.iter_mut().filter_map(|site| site.operator.as_mut()) {
+            operator.reload(self.now, policy.as_ref().ok().cloned());
+        }
+        self.flags.operator.disruption = policy?;
+        Ok(())
+    }
+
     fn set_flag(&mut self, program: &str, flag: &str) -> Result<()> {
         let (name, value) = flag.split_once('=').context("write it as --NAME=VALUE")?;
         let duration = || -> Result<Duration> { Ok(bigfleet_types::duration::parse(value)?) };
@@ -39,6 +55,9 @@ impl World {
         match (program, name) {
             ("shard", "--reclaim-after") => shard.policy.reclaim_after = duration()?,
             ("shard", "--reclaim-grace") => shard.policy.reclaim_grace = duration()?,
+            ("shard", "--on-demand-idle-hold") => shard.policy.on_demand_idle_hold = duration()?,
+            ("operator", "--replace-after") => operator.replace_after = duration()?,
+            ("operator", "--bootstrap-revision") => value.clone_into(&mut operator.bootstrap_revision),
             ("operator", "--drain-stall-timeout") => operator.drain_stall_timeout = duration()?,
             ("operator", "--node-failure-timeout") => operator.node_failure_timeout = duration()?,
             ("operator", "--startup-taint-timeout") => operator.startup_taint_timeout = duration()?,

@@ -3,6 +3,7 @@
 
 mod awkward;
 mod monitor;
+mod renewals;
 mod replicas;
 mod scenario;
 mod settled;
@@ -17,9 +18,10 @@ use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
 use self::settled::Costs;
 use crate::history::Event;
+use crate::provider::Slot;
 use crate::settings::{Mode, Settings};
 use crate::time::seconds;
-use crate::world::World;
+use crate::world::{Process, World};
 
 /// How long the clusters must be quiet before their state is checked. It exceeds the ten minutes after which
 /// the operator asks again for a cheaper machine.
@@ -47,7 +49,7 @@ pub enum Rule {
     /// Steady demand causes no action, also across restarts.
     SteadyDemandIsQuiet,
     /// A node is released when it is empty or dead, or when its pods fit on other nodes or on a machine at
-    /// half its price.
+    /// half its price. A due node is replaced if any available machine holds its pods.
     WasteIsReleased,
     /// No core busy-loops, sends a message that its peer rejects, or fails a decision audit.
     NoDefect,
@@ -84,7 +86,8 @@ fn violated(rule: Rule, message: String) -> Result<(), Violation> {
 /// # Errors
 /// The first violation.
 pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Violation> {
-    check_scenario(Scenario::generate(seed).make_awkward(), mode)
+    let scenario = Scenario::generate(seed).make_awkward();
+    check_scenario(if mode == Mode::Placement { scenario.add_renewals() } else { scenario }, mode)
 }
 
 /// Like [`check`], but every workload behaves well and no zone fails.
@@ -136,7 +139,7 @@ fn check_scenario(scenario: Scenario, mode: Mode) -> Result<BTreeMap<&'static st
 /// # Errors
 /// The same report, if the run ends with a violation.
 pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
-    let mut scenario = Scenario::generate(seed).make_awkward();
+    let mut scenario = Scenario::generate(seed).make_awkward().add_renewals();
     let broken_rule =
         |settings: &Settings, steps: &[Step]| Some(Run::new(settings).ok()?.play(steps).err()?.rule);
     if let Some(rule) = broken_rule(&scenario.settings, &scenario.steps).filter(|_| shrink) {
@@ -219,7 +222,44 @@ impl Run {
                 self.world.recover_zone(zone);
                 self.monitor.disturb_all(self.world.now);
             }
+            Step::EnableRenewals => {
+                self.monitor.renewals.is_enabled = true;
+                self.world.set_disruption_file(&renewals::disruption_file())?;
+            }
+            Step::Drift => self.drift()?,
+            Step::Request(cluster, choice) => {
+                let mut nodes = self.world.nodes(*cluster);
+                nodes.retain(|node| {
+                    self.world.provider.bound_to(*cluster).any(|slot| slot.is_in_use_as(node))
+                });
+                if let Some(node) = nodes.get(choice % nodes.len().max(1)) {
+                    self.world
+                        .kubectl(*cluster, &format!("annotate node {node} bigfleet.lucy.sh/replace=true"))?;
+                    let renewals = &mut self.monitor.renewals;
+                    for nodes in [&mut renewals.due, &mut renewals.maybe_due, &mut renewals.requested] {
+                        nodes.insert(node.clone());
+                    }
+                }
+            }
             Step::Settle => self.settle()?,
+        }
+        Ok(())
+    }
+
+    fn drift(&mut self) -> Result<(), Violation> {
+        self.world.flags.operator.bootstrap_revision.push('+');
+        for cluster in 0..self.world.sites.len() {
+            // An operator that has not yet saved the old revision finds nothing outdated.
+            let has_history = self.world.sites[cluster].stored.state.is_some();
+            let settled = |slot: &&Slot| {
+                let since = slot.node().and_then(|node| self.monitor.joined_at(cluster, &node));
+                has_history && since.is_some_and(|at| self.world.now.since(at) > seconds(10))
+            };
+            let bound = || self.world.provider.bound_to(cluster);
+            let due: Vec<String> = bound().filter(settled).filter_map(Slot::node).collect();
+            self.monitor.renewals.maybe_due.extend(bound().filter_map(Slot::node));
+            self.monitor.renewals.due.extend(due.into_iter().filter(|_| self.monitor.renewals.is_enabled));
+            self.step(&Step::Restart(Process::Operator(cluster), 1))?;
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
-use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, UnixNanos};
+use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, Probability, UnixNanos};
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::class::{MachineClass, node_name};
@@ -62,6 +62,12 @@ impl Slot {
     /// The name that its Node has or would have.
     pub(crate) fn node(&self) -> Option<String> {
         self.machine.host.as_ref().map(|host| node_name(&host.reference))
+    }
+
+    /// Whether it is Configured, and `node` is its Node.
+    pub(crate) fn is_in_use_as(&self, node: &str) -> bool {
+        self.machine.state == MachineState::Configured
+            && self.joined.as_ref().is_some_and(|(_, name)| name == node)
     }
 
     /// Its hourly price.
@@ -255,6 +261,12 @@ impl Provider {
         }
     }
 
+    pub(crate) fn announce_interruption(&mut self, node: &str) {
+        if let Some((slot, probability)) = self.slot_of(node).zip(Probability::new(0.99)) {
+            Arc::make_mut(&mut slot.machine).interruption_probability = probability;
+        }
+    }
+
     fn slot_of(&mut self, node: &str) -> Option<&mut Slot> {
         self.slots.values_mut().find(|slot| slot.node().as_deref() == Some(node))
     }
@@ -377,6 +389,9 @@ fn finish(slot: &mut Slot, hosts: &mut u64) {
     }
     if machine.state == MachineState::Speculative {
         machine.host = None;
+        // An announced interruption was that of the host.
+        let usual = Probability::new(slot.class.interruption_probability);
+        machine.interruption_probability = usual.unwrap_or(machine.interruption_probability);
     } else if machine.host.is_none() {
         *hosts += 1;
         machine.host = Some(Host { provider: "sim".into(), reference: format!("i-{hosts:03}").into() });

@@ -242,6 +242,12 @@ impl World {
         self.provider.lose_host(node, &mut self.sites);
     }
 
+    /// The provider announces that it will take back the host of a Node, as the public providers do.
+    pub fn announce_interruption(&mut self, node: &str) {
+        self.note(None, format!("the interruption of {node} is announced"));
+        self.provider.announce_interruption(node);
+    }
+
     /// The kubelets of a zone die, and its new hosts never boot, although the provider accepts calls for them.
     pub fn fail_zone(&mut self, zone: &str) {
         self.note(None, format!("{zone} fails"));

@@ -65,7 +65,7 @@ pub fn cause(status: NeedStatus, explanation: &str) -> &str {
         NeedStatus::Coming => "its machines are being created or are joining",
         NeedStatus::Pending => "it has its machines; its pods wait for the scheduler",
         NeedStatus::Satisfied => "it has all the machines that it asks for",
-        NeedStatus::Replacement => "its pods run; the cluster asks whether a cheaper machine could hold them",
+        NeedStatus::Replacement => "its pods run; the cluster asks for a machine to replace their node",
         _ => explanation,
     }
 }

@@ -5,6 +5,7 @@ pub mod client;
 pub mod connect;
 mod convert;
 pub mod crd;
+pub mod disruption_file;
 mod events;
 pub mod lease;
 pub mod list;

@@ -4,6 +4,7 @@
 
 pub(crate) mod constraints;
 mod protections;
+mod rollout;
 mod storage;
 mod workloads;
 
@@ -12,11 +13,12 @@ use std::sync::Arc;
 
 use bigfleet_operator::placement::{Budget, NodeStatus, Observation};
 use bigfleet_types::{Quantity, ResourceName, Resources, Rounding, UnixNanos};
-use k8s_openapi::api::core::v1::{Namespace, Node};
+use k8s_openapi::api::core::v1::{Namespace, Node, NodeCondition};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::ObjectMeta;
 
+pub use self::rollout::restart_obstacle;
 pub use self::storage::{claim, storage_class, volume};
 pub use self::workloads::{
     daemon_set, pod, replica_set, replica_set_scale, stateful_set, stateful_set_scale,
@@ -30,16 +32,23 @@ pub fn node(object: &Node) -> Option<Observation> {
     meta.name.as_ref()?;
     let status = object.status.as_ref();
     let allocatable = status.and_then(|status| status.allocatable.as_ref()).into_iter().flatten();
-    let mut conditions = status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
+    let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
     let mut observed = NodeStatus::default();
     observed.allocatable = Resources::from_amounts(allocatable.filter_map(|(name, text)| {
         let quantity = Quantity::parse(&text.0).ok()?;
         Some((ResourceName::new(name), Resources::amount(name, quantity, Rounding::Down)))
     }));
     observed.created = meta.creation_timestamp.as_ref().map(unix_nanos).unwrap_or_default();
-    observed.ready_changed = conditions
-        .find(|condition| condition.type_ == "Ready")
-        .map(|ready| ready.last_transition_time.as_ref().map_or(observed.created, unix_nanos));
+    let created = observed.created;
+    let since =
+        |condition: &NodeCondition| condition.last_transition_time.as_ref().map_or(created, unix_nanos);
+    observed.ready_changed = conditions().find(|condition| condition.type_ == "Ready").map(since);
+    let others = conditions().filter(|condition| condition.type_ != "Ready");
+    observed.conditions = others.map(|one| (one.type_.clone(), one.status.clone(), since(one))).collect();
+    // The order in which agents write their conditions may vary.
+    observed.conditions.sort_unstable();
+    let info = status.and_then(|status| status.node_info.as_ref());
+    observed.kubelet_version = info.map(|info| info.kubelet_version.clone()).unwrap_or_default();
     observed.deleting = meta.deletion_timestamp.is_some();
     let attached = status.into_iter().flat_map(|status| status.volumes_attached.iter().flatten());
     let in_use = status.into_iter().flat_map(|status| status.volumes_in_use.iter().flatten());

@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::client::{self, Limits};
+use crate::disruption_file::DisruptionFile;
 use crate::lease::{self, Elector, Leadership};
 use crate::pods::direct::PodDemand;
 use crate::shell::{self, KubernetesShell};
@@ -70,6 +71,8 @@ pub struct Features {
     pub tokens: Option<Minting>,
     /// Takes demand from pods directly. It has no effect without `placement`.
     pub pod_demand: Option<PodDemand>,
+    /// The file from which the disruption policy of `placement` is reloaded.
+    pub disruption_file: Option<DisruptionFile>,
 }
 
 /// The reason that the operator exited without being asked to stop.
@@ -315,6 +318,9 @@ impl Leader {
                 if let Some(demand) = &self.features.pod_demand {
                     demand.configure(&mut config);
                     shell.take_demand_from_pods(demand.clone());
+                }
+                if let Some(file) = &self.features.disruption_file {
+                    shell.disruption_file.get_or_init(|| file.clone());
                 }
                 service::start_with_placement(options, config, render, shell, clock, &stop)
             }

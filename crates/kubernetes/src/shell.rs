@@ -39,6 +39,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::crd::OPERATOR;
+use crate::disruption_file::DisruptionFile;
 use crate::events::Reporter;
 use crate::pods::direct::PodDemand;
 use events::Events;
@@ -74,6 +75,7 @@ pub struct KubernetesShell {
     /// The nodes among `first`, with the fields that only placement reads.
     primed_nodes: Mutex<Vec<Observation>>,
     writers: OnceLock<placement::Writers>,
+    pub(crate) disruption_file: OnceLock<DisruptionFile>,
     tasks: Mutex<Vec<AbortOnDropHandle<()>>>,
     pods: Mutex<BTreeMap<String, AbortOnDropHandle<()>>>,
 }
@@ -181,6 +183,7 @@ impl KubernetesShell {
             first: Mutex::default(),
             primed_nodes: Mutex::default(),
             writers: OnceLock::new(),
+            disruption_file: OnceLock::new(),
             tasks: Mutex::default(),
             pods: Mutex::default(),
         }

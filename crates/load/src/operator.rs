@@ -206,7 +206,7 @@ impl Session {
                     }
                 }
             }
-            Payload::AvailableCapacity(_) | Payload::PlacementUpdate(_) => {}
+            Payload::AvailableCapacity(_) | Payload::PlacementUpdate(_) | Payload::PriceList(_) => {}
         }
         Ok(())
     }

@@ -223,7 +223,10 @@ impl Core {
             Input::AvailableCapacity(object) => self.on_stored_hint(now, *object),
             Input::AvailableCapacityGone(key) => self.on_hint_gone(&key),
             Input::DaemonSets(sets) => self.on_daemon_sets(now, &sets),
-            Input::ServerVersion(version) => self.server_version = Some(version),
+            Input::ServerVersion(version) => {
+                self.with_placement(|placement| placement.set_server_version(&version));
+                self.server_version = Some(version);
+            }
             Input::Node(node) => {
                 let name = node.name.clone();
                 if self.nodes.get(&name).is_some_and(|known| known.uid != node.uid) {
@@ -397,6 +400,7 @@ impl Core {
             Some(Payload::NodeStateUpdate(update)) => self.on_node_state(now, update),
             Some(Payload::AvailableCapacity(update)) => self.on_hint(now, update),
             Some(Payload::PlacementUpdate(update)) => self.on_placement_update(now, update),
+            Some(Payload::PriceList(list)) => self.with_placement(|placement| placement.set_prices(list)),
             None => bump(&mut self.counters.frames_ignored, "unknown_payload"),
         }
     }

@@ -53,6 +53,15 @@ pub(crate) fn is_proposal(node: &Node) -> bool {
     node.annotations.get(INSTRUCTION).is_some_and(|instruction| instruction.starts_with(PROPOSAL))
 }
 
+/// The `INSTRUCTION` value for the drain of a machine that its provider is about to take back.
+pub(crate) const INTERRUPTION: &str = "interruption";
+
+/// When a node that was cordoned for an interruption must be empty.
+pub(crate) fn interruption_deadline(node: &Node) -> Option<UnixNanos> {
+    let is_interrupted = node.unschedulable && node.annotations.get(INSTRUCTION)? == INTERRUPTION;
+    drain(node).filter(|_| is_interrupted).map(|(_, deadline)| deadline)
+}
+
 /// The cause of a node's drain, according to its annotations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order {

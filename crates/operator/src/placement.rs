@@ -23,14 +23,17 @@ mod scheduling;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::PlacementUpdate;
+use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceList};
 use bigfleet_types::{MachineId, UnixNanos};
 
 use self::disruption::controller::DisruptionController;
+use self::disruption::due::Due;
 pub(crate) use self::disruption::evacuation::{Command, DrainState};
 use self::model::cluster::Cluster;
 use self::model::instance_types::InstanceTypes;
-pub use self::model::io::{CANDIDATE_TAINT, Config, Effect, NodePatch, Observation, PodEvent, Stats};
+pub use self::model::io::{
+    CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, Stats,
+};
 use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};
 pub(crate) use self::model::matching;
@@ -40,6 +43,8 @@ pub use self::model::objects::{
 };
 use self::model::outages::Outages;
 use self::model::pod_demand::{self, PodDemand};
+pub use self::model::policy::DisruptionPolicy;
+use self::model::prices::Prices;
 use self::model::supply::Supply;
 use self::model::volumes;
 use self::provisioning::pending::Pending;
@@ -65,6 +70,7 @@ pub(crate) struct Placement {
     types: InstanceTypes,
     supply: Supply,
     pending: Pending,
+    due: Due,
     disruption: DisruptionController,
     report: Report,
     workloads: Workloads,
@@ -146,6 +152,10 @@ impl Placement {
             }
             Observation::Namespace(name, labels) => set(&mut cluster.namespaces, name, labels),
             Observation::SavedState(text) => return self.restore(now, &text),
+            Observation::DisruptionFile(policy) => {
+                self.stats.disruption_file_invalid = policy.is_none();
+                policy.map(|policy| config.disruption = policy).is_some()
+            }
             Observation::Input(_) | Observation::Synced | Observation::Forbidden(_) => false,
         };
         if changed {
@@ -186,7 +196,9 @@ impl Placement {
         match Saved::parse(text) {
             Ok(saved) if self.last_plan.is_none() => {
                 self.types = saved.instance_types.clone();
-                self.disruption.setbacks().clone_from(&saved.setbacks);
+                let (setbacks, pacing) = self.disruption.memory();
+                (*setbacks, pacing.backoffs) = (saved.setbacks.clone(), saved.backoffs.clone());
+                self.due.revisions.clone_from(&saved.revisions);
                 if saved.is_outdated(&self.config.bootstrap_fingerprint) {
                     tracing::info!(
                         "the bootstrap template or its taints have changed; instance types are learned again"
@@ -245,6 +257,15 @@ impl Placement {
     pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate) {
         self.supply.update(now, update);
         self.dirty = true;
+    }
+
+    pub(crate) fn set_prices(&mut self, list: PriceList) {
+        self.supply.prices = Prices::new(list);
+        self.invalidate();
+    }
+
+    pub(crate) fn set_server_version(&mut self, version: &str) {
+        self.due.set_server_version(version);
     }
 
     /// Queues the shard's proposal to reclaim these machines. The next plan answers with [`Command::Answer`].

@@ -75,8 +75,8 @@ pub trait PlacementShell: ClusterShell {
     /// [`ClusterShell::watch_pods`]. A later call ends the earlier watch.
     fn observations(&self) -> mpsc::Receiver<Observation>;
 
-    /// Executes one effect. Only [`Effect::PatchNode`] may wait for the API server. The others must only be
-    /// queued, because they are applied in order.
+    /// Executes one effect. Only [`Effect::PatchNode`] and [`Effect::RestartDeployment`] may wait for the API server.
+    /// The others must only be queued, because they are applied in order.
     ///
     /// # Errors
     /// Returns the API server's error.

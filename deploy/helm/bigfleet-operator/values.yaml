@@ -48,8 +48,17 @@ bootstrap:
   apiServerEndpoint: ""
   # KEY=VALUE:EFFECT, with @LABEL=VALUE for some machines only.
   nodeTaints: []
+  # Any text, such as the name of the node image. With disruption.drift, a change replaces the existing nodes.
+  revision: ""
 # Replaces the distribution's template. It is stored in a ConfigMap, so it should hold no secret.
 bootstrapTemplate: ""
+
+# Which nodes are replaced, and how many at once; see docs/replacement.md. A change needs no restart.
+disruption: {}
+#   drift: true
+#   expireAfter: 720h
+#   budgets:
+#     - {nodes: 0, reasons: [drifted, cheaper], schedule: "0 9 * * 1-5", duration: 8h, timeZone: Europe/Paris}
 
 crds:
   # They stay when the release is uninstalled.
@@ -87,6 +96,8 @@ priorityQuota: true
 
 rbac:
   create: true
+  # Lets the operator patch Deployments, for pods annotated bigfleet.lucy.sh/move-by: rollout.
+  restartDeployments: false
 serviceAccount:
   create: true
   # By default bigfleet-operator.

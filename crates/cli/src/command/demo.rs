@@ -136,11 +136,11 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
         cycle_interval: flags.cycle_interval,
         reclaim_after: flags.reclaim_after,
         reclaim_cap_fraction: flags.reclaim_cap_fraction,
+        on_demand_idle_hold: demo::IDLE_HOLD,
+        spot_idle_hold: demo::IDLE_HOLD,
     };
     // The provider's address is replaced once it listens. Everything else is validated before anything starts.
     let mut shard = flags.control.options(&pace, "127.0.0.1:1")?;
-    let policy = &mut shard.control.policy;
-    (policy.on_demand_idle_hold, policy.spot_idle_hold) = (demo::IDLE_HOLD, demo::IDLE_HOLD);
     shard.listen = flags.shard_listen.clone();
     shard.metrics_addr = admin::Addr::On(flags.shard_metrics_addr.clone());
     let mut classes = Profile::Demo.classes();

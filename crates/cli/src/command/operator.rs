@@ -5,6 +5,7 @@ mod joining;
 use std::time::Duration;
 
 use bigfleet_kubernetes::client::Limits;
+use bigfleet_kubernetes::disruption_file::DisruptionFile;
 use bigfleet_kubernetes::operator::{self, Features, Options};
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::{connect, crd, lease, shell};
@@ -94,6 +95,11 @@ settings! {
         "drain-stall-timeout" => drain_stall_timeout: PositiveDuration = "2m",
         /// How long a node's pods must be unchanged before a cheaper machine is requested for them
         "replace-after" => replace_after: PositiveDuration = "60s",
+        /// File with the settings for replacing nodes: drift, expiry, unhealthy conditions and budgets. It is reloaded
+        /// when it changes
+        "disruption-file" => disruption_file: Optional<FilePath> = "",
+        /// Any text, such as the name of the node image. With drift enabled, a change replaces the existing nodes
+        "bootstrap-revision" => bootstrap_revision: Optional<Line> = "",
         /// Time between two roll-ups, from 1s to 5m; 0 means 10s
         "rollup-interval" => rollup_interval: AnyDuration = "0",
         /// Send a roll-up early when demand grows, instead of waiting for --rollup-interval
@@ -160,8 +166,10 @@ fn service_options(flags: &Flags) -> Result<service::Options, Failure> {
     Ok(options)
 }
 
-/// The settings of pod placement; `None` for aggregate roll-ups.
-fn placement_config(flags: &Flags, template: &str) -> Option<placement::Config> {
+/// The settings of pod placement, which aggregate roll-ups do without.
+fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
+    let mut features = Features::default();
+    (features.tokens, features.pod_demand) = (joining.tokens.clone(), pod_demand(flags)?);
     let mut config = placement::Config::default();
     config.scheduler_timeout = flags.scheduler_timeout;
     config.startup_taint_timeout = flags.startup_taint_timeout;
@@ -170,8 +178,17 @@ fn placement_config(flags: &Flags, template: &str) -> Option<placement::Config> 
     config.replace_after = flags.replace_after;
     config.report_names = flags.report_names;
     config.excluded_namespaces = flags.demand.exclude_namespaces.iter().cloned().collect();
-    config.set_bootstrap(template, &flags.joining.node_taints);
-    (flags.rollup_mode == RollupMode::Pods).then_some(config)
+    config.set_bootstrap(joining.template_source(), &flags.joining.node_taints);
+    config.bootstrap_revision = flags.bootstrap_revision.clone().unwrap_or_default();
+    if let Some(path) = &flags.disruption_file {
+        if flags.rollup_mode == RollupMode::Aggregate {
+            return Err(Failure::Usage("--disruption-file: needs --rollup-mode=pods".to_owned()));
+        }
+        let (file, policy) = DisruptionFile::open(path).map_err(|error| Failure::Usage(error.to_string()))?;
+        (features.disruption_file, config.disruption) = (Some(file), policy);
+    }
+    features.placement = (flags.rollup_mode == RollupMode::Pods).then_some(config);
+    Ok(features)
 }
 
 /// The settings of `--pod-demand`; `None` if it is off.
@@ -204,7 +221,7 @@ fn run(flags: &Flags) -> Outcome {
     let limits = Limits { qps: flags.qps, burst: flags.burst, timeout: CALL_TIMEOUT };
     let metrics_addr = flags.metrics_addr.clone();
     let joining = Joining::read(&flags.joining)?;
-    let pod_demand = pod_demand(flags)?;
+    let features = features(flags, &joining)?;
     block_on(async {
         let mut signals = Signals::listen()?;
         // Report a typo before the wait for the Lease.
@@ -216,10 +233,6 @@ fn run(flags: &Flags) -> Outcome {
         let lease = lease_options(flags, &config.default_namespace);
         let own_pod = flags.pod_name.clone().map(|pod| (config.default_namespace.clone(), pod));
         let client = connect::client_of(config.clone())?;
-        let mut features = Features::default();
-        (features.placement, features.tokens) =
-            (placement_config(flags, joining.template_source()), joining.tokens.clone());
-        features.pod_demand = pod_demand;
         let bootstrap = Box::pin(joining.bootstrap(service.core.cluster.clone(), &client, &config)).await?;
         transport::warn_of_plaintext(service.session.channel.tls.as_ref());
         let stop = CancellationToken::new();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{Input, Output, Render, Rendered, Write, WriteId};
-use bigfleet_operator::placement::{self, Effect, Observation};
+use bigfleet_operator::placement::{self, DisruptionPolicy, Effect, Observation};
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
 use bigfleet_proto::v1alpha1::BootstrapRequest;
@@ -157,6 +157,10 @@ impl Operator {
         {
             self.inbox.send(cluster.now, stream, message);
         }
+    }
+
+    pub(crate) fn reload(&mut self, now: UnixNanos, policy: Option<Arc<DisruptionPolicy>>) {
+        self.inbox.send(now, Stream::OtherObjects, Message::Observed(Observation::DisruptionFile(policy)));
     }
 
     pub(crate) fn send(&mut self, now: UnixNanos, session: u64, message: ToOperator) {

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_kubernetes::crd::CapacityRequestPhase;
+use bigfleet_kubernetes::observe::restart_obstacle;
 use bigfleet_operator::io::{AvailableCapacity, Input, UpcomingNode, Write, WriteError};
 use bigfleet_operator::placement::{CANDIDATE_TAINT, Effect, NodePatch};
 use bigfleet_types::MachineId;
+use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Node, Taint};
 
 use crate::history::Event;
@@ -19,7 +21,7 @@ use crate::time::seconds;
 pub(crate) struct Stored {
     pub(crate) upcoming: BTreeMap<MachineId, UpcomingNode>,
     pub(super) capacities: BTreeMap<String, AvailableCapacity>,
-    pub(super) state: Option<String>,
+    pub(crate) state: Option<String>,
 }
 
 /// Carries out a write. Returns the watch event for an object in `stored`, if one changed.
@@ -124,10 +126,12 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
         Effect::PodEvent(event) => {
             cluster.record_pod_event(&event.name, &event.uid, event.warning, event.reason, event.message);
         }
-        Effect::PatchNode(NodePatch { node, uid, annotations, candidate, .. }) => {
+        Effect::PatchNode(NodePatch { node, uid, annotations, candidate, removed_annotations, .. }) => {
             let shown = (!annotations.is_empty()).then(|| format!("{annotations:?}"));
             let patched = patch_node(cluster, &node, &uid, |object| {
-                object.metadata.annotations.get_or_insert_default().extend(annotations);
+                let stored = object.metadata.annotations.get_or_insert_default();
+                stored.extend(annotations);
+                stored.retain(|key, _| !removed_annotations.contains(key));
                 if let Some(candidate) = candidate {
                     let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
                     taints.retain(|taint| taint.key != CANDIDATE_TAINT);
@@ -140,6 +144,14 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
                     .events
                     .extend(candidate.map(|on| Event::Trace(format!("operator: {node} candidate={on}"))));
                 cluster.events.extend(shown.map(|annotations| Event::Annotated { node, annotations }));
+            }
+        }
+        Effect::RestartDeployment(restart) => {
+            let deployment = cluster.deployments.get(&restart.name);
+            let is_same = |one: &&Deployment| objects::uid(&one.metadata) == &*restart.uid;
+            if deployment.filter(is_same).is_some_and(|one| restart_obstacle(one).is_none()) {
+                let result = cluster.kubectl(&["rollout", "restart", "deployment", &restart.name]);
+                cluster.events.push(Event::Trace(format!("operator: restarts {}: {result:?}", restart.name)));
             }
         }
         Effect::SaveState(state) => stored.state = Some(state),

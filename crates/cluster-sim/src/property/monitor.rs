@@ -6,6 +6,7 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use super::awkward::PERIODIC;
+use super::renewals::Renewals;
 use super::replicas::Evictions;
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
@@ -22,7 +23,7 @@ const RACE: Duration = seconds(3);
 /// How long an empty node may stay: the shard's `--reclaim-after`, its rate limit and some slack.
 const EMPTY_LIMIT: Duration = seconds(180);
 /// How long a node stays after a cancelled scale-down.
-const HOLD: Duration = seconds(3660);
+pub(super) const HOLD: Duration = seconds(3660);
 
 /// The monitor's state for one cluster.
 #[derive(Debug, Default, Clone)]
@@ -69,6 +70,7 @@ pub(super) struct Monitor {
     pub(super) deleted: BTreeMap<String, UnixNanos>,
     pub(super) had_fault: bool,
     pub(super) cordoned_by_user: BTreeSet<String>,
+    pub(super) renewals: Renewals,
 }
 
 impl Monitor {
@@ -82,7 +84,12 @@ impl Monitor {
             deleted: BTreeMap::new(),
             had_fault: false,
             cordoned_by_user: BTreeSet::new(),
+            renewals: Renewals::default(),
         }
+    }
+
+    pub(super) fn joined_at(&self, cluster: usize, node: &str) -> Option<UnixNanos> {
+        self.clusters[cluster].joined.get(node).map(|(at, _)| *at)
     }
 
     pub(super) fn process_is_down(&mut self, until: UnixNanos) {
@@ -115,6 +122,7 @@ impl Monitor {
                 _ => self.busy_until = self.busy_until.max(world.now),
             }
             if let Some(cluster) = entry.cluster {
+                self.renewals.observe(world, cluster, &entry.event)?;
                 self.remember(world, cluster, &entry.event)?;
                 self.judge(world, cluster, &entry.event)?;
             }
@@ -252,9 +260,18 @@ impl Monitor {
         world.now <= self.down_until.after(STALENESS)
     }
 
+    /// Whether a node of the cluster is due, or four of them cost a fifteenth more than a machine of this price.
+    fn may_replace(&self, world: &World, at: usize, machine: &str, price: f64) -> bool {
+        let others = || world.provider.bound_to(at).filter(|other| other.machine.id.as_str() != machine);
+        let mut prices: Vec<f64> = others().map(|other| other.class.price_per_hour).collect();
+        prices.sort_by(|one, other| other.total_cmp(one));
+        prices.iter().take(4).sum::<f64>() * 15.0 / 16.0 > price
+            || others().filter_map(Slot::node).any(|node| self.renewals.maybe_due.contains(&node))
+    }
+
     fn judge_purchase(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
         let price = world.provider.slots.get(machine).map_or(0.0, |slot| slot.class.price_per_hour);
-        let may_replace = world.provider.bound_to(at).any(|other| other.class.price_per_hour >= 2.0 * price);
+        let may_replace = self.may_replace(world, at, machine, price);
         let was_wanted = self.clusters[at].pending.values().any(|seen| world.now.since(*seen) <= STALENESS);
         if was_wanted || may_replace || self.knowledge_may_be_old(world) {
             return Ok(());
@@ -304,11 +321,12 @@ impl Monitor {
         }
         memory.evicted.extend(successor_key(pod).map(|owner| (owner.to_owned(), world.now)));
         let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
-        // An empty node at half the price or less may be the replacement that this eviction makes use of.
+        // An empty node at half the price or less may be the replacement that this eviction makes use of. One for a due
+        // node may have to wait for it.
         let skipped = memory.empty_since.iter().find(|(empty, since)| {
             world.now.since((**since).max(self.down_until)) > EMPTY_LIMIT && 2.0 * price(empty) > price(node)
         });
-        match skipped {
+        match skipped.filter(|_| self.renewals.maybe_due.is_empty()) {
             Some((empty, _)) => {
                 violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted while {empty} is empty"))
             }

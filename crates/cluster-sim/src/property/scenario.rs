@@ -41,6 +41,12 @@ pub(super) enum Step {
     BreakNewPods(usize, String),
     /// A zone fails, and recovers after this long.
     Outage(&'static str, u32),
+    /// Writes a disruption file with drift and a budget.
+    EnableRenewals,
+    /// All operators restart with a new bootstrap revision.
+    Drift,
+    /// A node is annotated for replacement. The last number chooses it.
+    Request(usize, usize),
     /// Waits until the clusters are quiet, then checks the state.
     Settle,
 }

@@ -7,7 +7,8 @@ use bigfleet_types::chance::{Rng as _, Seeded};
 use bigfleet_types::{MachineState, keys};
 
 use super::awkward::PERIODIC;
-use super::monitor::{Monitor, protection};
+use super::monitor::{HOLD, Monitor, protection};
+use super::renewals::Renewals;
 use super::replicas;
 use super::scenario::HOPELESS;
 use super::{QUIET, Rule, Violation, violated};
@@ -119,13 +120,26 @@ pub(super) fn check(
     for slot in world.provider.bound_to(at) {
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
         if let Some(node) = node.and_then(|node| view.position(&node)) {
-            let Some(cheaper) = check_needed(cluster, &view, (node, slot), &offers, costs)? else { continue };
+            let Some(cheaper) =
+                check_needed(cluster, &view, (node, slot), &offers, &monitor.renewals, costs)?
+            else {
+                continue;
+            };
             let (name, old, new) = (view.nodes[node].node.name(), &slot.machine.id, &cheaper.machine.id);
             // A machine is unavailable while it is being deleted. A request at that moment is rightly refused, and is
             // repeated only after ten minutes.
             if monitor.deleted.get(new.as_str()).is_some_and(|at| world.now.since(*at) < QUIET) {
                 is_final = false;
-            } else {
+            } else if monitor.renewals.due.contains(name) {
+                // Failed replacements delay the next one by up to an hour.
+                if world.now.since(monitor.busy_until) > HOLD {
+                    violated(
+                        Rule::WasteIsReleased,
+                        format!("{name} ({old}) is due and stays, but {new} holds its pods"),
+                    )?;
+                }
+                is_final = false;
+            } else if !monitor.renewals.maybe_due.contains(name) {
                 let message = format!("{name} ({old}) stays, but {new} holds its pods at half the price");
                 violated(Rule::WasteIsReleased, message)?;
             }
@@ -205,12 +219,13 @@ fn check_told(pod: &Pod, monitor: &Monitor) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks that the node is still needed. Returns a cheaper available machine that should replace it, if any.
+/// Checks that the node is still needed. Returns an available machine that should replace it, if any.
 fn check_needed<'a>(
     cluster: &Cluster,
     view: &View<'a>,
     (at, slot): (usize, &Slot),
     offers: &'a [Offer<'a>],
+    renewals: &Renewals,
     costs: &mut Costs,
 ) -> Result<Option<&'a Slot>, Violation> {
     let name = view.nodes[at].node.name();
@@ -240,15 +255,15 @@ fn check_needed<'a>(
         return Ok(None);
     }
     if certainly_fit(view, at, &pods, |other| {
-        other != at && !cluster.awaits_daemon(view.nodes[other].node.name())
+        let name = view.nodes[other].node.name();
+        other != at && !cluster.awaits_daemon(name) && !renewals.requested.contains(name)
     }) {
         violated(Rule::WasteIsReleased, format!("the pods of {name} fit on other nodes, and it stays"))?;
     } else if may_fit(view, at, &pods) {
         costs.excused += slot.cents();
     }
-    for offer in
-        offers.iter().filter(|offer| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour)
-    {
+    let is_half = |offer: &Offer<'_>| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour;
+    for offer in offers.iter().filter(|offer| renewals.due.contains(name) || is_half(offer)) {
         let (view, new) = offer.added_to(view);
         if certainly_fit(&view, at, &pods, |other| other == new) {
             return Ok(Some(offer.slot));

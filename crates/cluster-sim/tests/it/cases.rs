@@ -39,6 +39,7 @@ cases! {
     anti_affinity_shrink
     arch_selector
     budget_everywhere
+    budget_of_zero
     budget_single_replica
     busy_not_empty
     capacity_type
@@ -49,6 +50,8 @@ cases! {
     dead_kubelet
     do_not_disrupt
     dra_claim
+    drift
+    expiry
     fragmentation
     gang_grows
     gang_mixed
@@ -57,16 +60,19 @@ cases! {
     many_nodes_lost
     many_small_profiles
     minute_cronjob
+    move_by_rollout
     or_terms
     os_selector
     oversized_pod
     pinned_pod
     placeholder_preempted
     quota_blocks_replacement
+    replace_on_request
     replicas_on_one_node
     requestless
     resized_in_place
     rollout_surge
+    small_nodes_merge
     startup_taint
     stuck_terminating
     taint_removed

@@ -9,11 +9,11 @@ use bigfleet_proto::v1alpha1::{
 };
 use bigfleet_types::{ShardId, UnixNanos};
 
+use super::claims::{Clusters, Moves};
 use super::config::Config;
 use super::demand::{Demand, Pool};
 use super::event::{Event, Tier};
 use super::legacy::DomainSync;
-use super::claims::{Clusters, Moves};
 use super::outcome::Outcome;
 use super::retry::Attempts;
 use super::transfer::{Abort, Side};

@@ -10,6 +10,7 @@ use crate::crd::names;
 use crate::pods::penalties;
 
 const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt";
+const MOVE_BY: &str = "bigfleet.lucy.sh/move-by";
 const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
 /// Sets a pod's protections and penalties. `spec.mirror` must be set already.
@@ -35,6 +36,11 @@ pub(super) fn read(meta: &ObjectMeta, spec: &mut PodSpec) {
                     invalid(DO_NOT_DISRUPT, r#""true", "false" or a duration such as "4h""#)
             }
         },
+    }
+    match annotation(meta, MOVE_BY).filter(|_| !is_per_node) {
+        None | Some("eviction") => {}
+        Some("rollout") => spec.moves_by_rollout = true,
+        Some(_) => spec.invalid_annotation = invalid(MOVE_BY, r#""rollout" or "eviction""#),
     }
     let fields = [
         (names::INTERRUPTION_PENALTY, &mut spec.interruption),

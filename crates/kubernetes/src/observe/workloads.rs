@@ -154,6 +154,7 @@ fn scale(meta: &ObjectMeta, replicas: Option<i32>, ordered: bool) -> Option<Obse
     scale.parent = controller
         .filter(|one| matches!(&*one.kind, "Deployment" | "Rollout"))
         .map(|one| one.uid.as_str().into());
+    scale.deployment = controller.filter(|one| one.kind == "Deployment").map(|one| one.name.clone());
     scale.ordered = ordered;
     Some(Observation::Scale(meta.uid.as_deref()?.into(), scale))
 }

@@ -203,12 +203,31 @@ impl Out<'_> {
         )?;
         let help = "1 if so many nodes are unready that replacing failed nodes is suspended, otherwise 0";
         self.gauge("mass_node_failure", help, u64::from(stats.mass_failure))?;
+        self.replacements(stats)?;
         self.family(
             "reclaim_proposals",
             "The shard's proposals to remove a node, by result",
             "result",
             &stats.proposals,
         )
+    }
+
+    fn replacements(&mut self, stats: &placement::Stats) -> fmt::Result {
+        let help = "Nodes that the operator began to empty, by reason";
+        self.family("disruptions", help, "reason", &stats.disruptions)?;
+        let help = "Times that the provider announced the interruption of every spot machine at once";
+        self.counter("mass_interruptions", help, stats.mass_interruptions)?;
+        let help = "1 if --disruption-file is invalid and an earlier version is in force, otherwise 0";
+        self.gauge("disruption_file_invalid", help, u64::from(stats.disruption_file_invalid))?;
+        let (name, help) =
+            full("due_nodes", "Nodes that are due for replacement, by reason and by what they wait for");
+        let mut metric = self.0.encode_descriptor(&name, &help, None, MetricType::Gauge)?;
+        for ((reason, obstacle), count) in &stats.due_nodes {
+            let labels = [("reason", *reason), ("obstacle", *obstacle)];
+            ConstGauge::new(i64::try_from(*count).unwrap_or(i64::MAX))
+                .encode(metric.encode_family(&labels)?)?;
+        }
+        Ok(())
     }
 
     fn counter(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {

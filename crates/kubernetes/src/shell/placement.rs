@@ -8,6 +8,7 @@ mod kinds;
 mod node_patch;
 mod pod_events;
 mod progress;
+mod restart;
 mod rights;
 mod saved_state;
 mod watch;
@@ -31,6 +32,7 @@ use self::progress::{Progress, Stage};
 use self::saved_state::StateWriter;
 use super::sink::Sink;
 use super::{INPUTS, Inner, KubernetesShell, lock};
+use crate::disruption_file::DisruptionFile;
 
 /// The tasks that carry out queued effects. Dropping this ends them.
 pub(super) struct Writers {
@@ -58,6 +60,8 @@ impl PlacementShell for KubernetesShell {
         ]);
         watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
         watches.push(reload_pod_demand(Arc::clone(inner)).boxed());
+        let file = self.disruption_file.get().cloned();
+        watches.extend(file.map(|file| reload_disruption_file(file, sink.clone()).boxed()));
 
         // Send the primed nodes first, so that their updates and `Synced` arrive after them.
         let nodes = std::mem::take(&mut *lock(&self.primed_nodes));
@@ -85,6 +89,7 @@ impl PlacementShell for KubernetesShell {
         match effect {
             Effect::PodEvent(event) => writers().pod_events.enqueue(inner, &event),
             Effect::PatchNode(patch) => node_patch::apply(inner, &patch).await,
+            Effect::RestartDeployment(deployment) => restart::apply(inner, &deployment).await,
             Effect::SaveState(text) => {
                 writers().state.save(text);
                 Ok(())
@@ -109,4 +114,9 @@ async fn reload_pod_demand(inner: Arc<Inner>) {
         demand.reloaded().await;
         inner.pod_demand.send_replace(Some(demand.clone()));
     }
+}
+
+/// Sends each change of the file, until the operator stops.
+async fn reload_disruption_file(mut file: DisruptionFile, sink: Sink) {
+    while sink.send(Observation::DisruptionFile(file.changed().await)).await.is_ok() {}
 }

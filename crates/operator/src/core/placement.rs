@@ -277,12 +277,10 @@ impl Core {
             Command::Evict { node, pods } => {
                 self.drains.get_mut(&*node).into_iter().for_each(|drain| drain.permit(&pods))
             }
-            Command::WarnOfAnnotation { node, key } => {
-                let message = format!(
-                    "the node is not scaled down, because its annotation {key} is invalid; write \"true\" or \"false\""
-                );
-                self.event(("Node", &node), true, "BigFleetInvalidAnnotation", message);
+            Command::Interrupt { node, machine, deadline } => {
+                self.begin_interruption(now, &node, &machine, deadline)
             }
+            Command::Warn { node, reason, message } => self.event(("Node", &node), true, reason, message),
             Command::Cancel { node, machine, reason } => {
                 tracing::warn!(%node, reason, "cancelled the node's scale-down");
                 let message =

@@ -100,13 +100,13 @@ impl Core {
         &mut self,
         now: UnixNanos,
         instruction: String,
-        accepted: Vec<(Arc<str>, MachineId)>,
+        accepted: Vec<(Arc<str>, MachineId, String)>,
     ) {
-        for (node, machine) in &accepted {
+        for (node, machine, cause) in &accepted {
             if self.drains.get(&**node).is_some_and(Drain::is_proposal) {
                 continue;
             }
-            let message = "the node is not needed; evicting its pods with their full grace period".to_owned();
+            let message = format!("{cause}; evicting its pods with their full grace period");
             let notice = Notice { reason: "BigFleetReclaim", message };
             let order = node_annotations::proposal(&instruction);
             self.begin_drain(
@@ -116,13 +116,33 @@ impl Core {
                 Begin { order, ordered: true, deadline: NO_DEADLINE, notice },
             );
         }
-        let nodes = accepted.iter().map(|(node, _)| node.to_string()).collect();
+        let nodes = accepted.iter().map(|(node, ..)| node.to_string()).collect();
         self.pending_acks.push(PendingAck {
             instruction,
             nodes,
             due: now.after(ACK_WITHIN),
             is_awaited: false,
         });
+    }
+
+    /// Drains a node whose machine the provider is about to take back.
+    pub(super) fn begin_interruption(
+        &mut self,
+        now: UnixNanos,
+        node: &str,
+        machine: &MachineId,
+        deadline: UnixNanos,
+    ) {
+        let seconds = deadline.since(now).as_secs();
+        let message =
+            format!("the provider has announced an interruption; evicting the node's pods within {seconds}s");
+        let notice = || Notice { reason: "BigFleetInterruption", message: message.clone() };
+        let order = node_annotations::INTERRUPTION.to_owned();
+        self.begin_drain(now, node, machine, Begin { order, ordered: false, deadline, notice: notice() });
+        // No shard has ordered it, so none can call it off.
+        if let Some(drain) = self.drains.get_mut(node).filter(|drain| drain.deadline == deadline) {
+            (drain.epoch, drain.ordered_in, drain.notice) = (0, None, Some(notice()));
+        }
     }
 
     /// Resolves an instruction's entry, a machine ID or a node name, to a Node and its machine.

@@ -8,6 +8,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::disruption::context::DisruptionContext;
 use super::disruption::controller::{DisruptionController, Progress};
 use super::model::outages::MassFailure;
+use super::model::reason::Reason;
 use super::provisioning::pending;
 use super::report::node_report::usage;
 use super::report::saved::Saved;
@@ -28,7 +29,10 @@ impl Placement {
         if tick {
             self.next_tick = now.after((self.config.scheduler_timeout / 6).clamp(MIN_TICK, TICK));
         }
-        self.last_plan = Some(now);
+        // A new revision may be the fix for what made the last one fail.
+        if self.last_plan.replace(now).is_none() && self.due.revisions.record(now, self.config.revision()) {
+            self.disruption.memory().1.reset(Reason::Drifted);
+        }
         self.dirty = false;
         self.workloads.invalidate();
         let settled = self.update_machines(now, tick);
@@ -37,13 +41,12 @@ impl Placement {
             urgent |= self.report.set_types(self.types.report(&self.cluster));
         }
         urgent |= self.plan_pods(now, tick, &settled);
-        self.effects.extend(self.disruption.patches(now, &self.cluster).into_iter().map(Effect::PatchNode));
         if tick {
             self.warn_of_annotations();
             self.save();
         }
         self.stats.nodes = self.report.counts(self.machines.all.len());
-        self.stats.proposals = self.disruption.results();
+        self.disruption.update_stats(&mut self.stats);
         urgent
     }
 
@@ -67,6 +70,12 @@ impl Placement {
             self.machines.confirm_types(now, &self.cluster, &mut self.types);
             self.pending.losses.expire(now, &self.machines);
             self.cluster.daemon_sets.expire(now, |set| self.cluster.workloads.replicas(set).all > 0);
+        }
+        if tick || !settled.is_empty() {
+            for node in self.due.update(now, &self.config.disruption, &self.cluster, &self.machines) {
+                self.machines.touch(&node);
+                self.disruption.invalidate();
+            }
         }
         self.outages.update(now, &self.machines, &self.cluster);
         let mass_failure = self.outages.mass_failure != MassFailure::None;
@@ -115,22 +124,25 @@ impl Placement {
         }
         self.stats.unreported_pods = unreported;
 
-        let changed = std::mem::take(&mut machines.changed);
+        let (changed, announced) =
+            (std::mem::take(&mut machines.changed), std::mem::take(&mut machines.announced));
         let (assigned, mass_failure) = (&pending.assigned, self.outages.mass_failure);
-        let context = DisruptionContext { now, config, cluster, machines, assigned, mass_failure };
+        let context =
+            DisruptionContext { now, config, cluster, machines, assigned, mass_failure, due: &self.due };
         let mut classify = |disruption: &mut DisruptionController, id: &MachineId| {
-            report
-                .set(id, disruption.classify(context, id).map(|disposition| usage(context, id, disposition)))
+            report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))
         };
         // Machines are classified before scale-down as well as after it, because it needs to know the empty nodes.
         let mut urgent = changed.iter().fold(false, |urgent, id| classify(disruption, id) | urgent);
-        let changed =
-            disruption.plan(simulation, context, builder, Progress { tick, settled, outcomes: &outcomes });
+        let progress = Progress { tick, settled, announced: &announced, outcomes: &outcomes };
+        let changed = disruption.plan(simulation, context, builder, progress);
         for (id, _) in changed.iter().filter_map(|node| context.machines.of_node(node)) {
             urgent |= classify(disruption, id);
         }
-        disruption.answer_proposals(context).iter().for_each(|node| machines.touch(node));
-        disruption.list_replacement(&mut listed.listing);
+        let accepted = disruption.answer_proposals(context);
+        self.effects.extend(disruption.effects(context));
+        accepted.iter().for_each(|node| machines.touch(node));
+        disruption.list_replacements(&mut listed.listing);
 
         supply.expire_limits(now, listed.avoided.iter().map(|key| &**key));
         if supply.ask(&listed.label_keys) {
@@ -159,7 +171,8 @@ impl Placement {
 
     fn save(&mut self) {
         let bootstrap = &self.config.bootstrap_fingerprint;
-        let saved = Saved::of(&self.types, &self.pending, self.disruption.setbacks(), bootstrap);
+        let (setbacks, pacing) = self.disruption.memory();
+        let saved = Saved::of(&self.types, &self.pending, (setbacks, pacing), bootstrap, &self.due.revisions);
         if saved.is_same(&self.saved) {
             return;
         }

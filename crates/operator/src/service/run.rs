@@ -36,12 +36,13 @@ pub(super) async fn apply_effects<S: PlacementShell>(
     mut effects: mpsc::UnboundedReceiver<Effect>,
 ) {
     while let Some(effect) = effects.recv().await {
-        let (waits, shell) = (matches!(effect, Effect::PatchNode(_)), Arc::clone(&shell));
+        let (waits, shell) =
+            (matches!(effect, Effect::PatchNode(_) | Effect::RestartDeployment(_)), Arc::clone(&shell));
         let apply = async move {
             match shell.apply(effect).await {
                 Ok(()) | Err(WriteError::Gone | WriteError::Conflict) => {}
                 Err(WriteError::TooMany { message, .. } | WriteError::Other(message)) => {
-                    tracing::warn!(error = message, "cannot write a node patch, an Event or the saved state");
+                    tracing::warn!(error = message, "cannot write a patch, an Event or the saved state");
                 }
             }
         };

@@ -5,7 +5,7 @@ use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 use crate::golden::fixture;
 
 /// Messages, enums and services that the public schema lacks. Everything else must match it field by field.
-const OURS: [&str; 28] = [
+const OURS: [&str; 30] = [
     "bigfleet.v1alpha1.AssignmentSet",
     "bigfleet.v1alpha1.ClusterOwner",
     "bigfleet.v1alpha1.LabelValues",
@@ -23,6 +23,8 @@ const OURS: [&str; 28] = [
     "bigfleet.v1alpha1.PendingPods",
     "bigfleet.v1alpha1.PendingState",
     "bigfleet.v1alpha1.PlacementUpdate",
+    "bigfleet.v1alpha1.PriceList",
+    "bigfleet.v1alpha1.PricedOffering",
     "bigfleet.v1alpha1.PoolCount",
     "bigfleet.v1alpha1.QuotaSlice",
     "bigfleet.v1alpha1.QuotaUsage",

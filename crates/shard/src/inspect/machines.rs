@@ -105,6 +105,7 @@ fn row(machine: &Machine, standing: &MachineStanding, reports: &Snapshot) -> Mac
         (Disposition::Claimed | Disposition::Busy, Some(NodeUse::Busy), Some(reason)) => {
             format!("its cluster keeps the node: {reason}")
         }
+        (_, Some(NodeUse::Movable), Some(progress)) => format!("{progress}; {cause}"),
         (_, Some(NodeUse::Failed), Some(reason)) => format!("its node failed: {reason}; {cause}"),
         _ => cause.to_owned(),
     };

@@ -35,7 +35,8 @@ use setup::Setup;
 
 /// The default selection, which CI runs: one case of each kind whose outcome is the same on a slow machine.
 /// The longest come first.
-const SELECTION: [&str; 11] = [
+const SELECTION: [&str; 12] = [
+    "drift",
     "replicas-on-one-node",
     "two-clusters",
     "consolidation",

@@ -65,6 +65,29 @@ groups:
         annotations:
           summary: "Over 20 % of a cluster's managed nodes are unready"
           runbook_url: docs/runbooks.md#bigfleetmassnodefailure
+      - alert: BigFleetReplacementBlocked
+        expr: >-
+          sum by (job, instance, reason, obstacle) (bigfleet_operator_due_nodes{obstacle=~"backoff|capacity|mass_failure"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Nodes are due for replacement and cannot be replaced"
+          runbook_url: docs/runbooks.md#bigfleetreplacementblocked
+      - alert: BigFleetDisruptionFileInvalid
+        expr: >-
+          bigfleet_operator_disruption_file_invalid == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The operator's disruption file is invalid"
+          runbook_url: docs/runbooks.md#bigfleetdisruptionfileinvalid
+      - alert: BigFleetMassInterruption
+        expr: >-
+          increase(bigfleet_operator_mass_interruptions_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The provider announced the interruption of every spot machine at once"
+          runbook_url: docs/runbooks.md#bigfleetmassinterruption
       - alert: BigFleetOperatorCertificateExpiring
         expr: >-
           bigfleet_tls_cert_not_after_seconds{job="bigfleet-operator"} - time() < 86400

@@ -53,6 +53,12 @@ spec:
             {{- with .Values.bootstrap.nodeTaints }}
             - {{ print "--node-taints=" (join "," .) | quote }}
             {{- end }}
+            {{- with .Values.bootstrap.revision }}
+            - {{ print "--bootstrap-revision=" . | quote }}
+            {{- end }}
+            {{- if .Values.disruption }}
+            - --disruption-file=/etc/bigfleet/disruption/disruption.yaml
+            {{- end }}
             - --metrics-addr=:{{ .Values.metricsPort }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -60,6 +66,9 @@ spec:
           ports:
             - {name: metrics, containerPort: {{ .Values.metricsPort }}}
           volumeMounts:
+            {{- if .Values.disruption }}
+            - {name: disruption, mountPath: /etc/bigfleet/disruption, readOnly: true}
+            {{- end }}
             {{- if .Values.podDemand }}
             - {name: defaults, mountPath: /etc/bigfleet/defaults, readOnly: true}
             {{- end }}
@@ -73,6 +82,11 @@ spec:
         {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
       volumes:
         {{- include "bigfleet.items" (append $it "extraVolumes") | nindent 8 }}
+        {{- if .Values.disruption }}
+        - name: disruption
+          configMap:
+            name: {{ include "bigfleet.name" $it }}-disruption
+        {{- end }}
         {{- if .Values.podDemand }}
         - name: defaults
           configMap:
@@ -108,6 +122,15 @@ data:
 {{- end }}
 {{- if .Values.podDemand }}
 {{- include "bigfleet.demandDefaults" (list $ "bigfleet-operator-defaults") }}
+{{- end }}
+{{- with .Values.disruption }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "bigfleet.metadata" (list $ "bigfleet-operator-disruption") | nindent 2 }}
+data:
+  disruption.yaml: {{ toYaml . | toJson }}
 {{- end }}
 {{- if .Values.tls.key }}
 ---

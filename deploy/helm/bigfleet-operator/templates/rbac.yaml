@@ -53,6 +53,11 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+  {{- if .Values.rbac.restartDeployments }}
+  - apiGroups: [apps]
+    resources: [deployments]
+    verbs: [get, patch]
+  {{- end }}
   {{- if .Values.forceDeleteAtDeadline }}
   - apiGroups: [""]
     resources: [pods]

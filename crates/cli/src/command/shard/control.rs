@@ -1,5 +1,7 @@
 //! The flags of the shard's control loop, which `shard`, `all-in-one` and `demo` share.
 
+use std::time::Duration;
+
 use bigfleet_shard::options::Options;
 
 use crate::config::kind::{
@@ -7,6 +9,9 @@ use crate::config::kind::{
 };
 use crate::config::settings;
 use crate::outcome::Failure;
+
+/// The engine never deletes a host whose hold is zero. A second also lets the demand for which it was created claim it.
+const SHORTEST_HOLD: Duration = Duration::from_secs(1);
 
 settings! {
     /// Separate from [`ControlFlags`] because the demo gives these flags other defaults.
@@ -18,6 +23,10 @@ settings! {
         /// Maximum fraction of a cluster's Configured machines to reclaim in 10 s (at least one machine); 0 removes the
         /// cap. It does not limit preemption
         "reclaim-cap-fraction" => reclaim_cap_fraction: Fraction = "0.05",
+        /// How long an Idle on-demand host is kept for new demand before it is deleted; values below 1s count as 1s
+        "on-demand-idle-hold" => on_demand_idle_hold: AnyDuration = "10m",
+        /// The same for spot hosts
+        "spot-idle-hold" => spot_idle_hold: AnyDuration = "60s",
     }
 }
 
@@ -69,6 +78,8 @@ impl ControlFlags {
         options.max_rollup_bytes = self.max_rollup_bytes;
         let control = &mut options.control;
         control.policy.reclaim_after = pace.reclaim_after;
+        control.policy.on_demand_idle_hold = pace.on_demand_idle_hold.max(SHORTEST_HOLD);
+        control.policy.spot_idle_hold = pace.spot_idle_hold.max(SHORTEST_HOLD);
         control.policy.reclaim_grace = self.reclaim_grace;
         control.cycle_interval = pace.cycle_interval;
         control.cycle_min_gap = self.cycle_min_gap;

@@ -12,8 +12,8 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::AbortOnDropHandle;
 
-use super::leader::register_leader;
 use super::launch::Launch;
+use super::leader::register_leader;
 use super::relay::{self, Holder};
 use crate::console::ready;
 use crate::outcome::Failure;

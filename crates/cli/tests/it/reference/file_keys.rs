@@ -8,7 +8,8 @@ use super::repository;
 const POLICY_READER: &str = "crates/decide/src/input/fleet_policy.rs";
 
 /// A page, and the source code that reads or writes its format.
-const FORMATS: [(&str, &str); 5] = [
+const FORMATS: [(&str, &str); 6] = [
+    ("replacement.md", "crates/operator/src/placement/model/policy.rs"),
     ("policy.md", POLICY_READER),
     ("reference/decide-file.md", "crates/decide/src/input"),
     ("reference/scenario-file.md", "crates/sim/src/scenario"),

@@ -1,5 +1,7 @@
 //! Sets a node's annotations and its scale-down candidate taint.
 
+use std::collections::BTreeMap;
+
 use bigfleet_operator::io::WriteError;
 use bigfleet_operator::placement::{CANDIDATE_TAINT, NodePatch};
 use k8s_openapi::api::core::v1::{Node, Taint};
@@ -24,8 +26,11 @@ pub(super) async fn apply(inner: &Inner, patch: &NodePatch) -> Result<(), WriteE
 
 async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
     let mut body = json!({ "metadata": { "uid": &*patch.uid } });
-    if !patch.annotations.is_empty() {
-        body["metadata"]["annotations"] = json!(patch.annotations);
+    let set = patch.annotations.iter().map(|(key, value)| (key, Some(value)));
+    let annotations: BTreeMap<_, _> =
+        set.chain(patch.removed_annotations.iter().map(|key| (key, None))).collect();
+    if !annotations.is_empty() {
+        body["metadata"]["annotations"] = json!(annotations);
     }
     if let Some(wanted) = patch.candidate {
         let node = Api::<Node>::all(inner.client.clone()).get(&patch.node).await.map_err(write_error)?;
@@ -43,7 +48,7 @@ async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
             // A patch replaces the whole list. The version keeps it from undoing someone else's change.
             body["metadata"]["resourceVersion"] = json!(node.metadata.resource_version);
             body["spec"] = json!({ "taints": taints });
-        } else if patch.annotations.is_empty() {
+        } else if annotations.is_empty() {
             return Ok(());
         }
     }

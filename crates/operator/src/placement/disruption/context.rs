@@ -2,6 +2,7 @@
 
 use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 
+use super::due::Due;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::Machines;
@@ -18,9 +19,15 @@ pub(crate) struct DisruptionContext<'a> {
     /// The highest priority and penalties of the pending pods that are assigned to each node.
     pub(crate) assigned: &'a ByNode<Importance>,
     pub(crate) mass_failure: MassFailure,
+    pub(crate) due: &'a Due,
 }
 
 impl DisruptionContext<'_> {
+    /// Whether so many nodes are unready or unhealthy that none is replaced or merged.
+    pub(super) fn is_mass_failure(&self) -> bool {
+        self.mass_failure != MassFailure::None || self.due.is_mass_failure
+    }
+
     /// The highest penalties of a node's pods.
     pub(super) fn penalties(&self, node: &NodeState) -> Penalties {
         let pods = self.cluster.workload_pods(node);

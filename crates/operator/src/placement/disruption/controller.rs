@@ -1,26 +1,32 @@
 //! The scale-down half of a plan: runs the methods, answers the shard's proposals, and advances the evacuations.
 
+pub(crate) mod dispositions;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
+use super::backlog::Backlog;
 use super::context::DisruptionContext;
+use super::deliveries::Deliveries;
 use super::evacuation::{Command, DrainState, Evacuation};
 use super::evacuations::Evacuations;
-use super::method::{Disposition, MachineCandidate, NodeCandidate, Planner};
+use super::interruptions::Interruptions;
+use super::method::{NodeCandidate, Planner};
 use super::methods::METHODS;
 use super::node_marks::NodeMarks;
-use super::offers::{Offers, RESERVED, is_candidate};
+use super::offers::{Offers, is_candidate};
+use super::pacing::Pacing;
 use super::protection;
 use super::replacement::{Ended, Replacement};
 use super::setbacks::Setbacks;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState};
-use crate::placement::model::io::NodePatch;
+use crate::placement::model::io::{Effect, Stats};
 use crate::placement::model::listing::Listing;
-use crate::placement::model::machines::{Health, Machine};
+use crate::placement::model::reason::Reason;
 use crate::placement::provisioning::assign::{Offered, Outcomes};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
@@ -35,6 +41,8 @@ pub(crate) struct Progress<'p, 'a> {
     pub(crate) tick: bool,
     /// The machines that have just stopped joining.
     pub(crate) settled: &'p [MachineId],
+    /// The machines whose interruption has just been announced.
+    pub(crate) announced: &'p [MachineId],
     pub(crate) outcomes: &'p Outcomes<'a>,
 }
 
@@ -42,11 +50,14 @@ pub(crate) struct Progress<'p, 'a> {
 pub(crate) struct DisruptionController {
     offers: Offers,
     replacement: Replacement,
+    deliveries: Deliveries,
     evacuations: Evacuations,
+    interruptions: Interruptions,
+    backlog: Backlog,
     marks: NodeMarks,
     /// The nodes whose invalid annotation has been reported.
     misannotated: BTreeSet<Arc<str>>,
-    /// The node of each machine whose disposition is [`Disposition::Empty`].
+    /// The node of each machine that is reported as empty.
     empty_machines: BTreeMap<MachineId, Arc<str>>,
     /// The candidates that the current pass over all nodes has not reached.
     queue: VecDeque<Arc<str>>,
@@ -57,6 +68,10 @@ pub(crate) struct DisruptionController {
     commands: Vec<Command>,
     /// How many proposals had each result.
     results: BTreeMap<&'static str, u64>,
+    /// How many evacuations have begun for each reason.
+    started: BTreeMap<Reason, u64>,
+    /// The due nodes by reason and obstacle, as of the last tick.
+    due_nodes: BTreeMap<(&'static str, &'static str), u64>,
 }
 
 impl DisruptionController {
@@ -67,17 +82,27 @@ impl DisruptionController {
 
     pub(crate) fn node_changed(&mut self, cluster: &Cluster, name: &Arc<str>) {
         self.marks.observe(cluster, name);
-        match cluster.node(name).and_then(|(_, node)| protection::invalid_annotation(node)) {
+        let object = cluster.node(name).map(|(_, node)| node);
+        object.into_iter().for_each(|node| self.interruptions.observe(name, node));
+        match object.and_then(|node| protection::invalid_annotation(node)) {
             Some(key) if self.misannotated.insert(name.clone()) => {
-                self.commands.push(Command::WarnOfAnnotation { node: name.clone(), key });
+                let message = format!(
+                    "the node is not scaled down, because its annotation {key} is invalid; write \"true\" or \"false\""
+                );
+                self.commands.push(Command::Warn {
+                    node: name.clone(),
+                    reason: "BigFleetInvalidAnnotation",
+                    message,
+                });
             }
             Some(_) => {}
             None => drop(self.misannotated.remove(name)),
         }
     }
 
-    pub(crate) fn setbacks(&mut self) -> &mut Setbacks {
-        &mut self.offers.setbacks
+    /// The state that survives a restart.
+    pub(crate) fn memory(&mut self) -> (&mut Setbacks, &mut Pacing) {
+        (&mut self.offers.setbacks, &mut self.offers.budgets.pacing)
     }
 
     /// The movable and the empty nodes.
@@ -95,7 +120,7 @@ impl DisruptionController {
 
     /// Whether no evacuation, replacement or node patch is in progress.
     pub(crate) fn is_idle(&self) -> bool {
-        self.evacuations.is_idle() && self.replacement.request().is_none() && self.marks.is_idle()
+        self.evacuations.is_idle() && self.replacement.requests().next().is_none() && self.marks.is_idle()
     }
 
     /// The earliest time at which a tick scans for removable nodes.
@@ -135,12 +160,19 @@ impl DisruptionController {
         progress: Progress<'_, '_>,
     ) -> Vec<Arc<str>> {
         let simulation = &mut simulation;
+        self.commands.extend(self.interruptions.update(context, progress.announced));
         let ended = self.replacement.follow(context, &self.offers, builder.supply, progress.settled);
-        if matches!(ended, Some(Ended::Refused)) {
+        if ended.iter().any(|ended| matches!(ended, Ended::Withdrawn)) {
+            self.invalidate();
+        }
+        // A window may have opened since the last tick, so a proposal is checked against the present budgets.
+        if (progress.tick || !self.proposals.is_empty()) && self.offers.budgets.refresh(context) {
+            self.offers.changed.extend(self.offers.empty.iter().cloned());
             self.invalidate();
         }
         let scan = progress.tick && context.now >= self.next_scan();
-        let recheck = scan || matches!(ended, Some(Ended::Delivered(_))) || !self.proposals.is_empty();
+        let is_delivered = ended.iter().any(|ended| matches!(ended, Ended::Delivered(..)));
+        let recheck = scan || is_delivered || !self.proposals.is_empty();
         if recheck {
             self.offers.clear_reservations();
         }
@@ -151,38 +183,49 @@ impl DisruptionController {
             }
             self.commands.push(command);
         }
+        self.release_budgets();
         if recheck {
-            let machines = self.proposals.iter().flat_map(|(_, machines)| machines);
-            let proposed = machines.filter_map(|id| context.machines.all.get(id)?.node.as_deref()).collect();
-            self.offers.recheck(simulation, context, &proposed, |node| self.evacuations.has(node));
-            if let Some(Ended::Delivered(node)) = ended {
-                self.use_replacement(simulation, context, &node);
-            }
+            self.recheck(simulation, context, ended);
             if scan {
                 self.scan(simulation, context, builder);
             }
             self.offers.assert_consistent(simulation);
         }
+        if progress.tick {
+            self.due_nodes = self.backlog.review(context, &self.offers, &mut self.commands);
+        }
         Vec::from_iter(std::mem::take(&mut self.offers.changed))
     }
 
-    fn use_replacement<'a>(
+    /// Stops counting the nodes whose removal has ended.
+    fn release_budgets(&mut self) {
+        let Offers { budgets, movable, .. } = &mut self.offers;
+        let count = budgets.causes.len();
+        budgets.causes.retain(|node, _| movable.contains(node) || self.evacuations.uses_budget(node));
+        if budgets.causes.len() < count {
+            self.invalidate();
+        }
+    }
+
+    /// Checks the offered nodes again, and offers those whose new machine has joined.
+    fn recheck<'a>(
         &mut self,
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
-        node: &Arc<str>,
+        ended: Vec<Ended>,
     ) {
-        if self.offers.movable.contains(node) || self.evacuations.has(node) {
-            return;
+        let machines = self.proposals.iter().flat_map(|(_, machines)| machines);
+        let proposed = machines.filter_map(|id| context.machines.all.get(id)?.node.as_deref()).collect();
+        self.offers.recheck(simulation, context, &proposed, |node| self.evacuations.has(node));
+        for ended in ended {
+            if let Ended::Delivered(request, machine) = ended {
+                self.deliveries.accept(simulation, context, &mut self.offers, request, &machine);
+            }
         }
-        self.offers.consider(simulation, context, node);
-        if !self.offers.movable.contains(node) {
-            tracing::warn!(%node, "the cheaper machine that was added cannot take this node's pods; retrying in an hour");
-            self.offers.keep(
-                context.now,
-                node,
-                "its replacement failed, so it is kept for an hour".to_owned(),
-            );
+        self.offers.budgets.requested = self.replacement.requested(&self.offers);
+        if self.deliveries.advance(simulation, context, &mut self.offers) {
+            self.offers.budgets.requested = self.replacement.requested(&self.offers);
+            self.invalidate();
         }
     }
 
@@ -193,7 +236,7 @@ impl DisruptionController {
         context: DisruptionContext<'a>,
         builder: RequirementBuilder<'a>,
     ) {
-        let Self { offers, replacement, evacuations, queue, next_pass, .. } = self;
+        let Self { offers, replacement, backlog, queue, next_pass, .. } = self;
         if queue.is_empty() {
             *next_pass = context.now.after(context.config.replace_after);
             let (nodes, others): (Vec<_>, Vec<_>) =
@@ -203,20 +246,26 @@ impl DisruptionController {
             offers.changed.extend(others.into_iter().map(|node| node.name.clone()));
             offers.prune(context);
         }
-        if let Some(node) =
-            replacement.finish(context, |node| offers.movable.contains(node) || evacuations.has(node))
-        {
-            offers.keep(
-                context.now,
-                &node,
-                "its replacements went unused, so it is kept for an hour".to_owned(),
-            );
+        replacement.expire(context.now);
+        let has_node = |reason: &Reason| context.due.nodes.values().any(|(own, _)| own == reason);
+        for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due() && !has_node(reason)) {
+            offers.budgets.pacing.reset(reason);
         }
-        let mut candidates: Vec<NodeCandidate<'a>> = queue
-            .drain(..CHECKS_PER_SCAN.min(queue.len()))
+        // Due nodes have a queue of their own, so that a long pass does not delay them.
+        let mut candidates: Vec<NodeCandidate<'a>> = (backlog.next(context, CHECKS_PER_SCAN).into_iter())
+            .chain(
+                queue
+                    .drain(..CHECKS_PER_SCAN.min(queue.len()))
+                    .filter(|name| context.due.reason(name).is_none()),
+            )
             .filter(|name| !offers.is_full() && !simulation.vacated.contains(&**name))
+            .filter(|name| !offers.budgets.causes.contains_key(name))
             .filter_map(|name| context.cluster.nodes.get(&name))
-            .map(|node| NodeCandidate { node, blocked: offers.screen(context, node).err() })
+            .map(|node| NodeCandidate {
+                node,
+                due: context.due.reason(&node.name),
+                blocked: offers.screen(context, node).err(),
+            })
             .collect();
         let were_finishing =
             candidates.iter().filter_map(|one| offers.finishing.take(&one.node.name)).collect();
@@ -226,111 +275,39 @@ impl DisruptionController {
             method.plan(&mut planner, candidates.iter_mut().filter(|one| method.selects(one)).collect());
             candidates.retain(|candidate| !planner.offers.movable.contains(&candidate.node.name));
         }
-        for NodeCandidate { node, blocked } in candidates {
+        for NodeCandidate { node, blocked, .. } in candidates {
             blocked.into_iter().for_each(|blocked| planner.offers.block(&node.name, blocked));
         }
     }
 
-    /// Computes and records the disposition of a machine. `None` if it is joining or unknown.
-    pub(crate) fn classify(&mut self, context: DisruptionContext<'_>, id: &MachineId) -> Option<Disposition> {
-        if let Some(node) = self.empty_machines.remove(id) {
-            self.offers.empty.remove(&node);
-        }
-        let machine = context.machines.all.get(id)?;
-        let disposition = self.disposition(context, machine)?;
-        if let (Disposition::Empty, Some(node)) = (&disposition, &machine.node) {
-            self.offers.empty.insert(node.clone());
-            self.empty_machines.insert(id.clone(), node.clone());
-        }
-        Some(disposition)
-    }
-
-    fn disposition(&self, context: DisruptionContext<'_>, machine: &Machine) -> Option<Disposition> {
-        let release = |node: Option<&NodeState>, expects_pods| {
-            let candidate = MachineCandidate { machine, node, expects_pods };
-            METHODS.iter().find_map(|method| method.release(context, candidate))
-        };
-        let node = machine.node.as_ref().and_then(|name| context.cluster.nodes.get(name));
-        let node = match machine.health {
-            Health::Joining => return None,
-            Health::Healthy => node?,
-            // The pods of a dead node are not running, so they protect nothing.
-            Health::Unready(_) | Health::NeverJoined(_) => return release(node, false),
-        };
-        if let Some(evacuation) = self.evacuations.by_node.get(&node.name) {
-            return Some(if evacuation.finished { Disposition::Drained } else { Disposition::Movable });
-        }
-        let protected = node.object.as_deref().and_then(protection::of_node);
-        if let Some(reason) = protected.or_else(|| protection::of_pods(context.now, context.cluster, node)) {
-            return Some(Disposition::Keep(reason));
-        }
-        let expected = if context.assigned.contains_key(&node.name) {
-            Some("a pending pod is expected on it")
-        } else {
-            self.offers.is_reserved(&node.name).then_some(RESERVED)
-        };
-        let held = node.schedulable_since.is_none().then_some("the node is cordoned").or(expected);
-        release(Some(node), expected.is_some()).or_else(|| {
-            Some(match held {
-                None if self.offers.movable.contains(&node.name) => Disposition::Movable,
-                _ => Disposition::Keep(held.unwrap_or_else(|| self.offers.reason(&node.name)).to_owned()),
-            })
-        })
-    }
-
-    /// Accepts the proposals for nodes that are still offered after [`Self::plan`]. Returns those nodes.
-    pub(crate) fn answer_proposals(&mut self, context: DisruptionContext<'_>) -> Vec<Arc<str>> {
-        let mut nodes = Vec::new();
-        for (instruction, ids) in std::mem::take(&mut self.proposals) {
-            let mut accepted = Vec::new();
-            for id in ids {
-                let is_offered = |machine: &&Machine| {
-                    let disposition = self.disposition(context, machine);
-                    machine.binding.may_be_proposed()
-                        && matches!(
-                            disposition,
-                            Some(Disposition::Empty | Disposition::Movable | Disposition::Drained)
-                        )
-                };
-                let node = context.machines.all.get(&id).filter(is_offered).and_then(|one| one.node.clone());
-                *self.results.entry(if node.is_some() { "accepted" } else { "refused" }).or_default() += 1;
-                if let Some(node) = node {
-                    self.offers.movable.remove(&node);
-                    self.evacuations.begin(context.now, node.clone(), id.clone());
-                    nodes.push(node.clone());
-                    accepted.push((node, id));
-                }
-            }
-            self.commands.push(Command::Answer { instruction, accepted });
-        }
-        nodes
-    }
-
-    /// Adds the request for a replacement, if there is one, to the units of a roll-up.
-    pub(crate) fn list_replacement(&self, listing: &mut Listing) {
-        if let Some(request) = self.replacement.request() {
+    /// Adds the requests for replacements to the units of a roll-up.
+    pub(crate) fn list_replacements(&self, listing: &mut Listing) {
+        for request in self.replacement.requests() {
             listing.add(&request.row, &request.key, 0);
         }
     }
 
-    /// The node patches that are due.
-    pub(crate) fn patches(&mut self, now: UnixNanos, cluster: &Cluster) -> Vec<NodePatch> {
-        let evicting = self
-            .evacuating()
-            .filter_map(|name| cluster.nodes.get(name))
-            .any(|node| cluster.has_workload(node));
-        let Offers { movable, empty, finishing, awaiting, kept_until, .. } = &mut self.offers;
-        self.marks.due(now, cluster, [movable, empty, finishing, awaiting], evicting, kept_until)
+    /// The node patches, restarts and Events that are due.
+    pub(crate) fn effects(&mut self, context: DisruptionContext<'_>) -> Vec<Effect> {
+        let mut nodes = self.evacuations.by_node.keys().filter_map(|name| context.cluster.nodes.get(name));
+        let evicting = nodes.any(|node| context.cluster.has_workload(node));
+        let patches = self.marks.due(context, &mut self.offers, evicting).into_iter().map(Effect::PatchNode);
+        patches.chain(self.evacuations.effects.drain(..)).collect()
     }
 
     pub(crate) fn drain_commands(&mut self) -> Vec<Command> {
         std::mem::take(&mut self.commands)
     }
 
-    /// How many proposals had each result.
-    pub(crate) fn results(&self) -> BTreeMap<&'static str, u64> {
+    pub(crate) fn update_stats(&self, stats: &mut Stats) {
         let count = |result| (result, self.results.get(result).copied().unwrap_or(0));
-        ["accepted", "refused", "cancelled"].map(count).into()
+        stats.proposals = ["accepted", "refused", "cancelled"].map(count).into();
+        let started =
+            Reason::ALL.map(|reason| (reason.name(), self.started.get(&reason).copied().unwrap_or(0)));
+        let (interrupted, at_once) = self.interruptions.counts;
+        stats.disruptions = started.into_iter().chain([("interrupted", interrupted)]).collect();
+        stats.mass_interruptions = at_once;
+        stats.due_nodes.clone_from(&self.due_nodes);
     }
 }
 

@@ -10,9 +10,12 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::context::DisruptionContext;
 use super::protection;
 use super::relocation::pods_to_move;
-use super::rounds::Rounds;
+use super::rollouts;
+use super::rounds::{READY_TIMEOUTS, Rounds};
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
+use crate::placement::model::io::DeploymentRestart;
+use crate::placement::model::reason::Reason;
 use crate::placement::provisioning::assign::{Outcome, Outcomes};
 use crate::placement::scheduling::topology::is_follower;
 
@@ -33,14 +36,17 @@ pub(crate) enum DrainState {
 /// An action for the operator's core to execute.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Command {
-    /// Cordon these nodes, then acknowledge the proposal. An empty list refuses it.
-    Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId)> },
+    /// Cordon these nodes, then acknowledge the proposal. Each comes with the cause of its removal. An empty list refuses
+    /// the proposal.
+    Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId, String)> },
+    /// Cordon a node and evict all its pods by the deadline.
+    Interrupt { node: Arc<str>, machine: MachineId, deadline: UnixNanos },
     /// Evict these pods of a node.
     Evict { node: Arc<str>, pods: Vec<Uid> },
     /// Stop evicting and uncordon.
     Cancel { node: Arc<str>, machine: MachineId, reason: String },
-    /// Record a Warning on a node about this annotation.
-    WarnOfAnnotation { node: Arc<str>, key: &'static str },
+    /// Record a Warning on a node.
+    Warn { node: Arc<str>, reason: &'static str, message: String },
 }
 
 /// Whether the remaining pods of a node fit elsewhere.
@@ -58,6 +64,8 @@ pub(super) enum Room {
 pub(super) enum Step {
     Wait,
     Evict(Vec<Uid>),
+    /// Move this pod by a restart of its Deployment.
+    Restart(Uid, DeploymentRestart),
     /// Cancel the evacuation, for this reason.
     Cancel(String),
 }
@@ -65,12 +73,15 @@ pub(super) enum Step {
 #[derive(Debug)]
 pub(crate) struct Evacuation {
     pub(crate) machine: MachineId,
+    pub(super) reason: Reason,
     pub(crate) state: DrainState,
     /// Whether the node may be reported as drained.
     pub(crate) finished: bool,
     /// When the first eviction of each workload was permitted.
     pub(super) workloads: BTreeMap<Uid, UnixNanos>,
     pub(super) permitted: BTreeSet<Uid>,
+    /// The last pod whose Deployment was restarted, and when.
+    restarted: Option<(Uid, UnixNanos)>,
     /// The pods on the node, and how many of them are not terminating, at the last progress.
     counts: (usize, usize),
     progress: UnixNanos,
@@ -80,10 +91,12 @@ pub(crate) struct Evacuation {
 }
 
 impl Evacuation {
-    pub(super) fn new(now: UnixNanos, machine: MachineId) -> Self {
+    pub(super) fn new(now: UnixNanos, machine: MachineId, reason: Reason) -> Self {
         let (workloads, permitted) = Default::default();
         Self {
             machine,
+            reason,
+            restarted: None,
             state: DrainState::Cordoning,
             finished: false,
             workloads,
@@ -106,6 +119,29 @@ impl Evacuation {
         cluster.workload_pods(node).find(is_new).filter(|_| node.schedulable_since.is_none())
     }
 
+    /// The pod that still runs although its Deployment was restarted, and when that was.
+    pub(super) fn restarting<'a>(&self, cluster: &'a Cluster) -> Option<(&'a PodState, UnixNanos)> {
+        let (uid, at) = self.restarted.as_ref()?;
+        Some((cluster.pods.get(uid).filter(|pod| pod.pod.deletion.is_none())?, *at))
+    }
+
+    /// Waits until a rollout has stopped the old pod, which it does once the new one is Ready.
+    fn await_rollout(&mut self, context: DisruptionContext<'_>) -> Option<Step> {
+        let (pod, since) = self.restarting(context.cluster)?;
+        let (timeouts, problem) = if rollouts::is_rolling(context.cluster, pod) {
+            (READY_TIMEOUTS, "the new pod did not become Ready")
+        } else {
+            let remedy = "its Deployment must be unpaused and use RollingUpdate with no pod unavailable, and the \
+                          operator needs permission to get and patch Deployments";
+            (1, remedy)
+        };
+        self.progress = context.now;
+        let is_overdue =
+            context.now.since(since) >= context.config.drain_stall_timeout.saturating_mul(timeouts);
+        let failure = || Step::Cancel(format!("pod {} was not moved by a rollout: {problem}", pod.display()));
+        Some(if is_overdue { failure() } else { Step::Wait })
+    }
+
     /// The next step, given that the node's remaining pods may be evicted.
     pub(super) fn step(
         &mut self,
@@ -121,6 +157,9 @@ impl Evacuation {
         let counts = (cluster.workload_pods(node).count(), running().count());
         if std::mem::replace(&mut self.counts, counts) != counts {
             self.progress = now;
+        }
+        if let Some(step) = self.await_rollout(context) {
+            return step;
         }
         if let Room::Lacking(reason) = room {
             // Until an evicted pod is recreated, the pods with affinity to it fit nowhere.
@@ -195,6 +234,24 @@ impl Evacuation {
         let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {
             return Step::Wait;
         };
+        self.move_replicas(context, replicas, rounds)
+    }
+
+    fn move_replicas(
+        &mut self,
+        context: DisruptionContext<'_>,
+        replicas: &[&PodState],
+        rounds: &mut Rounds,
+    ) -> Step {
+        let DisruptionContext { now, cluster, .. } = context;
+        if let Some(restart) = rollouts::restart(now, cluster, replicas[0]) {
+            if protection::of_workload(cluster, replicas[0]).is_some() {
+                return Step::Wait;
+            }
+            let pod = replicas[0].pod.uid.clone();
+            (self.restarted, self.progress) = (Some((pod.clone(), now)), now);
+            return Step::Restart(pod, restart);
+        }
         // Evict a single pod first, to check that the scheduler accepts this workload elsewhere.
         let workload = replicas[0].workload();
         let wave = rounds.take(

@@ -11,6 +11,7 @@ use super::relocation::Blocked;
 use super::replacement::Replacement;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::machines::Machine;
+use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -42,8 +43,17 @@ pub(super) struct MachineCandidate<'a> {
 #[derive(Debug)]
 pub(super) struct NodeCandidate<'a> {
     pub(super) node: &'a NodeState,
+    /// Why it must be replaced, if it must.
+    pub(super) due: Option<Reason>,
     /// What a protection or an earlier method has found against its removal.
     pub(super) blocked: Option<Blocked>,
+}
+
+impl NodeCandidate<'_> {
+    /// Whether only the lack of room keeps it, and it is not replaced anyway.
+    pub(super) fn may_be_cheaper(&self) -> bool {
+        self.due.is_none() && matches!(self.blocked, Some(Blocked::NoRoom(_)))
+    }
 }
 
 /// The state that methods share during a scan.
@@ -58,6 +68,21 @@ pub(super) struct Planner<'a, 'p> {
     pub(super) were_finishing: BTreeSet<Arc<str>>,
     /// When all nodes are scanned again, unless the cluster changes first. A method may bring it forward.
     pub(super) next_pass: &'p mut UnixNanos,
+}
+
+impl<'a> Planner<'a, '_> {
+    /// The candidates whose pods have not changed for a while. A machine that is bought for pods which still change may
+    /// be the wrong one when it has joined.
+    pub(super) fn stable(&mut self, candidates: &[&mut NodeCandidate<'a>]) -> Vec<&'a NodeState> {
+        let context = self.context;
+        let stable_at = |node: &NodeState| node.pods_changed.after(context.config.replace_after);
+        let nodes = candidates.iter().map(|candidate| candidate.node);
+        let (stable, changing): (Vec<_>, Vec<_>) = nodes
+            .filter(|node| !self.offers.is_reserved(&node.name))
+            .partition(|node| stable_at(node) <= context.now);
+        *self.next_pass = changing.into_iter().map(stable_at).fold(*self.next_pass, Ord::min);
+        stable
+    }
 }
 
 /// One reason to remove a node. A method implements either `release`, or `selects` and `plan`.

@@ -4,15 +4,19 @@ mod cheaper;
 mod consolidation;
 mod emptiness;
 mod finishing;
+mod merging;
+mod renewal;
 mod repair;
 
 use super::method::Method;
 
-/// In the order in which they run: the least disruptive first.
+/// In the order in which they run: the nodes that must go, then the least disruptive.
 pub(super) static METHODS: &[&dyn Method] = &[
     &repair::Repair,
     &emptiness::Emptiness,
+    &renewal::Renewal,
     &consolidation::Consolidation,
     &cheaper::Cheaper,
+    &merging::Merging,
     &finishing::Finishing,
 ];

@@ -1,4 +1,4 @@
-//! Reconciles the candidate taint and the keep-until annotation on nodes.
+//! Reconciles the candidate taint, and the keep-until and replace annotations on nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-use super::protection::{KEEP_UNTIL, kept_until};
+use super::context::DisruptionContext;
+use super::offers::Offers;
+use super::protection::{KEEP_UNTIL, REPLACE, is_requested, kept_until};
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch};
+use crate::placement::model::machines::Binding;
 
 /// A patch is sent again if the watch has not shown it after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
@@ -19,20 +22,25 @@ const JOBS_RECUR: Duration = Duration::from_secs(600);
 pub(super) struct NodeMarks {
     /// The nodes that have the taint.
     tainted: BTreeSet<Arc<str>>,
+    /// The nodes that have the replace annotation and have been drained.
+    replaced: BTreeSet<Arc<str>>,
     /// Patches that were sent and are not yet visible in the watch.
     sent: BTreeMap<Arc<str>, (NodePatch, UnixNanos)>,
 }
 
 impl NodeMarks {
-    /// Records whether a changed node has the taint.
+    /// Records the marks of a changed node.
     pub(super) fn observe(&mut self, cluster: &Cluster, name: &Arc<str>) {
-        if cluster
-            .node(name)
-            .is_some_and(|(_, node)| node.taints.iter().any(|taint| taint.0 == CANDIDATE_TAINT))
-        {
-            self.tainted.insert(name.clone());
-        } else {
-            self.tainted.remove(name);
+        let node = cluster.node(name).map(|(_, node)| node);
+        let is_tainted = node.is_some_and(|node| node.taints.iter().any(|taint| taint.0 == CANDIDATE_TAINT));
+        let is_replaced =
+            node.is_some_and(|node| is_requested(node) && crate::node_annotations::drain(node).is_some());
+        for (nodes, applies) in [(&mut self.tainted, is_tainted), (&mut self.replaced, is_replaced)] {
+            if applies {
+                nodes.insert(name.clone())
+            } else {
+                nodes.remove(name)
+            };
         }
     }
 
@@ -41,30 +49,43 @@ impl NodeMarks {
         self.sent.is_empty()
     }
 
-    /// Returns the patches that are due, and removes entries from `keep` once their node has the annotation.
+    /// Returns the patches that are due, and removes entries from [`Offers::kept_until`] once their node has the annotation.
     ///
     /// Candidates are tainted only while pods are being evicted, or if Jobs keep interrupting their removal, so that
     /// a shard that is paused or in a dry run changes few nodes.
     pub(super) fn due(
         &mut self,
-        now: UnixNanos,
-        cluster: &Cluster,
-        to_avoid: [&BTreeSet<Arc<str>>; 4],
+        context: DisruptionContext<'_>,
+        offers: &mut Offers,
         evicting: bool,
-        keep: &mut BTreeMap<Arc<str>, UnixNanos>,
     ) -> Vec<NodePatch> {
+        let DisruptionContext { now, cluster, due, .. } = context;
+        let Offers { movable, empty, finishing, awaiting, kept_until: keep, budgets, .. } = offers;
+        let to_avoid = [&*movable, &*empty, &*finishing, &*awaiting];
         keep.retain(|name, until| {
             now < *until && cluster.node(name).is_some_and(|(_, node)| kept_until(node) < Some(*until))
         });
-        let is_candidate = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
+        let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
+        let is_candidate = |name: &Arc<str>| is_offered(name) || due.nodes.contains_key(name);
+        let is_renewing = budgets.causes.values().any(|cause| cause.reason.is_due());
         let needs_taint = |name: &Arc<str>| {
             let had_job = || cluster.nodes.get(name)?.jobs_changed.filter(|at| now.since(*at) < JOBS_RECUR);
-            evicting || had_job().is_some()
+            (evicting && (is_renewing || is_offered(name))) || had_job().is_some()
         };
-        let to_taint =
-            to_avoid.into_iter().flatten().filter(|name| !self.tainted.contains(*name) && needs_taint(name));
+        // A host that is reused may get its old Node back, and would be replaced again.
+        let is_released = |name: &&Arc<str>| {
+            self.replaced.contains(*name)
+                && context
+                    .machines
+                    .of_node(name)
+                    .is_none_or(|(_, machine)| machine.binding == Binding::Configuring)
+        };
+        let candidates = to_avoid.into_iter().flatten().chain(due.nodes.keys());
+        let to_taint = candidates.filter(|name| !self.tainted.contains(*name) && needs_taint(name));
         let to_clear = self.tainted.iter().filter(|name| !is_candidate(name));
-        let names: BTreeSet<&Arc<str>> = to_taint.chain(to_clear).chain(keep.keys()).collect();
+        let released = self.replaced.iter().filter(is_released);
+        let names: BTreeSet<&Arc<str>> =
+            to_taint.chain(to_clear).chain(keep.keys()).chain(released).collect();
         self.sent.retain(|name, _| names.contains(name));
         let mut patches = Vec::new();
         for name in names {
@@ -78,6 +99,7 @@ impl NodeMarks {
                 uid: node.uid.clone(),
                 annotations: annotation.into_iter().collect(),
                 candidate: (has != wants && (has || needs_taint(name))).then_some(wants),
+                removed_annotations: Vec::from_iter(is_released(&name).then(|| REPLACE.to_owned())),
             };
             if self.sent.get(name).is_none_or(|(sent, at)| *sent != patch || now.since(*at) >= REPEAT_AFTER) {
                 self.sent.insert(name.clone(), (patch.clone(), now));

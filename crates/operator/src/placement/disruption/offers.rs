@@ -1,43 +1,44 @@
 //! The nodes that are offered to the shard, and the destinations that they have reserved. Because of the
 //! reservations, all offered nodes can be removed together.
 
+mod destinations;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{NanoDollars, UnixNanos};
 
+use super::budgets::{Budgets, Cause};
 use super::context::DisruptionContext;
+use super::interruptions::is_interrupted;
 use super::moves::Moves;
 use super::protection;
-use super::relocation::{Blocked, PlacementStrategy, move_pods};
+use super::relocation::{Blocked, PlacementStrategy};
 use super::setbacks::Setbacks;
 use crate::placement::model::cluster::{ByNode, NodeState, PodState};
 use crate::placement::model::machines::Health;
+use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::simulation::Simulation;
-use crate::placement::scheduling::topology::is_follower;
 
 /// The maximum number of nodes offered at once. Each scan rechecks all of them.
 const MAX_OFFERED: usize = 200;
-/// The maximum number of empty nodes tried as a cheaper destination for one candidate.
-const CHEAPER_TRIES: usize = 3;
 /// How long a node is kept after its scale-down failed.
 const KEEP_AFTER_FAILURE: Duration = Duration::from_secs(3600);
 
 /// The reason reported for a node that has not been checked or is not a candidate.
 const IN_USE: &str = "it has pods";
 pub(super) const RESERVED: &str = "it is the destination for the pods of another node";
+pub(super) const INTERRUPTED: &str = "its provider is about to take it back, and its pods are being evicted";
 
-/// The purpose of a search for destinations.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    /// To offer a node. The pods go to the fullest nodes that stay.
-    Offer,
-    /// To offer a node whose scale-down has failed before, perhaps because the scheduler gave one pod the room that was meant
-    /// for another. The pods must fit wherever the scheduler puts them, so that the evictions are not repeated every hour.
-    Retry,
-    /// To continue an evacuation. Any node is acceptable, even one that could be removed itself.
-    Evacuation,
+/// A new node, and the nodes that it is to replace.
+#[derive(Debug)]
+pub(super) struct Target {
+    pub(super) node: Arc<str>,
+    pub(super) sources: Vec<Arc<str>>,
+    pub(super) cause: Cause,
+    /// When it was delivered, or one of its sources was last being removed.
+    pub(super) progress: UnixNanos,
 }
 
 #[derive(Debug, Default)]
@@ -52,11 +53,13 @@ pub(super) struct Offers {
     pub(super) awaiting: BTreeSet<Arc<str>>,
     pub(super) setbacks: Setbacks,
     pub(super) moves: Moves,
+    pub(super) budgets: Budgets,
+    pub(super) targets: Vec<Target>,
     reserved: BTreeSet<Arc<str>>,
     /// The nodes that were reserved before the current scan.
     were_reserved: BTreeSet<Arc<str>>,
     /// Why each node that was checked stays.
-    reasons: ByNode<String>,
+    reasons: ByNode<Blocked>,
     /// How long nodes are kept after a failure. An entry is removed once the node's annotation records it.
     pub(super) kept_until: ByNode<UnixNanos>,
     /// Nodes whose disposition may have changed.
@@ -80,9 +83,40 @@ impl Offers {
         self.reserved.contains(node)
     }
 
+    pub(super) fn is_target(&self, node: &str) -> bool {
+        self.targets.iter().any(|target| &*target.node == node)
+    }
+
+    pub(super) fn target_of(&self, source: &str) -> Option<&Target> {
+        self.targets.iter().find(|target| target.sources.iter().any(|one| &**one == source))
+    }
+
     /// Why a node with pods is not offered.
-    pub(super) fn reason(&self, node: &str) -> &str {
-        self.reasons.get(node).map_or(IN_USE, String::as_str)
+    pub(super) fn reason(&self, node: &str) -> String {
+        self.reasons.get(node).map_or_else(|| IN_USE.to_owned(), Blocked::reason)
+    }
+
+    pub(super) fn lacks_room(&self, node: &str) -> bool {
+        matches!(self.reasons.get(node), Some(Blocked::NoRoom(_)))
+    }
+
+    /// What a due node waits for: a label for metrics, and a description. `None` while it makes progress.
+    pub(super) fn obstacle(
+        &self,
+        context: DisruptionContext<'_>,
+        name: &str,
+    ) -> Option<(&'static str, String)> {
+        if self.budgets.causes.contains_key(name) || self.empty.contains(name) {
+            return None;
+        }
+        let protected = context.cluster.node(name).and_then(|(_, node)| protection::of_node(node));
+        protected.map(|why| ("protection", why)).or_else(|| match self.reasons.get(name)? {
+            Blocked::NoRoom(pod) => Some((
+                "capacity",
+                format!("pod {pod} fits on no other node, and no one machine can take its pods"),
+            )),
+            blocked => Some((blocked.kind(), blocked.reason())),
+        })
     }
 
     /// Drops what no longer applies, before a pass over all nodes.
@@ -143,6 +177,9 @@ impl Offers {
     /// The node's pods must not be evicted now.
     pub(super) fn screen(&self, context: DisruptionContext<'_>, node: &NodeState) -> Result<(), Blocked> {
         let object = node.object.as_deref().filter(|_| is_candidate(context, node)).ok_or_else(in_use)?;
+        if is_interrupted(context.now, object) {
+            return Err(Blocked::Other(INTERRUPTED.to_owned()));
+        }
         if self.kept_until(node).is_some_and(|until| context.now < until) {
             return Err(Blocked::Other("its last scale-down failed, so it is kept for an hour".to_owned()));
         }
@@ -161,7 +198,7 @@ impl Offers {
         let protected = protection::of_node(object)
             .or_else(|| protected_pod(false))
             .or_else(|| pods.iter().copied().filter(|pod| pod.pod.deletion.is_none()).find_map(of_workload))
-            .or_else(|| protection::of_budgets(cluster, &pods))
+            .or_else(|| protection::of_budgets(now, cluster, &pods))
             .or_else(|| protection::of_spread(cluster, &pods));
         let unfinished = || protected_pod(true);
         protected.map(Blocked::Other).or_else(|| unfinished().map(Blocked::Unfinished)).map_or(Ok(()), Err)
@@ -170,7 +207,7 @@ impl Offers {
     /// Offers a node that has passed [`Self::screen`], and reserves the destinations of its pods.
     ///
     /// # Errors
-    /// Another node needs it, or one of its pods fits nowhere else.
+    /// Another node needs it, a budget is used up, or one of its pods fits nowhere else.
     pub(super) fn offer<'a>(
         &mut self,
         simulation: &mut Simulation<'a>,
@@ -183,8 +220,55 @@ impl Offers {
         if self.is_full() {
             return Err(in_use());
         }
-        let purpose = if self.kept_until(node).is_some() { Purpose::Retry } else { Purpose::Offer };
-        self.relocate(simulation, context, node, purpose)?;
+        match context.due.reason(&node.name) {
+            // A due node that has to wait may still be waste.
+            Some(reason) => (self.budgets.admit(context, &node.name, reason))
+                .and_then(|()| self.offer_for(simulation, context, node, Some(reason)))
+                .or_else(|blocked| self.offer_for(simulation, context, node, None).map_err(|_| blocked)),
+            None => self.offer_for(simulation, context, node, None),
+        }
+    }
+
+    /// Offers a node because it is `due`, or else for its cost.
+    fn offer_for<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        node: &'a NodeState,
+        due: Option<Reason>,
+    ) -> Result<(), Blocked> {
+        // After a failed scale-down the pods must fit wherever the scheduler puts them, because it may have given one pod
+        // the room that was meant for another. Otherwise the evictions would be repeated every hour.
+        let is_retry = self.kept_until(node).is_some();
+        let strategy = if is_retry { PlacementStrategy::Any } else { PlacementStrategy::Fullest };
+        let checkpoint = simulation.checkpoint();
+        let destinations = self.place(simulation, context, node, strategy, due.is_some())?;
+        let is_unused =
+            |name: &&Arc<str>| context.cluster.nodes.get(*name).is_some_and(|one| context.is_unused(one));
+        let unused: Vec<Arc<str>> = destinations.iter().filter(is_unused).cloned().collect();
+        let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
+        let cause = match (due, self.target_of(&node.name)) {
+            (Some(reason), _) => Cause { reason, saving: None },
+            (None, _) if unused.is_empty() => Cause { reason: Reason::Underused, saving: price(&node.name) },
+            (None, Some(target)) if !target.cause.reason.is_due() => target.cause,
+            (None, _) => {
+                let added = unused.iter().filter(|one| !self.is_reserved(one)).filter_map(|one| price(one));
+                let added: i64 = added.map(NanoDollars::nano).sum();
+                let saving =
+                    price(&node.name).map(|price| NanoDollars::from_nano((price.nano() - added).max(0)));
+                Cause { reason: Reason::Cheaper, saving }
+            }
+        };
+        if let Err(blocked) = self.budgets.admit(context, &node.name, cause.reason) {
+            simulation.roll_back(checkpoint);
+            simulation.vacated.remove(&*node.name);
+            return Err(blocked);
+        }
+        self.awaiting.extend(unused.into_iter().filter(|one| !self.reserved.contains(one)));
+        self.reserve(destinations);
+        if self.budgets.causes.insert(node.name.clone(), cause) != Some(cause) {
+            self.changed.insert(node.name.clone());
+        }
         self.order.push(node.name.clone());
         self.reasons.remove(&node.name);
         if self.movable.insert(node.name.clone()) {
@@ -195,10 +279,10 @@ impl Offers {
 
     /// Records why a node stays, and withdraws its offer.
     pub(super) fn block(&mut self, name: &Arc<str>, blocked: Blocked) {
-        let reason = blocked.reason();
         let was_offered = self.movable.remove(name);
-        if was_offered || self.reasons.get(name) != Some(&reason) {
-            self.reasons.insert(name.clone(), reason);
+        self.budgets.causes.remove(name);
+        if was_offered || self.reasons.get(name) != Some(&blocked) {
+            self.reasons.insert(name.clone(), blocked);
             self.changed.insert(name.clone());
         }
     }
@@ -213,84 +297,6 @@ impl Offers {
     fn kept_until(&self, node: &NodeState) -> Option<UnixNanos> {
         let annotated = node.object.as_deref().and_then(protection::kept_until);
         annotated.max(self.kept_until.get(&node.name).copied())
-    }
-
-    /// Whether a node will still exist when all offered nodes are gone.
-    pub(super) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
-        self.is_reserved(&node.name) || !(self.movable.contains(&node.name) || context.is_unused(node))
-    }
-
-    /// Places a node's pods on other nodes, and reserves and returns those.
-    ///
-    /// # Errors
-    /// Fails if a pod has no destination, leaving the simulation unchanged.
-    pub(super) fn relocate<'a>(
-        &mut self,
-        simulation: &mut Simulation<'a>,
-        context: DisruptionContext<'a>,
-        node: &'a NodeState,
-        purpose: Purpose,
-    ) -> Result<BTreeSet<Arc<str>>, Blocked> {
-        use PlacementStrategy::{Any, Emptiest, Fullest};
-        let stays = |other: &NodeState| self.stays(context, other);
-        let strategy = if purpose == Purpose::Retry { Any } else { Fullest };
-        let mut result = move_pods(simulation, context, node, strategy, stays);
-        if result.is_err() {
-            // The fullest node may fit an anchor but not the pods that have affinity to it.
-            let has_followers =
-                || context.cluster.workload_pods(node).any(|pod| is_follower(context.cluster, &pod.pod.spec));
-            for cheaper in self.cheaper_unused_nodes(context, node) {
-                let accepts = |other: &NodeState| other.name == *cheaper || stays(other);
-                result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
-                if result.is_err() && strategy == Fullest && has_followers() {
-                    result = move_pods(simulation, context, node, Emptiest, accepts);
-                }
-            }
-        }
-        if purpose == Purpose::Evacuation {
-            result = result.or_else(|_| move_pods(simulation, context, node, Fullest, |_| true));
-            result = result.or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true));
-        }
-        let destinations = result?;
-        for destination in destinations.iter().cloned() {
-            let is_unused =
-                || context.cluster.nodes.get(&destination).is_some_and(|one| context.is_unused(one));
-            if purpose == Purpose::Evacuation {
-                self.awaiting.remove(&destination);
-            } else if !self.is_reserved(&destination) && is_unused() {
-                self.awaiting.insert(destination.clone());
-            }
-            self.changed.insert(destination.clone());
-            self.reserved.insert(destination);
-        }
-        Ok(destinations)
-    }
-
-    /// The unused nodes that would run a node's pods for half its effective cost or less, best first. Those that were
-    /// reserved are not reported empty, and come first so that a destination stays the same.
-    fn cheaper_unused_nodes<'a>(
-        &self,
-        context: DisruptionContext<'a>,
-        node: &NodeState,
-    ) -> Vec<&'a Arc<str>> {
-        let (cluster, penalty) = (context.cluster, context.penalties(node).interruption);
-        let Some(cost) = context.cost(&node.name, penalty).filter(|cost| cost.nano() > 0) else {
-            return Vec::new();
-        };
-        let needed = cluster.workload_pods(node).map(|pod| cluster.replacement_size(pod));
-        let needed = needed.reduce(|sum, size| sum.add(&size)).unwrap_or_default();
-        let unused = self.empty.union(&self.were_reserved).filter_map(|name| cluster.nodes.get(name));
-        let mut cheaper: Vec<_> = unused
-            .filter_map(|other| {
-                let cost =
-                    context.cost(&other.name, penalty).filter(|other| other.nano() <= cost.nano() / 2)?;
-                // The cheapest are usually the smallest, so those that hold all the pods come first.
-                let rank = (!other.free.covers(&needed), !self.were_reserved.contains(&other.name), cost);
-                context.is_unused(other).then_some((rank, &other.name))
-            })
-            .collect();
-        cheaper.sort_unstable();
-        cheaper.into_iter().take(CHEAPER_TRIES).map(|(_, name)| name).collect()
     }
 
     /// Asserts, in debug builds, what must hold after [`Self::recheck`] and the scan that follows it.

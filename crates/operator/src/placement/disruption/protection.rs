@@ -2,6 +2,7 @@
 
 use bigfleet_types::{UnixNanos, keys};
 
+use super::rollouts;
 use crate::io::Node;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::matching::{selects, tolerates_cordon};
@@ -10,14 +11,22 @@ use crate::placement::model::workloads::serves;
 
 /// Until this time, in RFC 3339, a node that has pods is not scaled down. Set after a scale-down failed.
 pub(super) const KEEP_UNTIL: &str = "bigfleet.lucy.sh/keep-until";
+/// With `"true"`, the node is replaced in spite of its own protections.
+pub(super) const REPLACE: &str = "bigfleet.lucy.sh/replace";
 const NODE_ANNOTATIONS: [&str; 2] =
     ["karpenter.sh/do-not-disrupt", "cluster-autoscaler.kubernetes.io/scale-down-disabled"];
+
+pub(super) fn is_requested(node: &Node) -> bool {
+    node.annotations.get(REPLACE).is_some_and(|value| value == "true")
+}
 
 /// Why a node must stay even if it is empty or dead.
 pub(super) fn of_node(node: &Node) -> Option<String> {
     let annotated =
         NODE_ANNOTATIONS.iter().find(|key| node.annotations.get(**key).is_some_and(|value| value == "true"));
-    if let Some(key) = annotated {
+    if is_requested(node) && !crate::node_labels::is_control_plane(node) {
+        None
+    } else if let Some(key) = annotated {
         Some(format!("the node has the annotation {key}"))
     } else if let Some(key) = invalid_annotation(node) {
         Some(format!("the node has an invalid annotation {key}"))
@@ -33,7 +42,7 @@ pub(super) fn of_node(node: &Node) -> Option<String> {
 pub(super) fn invalid_annotation(node: &Node) -> Option<&'static str> {
     let is_invalid =
         |key: &&str| node.annotations.get(*key).is_some_and(|value| value.parse::<bool>().is_err());
-    NODE_ANNOTATIONS.into_iter().find(is_invalid)
+    NODE_ANNOTATIONS.into_iter().chain([REPLACE]).find(is_invalid)
 }
 
 /// The time in a node's [`KEEP_UNTIL`] annotation.
@@ -77,6 +86,9 @@ fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static 
 pub(super) fn of_workload(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
     if pod.template.runs_once() {
         return None;
+    }
+    if rollouts::is_rolling(cluster, pod) {
+        return Some("moves by rollout, and its Deployment is in one already");
     }
     let (workloads, workload) = (&cluster.workloads, pod.workload());
     let (replicas, scale) = (workloads.replicas(workload), workloads.scale(workload));
@@ -124,8 +136,10 @@ pub(super) fn budgets<'a>(
 }
 
 /// Why a disruption budget would refuse the eviction of one of a node's pods now.
-pub(super) fn of_budgets(cluster: &Cluster, pods: &[&PodState]) -> Option<String> {
-    pods.iter().filter(|pod| pod.pod.deletion.is_none()).find_map(|pod| {
+pub(super) fn of_budgets(now: UnixNanos, cluster: &Cluster, pods: &[&PodState]) -> Option<String> {
+    let is_evicted =
+        |pod: &PodState| pod.pod.deletion.is_none() && rollouts::restart(now, cluster, pod).is_none();
+    pods.iter().filter(|pod| is_evicted(pod)).find_map(|pod| {
         let mut covering = budgets(cluster, pod);
         match (covering.next()?, covering.next()) {
             // The API server evicts no pod that has two budgets.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bigfleet_types::chance::Seeded;
 
 use super::context::DisruptionContext;
+use super::rollouts::has_successor;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::provisioning::assign::{by_size, largest_first};
 use crate::placement::scheduling::search::Search;
@@ -16,20 +17,31 @@ use crate::placement::scheduling::topology::is_follower;
 const RANDOM_PLACEMENTS: u64 = 32;
 
 /// Why a node is not offered.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) enum Blocked {
     /// Its pods may be evicted, but the named pod fits on no other node.
     NoRoom(String),
     /// Only pods that run to completion must not be evicted, for this reason.
     Unfinished(String),
+    /// Nothing is wrong with it, but it is not its turn: a label for metrics, and the reason.
+    Waiting(&'static str, String),
     Other(String),
 }
 
 impl Blocked {
-    pub(super) fn reason(self) -> String {
+    pub(super) fn reason(&self) -> String {
         match self {
             Self::NoRoom(pod) => format!("pod {pod} fits on no other node"),
-            Self::Unfinished(reason) | Self::Other(reason) => reason,
+            Self::Unfinished(reason) | Self::Waiting(_, reason) | Self::Other(reason) => reason.clone(),
+        }
+    }
+
+    /// Its label in metrics.
+    pub(super) fn kind(&self) -> &'static str {
+        match self {
+            Self::NoRoom(_) => "capacity",
+            Self::Waiting(kind, _) => kind,
+            Self::Unfinished(_) | Self::Other(_) => "protection",
         }
     }
 }
@@ -39,7 +51,7 @@ impl Blocked {
 /// Terminating `StatefulSet` pods are included, because they are recreated only once they are gone. Other
 /// controllers have already created the replacement.
 pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
-    let pods = cluster.workload_pods(node);
+    let pods = cluster.workload_pods(node).filter(|pod| !has_successor(cluster, pod));
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
     pods.sort_by_cached_key(|pod| {
@@ -51,7 +63,7 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
 
 /// Whether a pod has no placement constraints. It moves after constrained pods of the same size, so that it
 /// does not take their only destination.
-fn runs_anywhere(pod: &PodState) -> bool {
+pub(super) fn runs_anywhere(pod: &PodState) -> bool {
     let spec = &pod.pod.spec;
     spec.node_selector.is_empty()
         && spec.node_terms.is_none()
@@ -119,4 +131,21 @@ pub(super) fn move_pods<'a>(
         }
     }
     result
+}
+
+/// Whether all pods of `nodes` fit on `target` alone. The simulation is unchanged afterwards.
+pub(super) fn fit_on<'a>(
+    simulation: &mut Simulation<'a>,
+    context: DisruptionContext<'a>,
+    nodes: &[&'a NodeState],
+    target: &str,
+) -> bool {
+    let (checkpoint, vacated) = (simulation.checkpoint(), simulation.vacated.clone());
+    let fit = nodes.iter().all(|node| {
+        move_pods(simulation, context, node, PlacementStrategy::Fullest, |other| &*other.name == target)
+            .is_ok()
+    });
+    simulation.roll_back(checkpoint);
+    simulation.vacated = vacated;
+    fit
 }

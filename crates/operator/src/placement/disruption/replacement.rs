@@ -1,15 +1,16 @@
-//! Follows the request for a machine that is to replace a node, one at a time, and caches the refusals.
+//! Follows the requests for machines that are to replace nodes, and caches the refusals.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, NanoDollars, UnixNanos};
+use bigfleet_types::{MachineId, UnixNanos};
 
 use super::context::DisruptionContext;
-use super::offers::{Offers, is_candidate};
-use super::replacement_request::{Load, ReplacementRequest};
-use crate::placement::model::cluster::NodeState;
+use super::offers::Offers;
+use super::replacement_request::{Load, Purpose, ReplacementRequest};
+use crate::placement::model::cluster::ByNode;
+use crate::placement::model::reason::Reason;
 use crate::placement::model::supply::Supply;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
@@ -17,31 +18,27 @@ use crate::placement::scheduling::simulation::Simulation;
 /// How long a refusal is cached.
 const UNAVAILABLE_FOR: Duration = Duration::from_secs(600);
 const MAX_REMEMBERED: usize = 1024;
+const MAX_OPEN: usize = 32;
 /// A request without a machine is withdrawn after this time.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 
-#[derive(Debug, Default)]
-enum State {
-    #[default]
-    Idle,
-    /// The roll-up lists the request.
-    Requested {
-        request: ReplacementRequest,
-        /// The machine that the shard has chosen.
-        machine: Option<MachineId>,
-        /// When the request was made or last had a machine.
-        answered: UnixNanos,
-    },
-    /// The machine has joined, and this node is not yet gone.
-    Delivered(Arc<str>),
+/// A request that the roll-up lists.
+#[derive(Debug)]
+struct Open {
+    request: ReplacementRequest,
+    /// The machine that the shard has chosen.
+    machine: Option<MachineId>,
+    /// When the request was made or last had a machine.
+    answered: UnixNanos,
 }
 
 /// How a request has ended.
 #[derive(Debug)]
 pub(super) enum Ended {
-    /// The machine for this node has joined, or failed to.
-    Delivered(Arc<str>),
-    Refused,
+    /// This machine has joined, or failed to.
+    Delivered(ReplacementRequest, MachineId),
+    /// It was refused, or is no longer needed.
+    Withdrawn,
 }
 
 /// A request that got no machine.
@@ -63,105 +60,154 @@ impl Refusal {
 
 #[derive(Debug, Default)]
 pub(super) struct Replacement {
-    state: State,
+    open: Vec<Open>,
     /// The cached refusals, oldest first.
     refusals: VecDeque<Refusal>,
-    /// The nodes that have stayed although their replacement was delivered, for example because other pods took it.
-    unreplaced: BTreeSet<Arc<str>>,
+    /// When each node was part of a merge that got no machine. Other nodes are tried meanwhile.
+    unmerged: ByNode<UnixNanos>,
 }
 
 impl Replacement {
-    /// The request that the roll-up must list.
-    pub(super) fn request(&self) -> Option<&ReplacementRequest> {
-        if let State::Requested { request, .. } = &self.state { Some(request) } else { None }
+    /// The requests that the roll-up must list.
+    pub(super) fn requests(&self) -> impl Iterator<Item = &ReplacementRequest> {
+        self.open.iter().map(|open| &open.request)
     }
 
-    /// Advances the current request. `settled` are the machines that have just stopped joining.
+    /// The nodes that use a part of a budget although they are not offered yet. A merge counts as one.
+    pub(super) fn requested(&self, offers: &Offers) -> ByNode<Reason> {
+        let open = self.requests().map(|request| (&request.nodes, request.purpose.reason()));
+        let due = offers.targets.iter().filter(|target| target.cause.reason.is_due());
+        let all = open.chain(due.map(|target| (&target.sources, target.cause.reason)));
+        all.filter_map(|(nodes, reason)| Some((nodes.first()?.clone(), reason))).collect()
+    }
+
+    /// Advances the open requests, and returns those that have ended. `settled` are the machines that have just stopped
+    /// joining.
     pub(super) fn follow(
         &mut self,
         context: DisruptionContext<'_>,
         offers: &Offers,
         supply: &Supply,
         settled: &[MachineId],
-    ) -> Option<Ended> {
-        let State::Requested { request, machine, answered } = &mut self.state else { return None };
-        let name = request.node.clone();
-        if settled.iter().any(|id| machine.as_ref().is_none_or(|machine| machine == id)) {
-            self.state = State::Delivered(name.clone());
-            return Some(Ended::Delivered(name));
+    ) -> Vec<Ended> {
+        let mut ended = Vec::new();
+        for Open { request, mut machine, mut answered } in std::mem::take(&mut self.open) {
+            // Without a verdict the machine may be its own, and a second one for its cost would be waste.
+            let is_own = |id: &&MachineId| {
+                machine.as_ref().map_or(request.purpose.reason() == Reason::Cheaper, |machine| machine == *id)
+            };
+            if let Some(id) = settled.iter().find(is_own) {
+                ended.push(Ended::Delivered(request, id.clone()));
+                continue;
+            }
+            if !request.nodes.iter().all(|node| is_needed(context, offers, node, request.purpose)) {
+                ended.push(Ended::Withdrawn);
+                continue;
+            }
+            let verdict = supply.verdict(&request.key);
+            if let Some(coming) = verdict.and_then(|verdict| verdict.machines.first()) {
+                (machine, answered) = (MachineId::parse(&coming.machine_id).ok(), context.now);
+            }
+            if verdict.is_none_or(|verdict| verdict.unserved == 0)
+                && context.now.since(answered) < ANSWER_WITHIN
+            {
+                self.open.push(Open { request, machine, answered });
+                continue;
+            }
+            let nodes = request.nodes.iter().cloned();
+            if request.purpose == Purpose::Merge {
+                self.unmerged.extend(nodes.map(|node| (node, context.now)));
+            } else {
+                self.refusals.push_back(Refusal { nodes: nodes.collect(), request, at: context.now });
+            }
+            ended.push(Ended::Withdrawn);
         }
-        let node = context.cluster.nodes.get(&name).filter(|node| node.schedulable_since.is_some());
-        if offers.movable.contains(&name) || !node.is_some_and(|node| context.cluster.has_workload(node)) {
-            self.state = State::Idle;
-            return None;
-        }
-        let verdict = supply.verdict(&request.key);
-        if let Some(coming) = verdict.and_then(|verdict| verdict.machines.first()) {
-            (*machine, *answered) = (MachineId::parse(&coming.machine_id).ok(), context.now);
-        }
-        if verdict.is_none_or(|verdict| verdict.unserved == 0) && context.now.since(*answered) < ANSWER_WITHIN
-        {
-            return None;
-        }
-        self.refusals.push_back(Refusal { request: request.clone(), at: context.now, nodes: [name].into() });
-        self.state = State::Idle;
-        Some(Ended::Refused)
+        ended
     }
 
-    /// Allows the next request once the node that has got its replacement is no longer being removed.
-    /// Returns that node if it has stayed although it has had a replacement before.
-    pub(super) fn finish(
-        &mut self,
-        context: DisruptionContext<'_>,
-        is_being_removed: impl Fn(&str) -> bool,
-    ) -> Option<Arc<str>> {
-        let stays =
-            |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|node| is_candidate(context, node));
-        self.unreplaced.retain(|node| context.machines.of_node(node).is_some());
-        let node = match &self.state {
-            State::Delivered(node) if !is_being_removed(node) => node.clone(),
-            _ => return None,
-        };
-        self.state = State::Idle;
-        (stays(&node) && !self.unreplaced.insert(node.clone())).then_some(node)
-    }
-
-    pub(super) fn may_start(&self, context: DisruptionContext<'_>) -> bool {
+    /// Whether a machine may be requested to save money. That is done for one set of nodes at a time.
+    pub(super) fn may_save(&self, context: DisruptionContext<'_>, offers: &Offers) -> bool {
         // A joining machine would be counted as the replacement, whatever it costs.
-        matches!(self.state, State::Idle) && !context.machines.any_joining()
+        self.open.is_empty()
+            && !context.machines.any_joining()
+            && offers.targets.iter().all(|target| target.cause.reason.is_due())
+            && offers.budgets.admit(context, "", Reason::Cheaper).is_ok()
     }
 
-    /// Requests a replacement for the first of these nodes that may have one within its hourly cost limit.
+    pub(super) fn may_merge(&self, node: &str) -> bool {
+        !self.unmerged.contains_key(node)
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.open.len() >= MAX_OPEN
+    }
+
+    pub(super) fn has_request(&self, node: &str) -> bool {
+        self.requests().any(|request| request.nodes.iter().any(|one| &**one == node))
+    }
+
+    /// Drops the refusals that are too old to say anything about the fleet.
+    pub(super) fn expire(&mut self, now: UnixNanos) {
+        self.refusals.drain(..self.refusals.len().saturating_sub(MAX_REMEMBERED));
+        self.refusals.retain(|refusal| now.since(refusal.at) < UNAVAILABLE_FOR);
+        self.unmerged.retain(|_, at| now.since(*at) < UNAVAILABLE_FOR);
+    }
+
+    /// Requests a machine for a load, unless none can be had. Returns whether it did.
     pub(super) fn start<'a>(
         &mut self,
         simulation: &mut Simulation<'a>,
-        context: DisruptionContext<'a>,
         builder: RequirementBuilder<'a>,
-        mut nodes: impl Iterator<Item = (&'a NodeState, NanoDollars)>,
-    ) {
-        debug_assert!(self.may_start(context), "a second replacement would buy a second machine");
-        let refusals = &mut self.refusals;
-        refusals.drain(..refusals.len().saturating_sub(MAX_REMEMBERED));
-        refusals.retain(|refusal| context.now.since(refusal.at) < UNAVAILABLE_FOR);
-        let request = nodes.find_map(|(node, max_effective_cost)| {
-            let load = Load::of(context, node, max_effective_cost);
-            // Finding the requirements reads other nodes, so it is done once per node and refusal, not in every scan.
-            if refusals.iter().any(|refusal| refusal.nodes.contains(&node.name) && refusal.covers(&load)) {
-                return None;
+        offers: &mut Offers,
+        load: &Load<'a>,
+    ) -> bool {
+        let names = || load.nodes.iter().map(|node| &node.name);
+        let Some(request) = self.build(simulation, builder, load) else {
+            if load.purpose == Purpose::Merge {
+                self.unmerged.extend(names().map(|name| (name.clone(), builder.now)));
             }
-            simulation.vacated.insert(&node.name);
-            let request = ReplacementRequest::new(simulation, builder, node, &load);
-            simulation.vacated.remove(&*node.name);
-            let request = request?;
-            let answers = |refusal: &&mut Refusal| {
-                refusal.request.key.fingerprint == request.key.fingerprint && refusal.covers(&load)
-            };
-            let Some(refusal) = refusals.iter_mut().find(answers) else { return Some(request) };
-            refusal.nodes.insert(request.node);
-            None
-        });
-        if let Some(request) = request {
-            self.state = State::Requested { request, machine: None, answered: context.now };
-        }
+            return false;
+        };
+        self.open.push(Open { request, machine: None, answered: builder.now });
+        offers.changed.extend(names().cloned());
+        offers.budgets.requested = self.requested(offers);
+        true
     }
+
+    fn build<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        builder: RequirementBuilder<'a>,
+        load: &Load<'a>,
+    ) -> Option<ReplacementRequest> {
+        let only = if let [node] = load.nodes[..] { Some(&node.name) } else { None };
+        // Finding the requirements reads other nodes, so it is done once per node and refusal, not in every scan.
+        let is_known = |refusal: &Refusal| only.is_some_and(|node| refusal.nodes.contains(node));
+        if self.refusals.iter().any(|refusal| is_known(refusal) && refusal.covers(load)) {
+            return None;
+        }
+        let number = (1..=MAX_OPEN).find(|number| self.requests().all(|open| open.number != *number))?;
+        simulation.vacated.extend(load.nodes.iter().map(|node| &*node.name));
+        let request = ReplacementRequest::new(simulation, builder, load, number);
+        for node in &load.nodes {
+            simulation.vacated.remove(&*node.name);
+        }
+        let request = request?;
+        let answers = |refusal: &&mut Refusal| {
+            refusal.request.key.fingerprint == request.key.fingerprint && refusal.covers(load)
+        };
+        let Some(refusal) = self.refusals.iter_mut().find(answers) else { return Some(request) };
+        refusal.nodes.extend(only.cloned());
+        None
+    }
+}
+
+/// Whether a node still needs the machine that was requested for it.
+fn is_needed(context: DisruptionContext<'_>, offers: &Offers, name: &str, purpose: Purpose) -> bool {
+    let Some(node) = context.cluster.nodes.get(name) else { return false };
+    let still_applies = match purpose {
+        Purpose::Due(_) => context.due.reason(name).is_some(),
+        Purpose::HalfCost | Purpose::Merge => node.schedulable_since.is_some(),
+    };
+    still_applies && !offers.budgets.causes.contains_key(name) && context.cluster.has_workload(node)
 }

@@ -1,4 +1,4 @@
-//! Builds the request for one machine that holds all pods of a node.
+//! Builds the request for one machine that holds all pods of some nodes.
 
 use std::sync::Arc;
 
@@ -10,28 +10,52 @@ use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::matching::{holds, selects};
 use crate::placement::model::objects::PodSpec;
+use crate::placement::model::reason::Reason;
 use crate::placement::model::requests::Penalties;
+use crate::placement::provisioning::assign::by_size;
 use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions, profile};
 use crate::placement::scheduling::requirements::{Conditions, RequirementBuilder, condition, fixed_labels};
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
-use crate::placement::scheduling::topology::{SpreadCounts, is_anchor};
+use crate::placement::scheduling::topology::{SpreadCounts, is_anchor, is_follower};
 
-/// The group of the replacement row.
+/// The group of the first replacement row. Later ones add their number.
 const GROUP: &str = "replacement";
 
-/// A request for the replacement of one node.
+/// What a machine is requested for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// To replace one node at half its effective cost or less.
+    HalfCost,
+    /// To replace up to four nodes at a saving that pays for the evictions.
+    Merge,
+    Due(Reason),
+}
+
+impl Purpose {
+    pub(super) fn reason(self) -> Reason {
+        if let Self::Due(reason) = self { reason } else { Reason::Cheaper }
+    }
+}
+
+/// A request for one machine that replaces these nodes.
 #[derive(Debug, Clone)]
 pub(super) struct ReplacementRequest {
-    pub(super) node: Arc<str>,
+    pub(super) nodes: Vec<Arc<str>>,
+    pub(super) purpose: Purpose,
+    /// Tells the rows of open requests apart.
+    pub(super) number: usize,
     pub(super) row: Row,
-    /// All pods of the node as one unit, so that they get one machine.
+    /// All pods of the nodes as one unit, so that they get one machine.
     pub(super) key: Arc<UnitKey>,
 }
 
 /// The part of a request that is cheap to compute, because it does not depend on other nodes.
 pub(super) struct Load<'a> {
-    pods: Vec<&'a PodState>,
+    pub(super) nodes: Vec<&'a NodeState>,
+    pub(super) purpose: Purpose,
+    /// In the order of their eviction, each with its node.
+    pods: Vec<(&'a PodState, &'a NodeState)>,
     penalties: Penalties,
     pub(super) size: Resources,
     /// Per hour.
@@ -41,28 +65,39 @@ pub(super) struct Load<'a> {
 impl<'a> Load<'a> {
     pub(super) fn of(
         context: DisruptionContext<'a>,
-        node: &'a NodeState,
+        nodes: Vec<&'a NodeState>,
+        purpose: Purpose,
         max_effective_cost: NanoDollars,
     ) -> Self {
-        let pods = pods_to_move(context.cluster, node);
+        let cluster = context.cluster;
+        let of_node = |node: &&'a NodeState| {
+            Vec::from_iter(pods_to_move(cluster, node).into_iter().map(|pod| (pod, *node)))
+        };
+        let mut pods: Vec<_> = nodes.iter().flat_map(of_node).collect();
+        if nodes.len() > 1 {
+            pods.sort_by_cached_key(|&(pod, _)| (is_follower(cluster, &pod.pod.spec), by_size(pod)));
+        }
         let size =
-            pods.iter().fold(Resources::EMPTY, |sum, pod| sum.add(&context.cluster.replacement_size(pod)));
-        Self { pods, penalties: context.penalties(node), size, max_effective_cost }
+            pods.iter().fold(Resources::EMPTY, |sum, (pod, _)| sum.add(&cluster.replacement_size(pod)));
+        let penalties =
+            nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
+        Self { nodes, purpose, pods, penalties, size, max_effective_cost }
     }
 }
 
 impl ReplacementRequest {
-    /// Returns `None` if the node's pods could not move to any new machine.
+    /// Returns `None` if the pods could not move to any new machine. The nodes must count as vacated.
     pub(super) fn new<'a>(
         simulation: &Simulation<'a>,
         builder: RequirementBuilder<'a>,
-        node: &'a NodeState,
         load: &Load<'a>,
+        number: usize,
     ) -> Option<Self> {
-        let pods = &load.pods;
+        let pods: Vec<&PodState> = load.pods.iter().map(|(pod, _)| *pod).collect();
         let mut conditions = Conditions::new();
-        for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
-            for condition in pod_conditions(simulation, builder, node, replicas[0], pods)? {
+        for replicas in load.pods.chunk_by(|a, b| a.0.template.id == b.0.template.id) {
+            let (pod, node) = replicas[0];
+            for condition in pod_conditions(simulation, builder, node, pod, &pods)? {
                 if !conditions.contains(&condition) {
                     conditions.push(condition);
                 }
@@ -72,12 +107,13 @@ impl ReplacementRequest {
         let row = Row {
             overhead: builder.types.overhead(builder.cluster, fixed_labels(&conditions)),
             profile: profile(builder.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
-            group: Group::new(GROUP),
+            group: if number == 1 { Group::new(GROUP) } else { Group::new(&format!("{GROUP}-{number}")) },
             max_effective_cost: Some(load.max_effective_cost),
             never_preempts: false,
         };
         let key = Arc::new(row.unit(&load.size, 0));
-        Some(Self { node: node.name.clone(), row, key })
+        let nodes = load.nodes.iter().map(|node| node.name.clone()).collect();
+        Some(Self { nodes, purpose: load.purpose, number, row, key })
     }
 }
 

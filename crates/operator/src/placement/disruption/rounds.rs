@@ -12,7 +12,7 @@ use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::workloads::{Replicas, serves};
 
 /// A replacement may take this many stall timeouts to become Ready: by default a Deployment's progress deadline.
-const READY_TIMEOUTS: u32 = 5;
+pub(super) const READY_TIMEOUTS: u32 = 5;
 
 /// The evictions of one workload whose replacements are awaited.
 #[derive(Debug)]

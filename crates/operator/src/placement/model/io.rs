@@ -8,6 +8,7 @@ use bigfleet_types::Resources;
 use sha2::{Digest as _, Sha256};
 
 use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
+use super::policy::DisruptionPolicy;
 use crate::io::{CapacityRequest, Input, LabelSelector, Node, Uid};
 
 /// A change in the cluster. A `None` value means that the object is gone.
@@ -52,6 +53,8 @@ pub enum Observation {
     /// A ReplicaSet or StatefulSet by uid: its size. [`Self::Controller`] with `None` removes it, so send this
     /// after that.
     Scale(Uid, Scale),
+    /// The disruption file has changed. `None` means that it is now invalid; the last policy then stays in force.
+    DisruptionFile(Option<Arc<DisruptionPolicy>>),
 }
 
 impl From<Input> for Observation {
@@ -71,6 +74,22 @@ pub enum Effect {
     PatchNode(NodePatch),
     /// Persist this text and return it as [`Observation::SavedState`] after a restart. At most 512 KiB.
     SaveState(String),
+    /// Restart a Deployment, unless its old pod would stop before the new one is Ready. It is not repeated.
+    RestartDeployment(DeploymentRestart),
+}
+
+/// A Deployment with one replica, which is to move to another node.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct DeploymentRestart {
+    /// Its uid.
+    pub uid: Uid,
+    /// Its namespace.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+    /// The value for the pod template's `restartedAt` annotation, in RFC 3339.
+    pub at: String,
 }
 
 /// An Event on a pod.
@@ -106,6 +125,8 @@ pub struct NodePatch {
     pub annotations: BTreeMap<String, String>,
     /// Whether to add or remove [`CANDIDATE_TAINT`].
     pub candidate: Option<bool>,
+    /// The keys of annotations to remove.
+    pub removed_annotations: Vec<String>,
 }
 
 /// Placement's settings. [`Config::default`] gives the defaults.
@@ -137,13 +158,26 @@ pub struct Config {
     pub excluded_namespaces: BTreeSet<String>,
     /// Whether the shard is sent the names of namespaces, workloads and pods, for display.
     pub report_names: bool,
+    /// Any text. A change makes the existing nodes count as drifted, as one of the bootstrap template does.
+    pub bootstrap_revision: String,
+    /// Which nodes are replaced, and how many at once.
+    pub disruption: Arc<DisruptionPolicy>,
+}
+
+fn short_hash(first: &str, second: &str) -> String {
+    let digest = Sha256::new().chain_update(first).chain_update([0]).chain_update(second).finalize();
+    digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
 impl Config {
     /// Sets [`Self::bootstrap_fingerprint`] from the texts of the bootstrap template and of `--node-taints`.
     pub fn set_bootstrap(&mut self, template: &str, taints: &str) {
-        let digest = Sha256::new().chain_update(template).chain_update([0]).chain_update(taints).finalize();
-        self.bootstrap_fingerprint = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+        self.bootstrap_fingerprint = short_hash(template, taints);
+    }
+
+    /// Identifies everything whose change makes nodes count as drifted.
+    pub(crate) fn revision(&self) -> String {
+        short_hash(&self.bootstrap_fingerprint, &self.bootstrap_revision)
     }
 }
 
@@ -161,6 +195,8 @@ impl Default for Config {
             terminating_grace: Duration::from_secs(300),
             excluded_namespaces: BTreeSet::new(),
             report_names: true,
+            bootstrap_revision: String::new(),
+            disruption: Arc::default(),
         }
     }
 }
@@ -181,4 +217,12 @@ pub struct Stats {
     pub proposals: BTreeMap<&'static str, u64>,
     /// Gauge: Unschedulable pods that nothing reports as demand.
     pub unreported_pods: u64,
+    /// Gauge: nodes that are due for replacement, by reason and obstacle. The obstacle `none` means progress.
+    pub due_nodes: BTreeMap<(&'static str, &'static str), u64>,
+    /// Counter: nodes that the operator began to empty, by reason, including `interrupted`.
+    pub disruptions: BTreeMap<&'static str, u64>,
+    /// Counter: how often the provider announced the interruption of every spot machine at once.
+    pub mass_interruptions: u64,
+    /// Gauge: whether the disruption file is invalid, so that an earlier version is in force.
+    pub disruption_file_invalid: bool,
 }

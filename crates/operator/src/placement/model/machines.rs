@@ -5,8 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{
-    EffectiveCost, MachineId, NanoDollars, PenaltyBucket, Probability, Resources, UnixNanos, is_extended,
-    keys,
+    MachineId, NanoDollars, PenaltyBucket, Probability, Resources, UnixNanos, is_extended, keys,
 };
 use hashbrown::HashMap;
 
@@ -15,9 +14,14 @@ use super::instance_types::{InstanceTypes, Sample};
 use super::io::Config;
 use super::matching::is_enforced;
 use super::objects::Labels;
+use super::prices::effective_cost;
 use super::supply::parse;
 use super::zones;
 use crate::io::{Node, UpcomingNode};
+use crate::node_annotations::{interruption_deadline, is_our_cordon};
+
+/// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
+const NOTICE: u32 = 900_000_000;
 
 /// The state of a machine's binding to this cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,11 +73,16 @@ pub(crate) struct Machine {
     pub(crate) failed_at: Option<UnixNanos>,
     /// When this process last saw its node become Ready again.
     pub(crate) recovered_at: Option<UnixNanos>,
+    /// Whether its node has had workload pods. That is assumed if it joined long before this process started.
+    pub(crate) was_used: bool,
+    /// Whether this process has seen its price rise.
+    pub(crate) price_rose: bool,
     configured_at: Option<UnixNanos>,
     /// When this process saw it join.
     joined_at: Option<UnixNanos>,
     labels: Labels,
-    resources: Resources,
+    /// What its provider declares.
+    pub(crate) resources: Resources,
     cost: Option<(NanoDollars, Probability)>,
     /// The keys of the unknown taints that its node had while it was new.
     early_taints: BTreeSet<String>,
@@ -98,9 +107,19 @@ impl Machine {
     /// The hourly effective cost for pods with this interruption penalty, or `None` if it is unknown or
     /// infinite.
     pub(crate) fn effective_cost(&self, penalty: PenaltyBucket) -> Option<NanoDollars> {
-        let (price, probability) = self.cost?;
-        let cost = EffectiveCost::new(price, probability, penalty);
-        i64::try_from(cost.half_nano / 2).ok().filter(|_| !cost.infinite).map(NanoDollars::from_nano)
+        effective_cost(self.cost?, penalty)
+    }
+
+    pub(crate) fn is_spot(&self) -> bool {
+        self.label(keys::CAPACITY_TYPE) == Some("spot")
+    }
+
+    /// Stores a new price and probability. Returns whether that announces an interruption. Only a rise does, because a
+    /// provider may declare a high probability for every machine.
+    fn update_cost(&mut self, cost: (NanoDollars, Probability)) -> bool {
+        let Some(before) = self.cost.replace(cost) else { return false };
+        self.price_rose |= cost.0 > before.0;
+        before.1.nano() < NOTICE && cost.1.nano() >= NOTICE && self.is_spot()
     }
 
     fn sample<'a>(&'a self, cluster: &'a Cluster) -> Option<Sample<'a>> {
@@ -117,6 +136,8 @@ pub(crate) struct Machines {
     pub(crate) unsettled: BTreeSet<MachineId>,
     /// Machines whose entry in the node report must be recomputed.
     pub(crate) changed: BTreeSet<MachineId>,
+    /// Machines whose interruption has been announced since the last plan.
+    pub(crate) announced: Vec<MachineId>,
 }
 
 impl Machines {
@@ -150,7 +171,9 @@ impl Machines {
             if machine.failed_at.is_some() && machine.health == Health::Joining {
                 machine.health = Health::NeverJoined(now);
             }
-            machine.cost = view.cost.or(machine.cost);
+            if view.cost.is_some_and(|cost| machine.update_cost(cost)) {
+                self.announced.push(view.id.clone());
+            }
             self.all.insert(view.id.clone(), machine);
         }
         for (id, machine) in before {
@@ -218,6 +241,7 @@ impl Machines {
             if let Some((_, object)) = node.filter(|_| is_new || machine.health == Health::Joining) {
                 learn_taints(machine, object, types);
             }
+            machine.was_used = machine.was_used || node.is_some_and(|(node, _)| cluster.has_workload(node));
             let ready = node.filter(|(_, object)| object.ready);
             let waited = machine.configured_at.filter(|at| now.since(*at) >= config.node_failure_timeout);
             let before = machine.health;
@@ -289,6 +313,8 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         bound_at: view.object.provisioning_start.unwrap_or(now),
         failed_at: None,
         recovered_at: None,
+        was_used: is_old,
+        price_rose: false,
         configured_at: None,
         joined_at: None,
         labels: Labels::new(),
@@ -329,7 +355,7 @@ impl Starting<'_> {
             return false;
         }
         // A reused node keeps the operator's cordon until the machine is Configured.
-        if crate::node_annotations::is_our_cordon(self.object) {
+        if is_our_cordon(self.object) && interruption_deadline(self.object).is_none() {
             return false;
         }
         let ready_for = self.node.status.ready_changed.map(|at| self.now.since(at));

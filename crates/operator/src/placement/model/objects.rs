@@ -112,6 +112,8 @@ pub struct PodSpec {
     /// What it adds to the cluster's demand under [`super::io::Config::pod_demand`]; `None` if it never counts. The
     /// request's uid and name are not read.
     pub demand: Option<Arc<CapacityRequest>>,
+    /// Whether it is annotated `bigfleet.lucy.sh/move-by: rollout`.
+    pub moves_by_rollout: bool,
 }
 
 /// How many pods a ReplicaSet or StatefulSet should have.
@@ -124,6 +126,8 @@ pub struct Scale {
     pub parent: Option<Uid>,
     /// Whether it creates a pod only while the others are Ready, as with `podManagementPolicy: OrderedReady`.
     pub ordered: bool,
+    /// The name of `parent`, if that is a Deployment.
+    pub deployment: Option<String>,
 }
 
 /// The controller of a pod.
@@ -196,6 +200,10 @@ pub struct NodeStatus {
     pub deleting: bool,
     /// The number of volumes that are attached or mounted.
     pub volumes: usize,
+    /// The kubelet's version, such as `v1.35.2`.
+    pub kubelet_version: String,
+    /// The conditions other than Ready: type, status, and since when it has had that status.
+    pub conditions: Vec<(String, String, UnixNanos)>,
 }
 
 /// A PodDisruptionBudget.

@@ -1,4 +1,4 @@
-//! Caches the shard's information about the fleet: label values, and the verdict on each unit.
+//! Caches the shard's information about the fleet: label values, prices, and the verdict on each unit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,6 +9,7 @@ use bigfleet_types::{Fingerprint, Group, Resources, Rounding, UnixNanos};
 use hashbrown::HashMap;
 
 use super::listing::{UnitKey, without_part};
+use super::prices::Prices;
 
 /// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -41,6 +42,7 @@ pub(crate) struct Supply {
     labels: BTreeMap<String, Vec<String>>,
     /// The label keys that the node report asks for.
     pub(crate) asked: BTreeSet<String>,
+    pub(crate) prices: Prices,
 }
 
 impl Supply {

@@ -7,17 +7,19 @@ use bigfleet_proto::v1alpha1::{NodeReport, NodeUsage, PenaltyBucket, TypeAllocat
 use bigfleet_types::MachineId;
 
 use crate::placement::disruption::context::DisruptionContext;
+use crate::placement::disruption::controller::dispositions::Classified;
 use crate::placement::disruption::method::Disposition;
 use crate::placement::model::requests::Importance;
 
 /// The entry of a machine: its disposition, and the highest priority and penalties of its pods.
-pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, disposition: Disposition) -> NodeUsage {
+pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: Classified) -> NodeUsage {
+    let Classified { disposition, progress, retire } = classified;
     let cluster = context.cluster;
     let node = context.machines.all.get(id).and_then(|machine| cluster.nodes.get(machine.node.as_ref()?));
     let (node_use, reason) = match disposition {
         Disposition::Keep(reason) => (Use::Busy, reason),
         Disposition::Empty => (Use::Empty, String::new()),
-        Disposition::Movable => (Use::Movable, String::new()),
+        Disposition::Movable => (Use::Movable, progress),
         Disposition::Drained => (Use::Drained, String::new()),
         Disposition::Failed(reason) => (Use::Failed, reason),
     };
@@ -38,6 +40,7 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, disposition:
         priority,
         interruption_penalty_bucket: PenaltyBucket::from(penalties.interruption).into(),
         reclamation_penalty_bucket: PenaltyBucket::from(penalties.reclamation).into(),
+        retire,
     }
 }
 
@@ -105,6 +108,7 @@ impl Report {
             nodes: self.nodes.values().cloned().collect(),
             types: self.types.clone(),
             label_keys: label_keys.iter().cloned().collect(),
+            want_prices: true,
         }
     }
 }

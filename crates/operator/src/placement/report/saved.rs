@@ -1,11 +1,13 @@
-//! The state that outlives the process: instance type facts, failed purchases and harmful evictions.
+//! The state that outlives the process: instance type facts, bootstrap revisions, and what has failed.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::placement::disruption::pacing::{Backoffs, Pacing};
 use crate::placement::disruption::setbacks::Setbacks;
 use crate::placement::model::instance_types::InstanceTypes;
+use crate::placement::model::revisions::Revisions;
 use crate::placement::provisioning::attempts::Failures;
 use crate::placement::provisioning::pending::Pending;
 
@@ -26,10 +28,20 @@ pub(crate) struct Saved {
     /// The fingerprint of the bootstrap data with which the facts were learned; empty if unknown.
     #[serde(skip_serializing_if = "String::is_empty")]
     bootstrap: String,
+    #[serde(skip_serializing_if = "Revisions::is_empty")]
+    pub(crate) revisions: Revisions,
+    #[serde(skip_serializing_if = "Backoffs::is_empty")]
+    pub(crate) backoffs: Backoffs,
 }
 
 impl Saved {
-    pub(crate) fn of(types: &InstanceTypes, pending: &Pending, setbacks: &Setbacks, bootstrap: &str) -> Self {
+    pub(crate) fn of(
+        types: &InstanceTypes,
+        pending: &Pending,
+        (setbacks, pacing): (&Setbacks, &Pacing),
+        bootstrap: &str,
+        revisions: &Revisions,
+    ) -> Self {
         Self {
             format: FORMAT,
             instance_types: types.clone(),
@@ -37,6 +49,8 @@ impl Saved {
             losses: pending.losses.failures(MAX_WORKLOADS),
             setbacks: setbacks.clone(),
             bootstrap: bootstrap.to_owned(),
+            revisions: revisions.clone(),
+            backoffs: pacing.backoffs.clone(),
         }
     }
 
@@ -44,7 +58,9 @@ impl Saved {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (&self.instance_types, &self.workloads, &self.losses, &self.setbacks)
             == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
-            && (self.bootstrap == other.bootstrap || self.instance_types.types.is_empty())
+            && self.backoffs == other.backoffs
+            && ((&self.bootstrap, &self.revisions) == (&other.bootstrap, &other.revisions)
+                || (self.instance_types.types.is_empty() && !self.revisions.has_changed()))
     }
 
     /// Whether new nodes may differ from those that it describes.

@@ -285,6 +285,13 @@ pub(crate) fn is_follower(cluster: &Cluster, spec: &PodSpec) -> bool {
     !spec.affinity.is_empty() && !is_anchor(cluster, spec, spec)
 }
 
+/// Whether anti-affinity, in either direction, keeps two pods off one node.
+pub(crate) fn repel(cluster: &Cluster, one: &PodSpec, other: &PodSpec) -> bool {
+    let repels =
+        |one: &PodSpec, other: &PodSpec| one.anti_affinity.iter().any(|term| matches(cluster, term, other));
+    repels(one, other) || repels(other, one)
+}
+
 /// Whether anti-affinity, in either direction, separates two pods by a topology key other than the hostname.
 pub(crate) fn repel_across_nodes(cluster: &Cluster, one: &PodSpec, other: &PodSpec) -> bool {
     let repels = |one: &PodSpec, other: &PodSpec| {

@@ -1,6 +1,6 @@
 //! The node report that a roll-up may carry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_types::MachineId;
@@ -26,6 +26,10 @@ pub struct Report {
     pub reasons: BTreeMap<MachineId, Arc<str>>,
     /// The label keys whose values the operator asks for, sorted and without duplicates.
     pub label_keys: Vec<Arc<str>>,
+    /// The machines whose hosts should be deleted as soon as they are drained.
+    pub retiring: BTreeSet<MachineId>,
+    /// Whether the operator asks for a price list.
+    pub wants_prices: bool,
 }
 
 /// Checks a report. Field paths begin with `node_report`.
@@ -37,13 +41,14 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
     limit("nodes", report.nodes.len(), MAX_NODES)?;
     limit("types", report.types.len(), MAX_TYPES)?;
     limit("label_keys", report.label_keys.len(), MAX_LABEL_KEYS)?;
-    let (mut usage, mut reasons) = (NodeReport::default(), BTreeMap::new());
+    let (mut usage, mut reasons, mut retiring) = (NodeReport::default(), BTreeMap::new(), BTreeSet::new());
     for (i, node) in report.nodes.iter().enumerate() {
         let at = |error: Error| error.within(format_args!("nodes[{i}]"));
         let (id, accepted) = accept_node(node).map_err(at)?;
         if !node.reason.is_empty() {
             reasons.insert(id.clone(), texts.text(&node.reason));
         }
+        retiring.extend(node.retire.then(|| id.clone()));
         if usage.nodes.insert(id, accepted).is_some() {
             return Err(at(repeated("machine_id", &node.machine_id)));
         }
@@ -62,7 +67,7 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
     }
     label_keys.sort_unstable();
     label_keys.dedup();
-    Ok(Report { usage: Arc::new(usage), reasons, label_keys })
+    Ok(Report { usage: Arc::new(usage), reasons, label_keys, retiring, wants_prices: report.want_prices })
 }
 
 fn accept_node(node: &wire::NodeUsage) -> Result<(MachineId, NodeUsage), Error> {

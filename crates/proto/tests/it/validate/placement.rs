@@ -49,6 +49,7 @@ fn rollup() -> ClusterCapacityNeeds {
             nodes: vec![node],
             types: vec![offer],
             label_keys: vec!["zone".to_owned()],
+            want_prices: false,
         }),
         ..ClusterCapacityNeeds::default()
     }

@@ -188,6 +188,9 @@ impl DrainHandler<'_> {
             self.log_failed_node(machine, self.placement.reports.reason(cluster, id).map_or("", |text| text));
         }
         let node_failed = failed_in.is_some();
+        // A preempted machine is needed elsewhere.
+        let retired = work.kind() != ActionKind::Preempt
+            && cluster.is_some_and(|cluster| self.placement.reports.is_retiring(cluster, id));
         let purpose = match (&work.action.need_key, work.kind()) {
             // The preemptor must not wait for a machine that it will not get.
             (Some(need), ActionKind::Preempt) if !node_failed => Purpose::Preemption(PreemptedFor {
@@ -200,6 +203,7 @@ impl DrainHandler<'_> {
             record.machine = with_state(&record.machine, MachineState::Draining);
             record.extra_mut().purpose = purpose;
             record.extra_mut().node_failed = node_failed;
+            record.extra_mut().retired = retired;
         });
         Some(work.action.grace)
     }

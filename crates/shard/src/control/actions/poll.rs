@@ -6,7 +6,7 @@ use tracing::warn;
 
 use crate::control::handler::handler;
 use crate::control::machines::observe::Observer;
-use crate::control::state::config::{FIRST_POLL_DELAY, MAX_POLL_INTERVAL};
+use crate::control::state::config::FIRST_POLL_DELAY;
 use crate::control::state::inventory::operation::{Stage, Unconfirmed};
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
@@ -44,7 +44,13 @@ impl PollHandler<'_> {
         result: Result<Reported, CallError>,
     ) {
         self.provider.gets.done();
+        let Some(capacity_type) = self.inventory.machine(id).map(|machine| machine.capacity_type) else {
+            return;
+        };
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
+        let (state, elapsed) = (in_flight.operation.state(), now.since(in_flight.began));
+        // The start of an operation that this process did not call is unknown.
+        let is_own = in_flight.work.is_some();
         let Stage::Poll(poll) = &mut in_flight.stage else { return };
         if poll.get != Some(call) {
             return;
@@ -55,8 +61,13 @@ impl PollHandler<'_> {
         let gone = unknown && (poll.unknown || poll.unconfirmed == Some(Unconfirmed::NotFound));
         poll.get = None;
         poll.unknown = if result.is_ok() { false } else { poll.unknown || unknown };
+        let (durations, kind) = (&mut self.provider.durations, (state, capacity_type));
+        let reported = result.as_ref().ok().and_then(|reported| reported.record.as_ref().ok());
+        if is_own && reported.is_some_and(|machine| Some(machine.state) == state.target()) {
+            durations.record(kind, elapsed, poll.pause);
+        }
         poll.pause =
-            if unknown && !gone { FIRST_POLL_DELAY } else { (poll.pause * 2).min(MAX_POLL_INTERVAL) };
+            if unknown && !gone { FIRST_POLL_DELAY } else { durations.next_pause(kind, elapsed, poll.pause) };
         poll.due = now.after(poll.pause);
         let due = poll.due;
         match result {

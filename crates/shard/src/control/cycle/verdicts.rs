@@ -77,6 +77,7 @@ impl VerdictPublisher<'_> {
         metrics.pending_pods.set(count(view.pending.values().map(|row| row.pending_pods).sum::<u64>()));
         metrics.blocked_pods.set(count(view.pending.values().map(|row| row.blocked_pods).sum::<u64>()));
         metrics.machines_awaiting_repair.set(self.inventory.gauges().awaiting_repair());
+        self.send_price_lists(now);
         self.send_placement_updates(&view.verdicts);
         debug_assert!(view.undelivered.values().all(|machines| *machines > 0), "zero counts are left out");
         self.results.view = Arc::new(view);
@@ -133,6 +134,24 @@ impl VerdictPublisher<'_> {
             verdict.units.iter_mut().for_each(|unit| unit.machines.retain(|one| is_coming(&one.machine_id)));
         }
         verdict
+    }
+
+    /// Sends the price list to every cluster that asks for it and has not received it.
+    fn send_price_lists(&mut self, now: UnixNanos) {
+        let SentCaches { prices, updates, .. } = &mut *self.sent;
+        let outdated = prices.refresh(now, self.inventory.capacity_counts());
+        for cluster in outdated.iter().chain(&updates.stale) {
+            if let Some(known) = self.placement.reports.get(cluster).filter(|known| known.report.wants_prices)
+                && self.sessions.of(cluster) == Some(known.position.session)
+                && let Some(list) = prices.take_for(cluster)
+            {
+                self.effects.outputs.push_back(Output::Send {
+                    session: known.position.session,
+                    lane: Lane::Coalescing("prices".to_owned()),
+                    message: Box::new(ShardMessage { payload: Some(Payload::PriceList(list)) }),
+                });
+            }
+        }
     }
 
     /// Sends an update to every cluster that reports on its nodes and has not received the same one.

@@ -122,6 +122,7 @@ impl SessionHandler<'_> {
         ProtectionHandler!(self).set_reporting(now, cluster, false);
         self.sent.hints.forget(cluster);
         self.sent.updates.forget(cluster);
+        self.sent.prices.forget(cluster);
         ProposalHandler!(self).end_proposals_of(cluster, detail);
         self.tombstones.written(now, cluster, opened);
         for id in self.operators.requests.of(cluster).to_vec() {

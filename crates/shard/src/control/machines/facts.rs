@@ -34,8 +34,8 @@ impl FactsView<'_> {
         }
     }
 
-    /// The start of an Idle machine's hold. A machine whose node failed is backdated, so that its hold ends
-    /// at once.
+    /// The start of an Idle machine's hold. A machine that is retired or whose node failed is backdated, so that
+    /// its hold ends at once.
     fn idle_since(&self, record: &Record) -> Option<UnixNanos> {
         let since = record.idle_since()?;
         let hold = self
@@ -43,7 +43,7 @@ impl FactsView<'_> {
             .config
             .policy
             .idle_hold(record.machine.capacity_type)
-            .filter(|_| record.extra().node_failed);
+            .filter(|_| record.extra().node_failed || record.extra().retired);
         let skipped = hold.map_or(0, |hold| i64::try_from(hold.as_nanos()).unwrap_or(i64::MAX));
         Some(UnixNanos(since.0.saturating_sub(skipped)))
     }
@@ -53,6 +53,12 @@ impl FactsView<'_> {
         let capacity = record.machine.capacity_type;
         let has = |operation| !self.restrictions.cooldowns.is_unsupported(operation, capacity);
         let cooling = record.is_cooling_down(now);
+        // A host that cannot be deleted returns to the pool.
+        let is_to_be_deleted = || {
+            record.extra().retired
+                && has(Operation::Delete)
+                && self.ctx.config.policy.idle_hold(capacity).is_some()
+        };
         match record.state() {
             _ if record.extra().withheld => Eligibility::WITHHELD,
             MachineState::Speculative
@@ -66,7 +72,7 @@ impl FactsView<'_> {
             }
             MachineState::Idle if cooling => Eligibility::WITHHELD,
             MachineState::Idle => Eligibility {
-                acquirable: has(Operation::Configure) && !record.extra().node_failed,
+                acquirable: has(Operation::Configure) && !record.extra().node_failed && !is_to_be_deleted(),
                 releasable: has(Operation::Delete),
                 ..Eligibility::ALL
             },

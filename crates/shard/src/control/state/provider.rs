@@ -2,11 +2,13 @@
 
 pub(crate) mod breaker;
 pub(crate) mod calls;
+mod durations;
 
 use bigfleet_types::UnixNanos;
 
 use self::breaker::{Breaker, Fence};
 use self::calls::{Calls, Gets};
+use self::durations::Durations;
 use crate::cause::Cause;
 use crate::control::state::context::Context;
 
@@ -18,6 +20,7 @@ use crate::io::CallError;
 pub(crate) struct Provider {
     pub(crate) calls: Calls,
     pub(crate) gets: Gets,
+    pub(crate) durations: Durations,
     pub(crate) breaker: Breaker,
     pub(crate) fence: Fence,
     /// Set when a call does not reach the provider, and cleared when one does.

@@ -20,6 +20,10 @@ pub(super) struct Case {
     pub(super) fleet: Vec<Class>,
     /// Each is a program followed by flags for it.
     pub(super) flags: Vec<Vec<String>>,
+    /// The text of the operator's `--disruption-file`.
+    pub(super) disruption: Option<String>,
+    /// Whether a pod asks to be moved by a rollout, for which the operator needs more rights.
+    pub(super) has_rollouts: bool,
     pub(super) steps: Vec<Step>,
     pub(super) expect: Vec<Expectation>,
     /// Whether it has an `until` step or a `kubelet.example/` annotation. Its outcome then depends on how its times
@@ -88,6 +92,7 @@ impl Case {
         }
         case.real_time = case.steps.iter().any(|step| matches!(step, Step::Until(..)))
             || text.lines().any(|line| !line.starts_with('#') && line.contains(KUBELET));
+        case.has_rollouts = text.contains("bigfleet.lucy.sh/move-by");
         Ok(case)
     }
 
@@ -102,6 +107,7 @@ impl Case {
                 }
                 self.flags.push(words);
             }
+            "disruption" => self.disruption = Some(value.to_owned()),
             "step" => self.steps.push(Step::parse(&words()?)?),
             "expect" => {
                 for test in value.split_whitespace() {

@@ -9,12 +9,21 @@ use super::figure::Figure;
 use super::file::{Case, Step};
 use super::setup::Setup;
 use super::testbed::{OPERATOR_RIGHTS, Testbed};
+use crate::workspace;
 
 /// Runs the case, and returns its final figures if all expectations hold.
 pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
     Testbed::new(setup, &["e2e"], &case.fleet, OPERATOR_RIGHTS)?.run(|bed| {
         if case.real_time {
             bed.use_real_time();
+        }
+        if let Some(text) = &case.disruption {
+            std::fs::write(setup.folder.join("disruption.yaml"), text)?;
+            bed.operator_args.push("--disruption-file=disruption.yaml");
+        }
+        if case.has_rollouts {
+            let rights = workspace::root().join("deploy/rbac/restart-deployments.yaml");
+            bed.clusters[0].kubectl().run(&["apply", "-f", &rights.to_string_lossy()])?;
         }
         for step in &case.steps {
             bed.log(&format!("{step:?}"))?;

@@ -58,6 +58,8 @@ pub(super) struct Testbed {
     launcher: Launcher,
     speed: u32,
     pod_demand: bool,
+    /// More arguments of every operator, which a restart keeps.
+    pub(super) operator_args: Vec<&'static str>,
     provider: String,
     pub(super) shard: String,
     transcript: File,
@@ -96,6 +98,7 @@ impl Testbed {
             launcher,
             speed: setup.speed,
             pod_demand: setup.pod_demand,
+            operator_args: Vec::new(),
             provider,
             shard,
             transcript: File::create(folder.join("transcript.log"))?,
@@ -151,7 +154,11 @@ impl Testbed {
                 template,
                 &operator,
             ];
-            let args: Vec<&str> = args.into_iter().chain(demand.iter().map(String::as_str)).collect();
+            let args: Vec<&str> = args
+                .into_iter()
+                .chain(self.operator_args.clone())
+                .chain(demand.iter().map(String::as_str))
+                .collect();
             self.launch(&format!("operator-{id}"), &args, flags)?;
         }
         Ok(())

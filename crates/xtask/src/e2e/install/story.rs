@@ -10,8 +10,8 @@ use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
 use super::{
-    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, host, leaks, monitoring, read_dashboard,
-    rendering, shard_options, stack,
+    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, host, leaks,
+    monitoring, read_dashboard, rendering, shard_options, stack,
 };
 
 type Step = (&'static str, fn(&mut Installation) -> Result<()>);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{UnixNanos, keys};
+use bigfleet_types::UnixNanos;
 
 use crate::node_labels::machine_label;
 use crate::placement::disruption::context::DisruptionContext;
@@ -56,7 +56,7 @@ fn reason_to_keep(
         MassFailure::None => false,
         MassFailure::Unexplained => true,
         // Other hosts may only be cut off, and hold data. Spot hosts are lost in groups, and do not come back.
-        MassFailure::Contained => machine.label(keys::CAPACITY_TYPE) != Some("spot"),
+        MassFailure::Contained => !machine.is_spot(),
     };
     if !is_confirmed && context.now.since(since) < context.config.node_failure_timeout {
         Some("it may recover".to_owned())

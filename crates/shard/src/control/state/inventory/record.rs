@@ -56,6 +56,8 @@ pub(crate) struct Extra {
     /// Draining or Idle after its node was reported FAILED: not to be acquired until it is deleted or
     /// repaired.
     pub(crate) node_failed: bool,
+    /// Draining or Idle, and its last cluster asked for its host to be deleted without an idle hold.
+    pub(crate) retired: bool,
     /// Failed machines and those whose node failed: the progress of their release.
     pub(crate) release: Release,
 }
@@ -184,8 +186,10 @@ impl Record {
         }
         // Deleting may be rolled back. Any other state means that the provider replaced, repaired or kept the
         // host.
-        extra.node_failed &=
+        let is_leaving =
             matches!(state, MachineState::Draining | MachineState::Idle | MachineState::Deleting);
+        extra.node_failed &= is_leaving;
+        extra.retired &= is_leaving;
         if !extra.node_failed {
             extra.release = Release::NotBegun;
         }

@@ -89,6 +89,12 @@ impl Reports {
         known.report.usage.nodes.get(id).map(|usage| usage.node_use)
     }
 
+    /// Whether the operator asks for the machine's host to be deleted after its drain.
+    pub(crate) fn is_retiring(&self, cluster: &ClusterId, id: &MachineId) -> bool {
+        self.node_use(cluster, id).is_some()
+            && self.clusters.get(cluster).is_some_and(|known| known.report.retiring.contains(id))
+    }
+
     /// The operator's reason for the use of a machine, if it gives one.
     pub(crate) fn reason(&self, cluster: &ClusterId, id: &MachineId) -> Option<&Arc<str>> {
         self.clusters.get(cluster)?.report.reasons.get(id)

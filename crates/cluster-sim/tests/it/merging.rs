@@ -1,0 +1,87 @@
+//! Several nodes that give way to one machine.
+
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Workload};
+
+use crate::harness::{HOSTNAME, Sim};
+
+/// Four nodes at $0.10 with one pod each. One machine at `price` would hold all four pods.
+fn small_nodes(price: f64, file: &str, workload: impl Fn(u32) -> Workload) -> Sim {
+    let mut sim = Sim::on(&[
+        MachineClass::new("small", 8, "2", "8Gi", 0.1),
+        MachineClass::new("large", 4, "8", "32Gi", price),
+    ]);
+    sim.world.set_disruption_file(file).unwrap();
+    (1..=4).for_each(|count| sim.run(&workload(count), count as usize));
+    sim.expect("cents==40");
+    sim
+}
+
+fn separate(number: u32) -> Workload {
+    Workload::deployment(&format!("app{number}"), 1, "1500m")
+}
+
+#[test]
+fn four_nodes_merge_and_the_event_names_the_saving() {
+    let mut sim = small_nodes(0.28, "{}", separate);
+    let told = sim.next(300, |event| matches!(event, Event::Told { reason: "BigFleetReclaim", .. }));
+    assert!(told.to_string().contains("(cheaper, saving $0.120 an hour)"), "{told}");
+    sim.next(90, |event| matches!(event, Event::Called { call: Call::Delete, .. }));
+    sim.wait(900);
+    sim.expect("running==4 cents==28 creates==5 evictions==4");
+    assert_eq!(sim.count(|event| matches!(event, Event::Unschedulable { .. })), 4);
+}
+
+/// The limit is 15/16 of $0.40, less a quarter of four evictions at $0.02: $0.355.
+#[test]
+fn a_merge_must_pay_for_its_evictions() {
+    let penalised = |number| separate(number).annotation("bigfleet.lucy.sh/reclamation-penalty", "1");
+    let sims = [
+        (small_nodes(0.35, "{}", separate), "cents==35"),
+        (small_nodes(0.36, "{}", separate), "creates==4"),
+        (small_nodes(0.36, "evictionCost: 0", separate), "cents==36"),
+        (small_nodes(0.28, "evictionCost: 0.1", separate), "creates==4"),
+        (small_nodes(0.28, "{}", penalised), "creates==4"),
+        (small_nodes(0.28, "budgets: [{nodes: 0, reasons: [cheaper]}]", separate), "creates==4"),
+    ];
+    for (mut sim, expected) in sims {
+        sim.wait(900);
+        sim.expect(&format!("running==4 {expected}"));
+    }
+}
+
+#[test]
+fn no_merge_gathers_all_replicas_or_pods_that_exclude_each_other() {
+    let replicas = |count| Workload::deployment("web", count, "1500m");
+    let ports = |number| separate(number).host_port(80);
+    let apart = |number| separate(number).anti_affinity(HOSTNAME, if number == 1 { "app2" } else { "app1" });
+    for mut sim in
+        [small_nodes(0.3, "{}", replicas), small_nodes(0.3, "{}", ports), small_nodes(0.3, "{}", apart)]
+    {
+        sim.wait(900);
+        sim.expect("running==4 creates==4 evictions==0");
+    }
+}
+
+#[test]
+fn a_restart_during_a_merge_buys_no_second_machine() {
+    for process in [Process::Shard, Process::Operator(0)] {
+        for seconds in [0, 3, 8, 20, 70, 80, 100] {
+            let mut sim = small_nodes(0.28, "{}", separate);
+            sim.next(200, |event| matches!(event, Event::Called { call: Call::Create, .. }));
+            sim.wait(seconds);
+            sim.restart(process);
+            sim.wait(700);
+            sim.expect("running==4 cents==28 creates==5 evictions==4 cordoned==0");
+        }
+    }
+}
+
+#[test]
+fn nodes_stay_for_an_hour_when_the_new_machine_cannot_take_their_pods() {
+    let mut sim = small_nodes(0.28, "{}", separate);
+    sim.world.fail_joins(1);
+    sim.wait(3600);
+    sim.expect("running==4 cents==40 creates==5 evictions==0");
+    sim.wait(1800);
+    sim.expect("running==4 cents==28");
+}

@@ -1,0 +1,163 @@
+//! Follows a replacement from the arrival of its machine until the old nodes are gone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, NanoDollars};
+
+use super::budgets::Cause;
+use super::context::DisruptionContext;
+use super::offers::{Offers, Target, is_candidate};
+use super::pacing::Verdict;
+use super::relocation::fit_on;
+use super::replacement_request::{Purpose, ReplacementRequest};
+use crate::placement::model::cluster::{ByNode, NodeState};
+use crate::placement::model::machines::Health;
+use crate::placement::model::reason::Reason;
+use crate::placement::scheduling::simulation::Simulation;
+
+/// How long a machine waits for a due node that is blocked, for example while a PodDisruptionBudget is used up.
+const HOLD: Duration = Duration::from_secs(600);
+
+#[derive(Debug, Default)]
+pub(super) struct Deliveries {
+    /// How often each node has stayed although its replacement was delivered, for example because other pods took it.
+    unreplaced: ByNode<u32>,
+}
+
+/// The target for nodes that are replaced by `node`.
+pub(super) fn target(
+    context: DisruptionContext<'_>,
+    node: &Arc<str>,
+    sources: Vec<Arc<str>>,
+    reason: Reason,
+) -> Target {
+    let price = |node: &Arc<str>| Some(context.machines.of_node(node)?.1.price()?.nano());
+    let saving = sources.iter().map(price).sum::<Option<i64>>().zip(price(node)).filter(|_| !reason.is_due());
+    let saving = saving.map(|(before, after)| NanoDollars::from_nano((before - after).max(0)));
+    Target { node: node.clone(), sources, cause: Cause { reason, saving }, progress: context.now }
+}
+
+impl Deliveries {
+    /// Makes the machine of a request the target of its nodes, if it is what was asked for.
+    pub(super) fn accept<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        offers: &mut Offers,
+        request: ReplacementRequest,
+        machine: &MachineId,
+    ) {
+        let ReplacementRequest { nodes, purpose, row, .. } = request;
+        let machine = context.machines.all.get(machine).filter(|machine| machine.health == Health::Healthy);
+        let affordable = machine.filter(|machine| {
+            let cost = machine.effective_cost(row.profile.interruption());
+            purpose.reason().is_due() || cost.is_some_and(|cost| Some(cost) <= row.max_effective_cost)
+        });
+        let node = affordable.and_then(|machine| machine.node.as_ref());
+        let node = node.filter(|node| context.due.reason(node).is_none());
+        let sources: Vec<&NodeState> =
+            nodes.iter().filter_map(|name| context.cluster.nodes.get(name)).collect();
+        // A merge pays only if all of its nodes go.
+        let mut is_whole = |node: &&Arc<str>| {
+            purpose != Purpose::Merge
+                || (sources.iter().all(|source| offers.screen(context, source).is_ok())
+                    && fit_on(simulation, context, &sources, node))
+        };
+        match node.filter(&mut is_whole) {
+            Some(node) => offers.targets.push(target(context, node, nodes, purpose.reason())),
+            None => self.fail(context, offers, &nodes, purpose.reason(), node),
+        }
+    }
+
+    /// Offers the nodes that have a target, and drops the targets that have served or failed. Returns whether any did.
+    pub(super) fn advance<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        offers: &mut Offers,
+    ) -> bool {
+        self.unreplaced.retain(|node, _| context.machines.of_node(node).is_some());
+        let sources: Vec<Arc<str>> =
+            offers.targets.iter().flat_map(|target| &target.sources).cloned().collect();
+        for source in sources {
+            if !offers.budgets.causes.contains_key(&source) {
+                offers.consider(simulation, context, &source);
+            }
+        }
+        let count = offers.targets.len();
+        for mut target in std::mem::take(&mut offers.targets) {
+            let reason = target.cause.reason;
+            target.sources.retain(|name| {
+                context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
+                    && (!reason.is_due() || context.due.reason(name).is_some())
+            });
+            let is_moving = target.sources.iter().any(|node| offers.budgets.causes.contains_key(node));
+            let is_short = target.sources.iter().any(|node| offers.lacks_room(node));
+            if is_moving {
+                target.progress = context.now;
+            }
+            if target.sources.is_empty() {
+                if !reason.is_due() {
+                    offers.budgets.pacing.record(context.now, reason, Verdict::Worked);
+                }
+            } else if is_moving || (reason.is_due() && !is_short && context.now.since(target.progress) < HOLD)
+            {
+                offers.targets.push(target);
+                continue;
+            } else if is_short {
+                self.fail(context, offers, &target.sources, reason, Some(&target.node));
+            } else {
+                self.record_stay(context, offers, &target.sources, reason);
+            }
+            offers.changed.insert(target.node);
+        }
+        offers.targets.len() < count
+    }
+
+    /// The new node, if there is one, cannot take the pods of `sources`.
+    fn fail(
+        &mut self,
+        context: DisruptionContext<'_>,
+        offers: &mut Offers,
+        sources: &[Arc<str>],
+        reason: Reason,
+        new: Option<&Arc<str>>,
+    ) {
+        // Pods that needed the room have taken it, which says nothing against the next machine.
+        let new = new.and_then(|name| context.cluster.nodes.get(name));
+        if new.is_some_and(|node| !context.is_unused(node)) {
+            return self.record_stay(context, offers, sources, reason);
+        }
+        offers.budgets.pacing.record(context.now, reason, Verdict::Unusable);
+        let staying = sources.iter().filter(|node| !offers.budgets.causes.contains_key(*node));
+        for node in staying.filter(|_| !reason.is_due()).collect::<Vec<_>>() {
+            tracing::warn!(%node, "the cheaper machine that was added cannot take this node's pods; retrying in an hour");
+            offers.keep(context.now, node, "its replacement failed, so it is kept for an hour".to_owned());
+        }
+    }
+
+    /// Keeps the nodes for which machines are bought in vain again and again.
+    fn record_stay(
+        &mut self,
+        context: DisruptionContext<'_>,
+        offers: &mut Offers,
+        sources: &[Arc<str>],
+        reason: Reason,
+    ) {
+        let stays = |name: &&Arc<str>| {
+            context.cluster.nodes.get(*name).is_some_and(|node| is_candidate(context, node))
+        };
+        for node in sources.iter().filter(stays) {
+            let count = self.unreplaced.entry(node.clone()).or_default();
+            *count += 1;
+            if *count > if reason.is_due() { 2 } else { 1 } && !offers.budgets.causes.contains_key(node) {
+                offers.keep(
+                    context.now,
+                    node,
+                    "its replacements went unused, so it is kept for an hour".to_owned(),
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Finds the nodes that must be replaced whatever it costs.
+
+use std::sync::Arc;
+
+use bigfleet_types::UnixNanos;
+
+use super::protection::is_requested;
+use crate::io::Node;
+use crate::node_annotations::interruption_deadline;
+use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
+use crate::placement::model::machines::{Health, Machine, Machines};
+use crate::placement::model::policy::DisruptionPolicy;
+use crate::placement::model::reason::Reason;
+use crate::placement::model::revisions::Revisions;
+
+#[derive(Debug, Default)]
+pub(crate) struct Due {
+    pub(crate) revisions: Revisions,
+    /// The API server's major and minor version.
+    server: Option<(u32, u32)>,
+    /// Each due node's reason, and when this process found it due.
+    pub(super) nodes: ByNode<(Reason, UnixNanos)>,
+    /// Whether so many nodes are unhealthy or unready that the cause is probably not in the machines.
+    pub(super) is_mass_failure: bool,
+}
+
+/// The first two numbers of a version such as `v1.35.2-eks-1`.
+fn minor_version(text: &str) -> Option<(u32, u32)> {
+    let mut numbers = text.trim_start_matches('v').split(|c: char| !c.is_ascii_digit());
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+impl Due {
+    pub(crate) fn set_server_version(&mut self, version: &str) {
+        self.server = minor_version(version);
+    }
+
+    pub(crate) fn reason(&self, node: &str) -> Option<Reason> {
+        self.nodes.get(node).map(|(reason, _)| *reason)
+    }
+
+    /// Checks every node again. Returns those whose reason has changed.
+    pub(crate) fn update(
+        &mut self,
+        now: UnixNanos,
+        policy: &DisruptionPolicy,
+        cluster: &Cluster,
+        machines: &Machines,
+    ) -> Vec<Arc<str>> {
+        let (mut before, mut changed) = (std::mem::take(&mut self.nodes), Vec::new());
+        let mut failing = 0;
+        for machine in machines.all.values() {
+            let Some((node, object)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else {
+                continue;
+            };
+            failing += usize::from(matches!(machine.health, Health::Unready(_)));
+            let Some(reason) = self.check(now, policy, machine, node, object) else { continue };
+            failing += usize::from(reason == Reason::Unhealthy);
+            let known = before.remove(&node.name);
+            changed.extend(known.is_none_or(|(known, _)| known != reason).then(|| node.name.clone()));
+            self.nodes.insert(node.name.clone(), (reason, known.map_or(now, |(_, since)| since)));
+        }
+        self.is_mass_failure = failing > 2 && failing * 5 > machines.all.len();
+        changed.extend(before.into_keys());
+        changed
+    }
+
+    fn check(
+        &self,
+        now: UnixNanos,
+        policy: &DisruptionPolicy,
+        machine: &Machine,
+        node: &NodeState,
+        object: &Node,
+    ) -> Option<Reason> {
+        let is_unhealthy = || {
+            policy.unhealthy.iter().any(|symptom| {
+                node.status.conditions.iter().any(|(kind, status, since)| {
+                    (kind, status) == (&symptom.condition, &symptom.status)
+                        && now.since(*since) >= symptom.after
+                })
+            })
+        };
+        let is_drifted = || {
+            let versions = minor_version(&node.status.kubelet_version).zip(self.server);
+            self.revisions.is_outdated(machine.bound_at) || versions.is_some_and(|(own, server)| own < server)
+        };
+        if machine.health != Health::Healthy || interruption_deadline(object).is_some() {
+            None
+        } else if is_unhealthy() {
+            Some(Reason::Unhealthy)
+        } else if is_requested(object) {
+            Some(Reason::Requested)
+        } else if policy.drift && is_drifted() {
+            Some(Reason::Drifted)
+        } else {
+            policy.expire_after.filter(|age| now.since(machine.bound_at) >= *age).map(|_| Reason::Expired)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_compared_by_number_and_without_their_patch_level() {
+        let versions = ["v1.9.11", "v1.35.2-eks-1", "1.35+", "v1", ""].map(minor_version);
+        assert_eq!(versions, [Some((1, 9)), Some((1, 35)), Some((1, 35)), None, None]);
+    }
+}

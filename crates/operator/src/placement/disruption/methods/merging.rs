@@ -1,0 +1,280 @@
+//! Replaces one to four nodes by one machine, if the saving pays for the evictions.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, keys};
+
+use crate::io::Uid;
+use crate::placement::disruption::context::DisruptionContext;
+use crate::placement::disruption::deliveries::target;
+use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
+use crate::placement::disruption::relocation::{fit_on, runs_anywhere};
+use crate::placement::disruption::replacement_request::{Load, Purpose};
+use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
+use crate::placement::model::matching::ports_conflict;
+use crate::placement::model::objects::PodSpec;
+use crate::placement::model::prices::Prices;
+use crate::placement::model::reason::Reason;
+use crate::placement::model::templates::{PODS, is_exclusive};
+use crate::placement::scheduling::topology::repel;
+
+const MAX_NODES: usize = 4;
+/// A set is grown from each of this many of the most wasteful nodes,
+const SEEDS: usize = 4;
+/// among this many.
+const POOL: usize = 12;
+/// The number of new, unused nodes that are tried before a machine is requested.
+const UNUSED_TRIES: usize = 3;
+/// The saving counts for this many hours.
+const PAYBACK_HOURS: i128 = 4;
+/// The old nodes count as paid for a quarter of an hour more, which is this part of the payback time.
+const OVERLAP_DIVISOR: i128 = 16;
+/// Spot prices rise and fall, and a merge for each rise would move pods back and forth.
+const PRICE_SETTLES: Duration = Duration::from_secs(3600);
+const HALF_DOLLAR: i128 = 500_000_000;
+
+pub(super) struct Merging;
+
+impl Method for Merging {
+    fn selects(&self, candidate: &NodeCandidate<'_>) -> bool {
+        candidate.may_be_cheaper()
+    }
+
+    fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
+        let (context, prices) = (planner.context, &planner.builder.supply.prices);
+        if prices.is_empty()
+            || context.is_mass_failure()
+            || planner.offers.budgets.pacing.is_waiting(context.now, Reason::Cheaper)
+            || !planner.replacement.may_save(context, planner.offers)
+            || merge_onto_unused(planner, &candidates)
+        {
+            return;
+        }
+        let mut nodes = planner.stable(&candidates);
+        nodes.retain(|node| planner.replacement.may_merge(&node.name));
+        let pool = most_wasteful(context, prices, nodes);
+        let price = |set: &Set<'_, '_>| {
+            prices
+                .cheapest(&set.load.add(&set.overhead), set.penalty, set.capacity_type)
+                .filter(|_| set.fits_slots())
+        };
+        let Some((nodes, limit)) = best_set(context, &pool, price) else { return };
+        let load = Load::of(context, nodes, Purpose::Merge, limit);
+        if !planner.replacement.start(planner.simulation, planner.builder, planner.offers, &load) {
+            *planner.next_pass = context.now;
+        }
+    }
+}
+
+/// Uses a machine that has joined and never had pods, such as that of a merge that a restart has interrupted.
+fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, candidates: &[&mut NodeCandidate<'a>]) -> bool {
+    let Planner { context, builder, simulation, offers, next_pass, .. } = planner;
+    let context = *context;
+    let is_new = |name: &str| context.machines.of_node(name).is_some_and(|(_, machine)| !machine.was_used);
+    let unused = offers.empty.iter().filter(|name| is_new(name) && !offers.is_reserved(name));
+    let unused = unused.filter(|name| context.due.reason(name).is_none());
+    let unused: Vec<&NodeState> =
+        unused.filter_map(|name| context.cluster.nodes.get(name)).take(UNUSED_TRIES).collect();
+    if unused.is_empty() {
+        return false;
+    }
+    let nodes =
+        candidates.iter().map(|candidate| candidate.node).filter(|node| !offers.is_reserved(&node.name));
+    let pool = most_wasteful(context, &builder.supply.prices, nodes.collect());
+    for new in unused {
+        let price =
+            |set: &Set<'_, '_>| context.cost(&new.name, set.penalty).filter(|_| new.free.covers(&set.load));
+        if let Some((nodes, _)) = best_set(context, &pool, price)
+            && fit_on(simulation, context, &nodes, &new.name)
+        {
+            let sources = nodes.iter().map(|node| node.name.clone()).collect();
+            offers.targets.push(target(context, &new.name, sources, Reason::Cheaper));
+            offers.changed.insert(new.name.clone());
+            **next_pass = context.now;
+            return true;
+        }
+    }
+    false
+}
+
+/// A node that could be merged.
+struct Member<'a> {
+    node: &'a NodeState,
+    pods: Vec<&'a PodState>,
+    load: Resources,
+    /// What its DaemonSets and its kubelet take.
+    overhead: Resources,
+    penalty: PenaltyBucket,
+    /// What the eviction of its pods costs, in billionths of a dollar.
+    evictions: i128,
+    /// Its capacity type, if a pod may depend on that.
+    capacity_type: Option<&'a str>,
+    /// Its zone, if a pod may depend on that.
+    zone: Option<&'a str>,
+}
+
+impl<'a> Member<'a> {
+    fn of(context: DisruptionContext<'a>, node: &'a NodeState) -> Option<Self> {
+        let (cluster, (_, machine)) = (context.cluster, context.machines.of_node(&node.name)?);
+        if machine.price_rose && context.now.since(machine.bound_at) < PRICE_SETTLES {
+            return None;
+        }
+        let pods: Vec<&PodState> =
+            cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none()).collect();
+        let load = pods.iter().fold(Resources::EMPTY, |sum, pod| sum.add(&cluster.replacement_size(pod)));
+        let eviction = |pod: &&PodState| {
+            let penalties = cluster.requests.penalties(&pod.pod);
+            let half_dollars =
+                penalties.interruption.half_dollars()? + penalties.reclamation.half_dollars()?;
+            Some(
+                i128::from(context.config.disruption.eviction_cost.nano())
+                    + i128::from(half_dollars) * HALF_DOLLAR,
+            )
+        };
+        let taken = machine.resources.saturating_sub(&node.free).saturating_sub(&load);
+        let overhead = taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()));
+        Some(Self {
+            node,
+            overhead: Resources::from_amounts(overhead.map(|(name, amount)| (name.clone(), amount))),
+            load,
+            penalty: context.penalties(node).interruption,
+            evictions: pods.iter().map(eviction).sum::<Option<i128>>()?,
+            capacity_type: (machine.label(keys::CAPACITY_TYPE))
+                .filter(|_| pods.iter().any(|pod| selects_by(&pod.pod.spec, keys::CAPACITY_TYPE))),
+            zone: machine.label(keys::ZONE).filter(|_| !pods.iter().all(|pod| runs_anywhere(pod))),
+            pods,
+        })
+    }
+
+    /// Whether the pods of both can run on one machine, as far as that is known without a simulation.
+    fn goes_with(&self, context: DisruptionContext<'_>, other: &Self) -> bool {
+        let agree =
+            |one: Option<&str>, other: Option<&str>| one.zip(other).is_none_or(|(one, other)| one == other);
+        let excludes = |one: &Self, other: &Self| {
+            let mut exclusive = one.pods.iter().map(|pod| &*pod.pod.spec).filter(|spec| is_exclusive(spec));
+            exclusive.any(|spec| {
+                let mut others = other.pods.iter().map(|pod| &*pod.pod.spec);
+                others.any(|other| ports_conflict(spec, other) || repel(context.cluster, spec, other))
+            })
+        };
+        agree(self.zone, other.zone)
+            && agree(self.capacity_type, other.capacity_type)
+            && !excludes(self, other)
+            && !excludes(other, self)
+    }
+}
+
+fn selects_by(spec: &PodSpec, key: &str) -> bool {
+    let mut conditions = spec.node_terms.iter().flatten().flat_map(|term| &term.labels);
+    spec.node_selector.contains_key(key) || conditions.any(|condition| condition.key == key)
+}
+
+/// The nodes that cost the most beyond the worth of their load, for each pod that would have to move.
+fn most_wasteful<'a>(
+    context: DisruptionContext<'a>,
+    prices: &Prices,
+    nodes: Vec<&'a NodeState>,
+) -> Vec<Member<'a>> {
+    let mut ranked: Vec<(i128, Member<'a>)> = (nodes.into_iter())
+        .filter_map(|node| {
+            let member = Member::of(context, node)?;
+            let cost = i128::from(context.cost(&node.name, member.penalty)?.nano());
+            let pods = i128::try_from(member.pods.len()).ok()?;
+            let waste = (cost - prices.fractional_cost(&member.load)).checked_div(pods)?;
+            (waste > 0).then_some((waste, member))
+        })
+        .collect();
+    ranked.sort_by_key(|(waste, _)| Reverse(*waste));
+    ranked.into_iter().take(POOL).map(|(_, member)| member).collect()
+}
+
+/// Nodes that would give way to one machine.
+#[derive(Clone)]
+struct Set<'a, 'p> {
+    members: Vec<&'p Member<'a>>,
+    load: Resources,
+    overhead: Resources,
+    penalty: PenaltyBucket,
+    capacity_type: Option<&'a str>,
+}
+
+impl<'a, 'p> Set<'a, 'p> {
+    fn new() -> Self {
+        let (members, load, overhead) = Default::default();
+        Self { members, load, overhead, penalty: PenaltyBucket::ZERO, capacity_type: None }
+    }
+
+    fn with(&self, member: &'p Member<'a>) -> Self {
+        Self {
+            members: self.members.iter().copied().chain([member]).collect(),
+            load: self.load.add(&member.load),
+            overhead: self.overhead.max(&member.overhead),
+            penalty: self.penalty.max(member.penalty),
+            capacity_type: self.capacity_type.or(member.capacity_type),
+        }
+    }
+
+    /// Providers do not declare how many pods a node takes, so the old nodes stand in for the new one.
+    fn fits_slots(&self) -> bool {
+        self.members.iter().any(|one| one.node.free.get(PODS) + one.load.get(PODS) >= self.load.get(PODS))
+    }
+
+    /// The highest hourly effective cost, in billionths of a dollar, at which the merge pays.
+    fn limit(&self, context: DisruptionContext<'_>) -> Option<i128> {
+        let cost = |one: &&Member<'_>| Some(i128::from(context.cost(&one.node.name, one.penalty)?.nano()));
+        let cost = self.members.iter().map(cost).sum::<Option<i128>>()?;
+        let evictions: i128 = self.members.iter().map(|one| one.evictions).sum();
+        Some(cost - cost / OVERLAP_DIVISOR - evictions / PAYBACK_HOURS - 1)
+    }
+
+    /// Whether a workload that runs on several nodes would be left on one.
+    fn gathers_replicas(&self, context: DisruptionContext<'_>) -> bool {
+        // By workload: its pods in the set, and whether they are on more than one node.
+        let mut found: BTreeMap<&Uid, (u32, usize, bool)> = BTreeMap::new();
+        for (at, member) in self.members.iter().enumerate() {
+            for pod in &member.pods {
+                let (pods, first, is_scattered) = found.entry(pod.workload()).or_insert((0, at, false));
+                (*pods, *is_scattered) = (*pods + 1, *first != at);
+            }
+        }
+        let workloads = &context.cluster.workloads;
+        found
+            .iter()
+            .any(|(one, (pods, _, is_scattered))| *is_scattered && *pods >= workloads.replicas(one).live)
+    }
+}
+
+/// The set with the highest gain, and the hourly effective cost that its machine may have. `price` gives the cost of the
+/// machine for a set.
+fn best_set<'a>(
+    context: DisruptionContext<'a>,
+    pool: &[Member<'a>],
+    price: impl Fn(&Set<'a, '_>) -> Option<NanoDollars>,
+) -> Option<(Vec<&'a NodeState>, NanoDollars)> {
+    let gain = |set: &Set<'a, '_>| Some(set.limit(context)? - i128::from(price(set)?.nano()));
+    let mut sets = Vec::new();
+    for seed in pool.iter().take(SEEDS) {
+        let first = Set::new().with(seed);
+        let mut next = gain(&first).map(|gain| (gain, first));
+        // Two nodes may lose money where four gain, so a set grows even while it does not pay.
+        while let Some((_, set)) = next.as_ref().filter(|(_, set)| set.members.len() < MAX_NODES) {
+            let may_join = |member: &&Member<'a>| {
+                set.members
+                    .iter()
+                    .all(|one| one.node.name != member.node.name && one.goes_with(context, member))
+            };
+            let larger = pool.iter().filter(may_join).map(|member| set.with(member));
+            let larger =
+                larger.filter_map(|set| Some((gain(&set)?, set))).min_by_key(|(gain, _)| Reverse(*gain));
+            sets.extend(std::mem::replace(&mut next, larger));
+        }
+        sets.extend(next);
+    }
+    sets.retain(|(gain, _)| *gain >= 0);
+    sets.sort_by_key(|(gain, _)| Reverse(*gain));
+    let (_, set) = sets.into_iter().find(|(_, set)| !set.gathers_replicas(context))?;
+    let limit = NanoDollars::from_nano(i64::try_from(set.limit(context)?).ok()?);
+    Some((set.members.iter().map(|member| member.node).collect(), limit))
+}

@@ -1,0 +1,115 @@
+//! Chooses and reserves the nodes to which the pods of one node move.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::Offers;
+use crate::placement::disruption::context::DisruptionContext;
+use crate::placement::disruption::relocation::{Blocked, PlacementStrategy, move_pods};
+use crate::placement::model::cluster::NodeState;
+use crate::placement::model::reason::Reason;
+use crate::placement::scheduling::simulation::Simulation;
+use crate::placement::scheduling::topology::is_follower;
+
+/// The maximum number of empty nodes tried as a destination for one candidate.
+const UNUSED_TRIES: usize = 3;
+
+impl Offers {
+    /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
+    pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+        (self.is_reserved(&node.name) || !(self.movable.contains(&node.name) || context.is_unused(node)))
+            && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))
+    }
+
+    /// Places the pods of a node that is being emptied, and reserves and returns their destinations. If need be, any
+    /// node is acceptable, even one that could be removed itself.
+    ///
+    /// # Errors
+    /// Fails if a pod has no destination, leaving the simulation unchanged.
+    pub(crate) fn relocate<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        node: &'a NodeState,
+        reason: Reason,
+    ) -> Result<BTreeSet<Arc<str>>, Blocked> {
+        use PlacementStrategy::{Emptiest, Fullest};
+        let destinations = self
+            .place(simulation, context, node, Fullest, reason.is_due())
+            .or_else(|_| move_pods(simulation, context, node, Fullest, |_| true))
+            .or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true))?;
+        self.awaiting.retain(|node| !destinations.contains(node));
+        self.reserve(destinations.clone());
+        Ok(destinations)
+    }
+
+    pub(super) fn reserve(&mut self, destinations: BTreeSet<Arc<str>>) {
+        self.changed.extend(destinations.iter().cloned());
+        self.reserved.extend(destinations);
+    }
+
+    /// Places a node's pods on nodes that stay, or else also on one unused node. With `as_due` that may cost anything,
+    /// but no destination may be due itself.
+    pub(super) fn place<'a>(
+        &self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        node: &'a NodeState,
+        strategy: PlacementStrategy,
+        as_due: bool,
+    ) -> Result<BTreeSet<Arc<str>>, Blocked> {
+        // A due node that has to wait must not get a new machine under another reason.
+        let is_waiting = !as_due && context.due.reason(&node.name).is_some();
+        let stays = |other: &NodeState| {
+            self.stays(context, other)
+                && !(as_due && context.due.reason(&other.name).is_some())
+                && !(is_waiting && context.is_unused(other))
+        };
+        let mut result = move_pods(simulation, context, node, strategy, stays);
+        if result.is_ok() || is_waiting {
+            return result;
+        }
+        // The fullest node may fit an anchor but not the pods that have affinity to it.
+        let has_followers =
+            || context.cluster.workload_pods(node).any(|pod| is_follower(context.cluster, &pod.pod.spec));
+        let target = self.target_of(&node.name).map(|target| &target.node);
+        for unused in target.into_iter().chain(self.unused_nodes(context, node, as_due)) {
+            let accepts = |other: &NodeState| other.name == *unused || stays(other);
+            result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
+            if result.is_err() && strategy == PlacementStrategy::Fullest && has_followers() {
+                result = move_pods(simulation, context, node, PlacementStrategy::Emptiest, accepts);
+            }
+        }
+        result
+    }
+
+    /// The unused nodes that would run a node's pods for half its effective cost or less, or with `as_due` at any cost,
+    /// best first. Those that were reserved are not reported empty, and come first so that a destination stays the same.
+    fn unused_nodes<'a>(
+        &self,
+        context: DisruptionContext<'a>,
+        node: &NodeState,
+        as_due: bool,
+    ) -> Vec<&'a Arc<str>> {
+        let (cluster, penalty) = (context.cluster, context.penalties(node).interruption);
+        let limit = match context.cost(&node.name, penalty) {
+            _ if as_due => i64::MAX,
+            Some(cost) if cost.nano() > 0 => cost.nano() / 2,
+            _ => return Vec::new(),
+        };
+        let needed = cluster.workload_pods(node).map(|pod| cluster.replacement_size(pod));
+        let needed = needed.reduce(|sum, size| sum.add(&size)).unwrap_or_default();
+        let is_free = |name: &&Arc<str>| !self.is_target(name) && context.due.reason(name).is_none();
+        let unused = self.empty.union(&self.were_reserved).filter(is_free);
+        let mut ranked: Vec<_> = unused
+            .filter_map(|name| {
+                let other = cluster.nodes.get(name).filter(|other| context.is_unused(other))?;
+                let cost = context.cost(name, penalty).filter(|cost| cost.nano() <= limit)?;
+                // The cheapest are usually the smallest, so those that hold all the pods come first.
+                Some(((!other.free.covers(&needed), !self.were_reserved.contains(name), cost), &other.name))
+            })
+            .collect();
+        ranked.sort_unstable();
+        ranked.into_iter().take(UNUSED_TRIES).map(|(_, name)| name).collect()
+    }
+}

@@ -1,0 +1,74 @@
+//! The price list, and which clusters have it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
+use bigfleet_types::{ClusterId, UnixNanos};
+
+use crate::control::state::inventory::capacity_counts::CapacityCounts;
+
+const REFRESH: Duration = Duration::from_secs(300);
+/// An empty list is looked at sooner, because a new shard gets its machines after its first cycles.
+const REFRESH_EMPTY: Duration = Duration::from_secs(10);
+const MAX_OFFERINGS: usize = 1024;
+
+#[derive(Debug, Default)]
+pub(crate) struct SentPrices {
+    list: PriceList,
+    next_refresh: UnixNanos,
+    /// The clusters whose session has the current list.
+    receivers: BTreeSet<ClusterId>,
+}
+
+impl SentPrices {
+    /// Rebuilds the list if that is due. Returns the clusters that now have an outdated one.
+    pub(crate) fn refresh(&mut self, now: UnixNanos, counts: &CapacityCounts) -> BTreeSet<ClusterId> {
+        if now < self.next_refresh {
+            return BTreeSet::new();
+        }
+        let list = cheapest_available(counts);
+        self.next_refresh = now.after(if list.offerings.is_empty() { REFRESH_EMPTY } else { REFRESH });
+        if list == self.list {
+            return BTreeSet::new();
+        }
+        self.list = list;
+        std::mem::take(&mut self.receivers)
+    }
+
+    /// The list, unless the cluster has been sent it.
+    pub(crate) fn take_for(&mut self, cluster: &ClusterId) -> Option<PriceList> {
+        (!self.receivers.contains(cluster)).then(|| {
+            self.receivers.insert(cluster.clone());
+            self.list.clone()
+        })
+    }
+
+    pub(crate) fn forget(&mut self, cluster: &ClusterId) {
+        self.receivers.remove(cluster);
+    }
+}
+
+fn cheapest_available(counts: &CapacityCounts) -> PriceList {
+    let mut cheapest = BTreeMap::new();
+    for (_, class) in counts.from(0) {
+        let prices = class.idle.keys().take(1).chain(class.speculative.keys().take(1));
+        let Some(price) = prices.min() else { continue };
+        let machine = &class.sample;
+        let known =
+            cheapest.entry((&machine.instance_type, machine.capacity_type)).or_insert((price, machine));
+        if price < known.0 {
+            *known = (price, machine);
+        }
+    }
+    let mut offerings = Vec::from_iter(cheapest.into_values());
+    offerings.sort_by_key(|(price, _)| *price);
+    let offerings = offerings.into_iter().take(MAX_OFFERINGS).map(|(price, machine)| PricedOffering {
+        instance_type: machine.instance_type.to_string(),
+        capacity_type: machine.capacity_type.label().unwrap_or_default().to_owned(),
+        resources: machine.resources.to_strings(),
+        price_per_hour: price.dollars(),
+        interruption_probability: machine.interruption_probability.value(),
+    });
+    PriceList { offerings: offerings.collect() }
+}
