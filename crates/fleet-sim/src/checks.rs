@@ -83,6 +83,8 @@ pub(crate) struct Checks {
     leaving: BTreeMap<String, UnixNanos>,
     /// Those of them that have lost their pod.
     preempted: BTreeSet<MachineId>,
+    /// When each machine's node was last uncordoned.
+    uncordoned: BTreeMap<MachineId, UnixNanos>,
     /// By host: the shard that bought it. A host is dropped when a move may have taken it into a full slice or share.
     buyers: BTreeMap<MachineId, usize>,
     /// How much of the history has been checked.
@@ -110,6 +112,7 @@ impl Checks {
             policy: Recent::new(drill.policy.unwrap_or_default()),
             leaving: BTreeMap::new(),
             preempted: BTreeSet::new(),
+            uncordoned: BTreeMap::new(),
             buyers: BTreeMap::new(),
             checked: 0,
         }
@@ -132,6 +135,11 @@ impl Checks {
     pub(crate) fn expect_move(&mut self, cluster: usize, shard: usize) {
         self.clusters[cluster].shards.push(shard);
         self.clusters[cluster].has_moved = true;
+    }
+
+    /// An operator is given another shard's address. Without machines, that shard takes its cluster for a new one.
+    pub(crate) fn repoint(&mut self, world: &World, cluster: usize) {
+        self.clusters[cluster].may_seem_new |= machines_of(world, cluster).next().is_none();
     }
 
     /// The highest of a limit's recent values.
@@ -159,6 +167,8 @@ impl Checks {
                 held.extend(machines.map(|machine| (machine.id.clone(), cluster_of(machine))));
             }
         }
+        // The earlier owner of such a cluster lists its machines until it is told, but has no session and leaves them alone.
+        held.retain(|(_, cluster)| cluster.is_none_or(|at| !self.clusters[at].may_seem_new));
         held.sort_unstable();
         let Some([(id, cluster), _]) = held.array_windows().find(|[one, other]| one == other) else {
             return Ok(());

@@ -10,6 +10,9 @@ use bigfleet_coordinator::state::{Command, State};
 use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
 use bigfleet_types::UnixNanos;
 
+/// The id of the group that starts when all replicas have lost their data.
+pub(crate) const EMPTY_GROUP: &str = "empty";
+
 /// The production timers, shortened for a report every 5 s.
 fn config() -> Config {
     let mut config = Config::default();

@@ -15,7 +15,7 @@ use bigfleet_types::chance::Seeded;
 use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::registry::Registry;
 
-use crate::coordinator::Coordinator;
+use crate::coordinator::{Coordinator, EMPTY_GROUP};
 use crate::drill::{Defect, Drill};
 use crate::scenario::{Bug, shard_id};
 
@@ -70,6 +70,8 @@ pub(crate) struct Link {
     pub(crate) status: Status,
     /// When one of its reports last reached the current leader.
     pub(crate) heard_at: UnixNanos,
+    /// The shard epoch and cycle of that report.
+    heard: (i64, i64),
     policy: Option<PolicyFile>,
     /// When the process notices that the policy file has changed.
     reload_at: Option<UnixNanos>,
@@ -110,6 +112,7 @@ impl Link {
             clock_ahead: Duration::ZERO,
             status: Status::default(),
             heard_at: never,
+            heard: (0, 0),
             policy: None,
             reload_at: None,
             loss: scenario.loss,
@@ -163,6 +166,16 @@ impl Link {
 
     fn name(&self) -> String {
         format!("{}{}", if self.index == self.shard { "" } else { "the twin of " }, shard_id(self.shard))
+    }
+
+    /// Whether it had no state when the group without data answered, and so took that group's empty set for its own.
+    pub(crate) fn trusts_empty_group(&self) -> bool {
+        self.disk.coordinator_group == EMPTY_GROUP
+    }
+
+    /// What an administrator does for a shard that has pinned the wrong group.
+    pub(crate) fn unpin_group(&mut self) {
+        self.disk.coordinator_group.clear();
     }
 
     /// The epoch of the latest process.
@@ -248,8 +261,9 @@ impl Link {
                     self.plant_in_report(&mut report);
                     if let Some(mut ack) = coordinator.answer(now, *report)? {
                         self.plant_in_answer(&mut ack, coordinator);
-                        if ack.coordinator_term == coordinator.state().epoch() {
-                            self.heard_at = now;
+                        // The leader ignores a report that repeats an earlier one or was overtaken.
+                        if ack.coordinator_term == coordinator.state().epoch() && position > self.heard {
+                            (self.heard, self.heard_at) = (position, now);
                         }
                         self.send(now, || Message::Answer(position, Box::new(ack.clone())));
                     }

@@ -321,6 +321,13 @@ impl<'a> Run<'a> {
         }
         for link in &mut self.links {
             link.step(&mut self.world, &mut self.coordinator)?;
+            if link.trusts_empty_group() {
+                // Its slice and its loans are lost, and accepting the shards' assignments makes that final.
+                self.admin.has_moved_domains = true;
+                if !self.admin.awaits_restore {
+                    link.unpin_group();
+                }
+            }
         }
         self.check_twin()?;
         if self.next_audit <= now {

@@ -77,6 +77,9 @@ pub(super) struct Moves {
     /// By cluster, where an administrator asked this leader to move it. A binding alone may be out of date, so it
     /// never takes a cluster from a shard that has its session.
     pub(super) ordered: BTreeMap<String, ShardId>,
+    /// The clusters whose order was changed, with the shard that is to have them now. Its last report may predate an
+    /// answer that took the cluster from it.
+    pub(super) redirected: BTreeMap<String, ShardId>,
 }
 
 impl Moves {

@@ -97,6 +97,16 @@ impl Leader {
         if ack.assignment.is_none() {
             return;
         }
+        // Only the other shards' reports show which clusters it has given up. One that is down must not delay it for long.
+        let is_unheard = |other: &ShardId| other != id && self.peer(state, other.as_str()).is_none();
+        let had_state = state.shard(id.as_str()).is_some_and(|shard| shard.confirmed > 0);
+        if had_state
+            && now.since(peer.first_seen) < self.config.suspect_after
+            && state.shards().any(|(other, _)| is_unheard(other))
+        {
+            ack.assignment = None;
+            return;
+        }
         match self.restored_transfers(state, id, peer.first_seen) {
             Ok(transfers) => {
                 ack.restored_transfers = transfers;

@@ -77,7 +77,15 @@ impl Leader {
                 ));
             }
         }
-        self.moves.ordered.insert(cluster.to_owned(), ShardId::trusted(to));
+        let target = ShardId::trusted(to);
+        if self
+            .moves
+            .ordered
+            .insert(cluster.to_owned(), target.clone())
+            .is_some_and(|before| before != target)
+        {
+            self.moves.redirected.insert(cluster.to_owned(), target);
+        }
         Ok(rebind(state, cluster, to))
     }
 
@@ -97,6 +105,9 @@ impl Leader {
         let holder = newest.filter(|owner| *owner != bound.as_str() && state.has_shard(owner));
         if let Some(other) = others.map(|(id, _)| id.as_str()).or(holder) {
             return Some(("release", other.to_owned()));
+        }
+        if self.moves.redirected.contains_key(cluster) {
+            return Some(("adoption", bound.to_string()));
         }
         let own = self.peer(state, bound.as_str()).map(|peer| &peer.clusters);
         let has_record =

@@ -1,11 +1,16 @@
 //! Checks each call that reaches the provider.
 
+use std::time::Duration;
+
 use bigfleet_cluster_sim::{Attempt, Call, World};
-use bigfleet_types::{Machine, MachineId, MachineState};
+use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
 use super::{Checks, Rule, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::scenario::{index_of, shard_id};
+
+/// From an uncordon until the shard has the roll-up that counts the node's room again.
+const UNCORDON_LAG: Duration = Duration::from_secs(3);
 
 impl Checks {
     pub(crate) fn call(
@@ -81,7 +86,11 @@ impl Checks {
         if admin.has_moved_domains {
             return Ok(());
         }
-        require(self.buyers.len(), "a fleet limit", share.saturating_mul(self.shards))?;
+        // A shard keeps the hosts that it bought under a higher share, and that does not lower the share of another.
+        let highest =
+            self.policy.within(UnixNanos(0), Duration::ZERO).map(|one| one.share.unwrap_or(u32::MAX)).max();
+        let highest = highest.filter(|_| is_bought).map_or(usize::MAX, |share| share as usize);
+        require(self.buyers.len(), "a fleet limit", highest.saturating_mul(self.shards))?;
         require(self.buyers.len(), "a quota", admin.most_hosts())
     }
 
@@ -129,7 +138,11 @@ impl Checks {
 
     fn staying(&self, world: &World, cluster: usize) -> usize {
         let is_staying = |machine: &&Machine| {
-            machine.state != MachineState::Draining && !self.leaving.contains_key(machine.id.as_str())
+            let is_news =
+                self.uncordoned.get(&machine.id).is_some_and(|at| world.now().since(*at) < UNCORDON_LAG);
+            machine.state != MachineState::Draining
+                && !self.leaving.contains_key(machine.id.as_str())
+                && !is_news
         };
         machines_of(world, cluster).filter(is_staying).count()
     }

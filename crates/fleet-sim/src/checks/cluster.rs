@@ -61,6 +61,8 @@ pub(super) struct Cluster {
     /// The shard that last acted for it, and then those to which it was told to move since.
     pub(super) shards: Vec<usize>,
     pub(super) has_moved: bool,
+    /// Its operator was pointed at another shard while it had no machine.
+    pub(super) may_seem_new: bool,
 }
 
 impl Cluster {
@@ -73,6 +75,7 @@ impl Cluster {
             losses: Vec::new(),
             shards: vec![shard],
             has_moved: false,
+            may_seem_new: false,
         }
     }
 

@@ -26,6 +26,7 @@ impl Checks {
                     if let Some(machine) = world.machine_of(node) {
                         self.leaving.remove(machine.id.as_str());
                         self.preempted.remove(&machine.id);
+                        self.uncordoned.insert(machine.id.clone(), world.now());
                     }
                 }
                 Event::Evicted { node, .. } => {

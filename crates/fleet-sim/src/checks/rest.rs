@@ -27,9 +27,10 @@ impl Checks {
         }
         let policy = &self.policy.latest;
         for (at, cluster) in self.clusters.iter().enumerate() {
-            let may_buy = spare_quota && policy.share.is_none_or(|share| hosts[shards[at]] < share);
+            let is_below_share = policy.share.is_none_or(|share| hosts[shards[at]] < share);
+            let may_buy = spare_quota && is_below_share;
             let is_free = |machine: &&Machine| machine.cluster.is_none() && (has_host(machine) || may_buy);
-            let victim = || self.victim(world, at).filter(|_| !admin.has_moved_domains);
+            let victim = || self.victim(world, at).filter(|_| !admin.has_moved_domains && is_below_share);
             let usable = machines.iter().find(is_free).or_else(victim).map(|machine| machine.id.to_string());
             let limit = policy.rules(at).limit.map_or(usize::MAX, |limit| limit as usize);
             let (running, pods) = (world.running(at), cluster.pods.latest.total().min(limit));

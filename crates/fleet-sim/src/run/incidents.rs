@@ -9,7 +9,7 @@ use bigfleet_types::UnixNanos;
 
 use super::{Run, Task};
 use crate::checks::{Rule, Violation};
-use crate::coordinator::Coordinator;
+use crate::coordinator::{Coordinator, EMPTY_GROUP};
 use crate::drill::Incident;
 use crate::link::{Link, REPORT_INTERVAL};
 use crate::scenario::{Action, index_of, seconds};
@@ -35,7 +35,7 @@ impl Run<'_> {
             Incident::EmptyCoordinator { seconds: time } => {
                 self.count("empty coordinators");
                 self.coordinator = Coordinator::start(now, State::default(), Rng::new(self.rng.bits()))?;
-                (self.coordinator.group, self.admin.awaits_restore) = ("empty", true);
+                (self.coordinator.group, self.admin.awaits_restore) = (EMPTY_GROUP, true);
                 self.tasks.set(now.after(seconds(time)), Task::Act(Action::Restore { trust_shards: true }));
             }
             Incident::Move { cluster, shard } => {
@@ -46,6 +46,7 @@ impl Run<'_> {
             Incident::Repoint { cluster, shard } => {
                 self.count("repointed operators");
                 self.expect_move(cluster, shard);
+                self.checks.repoint(&self.world, cluster);
                 self.world.point_operator(cluster, shard);
             }
             Incident::SetPolicy(policy) => {
@@ -102,7 +103,9 @@ impl Run<'_> {
         self.count("twins");
         self.tasks.set(self.world.now().after(time), Task::StopTwin);
         let twin = &mut self.links[index];
-        (twin.shard, twin.clock_ahead, self.may_twin_win) = (shard, clock_ahead, false);
+        // Two processes that start in the same millisecond have one epoch, and cannot be told apart.
+        (twin.shard, twin.clock_ahead, self.may_twin_win) =
+            (shard, clock_ahead + Duration::from_millis(1), false);
         twin.start(&mut self.world)
     }
 

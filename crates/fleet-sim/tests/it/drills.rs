@@ -64,6 +64,27 @@ fn a_lost_answer_does_not_hide_a_connected_cluster_from_the_leader() {
 }
 
 #[test]
+fn a_deposed_leader_does_not_hide_a_connected_cluster_from_the_new_one() {
+    passes(&Drill::random(2891));
+}
+
+#[test]
+fn a_shard_stops_buying_for_a_cluster_that_has_moved_without_machines() {
+    passes(&Drill::random(3142));
+    passes(&Drill::random(3277));
+}
+
+#[test]
+fn a_move_that_is_reversed_is_not_reported_as_done_too_early() {
+    passes(&Drill::random(707));
+}
+
+#[test]
+fn a_recovery_under_a_new_leader_waits_for_the_records_of_other_shards() {
+    passes(&Drill::random(1258));
+}
+
+#[test]
 fn a_shard_at_its_share_borrows_no_slots() {
     passes(&Drill::random(541));
 }

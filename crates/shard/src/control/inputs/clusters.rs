@@ -1,12 +1,14 @@
 //! Stops serving the clusters that are another shard's.
 
 use bigfleet_proto::validate::machine::other_owner;
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 use crate::control::handler::handler;
 use crate::control::inputs::sessions::SessionHandler;
 use crate::control::machines::accounting::OwnershipAccounting;
 use crate::control::machines::engine_sync::EngineSync;
+use crate::control::machines::rollback::RollbackHandler;
+use crate::control::state::inventory::operation::Stage;
 use crate::control::state::sessions::Position;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
@@ -42,6 +44,14 @@ impl ClusterHandler<'_> {
         if let Some((session, refusal)) = self.sessions.of(cluster).zip(self.ownership.refusal(cluster)) {
             SessionHandler!(self).on_closed(now, session);
             SessionHandler!(self).refuse(now, session, cluster, refusal);
+        }
+        // The end of these evictions would be acknowledged to the new shard, and the move would wait for their deadline.
+        let is_evicting = |id: &&MachineId| {
+            let in_flight = self.inventory.get(id).and_then(|record| record.in_flight.as_deref());
+            in_flight.is_some_and(|in_flight| matches!(in_flight.stage, Stage::Evicting { .. }))
+        };
+        for id in self.inventory.of(cluster).filter(is_evicting).cloned().collect::<Vec<_>>() {
+            RollbackHandler!(self).abandon(now, &id, "no_session", "the cluster has moved to another shard");
         }
         self.sessions.gone.remove(cluster);
         self.restrictions.protection.silent_since.remove(cluster);

@@ -82,7 +82,9 @@ impl CoordinatorHandler<'_> {
             return self.ctx.superseded;
         }
         sent.acks.iter().for_each(|id| drop(reporting.acks.remove(id)));
-        reporting.known_clusters = if answer.want_full { Vec::new() } else { sent.clusters };
+        // A new leader may have had an older list while a deposed one still acknowledged reports.
+        let is_new_leader = term > 0 && answer.coordinator_term > term;
+        reporting.known_clusters = if answer.want_full || is_new_leader { Vec::new() } else { sent.clusters };
         reporting.wants_assignment = answer.want_assignment;
 
         let mut acks = Vec::new();

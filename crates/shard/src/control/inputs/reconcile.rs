@@ -17,15 +17,15 @@ use crate::control::machines::observe::Observer;
 use crate::control::state::config::SETTLED_FOR;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
-    Restrictions, Sessions, ShortfallTracker, Tombstones,
+    BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    Reconcile, Restrictions, Sessions, ShortfallTracker, Tombstones,
 };
 use crate::io::{CallError, Known, Listing, Refused, Reported};
 
 handler! {
     /// Applies the provider's responses to List calls.
     struct ListHandler {
-        reads { ctx: Context, sessions: Sessions }
+        reads { ctx: Context, sessions: Sessions, demand: Demand }
         writes {
             effects: Effects,
             inventory: Inventory,
@@ -207,8 +207,8 @@ impl ListHandler<'_> {
         }
     }
 
-    /// After a List: repeats the Gets that failed, describes lent machines, and forgets clusters that have neither a
-    /// session nor a machine.
+    /// After a List: repeats the Gets that failed, describes lent machines, and forgets clusters that have no
+    /// session, no machine and no demand.
     fn review_ownership_after_list(&mut self) {
         let ownership = &mut *self.ownership;
         ownership.awaited.iter().for_each(|id| self.provider.gets.recheck(id.clone()));
@@ -224,7 +224,10 @@ impl ListHandler<'_> {
         if self.inventory.len() > 0 {
             ownership.state.clusters.retain(|cluster| {
                 let cluster = ClusterId::trusted(cluster.as_str());
-                self.sessions.of(&cluster).is_some() || self.inventory.of(&cluster).next().is_some()
+                // The coordinator must know of demand that is still served, or it could not say that the cluster has moved.
+                self.sessions.of(&cluster).is_some()
+                    || self.inventory.of(&cluster).next().is_some()
+                    || self.demand.get(&cluster).is_some_and(|demand| !demand.rows.in_force.is_empty())
             });
         }
         ownership.version += u64::from(ownership.state.clusters.len() < clusters);
