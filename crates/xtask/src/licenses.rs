@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use crate::workspace;
 
 /// The command that installs cargo-deny.
-pub(crate) const INSTALL: &str = "cargo install --locked cargo-deny --version 0.20.2";
+pub(crate) const INSTALL: &str = "cargo install --locked cargo-deny --version 0.19.0";
 
 /// Whether cargo-deny is on the path.
 pub(crate) fn available() -> bool {
