@@ -88,7 +88,7 @@ pub(crate) struct Cluster {
     /// The names of the nodes whose host runs its containers, with or without a kubelet.
     pub(crate) powered_on: BTreeSet<String>,
     pub(crate) requests: BTreeMap<String, CapacityRequest>,
-    deployments: BTreeMap<String, Deployment>,
+    pub(crate) deployments: BTreeMap<String, Deployment>,
     pub(crate) replica_sets: BTreeMap<String, ReplicaSet>,
     pub(crate) stateful_sets: BTreeMap<String, StatefulSet>,
     pub(crate) daemon_sets: BTreeMap<String, DaemonSet>,

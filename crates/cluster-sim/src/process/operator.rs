@@ -105,8 +105,9 @@ impl Operator {
         cluster.list().iter().for_each(|change| this.watch(cluster, change));
         let upcoming = stored.upcoming.values().map(|node| Input::UpcomingNode(node.clone().into()));
         let capacities = stored.capacities.values().map(|one| Input::AvailableCapacity(one.clone().into()));
+        // The real operator also reads its own objects before it handles a frame.
         for input in upcoming.chain(capacities).chain([Input::ServerVersion("v1.35.0".to_owned())]) {
-            this.inbox.send(now, Stream::OtherObjects, Message::Input(input));
+            this.core.handle(now, input);
         }
         this.inbox.send_last(now, Message::Input(Input::Synced));
         let last = match mode {

@@ -4,12 +4,13 @@ use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Workload};
 
 use crate::harness::{HOSTNAME, Sim};
 
+fn classes(price: f64) -> [MachineClass; 2] {
+    [MachineClass::new("small", 8, "2", "8Gi", 0.1), MachineClass::new("large", 4, "8", "32Gi", price)]
+}
+
 /// Four nodes at $0.10 with one pod each. One machine at `price` would hold all four pods.
 fn small_nodes(price: f64, file: &str, workload: impl Fn(u32) -> Workload) -> Sim {
-    let mut sim = Sim::on(&[
-        MachineClass::new("small", 8, "2", "8Gi", 0.1),
-        MachineClass::new("large", 4, "8", "32Gi", price),
-    ]);
+    let mut sim = Sim::on(&classes(price));
     sim.world.set_disruption_file(file).unwrap();
     (1..=4).for_each(|count| sim.run(&workload(count), count as usize));
     sim.expect("cents==40");
@@ -51,12 +52,15 @@ fn a_merge_must_pay_for_its_evictions() {
 
 #[test]
 fn no_merge_gathers_all_replicas_or_pods_that_exclude_each_other() {
-    let replicas = |count| Workload::deployment("web", count, "1500m");
+    let mut replicas = Sim::on(&classes(0.3));
+    replicas.apply(&Workload::deployment("web", 0, "1500m"));
+    for count in 1..=4 {
+        replicas.kubectl(&format!("scale deployment web --replicas={count}"));
+        replicas.until(120, |world| world.running(0) == count);
+    }
     let ports = |number| separate(number).host_port(80);
     let apart = |number| separate(number).anti_affinity(HOSTNAME, if number == 1 { "app2" } else { "app1" });
-    for mut sim in
-        [small_nodes(0.3, "{}", replicas), small_nodes(0.3, "{}", ports), small_nodes(0.3, "{}", apart)]
-    {
+    for mut sim in [replicas, small_nodes(0.3, "{}", ports), small_nodes(0.3, "{}", apart)] {
         sim.wait(900);
         sim.expect("running==4 creates==4 evictions==0");
     }

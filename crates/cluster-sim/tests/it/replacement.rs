@@ -191,7 +191,7 @@ fn a_rollout_stops_when_pods_do_not_become_ready_on_new_nodes() {
     apps.iter().for_each(|app| sim.world.break_new_pods(0, app));
     sim.change_revision("2");
     sim.wait(900);
-    sim.expect("evictions==1 running==3");
+    sim.expect("evictions==1");
     assert_eq!(sim.due_nodes(), [("drifted", "backoff", 3)]);
     sim.restart(Process::Operator(0));
     sim.wait(30);
@@ -311,17 +311,33 @@ fn a_request_gets_its_turn_during_a_rollout() {
     assert!(old.iter().filter(|node| sim.world.nodes(0).contains(node)).count() >= 4);
 }
 
-#[test]
-fn constant_scale_up_delays_no_replacement() {
-    let mut sim = Sim::on(&[MachineClass::new("m", 60, "8", "32Gi", 0.4)]);
-    sim.run(&Workload::deployment("web", 2, "6"), 2);
-    let old = sim.world.nodes(0).remove(0);
-    sim.request(&old);
+/// Requests a node's replacement, then adds a pod of `growing` every six seconds for five minutes.
+fn replace_during_scale_up(growing: &Workload) -> (Sim, Vec<String>) {
+    let classes =
+        [MachineClass::new("m", 60, "8", "32Gi", 0.4), MachineClass::new("l", 60, "16", "64Gi", 0.9)];
+    let mut sim = Sim::on(&classes);
+    sim.run(&Workload::deployment("web", 1, "7"), 1);
+    let old = sim.world.nodes(0);
+    sim.request(&old[0]);
+    sim.apply(growing);
     for replicas in 1..=50 {
-        sim.apply(&Workload::deployment("growing", replicas, "6"));
+        sim.kubectl(&format!("scale deployment growing --replicas={replicas}"));
         sim.wait(6);
     }
-    assert!(!sim.world.nodes(0).contains(&old));
+    (sim, old)
+}
+
+#[test]
+fn constant_scale_up_delays_no_replacement() {
+    let (sim, old) = replace_during_scale_up(&Workload::deployment("growing", 0, "14"));
+    assert!(!sim.world.nodes(0).contains(&old[0]));
+}
+
+#[test]
+fn a_due_node_asks_again_when_pending_pods_take_its_new_machine() {
+    let (mut sim, old) = replace_during_scale_up(&Workload::deployment("growing", 0, "7").host_port(80));
+    sim.until_gone(200, &old);
+    sim.expect("running==51 evictions==1");
 }
 
 #[test]

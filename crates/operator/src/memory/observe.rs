@@ -53,6 +53,9 @@ impl Store {
                 self.patch_node(now, &patch.node, &patch.uid, |node| apply_patch(node, &patch))?;
             }
             Effect::SaveState(text) => self.saved_state = Some(text),
+            Effect::RestartDeployment(_) => {
+                return Err(WriteError::Other("the in-memory cluster has no Deployments".to_owned()));
+            }
         }
         Ok(())
     }
@@ -60,6 +63,7 @@ impl Store {
 
 fn apply_patch(node: &mut Node, patch: &NodePatch) {
     node.annotations.extend(patch.annotations.clone());
+    node.annotations.retain(|key, _| !patch.removed_annotations.contains(key));
     if let Some(is_candidate) = patch.candidate {
         node.taints.retain(|(key, ..)| key != CANDIDATE_TAINT);
         if is_candidate {

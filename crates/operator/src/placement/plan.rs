@@ -143,6 +143,7 @@ impl Placement {
         self.effects.extend(disruption.effects(context));
         accepted.iter().for_each(|node| machines.touch(node));
         disruption.list_replacements(&mut listed.listing);
+        listed.label_keys.extend(disruption.take_label_keys());
 
         supply.expire_limits(now, listed.avoided.iter().map(|key| &**key));
         if supply.ask(&listed.label_keys) {

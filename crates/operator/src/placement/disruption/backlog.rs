@@ -68,9 +68,10 @@ impl Backlog {
                 .entry((reason.name(), obstacle.as_ref().map_or("none", |(kind, _)| *kind)))
                 .or_default() += 1;
             let Some((kind, why)) = obstacle else { continue };
-            // In a large rollout most nodes only wait for their turn.
+            // In a large rollout most nodes only wait for their turn. A request for a machine ends by itself.
             let progress = last_start.filter(|_| kind == "budget" && !offers.budgets.forbids(*reason));
             if now.since(progress.unwrap_or(*since).max(*since)) >= WARN_AFTER
+                && kind != "machine"
                 && commands.len() < limit
                 && !self.warned.contains_key(node)
             {

@@ -105,6 +105,11 @@ impl DisruptionController {
         (&mut self.offers.setbacks, &mut self.offers.budgets.pacing)
     }
 
+    /// The label keys whose values the shard should be asked for, so that a replacement can be requested.
+    pub(crate) fn take_label_keys(&mut self) -> BTreeSet<String> {
+        std::mem::take(&mut self.replacement.label_keys)
+    }
+
     /// The movable and the empty nodes.
     pub(crate) fn offered(&self) -> Offered<'_> {
         [&self.offers.movable, &self.offers.empty]

@@ -127,7 +127,11 @@ impl Deliveries {
         // Pods that needed the room have taken it, which says nothing against the next machine.
         let new = new.and_then(|name| context.cluster.nodes.get(name));
         if new.is_some_and(|node| !context.is_unused(node)) {
-            return self.record_stay(context, offers, sources, reason);
+            // A due node has to go in any case, so it asks again at once.
+            if !reason.is_due() {
+                self.record_stay(context, offers, sources, reason);
+            }
+            return;
         }
         offers.budgets.pacing.record(context.now, reason, Verdict::Unusable);
         let staying = sources.iter().filter(|node| !offers.budgets.causes.contains_key(*node));

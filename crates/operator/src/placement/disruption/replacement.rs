@@ -65,6 +65,8 @@ pub(super) struct Replacement {
     refusals: VecDeque<Refusal>,
     /// When each node was part of a merge that got no machine. Other nodes are tried meanwhile.
     unmerged: ByNode<UnixNanos>,
+    /// The label keys whose values in the fleet may be all that a request lacked.
+    pub(super) label_keys: BTreeSet<String>,
 }
 
 impl Replacement {
@@ -163,6 +165,7 @@ impl Replacement {
     ) -> bool {
         let names = || load.nodes.iter().map(|node| &node.name);
         let Some(request) = self.build(simulation, builder, load) else {
+            self.label_keys.extend(load.needed_keys().cloned());
             if load.purpose == Purpose::Merge {
                 self.unmerged.extend(names().map(|name| (name.clone(), builder.now)));
             }

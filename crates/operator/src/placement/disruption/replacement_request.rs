@@ -14,7 +14,9 @@ use crate::placement::model::reason::Reason;
 use crate::placement::model::requests::Penalties;
 use crate::placement::provisioning::assign::by_size;
 use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions, profile};
-use crate::placement::scheduling::requirements::{Conditions, RequirementBuilder, condition, fixed_labels};
+use crate::placement::scheduling::requirements::{
+    Conditions, RequirementBuilder, condition, fixed_labels, needed_keys,
+};
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::{SpreadCounts, is_anchor, is_follower};
@@ -82,6 +84,10 @@ impl<'a> Load<'a> {
         let penalties =
             nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
         Self { nodes, purpose, pods, penalties, size, max_effective_cost }
+    }
+
+    pub(super) fn needed_keys(&self) -> impl Iterator<Item = &String> {
+        self.pods.iter().flat_map(|(pod, _)| needed_keys(&pod.pod.spec))
     }
 }
 

@@ -67,7 +67,7 @@ pub(crate) struct Machine {
     pub(crate) binding: Binding,
     pub(crate) node: Option<Arc<str>>,
     pub(crate) health: Health,
-    /// When this process first saw it bound.
+    /// When it was bound, as its `UpcomingNode` records.
     pub(crate) bound_at: UnixNanos,
     /// When this process first saw it Failed.
     pub(crate) failed_at: Option<UnixNanos>,
@@ -114,12 +114,17 @@ impl Machine {
         self.label(keys::CAPACITY_TYPE) == Some("spot")
     }
 
+    /// Whether its provider expects to take it back soon.
+    pub(crate) fn is_about_to_be_interrupted(&self) -> bool {
+        self.is_spot() && self.cost.is_some_and(|(_, probability)| probability.nano() >= NOTICE)
+    }
+
     /// Stores a new price and probability. Returns whether that announces an interruption. Only a rise does, because a
     /// provider may declare a high probability for every machine.
     fn update_cost(&mut self, cost: (NanoDollars, Probability)) -> bool {
         let Some(before) = self.cost.replace(cost) else { return false };
         self.price_rose |= cost.0 > before.0;
-        before.1.nano() < NOTICE && cost.1.nano() >= NOTICE && self.is_spot()
+        before.1.nano() < NOTICE && self.is_about_to_be_interrupted()
     }
 
     fn sample<'a>(&'a self, cluster: &'a Cluster) -> Option<Sample<'a>> {

@@ -38,6 +38,7 @@ const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=talos", "distribution"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.mintTokens=true", "set bootstrapTemplate"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,tls.key=k", "set all three"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,disruption.dirft=true", "dirft"),
     (POD_CONTROLLER, "podLables.a=b", "podLables"),
     (POD_CONTROLLER, "replicas=many", "replicas"),
     (DASHBOARD, "auth.mode=proxy", "set trustedProxies"),
@@ -70,6 +71,12 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
         SERVERS,
         "fakecloud.enabled=true,shard.standby.enabled=true,shard.policy.fleet.limits.machines=9",
         &["Role", "RoleBinding", "ConfigMap"],
+    ),
+    (
+        OPERATOR,
+        "clusterID=a,shardAddress=s:1,disruption.drift=true,disruption.budgets[0].nodes=2,bootstrap.revision=v2,\
+         rbac.restartDeployments=true",
+        &["ConfigMap"],
     ),
     (POD_CONTROLLER, "podMonitor.enabled=true", &["PodMonitor", "NetworkPolicy"]),
     (

@@ -36,7 +36,7 @@ impl DisruptionController {
         }
         let machine = context.machines.all.get(id)?;
         let mut disposition = self.disposition(context, machine)?;
-        let Some((node, object)) = machine.node.as_ref().and_then(|name| context.cluster.node(name)) else {
+        let Some(node) = machine.node.as_ref().and_then(|name| context.cluster.nodes.get(name)) else {
             return Some(Classified { disposition, progress: String::new(), retire: false });
         };
         let (name, due) = (&node.name, context.due.reason(&node.name));
@@ -60,7 +60,7 @@ impl DisruptionController {
         let is_leaving = matches!(disposition, Disposition::Empty | Disposition::Drained);
         Some(Classified {
             progress: cause.map(|cause| format!("{}: {stage}", cause.describe())).unwrap_or_default(),
-            retire: is_leaving && (is_unwanted || due.is_some() || is_interrupted(context.now, object)),
+            retire: is_leaving && (is_unwanted || due.is_some() || machine.is_about_to_be_interrupted()),
             disposition,
         })
     }

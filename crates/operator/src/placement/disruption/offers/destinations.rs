@@ -104,7 +104,9 @@ impl Offers {
         let mut ranked: Vec<_> = unused
             .filter_map(|name| {
                 let other = cluster.nodes.get(name).filter(|other| context.is_unused(other))?;
-                let cost = context.cost(name, penalty).filter(|cost| cost.nano() <= limit)?;
+                // Prices are unknown after a restart until the shard has sent them.
+                let cost = context.cost(name, penalty).map(|cost| cost.nano()).or(as_due.then_some(limit));
+                let cost = cost.filter(|cost| *cost <= limit)?;
                 // The cheapest are usually the smallest, so those that hold all the pods come first.
                 Some(((!other.free.covers(&needed), !self.were_reserved.contains(name), cost), &other.name))
             })
