@@ -32,6 +32,13 @@ pub(crate) enum Bench {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
+    /// The cost and the evictions of whole simulated days, with and without merging.
+    #[command(disable_help_flag = true)]
+    Day {
+        /// Passed to the simulator; `--help` lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        flags: Vec<String>,
+    },
     /// The engine's decision time on realistic fleets and on the published workloads, and the time from a pod's request
     /// to its decision.
     Engine(Engine),
@@ -116,6 +123,11 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Fleet { flags } => return load("bigfleet-load", flags),
         Bench::Coordinator { flags } => return load("bigfleet-load-coordinator", flags),
         Bench::Dashboard { flags } => return load("bigfleet-load-dashboard", flags),
+        Bench::Day { flags } => {
+            let simulator =
+                ["run", "--quiet", "--release", "--locked", "-p", "bigfleet-cluster-sim", "--", "day"];
+            return workspace::run(cargo(simulator).args(flags));
+        }
         Bench::Provider(_) => build_executable()?,
         _ => {}
     }
@@ -125,7 +137,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
     match bench {
-        Bench::Fleet { .. } | Bench::Coordinator { .. } | Bench::Dashboard { .. } => {}
+        Bench::Fleet { .. } | Bench::Coordinator { .. } | Bench::Dashboard { .. } | Bench::Day { .. } => {}
         Bench::Engine(engine) => {
             command.arg("engine");
             for (flag, value) in [("--profile", &engine.profile), ("--workload", &engine.workload)] {

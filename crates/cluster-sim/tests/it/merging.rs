@@ -89,3 +89,14 @@ fn nodes_stay_for_an_hour_when_the_new_machine_cannot_take_their_pods() {
     sim.wait(1800);
     sim.expect("running==4 cents==28");
 }
+
+#[test]
+fn the_day_benchmark_bills_at_least_the_lower_bound_with_and_without_merging() {
+    let mut day = std::process::Command::new(env!("CARGO_BIN_EXE_cluster-sim"));
+    let output = day.args(["day", "--pods=30", "--hours=2", "--seeds=1"]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let table = String::from_utf8(output.stdout).unwrap();
+    let cost = |row: &str| row.split('|').nth(3).unwrap().trim().parse::<f64>().unwrap();
+    let costs: Vec<f64> = table.lines().skip(2).map(cost).collect();
+    assert!(costs.len() == 2 && costs.iter().all(|cost| (1.0..2.0).contains(cost)), "{table}");
+}
