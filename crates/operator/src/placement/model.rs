@@ -13,6 +13,7 @@ pub(super) mod outages;
 pub(super) mod pod_demand;
 pub(super) mod policy;
 pub(super) mod prices;
+mod quantities;
 pub(super) mod reason;
 pub(super) mod requests;
 pub(super) mod revisions;

@@ -13,7 +13,7 @@ use super::cluster::{Cluster, INDEXED, NodeState, PodState};
 use super::confirmed::Confirmed;
 use super::matching::{self, Taint};
 use super::objects::{Labels, PodSpec};
-use super::supply::parse;
+use super::quantities::parse;
 use super::zones::{self, Zones};
 use crate::io::Node;
 

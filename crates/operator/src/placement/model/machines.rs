@@ -15,7 +15,7 @@ use super::io::Config;
 use super::matching::is_enforced;
 use super::objects::Labels;
 use super::prices::effective_cost;
-use super::supply::parse;
+use super::quantities::parse;
 use super::zones;
 use crate::io::{Node, UpcomingNode};
 use crate::node_annotations::{interruption_deadline, is_our_cordon};

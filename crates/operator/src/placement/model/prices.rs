@@ -4,7 +4,7 @@ use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
 use bigfleet_types::{EffectiveCost, NanoDollars, PenaltyBucket, Probability, Resources, is_extended};
 
 use super::cluster::INDEXED;
-use super::supply::parse;
+use super::quantities::parse;
 
 const MAX_OFFERINGS: usize = 1024;
 

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{MachineComing, PlacementUpdate};
-use bigfleet_types::{Fingerprint, Group, Resources, Rounding, UnixNanos};
+use bigfleet_types::{Fingerprint, Group, Resources, UnixNanos};
 use hashbrown::HashMap;
 
 use super::listing::{UnitKey, without_part};
 use super::prices::Prices;
+use super::quantities::parse;
 
 /// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -127,9 +128,4 @@ impl Supply {
         }
         std::mem::replace(&mut self.asked, asked) != self.asked
     }
-}
-
-/// Parses quantity strings, or returns `None` if one is malformed.
-pub(crate) fn parse(amounts: &BTreeMap<String, String>) -> Option<Resources> {
-    Resources::parse(amounts.iter().map(|(name, text)| (name.as_str(), text.as_str())), Rounding::Up).ok()
 }
