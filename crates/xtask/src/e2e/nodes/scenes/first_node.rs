@@ -68,9 +68,9 @@ pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
         lab.a().kubectl().get(&["pvc", "data-bigfleet-shard-0", "-n", NAMESPACE]).map(drop)
     });
     follow(lab, "a container on a new host answers a request", Some("\nHello from bigfleet-hello"))?;
-    lab.check("the UpcomingNode names the Node", |lab| {
+    lab.within(30, "the UpcomingNode names the Node", |lab| {
         lab.a().links(&Host::existing(&lab.folder).next().context("there is no host")?)
-    });
+    })?;
     follow(lab, "the remaining commands succeed", None)?;
     lab.within(30, "no host is billed", Lab::no_host)?;
     lab.check("one host was bought, joined, drained and deleted", |lab| {
