@@ -222,7 +222,12 @@ impl Out<'_> {
         let (name, help) =
             full("due_nodes", "Nodes that are due for replacement, by reason and by what they wait for");
         let mut metric = self.0.encode_descriptor(&name, &help, None, MetricType::Gauge)?;
-        for ((reason, obstacle), count) in &stats.due_nodes {
+        // A series of zeros tells "no node is due" from "no data".
+        let mut counts = stats.due_nodes.clone();
+        for reason in ["requested", "drifted", "expired", "unhealthy"] {
+            counts.entry((reason, "none")).or_default();
+        }
+        for ((reason, obstacle), count) in &counts {
             let labels = [("reason", *reason), ("obstacle", *obstacle)];
             ConstGauge::new(i64::try_from(*count).unwrap_or(i64::MAX))
                 .encode(metric.encode_family(&labels)?)?;
