@@ -219,20 +219,16 @@ impl Out<'_> {
         self.counter("mass_interruptions", help, stats.mass_interruptions)?;
         let help = "1 if --disruption-file is invalid and an earlier version is in force, otherwise 0";
         self.gauge("disruption_file_invalid", help, u64::from(stats.disruption_file_invalid))?;
-        let (name, help) =
-            full("due_nodes", "Nodes that are due for replacement, by reason and by what they wait for");
-        let mut metric = self.0.encode_descriptor(&name, &help, None, MetricType::Gauge)?;
         // A series of zeros tells "no node is due" from "no data".
         let mut counts = stats.due_nodes.clone();
         for reason in ["requested", "drifted", "expired", "unhealthy"] {
             counts.entry((reason, "none")).or_default();
         }
-        for ((reason, obstacle), count) in &counts {
-            let labels = [("reason", *reason), ("obstacle", *obstacle)];
-            ConstGauge::new(i64::try_from(*count).unwrap_or(i64::MAX))
-                .encode(metric.encode_family(&labels)?)?;
-        }
-        Ok(())
+        let series = counts
+            .into_iter()
+            .map(|((reason, obstacle), count)| ([("reason", reason), ("obstacle", obstacle)], count));
+        let help = "Nodes that are due for replacement, by reason and by what they wait for";
+        self.gauge_family("due_nodes", help, series)
     }
 
     fn counter(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
@@ -254,11 +250,19 @@ impl Out<'_> {
         label: &'static str,
         values: &[(&'static str, u64)],
     ) -> fmt::Result {
+        self.gauge_family(name, help, values.iter().map(|(value, number)| ([(label, *value)], *number)))
+    }
+
+    fn gauge_family<const N: usize>(
+        &mut self,
+        name: &str,
+        help: &str,
+        series: impl Iterator<Item = ([(&'static str, &'static str); N], u64)>,
+    ) -> fmt::Result {
         let (name, help) = full(name, help);
         let mut metric = self.0.encode_descriptor(&name, &help, None, MetricType::Gauge)?;
-        for (value, number) in values {
-            let labels = [(label, *value)];
-            let number = ConstGauge::new(i64::try_from(*number).unwrap_or(i64::MAX));
+        for (labels, number) in series {
+            let number = ConstGauge::new(i64::try_from(number).unwrap_or(i64::MAX));
             number.encode(metric.encode_family(&labels)?)?;
         }
         Ok(())

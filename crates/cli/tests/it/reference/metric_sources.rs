@@ -27,12 +27,13 @@ const CLIENT: &str = "crates/kubernetes/src/client.rs";
 
 /// The functions that register a metric, with its type and whether it has labels. With `None`, these come
 /// from a scrape.
-const FUNCTIONS: [(&str, Option<(&str, bool)>); 13] = [
+const FUNCTIONS: [(&str, Option<(&str, bool)>); 14] = [
     ("counter", Some(("counter", false))),
     ("counters", Some(("counter", true))),
     ("family", Some(("counter", true))),
     ("gauge", Some(("gauge", false))),
     ("gauges", Some(("gauge", true))),
+    ("gauge_family", Some(("gauge", true))),
     ("float", Some(("gauge", false))),
     ("float_owned", Some(("gauge", true))),
     ("seconds", Some(("gauge", false))),

@@ -42,6 +42,7 @@ const LABELS: &[(&str, &[&str])] = &[
     ("coordinator_fleet_shortfalls", &["band", "constrained"]),
     ("coordinator_instructions", &["kind", "outcome"]),
     ("coordinator_rebalance_skipped", &["reason"]),
+    ("operator_due_nodes", &["reason", "obstacle"]),
     ("operator_node_state_update_duration_seconds", &["phase"]),
     ("operator_pod_events", &["outcome"]),
     ("operator_rollup_phase_duration_seconds", &["phase"]),
