@@ -34,6 +34,8 @@ pub fn schedule_workloads(fleet: &[MachineClass], workloads: &[Workload], seed: 
     let boot_time = seconds(60);
     let mut world =
         World::new(Settings { seed, fleet: fleet.to_vec(), boot_time, trace: false, ..Settings::default() })?;
+    // A merge may begin before the last pod runs, and its purchase would count as a round.
+    world.set_disruption_file("evictionCost: 1000000")?;
     world.start_all();
     world.run_for(seconds(4))?;
     world.apply(0, &workloads.iter().flat_map(Workload::manifests).collect::<Vec<_>>())?;
