@@ -178,7 +178,7 @@ pub(super) fn assumptions(
             true => "Pods of on-demand nodes may move to spot machines. Interruptions are not priced.",
             false => "No pod moves from on-demand to spot; --spot allows that.",
         },
-        "Pods are placed anew by their requests and required constraints, with no spare room. A running cluster gets \
+        "Pods are rescheduled by their requests and required constraints, with no spare room. A running cluster gets \
          there gradually, and only as far as disruption budgets and do-not-disrupt annotations allow.",
         "A type has the allocatable resources of today's nodes. For other types, the kubelet's reservations are \
          estimated from the node that is closest in size.",
