@@ -2,6 +2,7 @@
 //! it.
 
 mod absorb;
+mod atomic;
 mod attempt;
 mod bin;
 mod cache;

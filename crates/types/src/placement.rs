@@ -11,6 +11,9 @@ use crate::{MachineId, NanoDollars, PenaltyBucket, Resources};
 /// The maximum number of units in one row.
 pub const MAX_UNITS: usize = 64;
 
+/// Followed by a CSI driver's name: the resource that counts the volumes which a node can attach.
+pub const ATTACHABLE_VOLUMES: &str = "attachable-volumes-csi-";
+
 /// Pods of one shape that need another machine.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 #[non_exhaustive]
@@ -46,6 +49,11 @@ pub struct UnitDemand {
     /// Whether the row takes no machine that has pods from another cluster. Its priority still decides who gets a
     /// free machine.
     pub never_preempts: bool,
+    /// Whether it and the other atomic rows of its group get machines for all of their units or for none.
+    pub atomic: bool,
+    /// With `max_effective_cost`: whether the units are spare room. Such a row never passes a policy limit, and other
+    /// rows may use its joining machines.
+    pub headroom: bool,
 }
 
 /// How a machine's node is used.

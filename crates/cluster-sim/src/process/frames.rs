@@ -15,6 +15,8 @@ pub(super) fn strip_rollup(rollup: ClusterCapacityNeeds) -> ClusterCapacityNeeds
         blocked_pods: 0,
         blocked_reason: String::new(),
         never_preempts: false,
+        atomic: false,
+        headroom: false,
         ..need
     });
     ClusterCapacityNeeds {

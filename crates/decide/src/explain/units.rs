@@ -17,7 +17,12 @@ pub(super) fn write(page: &mut Page, demand: &UnitDemand, packing: Option<&Packi
     if !demand.overhead.is_empty() {
         page.line(1, format_args!("overhead    {} on every new machine", demand.overhead));
     }
-    if let Some(limit) = demand.max_effective_cost {
+    if demand.atomic {
+        page.line(1, format_args!("atomic      its group gets all of its machines or none"));
+    }
+    if demand.headroom {
+        page.line(1, format_args!("headroom    served last, and never preempts"));
+    } else if let Some(limit) = demand.max_effective_cost {
         page.line(1, format_args!("replaces    a node, with a machine of at most {}", price(limit)));
     }
     if demand.never_preempts {

@@ -22,6 +22,8 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     demand.overhead = need.take("overhead", |node| amounts(node, Rounding::Up)).unwrap_or_default();
     demand.max_effective_cost = need.take("maxEffectiveCost", price);
     demand.never_preempts = need.take("neverPreempts", Node::boolean).unwrap_or_default();
+    demand.atomic = need.take("atomic", Node::boolean).unwrap_or_default();
+    demand.headroom = need.take("headroom", Node::boolean).unwrap_or_default();
     // For display only, and accepted so that a roll-up can be copied from the wire.
     need.take("pendingPods", |node| node.integer(0, i64::MAX));
     need.take("blockedPods", |node| node.integer(0, i64::MAX));
@@ -29,7 +31,11 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     let needs_units =
         |member| Err(Refused::at(member, "has no effect on a plain need; add units or byUnits"));
     match by_units {
+        _ if demand.headroom && demand.max_effective_cost.is_none() => {
+            Err(Refused::at("headroom", "has no effect without maxEffectiveCost; add that"))
+        }
         true => Ok(Some(demand)),
+        false if demand.atomic => needs_units("atomic"),
         false if !demand.overhead.is_empty() => needs_units("overhead"),
         false if demand.max_effective_cost.is_some() => needs_units("maxEffectiveCost"),
         false if demand.never_preempts => needs_units("neverPreempts"),
@@ -73,6 +79,9 @@ pub(super) fn merge(first: Option<&mut UnitDemand>, other: Option<UnitDemand>) -
     }
     if first.never_preempts != other.never_preempts {
         return refuse("but another neverPreempts; give it another group");
+    }
+    if (first.atomic, first.headroom) != (other.atomic, other.headroom) {
+        return refuse("but another atomic or headroom; give it another group");
     }
     if first.units.len() + other.units.len() > MAX_UNITS {
         return refuse(&format!("and together they have more than {MAX_UNITS} units"));

@@ -22,6 +22,10 @@ pub(super) struct UnitDemandView {
     max_effective_cost: Option<f64>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     never_preempts: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    atomic: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    headroom: bool,
 }
 
 #[derive(Serialize)]
@@ -45,6 +49,8 @@ pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
         overhead: demand.overhead.to_strings(),
         max_effective_cost: demand.max_effective_cost.map(NanoDollars::dollars),
         never_preempts: demand.never_preempts,
+        atomic: demand.atomic,
+        headroom: demand.headroom,
     }
 }
 

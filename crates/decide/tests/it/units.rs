@@ -83,7 +83,7 @@ fn needs_with_one_key_share_their_units_in_any_order() {
 fn a_written_state_is_read_back_unchanged() {
     let twice = r#""needs": [{"units": [{"count": 1}], "maxEffectiveCost": 0.25}, {"units": [{"count": 2}], "maxEffectiveCost": 0.25}]"#;
     let no_floor = with_need(
-        r#""neverPreempts": true, "minUnit": {}, "units": [{"resources": {"cpu": "1"}, "count": 1}]"#,
+        r#""neverPreempts": true, "atomic": true, "minUnit": {}, "units": [{"resources": {"cpu": "1"}, "count": 1}]"#,
     );
     for state in [EXAMPLE, &with_rollup(twice), &no_floor].map(read) {
         let mut bytes = Vec::new();

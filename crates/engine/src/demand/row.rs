@@ -73,6 +73,10 @@ impl Row {
         }
     }
 
+    pub(crate) fn is_headroom(&self) -> bool {
+        self.units.as_ref().is_some_and(|demand| demand.headroom)
+    }
+
     /// The dimensions of the extended resources that the row requests. It may include other dimensions.
     pub(crate) fn requested(&self, dimensions: &Dimensions) -> DimensionSet {
         let Some(demand) = &self.units else {

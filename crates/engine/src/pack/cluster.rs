@@ -30,7 +30,7 @@ pub(super) struct Cluster<'a> {
     /// The attributions of the rows that may still need their joining machines: plain rows, and rows that are
     /// not packed yet.
     pub(super) unserved: Set<AttributionIx>,
-    /// The attributions of replacement rows.
+    /// The attributions of replacement rows, apart from headroom.
     pub(super) replacements: Set<AttributionIx>,
     /// Joining machines that the later row they were acquired for does not need.
     pub(super) surplus: Set<Slot>,
@@ -65,7 +65,8 @@ impl<'a> Cluster<'a> {
                 continue;
             };
             let group = &job.row.need.group;
-            if let Some(key) = pass.matching.same(row_state.profile).filter(|_| !group.as_str().is_empty()) {
+            let key = pass.matching.same(row_state.profile).filter(|_| !job.demand.atomic);
+            if job.is_gang() && !group.as_str().is_empty() {
                 job.leader =
                     *leaders.entry((group, key, row_state.mode == Mode::Replacement)).or_insert(job.leader);
             }
@@ -80,21 +81,16 @@ impl<'a> Cluster<'a> {
         let mut joining: Vec<&Member> = fleet.membership.of(cluster).iter().filter(is_joining).collect();
         joining.sort_unstable_by_key(|member| fleet.rank(member.slot));
         pass.count_examined(fleet.membership.of(cluster).len());
-        let attributions = |wanted: fn(Mode) -> bool| {
-            row_states
-                .iter()
-                .filter(|(_, row_state)| wanted(row_state.mode))
-                .map(|(_, row_state)| row_state.attribution)
-                .collect()
-        };
+        let replacements = jobs.iter().filter(|job| job.is_replacement() && !job.demand.headroom);
+        let replacements = replacements.map(|job| job.row.attribution).collect();
         let cluster = Self {
             offers,
             numbers: jobs.iter().enumerate().map(|(number, job)| (job.handle.at, number)).collect(),
             jobs,
             members,
             joining,
-            unserved: attributions(|_| true),
-            replacements: attributions(|mode| mode == Mode::Replacement),
+            unserved: row_states.iter().map(|(_, row_state)| row_state.attribution).collect(),
+            replacements,
             surplus: Set::default(),
             bins: Vec::new(),
         };

@@ -76,13 +76,12 @@ impl<'a> Cluster<'a> {
         shared_supply: &mut SharedSupply,
         jobs: &[usize],
         sources: Vec<Source<'s>>,
-        may_wait: bool,
+        (may_wait, allowance): (bool, Allowance),
     ) -> Allowance
     where
         'a: 's,
     {
         let key = self.jobs[jobs[0]].domain_key(availability.pass);
-        let allowance = availability.pass.allowance(self.jobs[jobs[0]].row);
         let mut search = Search { availability, jobs: jobs.into(), key, may_wait, allowance, best: None };
         // Pods without devices could otherwise fill the only machines that have some.
         search.jobs.sort_by_key(|job| {
@@ -231,7 +230,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Packs one job of a gang, and returns whether all its pods have a machine.
-    fn serves(
+    pub(super) fn serves(
         &mut self,
         availability: Availability<'_, '_>,
         plan_cache: &mut PlanCache,

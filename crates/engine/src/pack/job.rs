@@ -107,6 +107,11 @@ impl<'a> Job<'a> {
         self.left.iter().fold(0, |sum, pods| sum.saturating_add(*pods))
     }
 
+    /// Makes all of its pods unserved again.
+    pub(super) fn reset(&mut self) {
+        (self.left, self.domain) = (self.demand.units.iter().map(|unit| unit.count).collect(), None);
+    }
+
     pub(super) fn is_served(&self) -> bool {
         self.left.iter().all(|pods| *pods == 0)
     }
@@ -115,7 +120,12 @@ impl<'a> Job<'a> {
         self.demand.max_effective_cost.is_some()
     }
 
+    /// Whether it is packed whole or not at all.
     pub(super) fn is_gang(&self) -> bool {
+        self.demand.atomic || self.shares_domain()
+    }
+
+    pub(super) fn shares_domain(&self) -> bool {
         self.row.need.profile.same().is_some()
     }
 

@@ -1,6 +1,6 @@
 //! The resources that a new node offers to the pods of one cluster.
 
-use bigfleet_types::placement::{NodeReport, UnitDemand};
+use bigfleet_types::placement::{ATTACHABLE_VOLUMES, NodeReport, UnitDemand};
 use bigfleet_types::{ResourceName, Resources, is_extended};
 
 use crate::base::hash::Map;
@@ -77,6 +77,7 @@ impl<'a> Offers<'a> {
                 {
                     (0, PODS) => DEFAULT_PODS,
                     (0, "ephemeral-storage") => i64::MAX,
+                    (0, _) if name.starts_with(ATTACHABLE_VOLUMES) => smallest_limit(self.report, name),
                     (declared, _) => declared,
                 };
                 let Some(reported) = reported else {
@@ -85,6 +86,7 @@ impl<'a> Offers<'a> {
                 let allocatable = match reported.allocatable.get(name) {
                     // Device plugins register after the node has joined.
                     0 if is_extended(name) || matches!(name, PODS | "ephemeral-storage") => declared,
+                    0 if name.starts_with(ATTACHABLE_VOLUMES) => declared,
                     allocatable => allocatable,
                 };
                 (allocatable - reported.overhead.get(name)).max(0)
@@ -92,4 +94,11 @@ impl<'a> Offers<'a> {
             self.names.iter().enumerate().map(offer).collect()
         })
     }
+}
+
+/// The attach limit of a type that has shown none: the smallest in the cluster, or no limit.
+fn smallest_limit(report: Option<&NodeReport>, name: &str) -> i64 {
+    let limits =
+        report.iter().flat_map(|report| report.types.values()).map(|known| known.allocatable.get(name));
+    limits.filter(|limit| *limit > 0).min().unwrap_or(i64::MAX)
 }

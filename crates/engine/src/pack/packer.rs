@@ -87,10 +87,10 @@ impl<'a> Packer<'a> {
         }
         let availability = Availability { pass, taken: &PreemptionSet::default() };
         let (mut sources, is_open) = (Vec::new(), state.open_to(Step::of(handle.at, Round::Second)));
-        cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
         let allowance = if cluster.jobs[number].is_gang() {
-            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, false)
+            cluster.pack_whole(availability, &mut self.shared_supply, &jobs, is_open, None)
         } else {
+            cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
             let allowance = pass.allowance(cluster.jobs[number].row);
             let mut attempt = Attempt { sources, inherited: before, allowance, ..Attempt::default() };
             attempt.bins = std::mem::take(&mut cluster.bins);
@@ -194,15 +194,14 @@ impl<'a> Packer<'a> {
         let Some(cluster) = self.clusters.get_mut(&handle.cluster) else { return Vec::new() };
         let (availability, number, before) =
             (Availability { pass, taken }, cluster.numbers[&handle.at], cluster.bins.len());
-        let mut sources: Vec<Source<'_>> = victims
+        let sources: Vec<Source<'_>> = victims
             .iter()
             .map(|(class, harm, slots)| Source::new(*class, Tier::Victim, *harm, (*slots).into()))
             .collect();
         let allowance = if cluster.jobs[number].is_gang() {
             let jobs = cluster.members[number].clone();
             let is_open = |member: &Member| !pass.is_claimed(member.slot);
-            cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
-            cluster.pack_gang(availability, &mut self.shared_supply, &jobs, sources, true)
+            cluster.pack_whole(availability, &mut self.shared_supply, &jobs, is_open, Some(sources))
         } else {
             let allowance = pass.allowance(cluster.jobs[number].row);
             let mut attempt =

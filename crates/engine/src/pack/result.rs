@@ -48,11 +48,14 @@ impl Cluster<'_> {
         };
         // The scheduler fills whichever node is Ready first. If that were a device machine, pods that need no
         // device would take the room of those that do, so it is acquired only once the other machines of the
-        // row or gang are reported. A cluster without a node report would wait for ever.
+        // row or gang are reported. A cluster without a node report would wait for ever. The pods of an atomic
+        // group start only when all of its nodes are Ready.
         let mut devices_wait = vec![false; self.jobs.len()];
         for bin in &self.bins {
             for leader in bin.loads.iter().map(|load| self.jobs[load.job].leader) {
-                devices_wait[leader] |= self.offers.has_report() && !has_device_pods(bin, leader);
+                devices_wait[leader] |= self.offers.has_report()
+                    && !self.jobs[leader].demand.atomic
+                    && !has_device_pods(bin, leader);
             }
         }
         let mut all: Vec<Machines> = self.jobs.iter().map(|_| Machines::default()).collect();
@@ -103,8 +106,8 @@ impl Cluster<'_> {
         let reason = (job.left[at] > 0).then(|| match () {
             () if kinds.is_empty() => Unserved::NoMatchingMachine,
             () if !(0..kinds.len()).any(|kind| job.catalog.holds(kind, at)) => Unserved::TooLarge,
-            () if job.is_replacement() => Unserved::TooExpensive,
-            () if job.is_gang() => Unserved::NoDomain,
+            () if job.is_replacement() && !job.demand.headroom => Unserved::TooExpensive,
+            () if job.shares_domain() => Unserved::NoDomain,
             () => Unserved::OutOfCapacity,
         });
         let mut largest = Resources::EMPTY;

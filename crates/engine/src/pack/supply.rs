@@ -36,7 +36,8 @@ impl<'a> Cluster<'a> {
                 .filter_map(|(pool, rank)| of_pool(pool, Tier::Draining, rank)),
         );
         if jobs[0].domain_key(availability.pass).is_none() {
-            let most = if jobs[0].is_gang() { 1 } else { jobs[0].pods_left() };
+            let pods = jobs.iter().fold(0u64, |sum, job| sum.saturating_add(job.pods_left()));
+            let most = if jobs[0].shares_domain() { 1 } else { pods };
             sources.extend(shared_supply.first(availability, &self.profiles(numbers), most));
         }
     }

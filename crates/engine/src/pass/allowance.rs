@@ -190,7 +190,7 @@ impl Pass<'_> {
     pub(crate) fn allowance(&self, row: &Row) -> Allowance {
         let (budgets, is_replacement) = (&self.budgets, row.mode() == Mode::Replacement);
         Allowance(budgets.account(row.cluster).map(|mut own| {
-            let may_surge = is_replacement && own.rules.surge;
+            let may_surge = is_replacement && own.rules.surge && !row.is_headroom();
             let surges = (may_surge && !own.holds_pods, may_surge && !budgets.fleet_holds_pods);
             if is_replacement {
                 // A floor is for pods that wait.

@@ -4,7 +4,7 @@ use crate::base::hash::{Map, Set};
 use crate::base::index::Slot;
 
 /// The machines that preemption took in one pass. The next pass replaces it.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct PreemptionSet {
     /// The victims, each with its effective priority.
     pub(crate) victims: Map<Slot, i32>,

@@ -5,6 +5,7 @@ mod cost;
 mod gangs;
 mod preemption;
 mod reports;
+mod reservations;
 mod rows;
 pub(crate) mod scene;
 mod stability;

@@ -80,6 +80,7 @@ impl Extension {
             row.overhead = demand.overhead.to_strings();
             row.max_effective_cost = demand.max_effective_cost.map(|cost| cost.dollars());
             row.never_preempts = demand.never_preempts;
+            (row.atomic, row.headroom) = (demand.atomic, demand.headroom);
         }
         row.pending_pods = self.pending_pods.try_into().unwrap_or(i64::MAX);
         row.blocked_pods = self.blocked_pods.try_into().unwrap_or(i64::MAX);

@@ -393,7 +393,11 @@ impl<'p, 'a> Fates<'p, 'a> {
         let is_elsewhere = fleet.owner(slot).cluster != row.cluster;
         let is_unserved = footprint.classes.values().any(|would_help| *would_help);
         let unused = match would_help {
-            true if row.need.profile.same().is_some() => Rule::GangIncomplete,
+            true if row.need.profile.same().is_some()
+                || row.units.as_ref().is_some_and(|units| units.atomic) =>
+            {
+                Rule::GangIncomplete
+            }
             false if is_unserved => Rule::NoProgress,
             _ => Rule::NotNeeded,
         };

@@ -307,6 +307,8 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         blocked_pods: _,
         blocked_reason: _,
         never_preempts: _,
+        atomic: _,
+        headroom: _,
     } = row;
     requirements.len().hash(hasher);
     for NodeSelectorRequirement { key, operator, values } in requirements {

@@ -14,13 +14,13 @@ use crate::control::handler::handler;
 use crate::control::machines::accounting::OwnershipAccounting;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::state::inventory::record::{Record, offering_of};
-use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Ownership, Restrictions};
+use crate::control::state::{BufferedEngine, Context, Demand, Effects, Inventory, Ownership, Restrictions};
 use crate::ownership::Slice;
 
 handler! {
     /// Applies quotas to the engine's input and output.
     struct QuotaReviewer {
-        reads { ctx: Context, restrictions: Restrictions }
+        reads { ctx: Context, demand: Demand, restrictions: Restrictions }
         writes { effects: Effects, inventory: Inventory, engine: BufferedEngine, ownership: Ownership }
     }
 }
@@ -74,16 +74,25 @@ impl QuotaReviewer<'_> {
         let (ownership, mut found) = (&*self.ownership, BTreeMap::new());
         let mut room = ownership.quotas.room();
         let actions = if room.is_empty() { &[] } else { actions };
-        for of_need in actions.chunk_by(|a, b| a.need_key == b.need_key) {
+        let atomic_group = |action: &Action| {
+            let key = action.need_key.as_ref().filter(|key| self.demand.is_atomic(key))?;
+            Some((key.cluster.clone(), key.group.clone()))
+        };
+        let go_together = |a: &Action, b: &Action| {
+            a.need_key == b.need_key || atomic_group(a).is_some_and(|group| Some(group) == atomic_group(b))
+        };
+        for of_need in actions.chunk_by(go_together) {
             let (Some(key), Some(need)) = (&of_need[0].need_key, &of_need[0].need) else { continue };
             let mut left = room.clone();
             let purchases = of_need.iter().filter(|action| action.kind == ActionKind::Provision);
             let mut slots = purchases.filter_map(|action| self.inventory.machine(&action.machine));
             match slots.try_for_each(|slot| ownership.reserve_quota(&mut left, slot)) {
-                Err(full) if need.profile.same().is_some() => {
+                Err(full) if need.profile.same().is_some() || self.demand.is_atomic(key) => {
                     let obstacle =
                         ownership.quotas.slices[full].obstacle(now, "has no room for the whole gang");
-                    found.insert(key.clone(), obstacle);
+                    found.extend(
+                        of_need.iter().filter_map(|one| Some((one.need_key.clone()?, obstacle.clone()))),
+                    );
                 }
                 _ => room = left,
             }

@@ -68,6 +68,13 @@ impl Demand {
         &self.pending
     }
 
+    pub(crate) fn is_atomic(&self, key: &NeedKey) -> bool {
+        self.pending
+            .get(key)
+            .and_then(|extension| extension.demand.as_ref())
+            .is_some_and(|demand| demand.atomic)
+    }
+
     /// Whether the row asks for a cheaper machine for pods that already run.
     pub(crate) fn is_replacement(&self, key: &NeedKey) -> bool {
         self.pending.get(key).is_some_and(|extension| extension.is_replacement())
