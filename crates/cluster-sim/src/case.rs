@@ -4,6 +4,7 @@ use anyhow::{Context, Result, bail};
 use bigfleet_input::Limits;
 use serde_json::Value;
 
+use crate::class::MachineClass;
 use crate::settings::Settings;
 use crate::time::seconds;
 use crate::world::{Process, World};
@@ -29,7 +30,7 @@ impl Case {
     /// A line is malformed, or names a flag that the simulator does not have.
     pub fn parse(text: &str) -> Result<Self> {
         let header = |prefix: &'static str| text.lines().filter_map(move |line| line.strip_prefix(prefix));
-        let class = |line: &str| serde_json::from_str(line).with_context(|| format!("# fleet: {line}"));
+        let class = |line: &str| MachineClass::parse(line).with_context(|| format!("# fleet: {line}"));
         let settings =
             Settings { fleet: header("# fleet: ").map(class).collect::<Result<_>>()?, ..Settings::default() };
         let flags: Vec<String> = header("# flags: ").map(str::to_owned).collect();

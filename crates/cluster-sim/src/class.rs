@@ -12,7 +12,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde::{Deserialize, Serialize};
 
 use crate::kube::amounts::milli;
-use crate::kube::objects::{HOSTNAME, Labels};
+use crate::kube::objects::{ATTACH_LIMIT, GPU, GPU_MODEL, HOSTNAME, Labels};
 
 const OS: &str = "kubernetes.io/os";
 
@@ -73,6 +73,32 @@ impl MachineClass {
             node_labels: BTreeMap::new(),
             node_taints: Vec::new(),
         }
+    }
+
+    /// Reads a `# fleet:` line, which may also have `attach_limit` and `gpu_model`.
+    pub(crate) fn parse(line: &str) -> Result<Self> {
+        let mut fields: serde_json::Map<_, _> = serde_json::from_str(line)?;
+        let drivers = [("attach_limit", ATTACH_LIMIT), ("gpu_model", GPU_MODEL)].map(|(field, label)| {
+            Some((label.to_owned(), fields.remove(field)?.to_string().replace('"', "")))
+        });
+        let mut class: Self = serde_json::from_value(fields.into())?;
+        class.node_labels.extend(drivers.into_iter().flatten());
+        Ok(class)
+    }
+
+    /// Gives each machine GPUs, which the provider declares as `example.com/gpu` and a DRA driver publishes.
+    #[must_use]
+    pub fn with_gpus(mut self, count: u32, model: &str) -> Self {
+        self.resources.insert(GPU.to_owned(), count.to_string());
+        self.node_labels.insert(GPU_MODEL.to_owned(), model.to_owned());
+        self
+    }
+
+    /// Limits how many volumes a machine attaches.
+    #[must_use]
+    pub fn with_attach_limit(mut self, volumes: u32) -> Self {
+        self.node_labels.insert(ATTACH_LIMIT.to_owned(), volumes.to_string());
+        self
     }
 
     /// The provider's records of this class, before any host exists.

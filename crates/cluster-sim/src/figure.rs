@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::history::{Call, Event};
 use crate::kube::objects::{Node, Phase, Pod};
+use crate::kube::others::has_condition;
 use crate::provider::Slot;
 use crate::time::seconds;
 use crate::world::World;
@@ -27,6 +28,7 @@ use crate::world::World;
 /// | `evictions` | accepted evictions |
 /// | `killed` | pods that still ran when their host was stopped |
 /// | `grace_cut` | pods that got less than their termination grace period |
+/// | `provisioned`, `failed` | ProvisioningRequests with that condition |
 /// | `cents` | the hourly price of the bound machines |
 /// | `fewest_ready` | after [`World::track`], the lowest number of the app's Ready pods |
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,7 +71,16 @@ impl World {
             Event::GraceCut { pod, node } if entry.cluster == Some(cluster) => Some((pod, node)),
             _ => None,
         });
+        let requests = |condition| {
+            self.sites[cluster]
+                .cluster
+                .others_of("ProvisioningRequest")
+                .filter(|(_, one)| has_condition(one, condition))
+                .count()
+        };
         let mut counts = BTreeMap::from([
+            ("provisioned", requests("Provisioned")),
+            ("failed", requests("Failed")),
             ("cents", self.provider.bound_to(cluster).map(Slot::cents).sum()),
             ("running", self.running(cluster)),
             ("pending", self.pending_pods(cluster).count()),

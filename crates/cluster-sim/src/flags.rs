@@ -56,6 +56,8 @@ impl World {
             ("shard", "--reclaim-after") => shard.policy.reclaim_after = duration()?,
             ("shard", "--reclaim-grace") => shard.policy.reclaim_grace = duration()?,
             ("shard", "--on-demand-idle-hold") => shard.policy.on_demand_idle_hold = duration()?,
+            // The simulated operator always serves both.
+            ("operator", "--capacity-buffers" | "--provisioning-requests") if value == "true" => {}
             ("operator", "--replace-after") => operator.replace_after = duration()?,
             ("operator", "--bootstrap-revision") => value.clone_into(&mut operator.bootstrap_revision),
             ("operator", "--drain-stall-timeout") => operator.drain_stall_timeout = duration()?,

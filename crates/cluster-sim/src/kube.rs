@@ -9,11 +9,13 @@ mod apply;
 mod budgets;
 mod controllers;
 mod cron_jobs;
+mod drivers;
 pub(crate) mod filter;
 mod kubectl;
 pub(crate) mod matching;
 mod nodes;
 pub(crate) mod objects;
+pub(crate) mod others;
 mod pods;
 mod preemption;
 mod scheduler;
@@ -52,6 +54,8 @@ pub(crate) enum Kind {
     Volume,
     StorageClass,
     Namespace,
+    /// One of [`others`].
+    Other(&'static str),
 }
 
 /// A watch event.
@@ -77,6 +81,8 @@ enum Timer {
     CollectPods(String),
     /// The named CronJob is due.
     RunCronJob(String),
+    /// The drivers of this node register.
+    StartDrivers(String),
 }
 
 /// One cluster.
@@ -102,6 +108,8 @@ pub(crate) struct Cluster {
     pub(crate) storage_classes: BTreeMap<String, StorageClass>,
     pub(crate) namespaces: BTreeSet<String>,
     priorities: BTreeMap<String, i32>,
+    /// By kind and name.
+    others: BTreeMap<&'static str, BTreeMap<String, serde_json::Value>>,
     /// Watch events that have not been sent yet.
     pub(crate) changes: Vec<Change>,
     /// Events that are not in the history yet.
@@ -138,6 +146,7 @@ impl Cluster {
             storage_classes: BTreeMap::new(),
             namespaces: BTreeSet::new(),
             priorities: BTreeMap::new(),
+            others: BTreeMap::new(),
             changes: Vec::new(),
             events: Vec::new(),
             timers: Timers::default(),
@@ -162,6 +171,7 @@ impl Cluster {
                 Timer::SyncNode(name) => self.sync_node(&name),
                 Timer::CollectPods(node) => self.collect_pods(&node),
                 Timer::RunCronJob(name) => self.run_cron_job(&name),
+                Timer::StartDrivers(node) => self.start_drivers(&node),
             }
         }
         if self.controllers_at.take_if(|at| *at <= now).is_some() {
@@ -184,6 +194,7 @@ impl Cluster {
             .chain(all(Kind::ReplicaSet, &self.replica_sets))
             .chain(all(Kind::StatefulSet, &self.stateful_sets))
             .chain(all(Kind::Budget, &self.budgets))
+            .chain(self.others.iter().flat_map(|(kind, objects)| all(Kind::Other(kind), objects)))
             .chain(all(Kind::Claim, &self.claims))
             .chain(all(Kind::Volume, &self.volumes))
             .chain(all(Kind::StorageClass, &self.storage_classes))

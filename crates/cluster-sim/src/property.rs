@@ -5,6 +5,7 @@ mod awkward;
 mod monitor;
 mod renewals;
 mod replicas;
+mod reservations;
 mod scenario;
 mod settled;
 
@@ -87,7 +88,10 @@ fn violated(rule: Rule, message: String) -> Result<(), Violation> {
 /// The first violation.
 pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Violation> {
     let scenario = Scenario::generate(seed).make_awkward();
-    check_scenario(if mode == Mode::Placement { scenario.add_renewals() } else { scenario }, mode)
+    check_scenario(
+        if mode == Mode::Placement { scenario.add_reservations().add_renewals() } else { scenario },
+        mode,
+    )
 }
 
 /// Like [`check`], but every workload behaves well and no zone fails.
@@ -126,6 +130,13 @@ fn check_scenario(scenario: Scenario, mode: Mode) -> Result<BTreeMap<&'static st
             Event::Evicted { .. } => "evictions",
             Event::Uncordoned { .. } => "uncordons",
             Event::Told { warning: true, .. } => "warnings",
+            Event::Told { ref object, reason: "CapacityIsProvisioned", .. }
+                if object.starts_with("CapacityBuffer") =>
+            {
+                "buffers_filled"
+            }
+            Event::Told { reason: "CapacityIsProvisioned", .. } => "requests_provisioned",
+            Event::Bound { ref pod, .. } if pod.starts_with("train") => "claims_served",
             _ => continue,
         };
         *counts.entry(kind).or_default() += 1;
@@ -139,7 +150,7 @@ fn check_scenario(scenario: Scenario, mode: Mode) -> Result<BTreeMap<&'static st
 /// # Errors
 /// The same report, if the run ends with a violation.
 pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
-    let mut scenario = Scenario::generate(seed).make_awkward().add_renewals();
+    let mut scenario = Scenario::generate(seed).make_awkward().add_reservations().add_renewals();
     let broken_rule =
         |settings: &Settings, steps: &[Step]| Some(Run::new(settings).ok()?.play(steps).err()?.rule);
     if let Some(rule) = broken_rule(&scenario.settings, &scenario.steps).filter(|_| shrink) {
@@ -227,6 +238,10 @@ impl Run {
                 self.world.set_disruption_file(&renewals::disruption_file())?;
             }
             Step::Drift => self.drift()?,
+            Step::Consume(cluster, job) if self.world.figure(*cluster).expect("provisioned==1").is_ok() => {
+                self.world.apply(*cluster, &job.manifests())?
+            }
+            Step::Consume(..) => {}
             Step::Request(cluster, choice) => {
                 let mut nodes = self.world.nodes(*cluster);
                 nodes.retain(|node| {

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde_json::{Value, json};
 
+use crate::kube::objects::GPU;
+
 /// A workload with one container. Its pods have the label `app=NAME`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Workload {
@@ -166,13 +168,66 @@ impl Workload {
     pub fn zonal_volumes(mut self) -> Self {
         self.companions.push(json!({
             "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "zonal"},
-            "provisioner": "disk.example.com", "volumeBindingMode": "WaitForFirstConsumer",
+            "provisioner": "disk.example", "volumeBindingMode": "WaitForFirstConsumer",
         }));
         self.claim = Some(json!({
             "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
             "spec": {"storageClassName": "zonal"},
         }));
         self
+    }
+
+    /// Gives each pod a DRA claim for GPUs, of one model or of any.
+    #[must_use]
+    pub fn claim_gpus(mut self, count: u32, model: Option<&str>) -> Self {
+        let selector = model.map(|model| format!("device.attributes['gpu.example'].model == '{model}'"));
+        let selectors = Vec::from_iter(selector.map(|text| json!({"cel": {"expression": text}})));
+        let exactly = json!({"deviceClassName": "gpu", "count": count, "selectors": selectors});
+        let spec = json!({"spec": {"devices": {"requests": [{"name": "gpu", "exactly": exactly}]}}});
+        self.companions.extend([
+            object("resource.k8s.io/v1", "DeviceClass", "gpu", &json!({"extendedResourceName": GPU})),
+            object("resource.k8s.io/v1", "ResourceClaimTemplate", &self.name, &spec),
+        ]);
+        let claims = json!([{"name": "gpu", "resourceClaimTemplateName": self.name}]);
+        self.spec("resourceClaims", claims)
+    }
+
+    /// The objects of a CapacityBuffer for these pods, which comes last.
+    #[must_use]
+    pub fn buffer(&self) -> Vec<Value> {
+        let spec = json!({"podTemplateRef": {"name": self.name}, "replicas": self.replicas});
+        self.pod_template()
+            .chain([object("autoscaling.x-k8s.io/v1beta1", "CapacityBuffer", &self.name, &spec)])
+            .collect()
+    }
+
+    /// The objects of a ProvisioningRequest, which comes last and has the name of its first pod set. `class` is written
+    /// without its domain.
+    #[must_use]
+    pub fn provisioning_request(class: &str, sets: &[Self], parameters: &Value) -> Vec<Value> {
+        let pod_sets =
+            sets.iter().map(|set| json!({"podTemplateRef": {"name": set.name}, "count": set.replicas}));
+        let spec = json!({
+            "provisioningClassName": format!("{class}.autoscaling.x-k8s.io"),
+            "podSets": Vec::from_iter(pod_sets),
+            "parameters": parameters,
+        });
+        let request = sets
+            .first()
+            .map(|first| object("autoscaling.x-k8s.io/v1", "ProvisioningRequest", &first.name, &spec));
+        sets.iter().flat_map(Self::pod_template).chain(request).collect()
+    }
+
+    /// Makes the pods consume the ProvisioningRequest of this name.
+    #[must_use]
+    pub fn consume(self, request: &str) -> Self {
+        self.annotation("autoscaling.x-k8s.io/consume-provisioning-request", request)
+    }
+
+    fn pod_template(&self) -> impl Iterator<Item = Value> {
+        let mut own = json!({"apiVersion": "v1", "kind": "PodTemplate", "metadata": {"name": self.name}});
+        own["template"] = self.template.clone();
+        [own].into_iter().chain(self.companions.clone())
     }
 
     /// The objects to apply, in order.
@@ -217,4 +272,8 @@ impl fmt::Display for Workload {
 
 fn selector(app: &str) -> Value {
     json!({"matchLabels": {"app": app}})
+}
+
+fn object(api_version: &str, kind: &str, name: &str, spec: &Value) -> Value {
+    json!({"apiVersion": api_version, "kind": kind, "metadata": {"name": name}, "spec": spec})
 }

@@ -7,6 +7,8 @@ pub use crate::amounts::vector;
 
 const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type";
 
+const HEADROOM: &str = "it is headroom for a CapacityBuffer, and is served after all pods";
+
 /// Formats one requirement, such as `zone in [a,b]`.
 #[must_use]
 pub fn requirement(r: &NodeSelectorRequirement) -> String {
@@ -38,6 +40,9 @@ pub fn requirements(view: &NeedView) -> String {
 #[must_use]
 pub fn explain(view: &NeedView) -> String {
     let mut problems = crate::units::problems(view);
+    if view.need.as_ref().is_some_and(|need| need.headroom) {
+        return [vec![HEADROOM.to_owned()], problems].concat().join("; ");
+    }
     if !problems.is_empty() {
         let is_said = problems.iter().any(|problem| problem.ends_with(&view.note));
         problems.extend((!is_said).then(|| view.note.clone()));
@@ -65,6 +70,7 @@ pub fn cause(status: NeedStatus, explanation: &str) -> &str {
         NeedStatus::Coming => "its machines are being created or are joining",
         NeedStatus::Pending => "it has its machines; its pods wait for the scheduler",
         NeedStatus::Satisfied => "it has all the machines that it asks for",
+        NeedStatus::Replacement if explanation.starts_with(HEADROOM) => explanation,
         NeedStatus::Replacement => "its pods run; the cluster asks for a machine to replace their node",
         _ => explanation,
     }

@@ -28,6 +28,24 @@ pub fn summary(state: PendingState) -> &'static str {
     }
 }
 
+/// Whether a workload of this kind is reserved room. Its bound pods are then those with room, and none of them exists.
+#[must_use]
+pub fn is_reservation(kind: &str) -> bool {
+    matches!(kind, "CapacityBuffer" | "ProvisioningRequest")
+}
+
+/// As [`remedy`], for a workload of this kind.
+#[must_use]
+pub fn remedy_for(kind: &str, state: PendingState) -> &'static str {
+    match state {
+        PendingState::MachineComing if is_reservation(kind) => "wait for the nodes to join",
+        PendingState::CannotHelp if is_reservation(kind) => {
+            "remove the cause in the cluster; see the object's conditions and Events"
+        }
+        _ => remedy(state),
+    }
+}
+
 /// The next step for the user.
 #[must_use]
 pub fn remedy(state: PendingState) -> &'static str {

@@ -54,6 +54,10 @@ pub(crate) fn problems(view: &NeedView) -> Vec<String> {
 pub fn reason_in(view: &NeedView, verdict: &UnitVerdict) -> String {
     let may_be_withheld = matches!(verdict.reason(), Reason::OutOfCapacity | Reason::Unspecified);
     let rule = crate::policy::holding_rule(view).filter(|_| verdict.unserved > 0 && may_be_withheld);
+    let is_atomic =
+        view.need.as_ref().is_some_and(|need| need.atomic) && verdict.reason() == Reason::OutOfCapacity;
+    let rule = rule.or(is_atomic
+        .then_some("too few machines are available for its whole ProvisioningRequest, so it gets none"));
     rule.map_or_else(|| reason(verdict), str::to_owned)
 }
 

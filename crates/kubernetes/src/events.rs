@@ -68,7 +68,12 @@ pub(crate) fn reference(
         "CapacityRequest" | "UpcomingNode" | "AvailableCapacity" => format!("{GROUP}/{VERSION}"),
         "DaemonSet" | "ReplicaSet" | "StatefulSet" => "apps/v1".to_owned(),
         "PodDisruptionBudget" => "policy/v1".to_owned(),
-        "StorageClass" => "storage.k8s.io/v1".to_owned(),
+        "CapacityBuffer" => "autoscaling.x-k8s.io/v1beta1".to_owned(),
+        "ProvisioningRequest" => "autoscaling.x-k8s.io/v1".to_owned(),
+        "DeviceClass" | "ResourceSlice" | "ResourceClaim" | "ResourceClaimTemplate" => {
+            "resource.k8s.io/v1".to_owned()
+        }
+        "StorageClass" | "CSINode" => "storage.k8s.io/v1".to_owned(),
         _ => "v1".to_owned(),
     };
     ObjectReference {

@@ -3,7 +3,10 @@
 //! Each function returns `None` for an object that lacks the name or uid that identifies it.
 
 pub(crate) mod constraints;
+mod devices;
+mod optional;
 mod protections;
+mod reservations;
 mod rollout;
 mod storage;
 mod workloads;
@@ -18,6 +21,8 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::ObjectMeta;
 
+pub use self::optional::{optional, optional_gone};
+pub use self::reservations::status_json;
 pub use self::rollout::restart_obstacle;
 pub use self::storage::{claim, storage_class, volume};
 pub use self::workloads::{

@@ -73,6 +73,10 @@ pub struct Features {
     pub pod_demand: Option<PodDemand>,
     /// The file from which the disruption policy of `placement` is reloaded.
     pub disruption_file: Option<DisruptionFile>,
+    /// Whether `placement` serves CapacityBuffers.
+    pub capacity_buffers: bool,
+    /// Whether `placement` serves ProvisioningRequests.
+    pub provisioning_requests: bool,
 }
 
 /// The reason that the operator exited without being asked to stop.
@@ -319,6 +323,7 @@ impl Leader {
                     demand.configure(&mut config);
                     shell.take_demand_from_pods(demand.clone());
                 }
+                shell.serve_reservations(self.features.capacity_buffers, self.features.provisioning_requests);
                 if let Some(file) = &self.features.disruption_file {
                     shell.disruption_file.get_or_init(|| file.clone());
                 }

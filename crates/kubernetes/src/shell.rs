@@ -75,6 +75,7 @@ pub struct KubernetesShell {
     /// The nodes among `first`, with the fields that only placement reads.
     primed_nodes: Mutex<Vec<Observation>>,
     writers: OnceLock<placement::Writers>,
+    reservations: Mutex<placement::optional::Reservations>,
     pub(crate) disruption_file: OnceLock<DisruptionFile>,
     tasks: Mutex<Vec<AbortOnDropHandle<()>>>,
     pods: Mutex<BTreeMap<String, AbortOnDropHandle<()>>>,
@@ -183,10 +184,16 @@ impl KubernetesShell {
             first: Mutex::default(),
             primed_nodes: Mutex::default(),
             writers: OnceLock::new(),
+            reservations: Mutex::default(),
             disruption_file: OnceLock::new(),
             tasks: Mutex::default(),
             pods: Mutex::default(),
         }
+    }
+
+    /// Makes placement serve CapacityBuffers, ProvisioningRequests or both. Call it before the operator starts.
+    pub fn serve_reservations(&self, buffers: bool, requests: bool) {
+        *lock(&self.reservations) = placement::optional::Reservations { buffers, requests };
     }
 
     /// Adds their demand to the observations of pods. Call it before the operator starts, with placement's settings

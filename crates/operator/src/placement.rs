@@ -6,9 +6,10 @@
 //!    shard does not.
 //! 2. `provisioning` assigns pending pods to free capacity on existing nodes, lists the remaining ones as units, and
 //!    stops buying when that does not help. It finds nodes and requirements with `scheduling`.
-//! 3. `disruption` finds the nodes that can be removed, in the same simulation, and supervises the evictions once
+//! 3. `reservation` does the same for the virtual pods of ProvisioningRequests and CapacityBuffers.
+//! 4. `disruption` finds the nodes that can be removed, in the same simulation, and supervises the evictions once
 //!    the shard has proposed one.
-//! 4. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
+//! 5. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
 //!
 //! Each of these modules uses only those named before it.
 
@@ -18,6 +19,7 @@ mod model;
 mod plan;
 mod provisioning;
 mod report;
+mod reservation;
 mod scheduling;
 
 use std::collections::BTreeMap;
@@ -30,6 +32,9 @@ use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
 pub(crate) use self::disruption::evacuation::{Command, DrainState};
 use self::model::cluster::Cluster;
+pub use self::model::device_objects::{
+    Attribute, ClaimSource, Device, DeviceClaim, DeviceClass, DeviceRequest, ResourceSlice, SliceDevice,
+};
 use self::model::instance_types::InstanceTypes;
 pub use self::model::io::{
     CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, Stats,
@@ -45,12 +50,17 @@ use self::model::outages::Outages;
 use self::model::pod_demand::{self, PodDemand};
 pub use self::model::policy::DisruptionPolicy;
 use self::model::prices::Prices;
+pub use self::model::reservation_objects::{
+    Buffer, Condition, PodTemplate, PriorityClass, Reservation, ReservationStatus, Shortage,
+};
+use self::model::reservations::Reservations;
 use self::model::supply::Supply;
 use self::model::volumes;
 use self::provisioning::pending::Pending;
 use self::report::node_report::Report;
 use self::report::saved::Saved;
 use self::report::workloads::Workloads;
+use self::reservation::Reserver;
 use crate::io::Uid;
 
 /// The minimum time between two plans.
@@ -70,6 +80,8 @@ pub(crate) struct Placement {
     types: InstanceTypes,
     supply: Supply,
     pending: Pending,
+    reservations: Reservations,
+    reserver: Reserver,
     due: Due,
     disruption: DisruptionController,
     report: Report,
@@ -157,10 +169,38 @@ impl Placement {
                 policy.map(|policy| config.disruption = policy).is_some()
             }
             Observation::Input(_) | Observation::Synced | Observation::Forbidden(_) => false,
+            other => self.observe_optional(other),
         };
         if changed {
             self.invalidate();
         }
+    }
+
+    /// Applies a change of a kind that placement can do without. Returns whether it matters.
+    fn observe_optional(&mut self, observation: Observation) -> bool {
+        let (Cluster { devices, storage, .. }, reservations) = (&mut self.cluster, &mut self.reservations);
+        match observation {
+            Observation::AttachLimits(node, limits) => return set(&mut storage.attach_limits, node, limits),
+            Observation::AttachLimitsWatched(is) => storage.are_limits_watched = is,
+            Observation::DeviceClass(name, class) => devices.set_class(name, class),
+            Observation::ResourceSlice(name, slice) => devices.set_slice(name, slice),
+            Observation::DeviceClaim(name, claim) => devices.set_claim(name, claim),
+            Observation::DeviceClaimTemplate(name, claim) => return set(&mut devices.templates, name, claim),
+            Observation::DevicesWatched(is) => devices.is_watched = is,
+            Observation::Reservation(uid, object) => {
+                reservations.changed |= set(&mut reservations.objects, uid, object.map(|object| *object))
+            }
+            Observation::PriorityClass(name, class) => {
+                reservations.changed |= set(&mut reservations.priorities, name, class)
+            }
+            Observation::PodTemplate(name, template) => {
+                reservations.changed |=
+                    set(&mut reservations.templates, name, template) && !reservations.objects.is_empty();
+                return reservations.changed;
+            }
+            _ => return false,
+        }
+        true
     }
 
     pub(crate) fn has_pod_demand(&self) -> bool {
@@ -321,7 +361,7 @@ impl Placement {
 
     /// When the next plan may run.
     pub(crate) fn earliest_plan(&self) -> UnixNanos {
-        let pods = u32::try_from(self.cluster.pending.len()).unwrap_or(u32::MAX);
+        let pods = u32::try_from(self.cluster.pending.len() + self.reservations.pods).unwrap_or(u32::MAX);
         self.last_plan
             .map_or(UnixNanos(i64::MIN), |last| last.after(MIN_GAP.max(GAP_PER_POD.saturating_mul(pods))))
     }
@@ -341,6 +381,7 @@ impl Placement {
         !(self.cluster.pending.is_empty()
             && self.machines.unsettled.is_empty()
             && self.disruption.is_idle()
+            && self.reservations.asked.is_empty()
             && self.cluster.misannotated.is_empty())
     }
 

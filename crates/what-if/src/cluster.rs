@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_engine::Engine;
-use bigfleet_operator::placement::{Observation, Owner, PodSpec};
+use bigfleet_operator::placement::{Observation, Owner, PodSpec, PodTemplate};
 use bigfleet_proto::validate::rollup::RowKey;
 use bigfleet_types::placement::{NodeReport, NodeUsage};
 use bigfleet_types::{ClusterId, Machine, MachineId, Need, UnixNanos};
@@ -70,6 +70,12 @@ impl Cluster {
     /// Only before the first step.
     pub(crate) fn add(&mut self, Manifest { workloads, objects }: Manifest) -> Result<(), String> {
         if !self.reports_nodes() {
+            if has_reservation(&objects) {
+                return Err(
+                    "buffers and requests need a cluster whose operator runs with --rollup-mode=pods"
+                        .to_owned(),
+                );
+            }
             for workload in workloads {
                 let total = workload.total().map_err(|problem| format!("{}: {problem}", workload.name))?;
                 total.into_iter().for_each(|need| self.saved.add_row(need, None));
@@ -167,12 +173,14 @@ impl Cluster {
         let operator = operator.get_or_insert_with(|| Box::new(start_operator(id, saved)));
         let Manifest { workloads, objects } = std::mem::take(added);
         // Even a full node is a domain for the spread of an added pod.
-        let needs_all_nodes = !workloads.is_empty();
+        let needs_all_nodes = !workloads.is_empty() || has_reservation(&objects);
         if needs_all_nodes {
             saved.estimate();
         }
         for mut object in objects {
-            if let Observation::DaemonSet(_, Some(spec)) = &mut object {
+            if let Observation::DaemonSet(_, Some(spec))
+            | Observation::PodTemplate(_, Some(PodTemplate { spec, .. })) = &mut object
+            {
                 may_use_existing_nodes(spec);
             }
             operator.observe(object);
@@ -196,7 +204,12 @@ impl Cluster {
             may_use_existing_nodes(&mut workload.spec);
             operator.add_workload(workload);
         }
-        displaced.into_iter().chain(saved.take_pending()).for_each(|pods| operator.add_workload(pods));
+        let mut requests = Vec::new();
+        displaced
+            .into_iter()
+            .chain(saved.take_pending(&mut requests))
+            .for_each(|pods| operator.add_workload(pods));
+        requests.into_iter().for_each(|object| operator.observe(object));
     }
 
     fn record_bindings(&mut self) {
@@ -248,4 +261,8 @@ fn start_operator(id: &ClusterId, saved: &Saved) -> Operator {
         operator.observe(Observation::DaemonSet("saved".into(), Some(Arc::new(spec))));
     }
     operator
+}
+
+fn has_reservation(objects: &[Observation]) -> bool {
+    objects.iter().any(|object| matches!(object, Observation::Reservation(..)))
 }

@@ -10,6 +10,7 @@ mod manifest;
 mod objects;
 mod operator;
 mod report;
+mod reservations;
 mod saved;
 pub mod savings;
 mod workload;

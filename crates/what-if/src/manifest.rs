@@ -2,6 +2,7 @@
 
 mod admission;
 mod controllers;
+mod devices;
 mod quota;
 mod storage;
 
@@ -10,16 +11,17 @@ use std::sync::Arc;
 
 use bigfleet_input::{Limits, Node, Refused};
 use bigfleet_kubernetes::observe;
-use bigfleet_operator::placement::Observation;
+use bigfleet_operator::placement::{Observation, Reservation};
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetSpec};
 use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
 
 use self::admission::Admission;
 use self::controllers::{Autoscaler, Controller, Key};
+use self::devices::Devices;
 use self::quota::Quotas;
 use self::storage::Storage;
-use crate::objects;
 use crate::workload::{MAX_PODS, Workload};
+use crate::{objects, reservations};
 
 /// The pods of a StatefulSet differ, so each is a workload of its own, up to this many. Above it they are equal.
 const MAX_DISTINCT: u64 = 500;
@@ -30,7 +32,7 @@ const MAX_LEFT_OUT: usize = 10;
 #[derive(Debug, Default)]
 pub(crate) struct Manifest {
     pub(crate) workloads: Vec<Workload>,
-    /// DaemonSets, namespaces and storage.
+    /// DaemonSets, namespaces, storage and reservations.
     pub(crate) objects: Vec<Observation>,
 }
 
@@ -42,6 +44,8 @@ struct Reader {
     admission: Admission,
     quotas: Quotas,
     storage: Storage,
+    devices: Devices,
+    reservations: Vec<Reservation>,
     namespaces: BTreeMap<String, Namespace>,
     left_out: Vec<String>,
     /// The number of objects so far.
@@ -57,7 +61,7 @@ pub(crate) fn read(text: &str, uid_prefix: &str, notes: &mut Vec<String>) -> Res
     let mut reader = Reader::default();
     objects::each(text, Limits::MANIFEST, |kind, node| reader.read(kind, node))
         .map_err(|error| format!("in the manifest, {error}"))?;
-    if reader.controllers.is_empty() {
+    if reader.controllers.is_empty() && reader.reservations.is_empty() {
         return Err("the manifest has no workload; add a Deployment, StatefulSet, Job or Pod".to_owned());
     }
     reader.expand(uid_prefix, notes).map_err(|(position, refused)| {
@@ -83,6 +87,16 @@ impl Reader {
             "PersistentVolumeClaim" => self.storage.add_claim(node.deserialize()?),
             "PersistentVolume" => self.storage.volumes.push(node.deserialize()?),
             "StorageClass" => self.storage.classes.push(node.deserialize()?),
+            "DeviceClass"
+            | "ResourceClaim"
+            | "ResourceClaimTemplate"
+            | "CapacityBuffer"
+            | "ProvisioningRequest" => match objects::observe(kind, node)? {
+                Some(Observation::Reservation(_, object)) => {
+                    self.reservations.extend(object.map(|object| *object))
+                }
+                other => other.into_iter().for_each(|object| self.devices.add(object)),
+            },
             "Namespace" => {
                 let namespace: Namespace = node.deserialize()?;
                 self.namespaces.insert(objects::name(&namespace.metadata).to_owned(), namespace);
@@ -114,6 +128,14 @@ impl Reader {
                 .map_err(|refused| (controller.position, controller.within_template(refused)))?;
             notes.extend(own.into_iter().map(|note| format!("{}: {note}", controller.display())));
         }
+        for object in self.reservations {
+            let name =
+                objects::display(object.kind(), Some(&format!("{}/{}", object.namespace, object.name)));
+            if !object.parameters.is_empty() {
+                notes.push(format!("{name}: counted as active, whatever its schedule or deadline"));
+            }
+            self.manifest.objects.push(reservations::accepted(&name, Box::new(object)));
+        }
         let named = self.left_out.iter().take(MAX_LEFT_OUT);
         notes.extend(named.map(|name| format!("{name}: left out, because this kind asks for no machine")));
         if let Some(more @ 1..) = self.left_out.len().checked_sub(MAX_LEFT_OUT) {
@@ -124,18 +146,44 @@ impl Reader {
         Ok(self.manifest)
     }
 
+    fn admit(
+        &self,
+        controller: &Controller,
+        uid: &str,
+        notes: &mut BTreeSet<String>,
+    ) -> Result<Pod, Refused> {
+        let mut pod = controller.pod(uid);
+        self.admission.admit(&mut pod, notes)?;
+        self.devices.admit(&mut pod, notes)?;
+        Ok(pod)
+    }
+
     fn create_pods(
         &mut self,
         controller: &Controller,
         uid: &str,
         notes: &mut BTreeSet<String>,
     ) -> Result<(), Refused> {
+        let sources = ["PodTemplate", "Deployment", "StatefulSet", "ReplicaSet", "Job"];
+        if let Some(kind) =
+            sources.into_iter().find(|kind| *kind == controller.kind && !self.reservations.is_empty())
+        {
+            let mut pod = self.admit(controller, uid, notes)?;
+            storage::drop_ephemeral(&mut pod);
+            self.storage.assume_claims(&pod, notes);
+            let replicas = u32::try_from(controller.replicas).ok().filter(|_| kind != "PodTemplate");
+            let template = Workload::of("".into(), &pod)
+                .map(|pods| reservations::template((kind, controller.key().2), pods.spec, replicas));
+            self.manifest.objects.extend(template.into_iter().flatten());
+            if replicas.is_none() {
+                return Ok(());
+            }
+        }
         if let Some(why) = controller.why_no_pods() {
             notes.insert(format!("left out, because {why}"));
             return Ok(());
         }
-        let mut pod = controller.pod(uid);
-        self.admission.admit(&mut pod, notes)?;
+        let mut pod = self.admit(controller, uid, notes)?;
         let namespace = objects::namespace(&pod.metadata).to_owned();
         self.namespaces.entry(namespace.clone()).or_default().metadata.name.replace(namespace);
         if controller.kind == "DaemonSet" {
@@ -149,9 +197,7 @@ impl Reader {
         let are_distinct = differ && replicas <= MAX_DISTINCT;
         if differ && !are_distinct {
             notes.insert(format!("above {MAX_DISTINCT} pods, their order and own volumes are not simulated"));
-            pod.spec.iter_mut().flat_map(|spec| &mut spec.volumes).for_each(|volumes| {
-                volumes.retain(|volume| volume.ephemeral.is_none());
-            });
+            storage::drop_ephemeral(&mut pod);
         }
         let name: Arc<str> = controller.display().into();
         for ordinal in 0..if are_distinct { replicas } else { replicas.min(1) } {

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use bigfleet_input::{Limits, Node, ParseError, Refused, shown};
+use bigfleet_operator::placement::Observation;
 use bigfleet_types::Quantity;
 use k8s_openapi::api::core::v1::{PodSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 /// Lists may hold lists, but not without end.
 const MAX_NESTING: usize = 8;
@@ -59,6 +62,23 @@ fn visit(
             refused
         }),
     }
+}
+
+/// What the operator reads of a DRA object or a reservation.
+pub(crate) fn observe(kind: &str, node: Node<'_>) -> Result<Option<Observation>, Refused> {
+    #[derive(Deserialize, Serialize)]
+    struct Object {
+        metadata: ObjectMeta,
+        #[serde(default)]
+        spec: Value,
+    }
+    let mut object: Object = node.deserialize()?;
+    let meta = &mut object.metadata;
+    (meta.namespace, meta.name, meta.uid) =
+        (Some(namespace(meta).to_owned()), Some(name(meta).to_owned()), Some(String::new()));
+    let observed =
+        serde_json::to_value(object).and_then(|object| bigfleet_kubernetes::observe::optional(kind, &object));
+    observed.map_err(|error| Refused::at("spec", format_args!("is invalid: {error}")))
 }
 
 /// Such as `Deployment web`. A name that Kubernetes would refuse is quoted and cut.

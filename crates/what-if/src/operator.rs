@@ -66,6 +66,7 @@ impl Operator {
         let mut core = Core::new(config, Arc::new(NoBootstrap));
         let mut config = placement::Config::default();
         (config.pod_demand, config.report_names) = (true, false);
+        config.reservation_timeout = Duration::MAX;
         core.enable_placement(config);
         let mut this = Self {
             cluster,
@@ -283,7 +284,9 @@ impl Operator {
 
     /// The pods without a node.
     pub(crate) fn waiting(&self) -> Vec<Waiting> {
-        self.pods.waiting(&self.core)
+        let mut waiting = self.pods.waiting(&self.core);
+        waiting.extend(self.core.shortages().into_iter().map(Waiting::of_reservation));
+        waiting
     }
 }
 

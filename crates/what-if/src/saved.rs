@@ -11,12 +11,14 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
 
 use bigfleet_engine::matches;
+use bigfleet_operator::placement::{Observation, Reservation};
 use bigfleet_proto::validate::rollup::{RowKey, row_key};
 use bigfleet_types::placement::{NodeReport, NodeUse, TypeAllocatable, Unit, UnitDemand};
 use bigfleet_types::{Machine, MachineId, Need, Profile, Resources};
 
 pub(crate) use self::node::Node;
 pub(crate) use self::pods::{EXISTING_NODE, may_use_existing_nodes};
+use crate::reservations;
 use crate::workload::Workload;
 
 /// The most running pods that a row is divided into.
@@ -186,17 +188,28 @@ impl Saved {
     }
 
     /// Removes the pods that were pending at the export. The operator has found that they fit on no existing node.
-    pub(crate) fn take_pending(&mut self) -> Vec<Workload> {
-        let mut workloads = Vec::new();
+    /// Those of atomic rows become ProvisioningRequests again, which are added to `objects`.
+    pub(crate) fn take_pending(&mut self, objects: &mut Vec<Observation>) -> Vec<Workload> {
+        let (mut workloads, mut requests) = (Vec::new(), BTreeMap::<_, Box<Reservation>>::new());
         for (key, Row { need, pending }) in &mut self.rows {
             let Some(pending) = pending else { continue };
             for (number, unit) in std::mem::take(&mut pending.units).into_iter().enumerate() {
                 let total = unit.resources.scale(i64::try_from(unit.count).unwrap_or(i64::MAX));
                 need.aggregate = need.aggregate.saturating_sub(&total);
                 let owner = format!("{}/{}/pending/{number}", key.0, key.1.as_str());
-                workloads.push(pods::workload(&owner, need, &unit, pending.never_preempts));
+                let workload = pods::workload(&owner, need, &unit, pending.never_preempts);
+                if !pending.atomic {
+                    workloads.push(workload);
+                    continue;
+                }
+                let request = requests.entry(key.1.as_str()).or_default();
+                request.namespace.clone_from(&workload.spec.namespace);
+                "best-effort-atomic-scale-up.autoscaling.x-k8s.io".clone_into(&mut request.class);
+                request.pod_sets.push((owner.clone(), u32::try_from(unit.count).unwrap_or(u32::MAX)));
+                objects.extend(reservations::template(("PodTemplate", owner), workload.spec, None));
             }
         }
+        objects.extend(requests.into_iter().map(|(group, request)| reservations::accepted(group, request)));
         workloads
     }
 

@@ -13,6 +13,10 @@ use k8s_openapi::api::core::v1::Pod;
 /// The most pods that are added to one cluster: Kubernetes' documented limit.
 pub(crate) const MAX_PODS: u64 = 150_000;
 
+/// The label of a pod whose DRA claims have become requests. An export does not say which devices are free, so such a pod
+/// uses only new nodes.
+pub(crate) const CLAIMS_DEVICES: &str = "what-if/claims-devices";
+
 #[derive(Debug, Clone)]
 pub(crate) struct Workload {
     /// Such as `Deployment web`. Empty for the pods of a saved fleet, which have no names.

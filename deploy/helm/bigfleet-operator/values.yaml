@@ -22,6 +22,9 @@ terminatingPodGrace: ""
 defaultRequests: ""
 # Sends the names of namespaces, workloads, pods and nodes to the shard, for `ctl` and the dashboard.
 reportNames: true
+# Serve these kinds of autoscaling.x-k8s.io. Their CustomResourceDefinitions are not part of this chart.
+capacityBuffers: false
+provisioningRequests: false
 
 tls:
   enabled: true

@@ -81,6 +81,10 @@ settings! {
         /// Take demand from pods directly, so that no pod controller is needed. CapacityRequests that pods own are
         /// ignored; all others still count
         "pod-demand" => pod_demand: Switch = "false",
+        /// Keep the spare room that CapacityBuffers ask for
+        "capacity-buffers" => capacity_buffers: Switch = "false",
+        /// Serve ProvisioningRequests, such as those of Kueue
+        "provisioning-requests" => provisioning_requests: Switch = "false",
         /// Send the shard the names of namespaces, workloads and nodes, for ctl and the dashboard. They never affect a
         /// decision
         "report-names" => report_names: Switch = "true",
@@ -186,6 +190,12 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
         }
         let (file, policy) = DisruptionFile::open(path).map_err(|error| Failure::Usage(error.to_string()))?;
         (features.disruption_file, config.disruption) = (Some(file), policy);
+    }
+    (features.capacity_buffers, features.provisioning_requests) =
+        (flags.capacity_buffers, flags.provisioning_requests);
+    if flags.rollup_mode == RollupMode::Aggregate && (flags.capacity_buffers || flags.provisioning_requests) {
+        let flag = if flags.capacity_buffers { "--capacity-buffers" } else { "--provisioning-requests" };
+        return Err(Failure::Usage(format!("{flag}: needs --rollup-mode=pods")));
     }
     features.placement = (flags.rollup_mode == RollupMode::Pods).then_some(config);
     Ok(features)

@@ -60,14 +60,14 @@ impl Row {
 }
 
 impl Pending {
-    fn new(group: PendingGroup) -> Self {
+    fn new(kind: &str, group: PendingGroup) -> Self {
         let state = group.state();
         Self {
             state: pending::name(state),
             pods: group.count,
             summary: pending::summary(state),
             message: group.message,
-            remedy: pending::remedy(state),
+            remedy: pending::remedy_for(kind, state),
             machines: group.machine_ids,
         }
     }
@@ -161,14 +161,14 @@ pub(super) fn row(workload: WorkloadRow, now: i64) -> Row {
     Row {
         cluster: workload.cluster_id,
         namespace: workload.namespace,
-        kind: workload.kind,
+        kind: workload.kind.clone(),
         name: workload.name,
         bound_pods: workload.bound_pods,
         pending_pods: workload.pending_pods,
         cpu_millis: workload.cpu_millis,
         memory_mib: workload.memory_mib,
         dollars_per_hour: amounts::rounded(workload.dollars_per_hour),
-        pending: workload.pending.into_iter().map(Pending::new).collect(),
+        pending: workload.pending.into_iter().map(|group| Pending::new(&workload.kind, group)).collect(),
         nodes: nodes
             .map(|node| Node { name: node.node_name, machine: node.machine_id, pods: node.pods })
             .collect(),

@@ -68,6 +68,11 @@ impl Amounts {
         total
     }
 
+    /// The whole units of an extended resource.
+    pub(crate) fn whole(&self, name: &str) -> i64 {
+        self.other.get(name).map_or(0, |milli| milli / 1000)
+    }
+
     pub(crate) fn add(&mut self, more: &Self) {
         self.combine(more, i64::saturating_add);
     }

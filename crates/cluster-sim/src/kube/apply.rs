@@ -9,8 +9,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::{Metadata, serde::de::DeserializeOwned};
 use serde_json::Value;
 
-use super::objects;
 use super::{Cluster, Kind};
+use super::{objects, others};
 use crate::time::seconds;
 
 const CLUSTER_SCOPED: [&str; 4] = ["Node", "PersistentVolume", "StorageClass", "PriorityClass"];
@@ -54,9 +54,12 @@ impl Cluster {
             "PriorityClass" => {
                 let class: PriorityClass = self.read(manifest)?;
                 self.priorities.insert(objects::name(&class.metadata).to_owned(), class.value.unwrap_or(0));
+                // Only the templates of requests need it watched.
+                if self.others_of("PodTemplate").next().is_some() {
+                    self.put_other("PriorityClass", manifest.clone());
+                }
             }
-            // No node publishes a device, so these cannot change where a pod runs.
-            "DeviceClass" | "ResourceClaimTemplate" => {}
+            other if let Some(kind) = others::kind(other) => self.put_other(kind, manifest.clone()),
             other => bail!("the simulated cluster does not know the kind {other}"),
         }
         Ok(())
@@ -124,6 +127,9 @@ impl Cluster {
             "node" => {
                 self.nodes.get(name).with_context(missing)?;
                 self.delete_node(name);
+            }
+            _ if let Some(kind) = others::kind(kind) => {
+                drop(self.delete_other(kind, name).with_context(missing)?)
             }
             _ => bail!("the simulated cluster cannot delete a {kind}"),
         }

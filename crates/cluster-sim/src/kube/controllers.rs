@@ -41,6 +41,7 @@ impl Cluster {
         self.control_deployments();
         self.control_workloads();
         self.control_budgets();
+        self.control_device_claims();
     }
 
     /// Deletes ReplicaSets, pods and CapacityRequests whose owner is gone.

@@ -102,9 +102,9 @@ impl<'a> View<'a> {
             && (!node.is_cordoned() || tolerates_cordon())
             && tolerates_node(spec, node)
             && node_affinity_holds(spec, node)
-            && host_ports(pod).all(|port| !pods.iter().flat_map(|pod| host_ports(pod)).any(|used| clash(port, used)))
-            // No simulated node publishes a device.
-            && spec.resource_claims.as_ref().is_none_or(Vec::is_empty)
+            && host_ports(pod)
+                .all(|port| !pods.iter().flat_map(|pod| host_ports(pod)).any(|used| clash(port, used)))
+            && self.drivers_allow(pod, at)
             && self.cluster.volumes_allow(pod, node)
     }
 

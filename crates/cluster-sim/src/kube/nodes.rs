@@ -6,7 +6,7 @@ use bigfleet_types::UnixNanos;
 use k8s_openapi::api::core::v1::{self, NodeCondition, Taint};
 
 use super::matching::toleration_for;
-use super::objects::{self, Node, Pod};
+use super::objects::{self, ATTACH_LIMIT, GPU_MODEL, Node, Pod};
 use super::{Cluster, Kind, Timer};
 use crate::history::Event;
 use crate::time::{api_time, earliest, from_api_time, seconds};
@@ -19,6 +19,8 @@ pub(super) const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 const MONITOR_GRACE: Duration = seconds(50);
 /// How long the pods of a deleted node remain before they are garbage-collected.
 const POD_QUARANTINE: Duration = seconds(50);
+/// From Ready until the CSI and DRA drivers have registered.
+const DRIVER_START: Duration = seconds(15);
 
 impl Cluster {
     /// Starts a kubelet. If its Node exists already, that keeps its labels, taints and cordon.
@@ -27,6 +29,11 @@ impl Cluster {
         if !self.nodes.contains_key(&name) {
             self.admit(&mut object.metadata);
             let mut node = Node::new(object);
+            if node.label(GPU_MODEL).or(node.label(ATTACH_LIMIT)).is_some() {
+                node.drivers_run = false;
+                self.timers
+                    .set(self.now.after(ready_after + DRIVER_START), Timer::StartDrivers(name.clone()));
+            }
             set_ready(&mut node, "False", self.now);
             sync_taints(&mut node, self.now);
             self.nodes.insert(name.clone(), node);
@@ -97,6 +104,9 @@ impl Cluster {
     pub(crate) fn delete_node(&mut self, name: &str) {
         if let Some(node) = self.nodes.remove(name) {
             self.deleted(Kind::Node, &node.object.metadata);
+            for kind in ["CSINode", "ResourceSlice"] {
+                self.delete_other(kind, name);
+            }
             self.timers.set(self.now.after(POD_QUARANTINE), Timer::CollectPods(name.to_owned()));
         }
     }

@@ -14,6 +14,10 @@ use crate::time::{api_time, seconds};
 pub(crate) type Labels = BTreeMap<String, String>;
 
 pub(crate) const HOSTNAME: &str = "kubernetes.io/hostname";
+pub(crate) const ATTACH_LIMIT: &str = "kubelet.example/attach-limit";
+pub(crate) const GPU_MODEL: &str = "kubelet.example/gpu-model";
+pub(crate) const GPU: &str = "example.com/gpu";
+pub(super) const CSI_DRIVER: &str = "disk.example";
 pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
 
 static NO_LABELS: Labels = Labels::new();
@@ -198,14 +202,24 @@ pub(crate) struct Node {
     pub(crate) object: Box<v1::Node>,
     pub(crate) allocatable: Amounts,
     pub(crate) kubelet_runs: bool,
+    pub(super) drivers_run: bool,
     /// When the Ready condition catches up with `kubelet_runs`.
     pub(super) status_due: UnixNanos,
 }
 
 impl Node {
-    pub(crate) fn new(object: v1::Node) -> Self {
+    pub(crate) fn new(mut object: v1::Node) -> Self {
         let allocatable = Amounts::of(object.status.as_ref().and_then(|status| status.allocatable.as_ref()));
-        Self { object: Box::new(object), allocatable, kubelet_runs: true, status_due: UnixNanos(0) }
+        if labels(&object.metadata).contains_key(GPU_MODEL) {
+            object.status.get_or_insert_default().allocatable.get_or_insert_default().remove(GPU);
+        }
+        Self {
+            object: Box::new(object),
+            allocatable,
+            drivers_run: true,
+            kubelet_runs: true,
+            status_due: UnixNanos(0),
+        }
     }
 
     pub(crate) fn name(&self) -> &str {

@@ -1,16 +1,16 @@
 //! Volume topology and dynamic provisioning.
 
 use k8s_openapi::api::core::v1::{
-    NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim,
-    PersistentVolumeSpec, VolumeNodeAffinity,
+    CSIPersistentVolumeSource, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume,
+    PersistentVolumeClaim, PersistentVolumeSpec, VolumeNodeAffinity,
 };
 use k8s_openapi::api::storage::v1::StorageClass;
 
 use super::matching::selects_node;
-use super::objects::{Node, Pod, ZONE};
+use super::objects::{CSI_DRIVER, Node, Pod, ZONE};
 use super::{Cluster, Kind};
 
-fn claim_names(pod: &Pod) -> impl Iterator<Item = &String> {
+pub(super) fn claim_names(pod: &Pod) -> impl Iterator<Item = &String> {
     let volumes = pod.spec().volumes.iter().flatten();
     volumes.filter_map(|volume| Some(&volume.persistent_volume_claim.as_ref()?.claim_name))
 }
@@ -51,6 +51,17 @@ impl Cluster {
         })
     }
 
+    /// The volume whose `claimRef` names a claim.
+    pub(super) fn volume_reserved_for(&self, claim: &str) -> Option<String> {
+        let is_reserved = |volume: &PersistentVolume| {
+            Some(volume.spec.as_ref()?.claim_ref.as_ref()?.name.as_ref()? == claim)
+        };
+        self.volumes
+            .iter()
+            .find(|(_, volume)| is_reserved(volume) == Some(true))
+            .map(|(name, _)| name.clone())
+    }
+
     pub(super) fn has_unbound_claim(&self, pod: &Pod) -> bool {
         claim_names(pod).any(|name| self.claims.get(name).and_then(volume_name).is_none())
     }
@@ -65,8 +76,16 @@ impl Cluster {
             let volume_name = format!("pv-{name}");
             claim.spec.get_or_insert_default().volume_name = Some(volume_name.clone());
             let zone = self.nodes.get(node).and_then(|node| node.label(ZONE));
-            let spec =
-                PersistentVolumeSpec { node_affinity: zone.map(in_zone), ..PersistentVolumeSpec::default() };
+            let csi = CSIPersistentVolumeSource {
+                driver: CSI_DRIVER.to_owned(),
+                volume_handle: name.clone(),
+                ..Default::default()
+            };
+            let spec = PersistentVolumeSpec {
+                csi: Some(csi),
+                node_affinity: zone.map(in_zone),
+                ..PersistentVolumeSpec::default()
+            };
             let mut volume = PersistentVolume { spec: Some(spec), ..PersistentVolume::default() };
             volume.metadata.name = Some(volume_name.clone());
             self.admit(&mut volume.metadata);

@@ -58,6 +58,7 @@ impl Cluster {
         for mut claim in plan.claims {
             self.admit(&mut claim.metadata);
             let name = objects::name(&claim.metadata).to_owned();
+            claim.spec.get_or_insert_default().volume_name = self.volume_reserved_for(&name);
             self.changed(Kind::Claim, &name);
             self.claims.insert(name, claim);
         }

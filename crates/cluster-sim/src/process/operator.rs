@@ -85,6 +85,8 @@ impl Operator {
         if mode != Mode::Aggregate {
             pod_demand.iter().for_each(|demand| demand.configure(&mut placement));
             core.enable_placement(placement);
+            core.observe(now, Observation::DevicesWatched(true));
+            core.observe(now, Observation::AttachLimitsWatched(true));
         }
         let mut this = Self {
             core,

@@ -4,6 +4,7 @@ use bigfleet_kubernetes::observe;
 use bigfleet_operator::io::{self, Input};
 use bigfleet_operator::placement::Observation;
 use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use crate::class::text_map;
 use crate::kube::matching::NAMESPACE_NAME;
@@ -35,6 +36,7 @@ pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observat
             Kind::Claim => observe::claim(cluster.claims.get(name)?),
             Kind::Volume => observe::volume(cluster.volumes.get(name)?),
             Kind::StorageClass => observe::storage_class(cluster.storage_classes.get(name)?),
+            Kind::Other(kind) => observe::optional(kind, cluster.other(kind, name)?).ok()?,
             Kind::Namespace => {
                 let mut namespace = Namespace::default();
                 namespace.metadata.name = Some(name.clone());
@@ -43,6 +45,12 @@ pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observat
             }
         },
         Change::Deleted { kind, namespace, name, uid } => {
+            let meta = ObjectMeta {
+                namespace: Some(namespace.clone()),
+                name: Some(name.clone()),
+                uid: Some(uid.clone()),
+                ..ObjectMeta::default()
+            };
             let (name, uid) = (name.clone(), uid.as_str().into());
             Some(match kind {
                 Kind::Pod => Observation::PodGone(uid),
@@ -55,6 +63,7 @@ pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observat
                 Kind::Volume => Observation::Volume(name, None),
                 Kind::StorageClass => Observation::StorageClass(name, None),
                 Kind::Namespace => Observation::Namespace(name, None),
+                Kind::Other(kind) => observe::optional_gone(kind, &meta)?,
             })
         }
     }

@@ -146,6 +146,22 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
                 cluster.events.extend(shown.map(|annotations| Event::Annotated { node, annotations }));
             }
         }
+        Effect::ReservationEvent(kind, event) => {
+            let name = format!("{kind}/{}", event.name);
+            cluster.record_pod_event(&name, &event.uid, event.warning, event.reason, event.message);
+        }
+        Effect::SetStatus(_, object) => {
+            if cluster
+                .other(object.kind(), &object.name)
+                .is_some_and(|stored| stored["metadata"]["resourceVersion"] == *object.version)
+            {
+                cluster.set_status(
+                    object.kind(),
+                    &object.name,
+                    bigfleet_kubernetes::observe::status_json(&object.status),
+                );
+            }
+        }
         Effect::RestartDeployment(restart) => {
             let deployment = cluster.deployments.get(&restart.name);
             let is_same = |one: &&Deployment| objects::uid(&one.metadata) == &*restart.uid;

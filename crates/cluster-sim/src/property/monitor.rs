@@ -8,6 +8,7 @@ use bigfleet_types::UnixNanos;
 use super::awkward::PERIODIC;
 use super::renewals::Renewals;
 use super::replicas::Evictions;
+use super::reservations::{self, Room};
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
 use crate::history::{Call, Event};
@@ -53,6 +54,10 @@ struct Memory {
     /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
     unschedulable: usize,
     unused_machines: usize,
+    /// The most pods that reservations have asked for in this phase.
+    reserved_pods: usize,
+    /// Whether there was a reservation at the last observation, and when there last was one.
+    reserved: (bool, Option<UnixNanos>),
 }
 
 #[derive(Debug)]
@@ -130,11 +135,12 @@ impl Monitor {
         Ok(())
     }
 
-    /// Limits the unused machines of a phase to two per Unschedulable pod, plus one abandoned replacement.
+    /// Limits the unused machines of a phase to two per Unschedulable or reserved pod, plus one abandoned replacement.
     pub(super) fn end_phase(&mut self) -> Result<(), Violation> {
         for (cluster, memory) in self.clusters.iter_mut().enumerate() {
             let (unused, pods) =
                 (std::mem::take(&mut memory.unused_machines), std::mem::take(&mut memory.unschedulable));
+            let pods = pods + std::mem::take(&mut memory.reserved_pods);
             if unused > 2 * pods + 1 {
                 let message =
                     format!("c{cluster} released {unused} unused machines for {pods} Unschedulable pods");
@@ -151,6 +157,13 @@ impl Monitor {
         let before = std::mem::replace(&mut memory.last_pending, unbound.map(Pod::priority).collect());
         memory.pending.extend(before.union(&memory.last_pending).map(|priority| (*priority, now)));
 
+        let reserved: i64 =
+            Room::of_buffer(cluster).iter().chain(&Room::of_request(cluster)).map(|room| room.pods).sum();
+        memory.reserved_pods = memory.reserved_pods.max(usize::try_from(reserved).unwrap_or(0));
+        if std::mem::replace(&mut memory.reserved.0, reserved > 0) || reserved > 0 {
+            memory.reserved.1 = Some(now);
+            memory.empty_since.clear();
+        }
         let used: BTreeSet<&str> =
             cluster.pods.values().filter(|pod| pod.is_workload()).filter_map(Pod::node).collect();
         for (name, node) in &cluster.nodes {
@@ -235,6 +248,12 @@ impl Monitor {
             Event::Instructed { machine, proposal: false } if self.preempted.insert(machine.clone()) => {
                 self.judge_preemption(world, at, machine)
             }
+            Event::Told { object, reason: "CapacityIsProvisioned" | "CapacityIsFound", .. }
+                if object.starts_with("ProvisioningRequest")
+                    && world.now.since(self.clusters[at].disturbed) > RACE =>
+            {
+                reservations::check_provisioned(&world.sites[at].cluster)
+            }
             // Such a pod tolerates the cordon, and may have come when the drain could no longer be cancelled.
             Event::Evicted { pod, .. } | Event::GraceCut { pod, .. } | Event::Killed { pod, .. }
                 if self.clusters[at].intruders.contains(pod) =>
@@ -272,7 +291,11 @@ impl Monitor {
     fn judge_purchase(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
         let price = world.provider.slots.get(machine).map_or(0.0, |slot| slot.class.price_per_hour);
         let may_replace = self.may_replace(world, at, machine, price);
-        let was_wanted = self.clusters[at].pending.values().any(|seen| world.now.since(*seen) <= STALENESS);
+        let was_wanted = self.clusters[at]
+            .pending
+            .values()
+            .chain(&self.clusters[at].reserved.1)
+            .any(|seen| world.now.since(*seen) <= STALENESS);
         if was_wanted || may_replace || self.knowledge_may_be_old(world) {
             return Ok(());
         }

@@ -47,6 +47,8 @@ pub(super) enum Step {
     Drift,
     /// A node is annotated for replacement. The last number chooses it.
     Request(usize, usize),
+    /// Starts a Job if the cluster's ProvisioningRequest is provisioned.
+    Consume(usize, Workload),
     /// Waits until the clusters are quiet, then checks the state.
     Settle,
 }

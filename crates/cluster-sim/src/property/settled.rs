@@ -10,6 +10,7 @@ use super::awkward::PERIODIC;
 use super::monitor::{HOLD, Monitor, protection};
 use super::renewals::Renewals;
 use super::replicas;
+use super::reservations::Room;
 use super::scenario::HOPELESS;
 use super::{QUIET, Rule, Violation, violated};
 use crate::kube::Cluster;
@@ -37,7 +38,7 @@ pub(super) struct Costs {
     pub(super) excused: usize,
 }
 
-/// Whether a machine is in transition, a pod terminates or a Job runs.
+/// Whether a machine is in transition, a pod terminates, a Job runs or a ProvisioningRequest is open.
 pub(super) fn work_is_under_way(world: &World) -> bool {
     let ends_by_itself = |cluster: &Cluster, pod: &Pod| {
         let on_live_node =
@@ -47,6 +48,7 @@ pub(super) fn work_is_under_way(world: &World) -> bool {
         on_live_node && !pod.is_overdue(world.now) && (pod.deletion.is_some() || is_job)
     };
     world.provider.slots.values().any(|slot| slot.machine.state.is_transitional())
+        || world.sites.iter().any(|site| Room::of_request(&site.cluster).is_some())
         || world
             .sites
             .iter()
@@ -116,6 +118,7 @@ pub(super) fn check(
         check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod))?;
         check_told(pod, monitor)?;
     }
+    check_headroom(cluster, &view, &offers)?;
     let mut is_final = true;
     for slot in world.provider.bound_to(at) {
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
@@ -146,6 +149,25 @@ pub(super) fn check(
         }
     }
     Ok(is_final)
+}
+
+fn check_headroom<'a>(cluster: &Cluster, view: &View<'a>, offers: &'a [Offer<'a>]) -> Result<(), Violation> {
+    // The pod of a periodic Job may have just taken room.
+    let Some(room) = Room::of_buffer(cluster)
+        .filter(|room| room.surplus(cluster) < -i64::from(!cluster.cron_jobs.is_empty()))
+    else {
+        return Ok(());
+    };
+    offers.iter().try_for_each(|offer| {
+        let (view, new) = offer.added_to(view);
+        match room.on(cluster, &view.nodes[new]) {
+            0 => Ok(()),
+            _ => violated(
+                Rule::PodsRun,
+                format!("headroom is missing, but {} would hold some", offer.slot.machine.id),
+            ),
+        }
+    })
 }
 
 /// One of each kind of the available machines.
@@ -242,6 +264,14 @@ fn check_needed<'a>(
     };
     if !cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open) {
         // The periodic Job needs a node.
+        return Ok(None);
+    }
+    // Whether pods could move around a buffer depends on where the operator has put it, so only empty nodes are judged.
+    if Room::of_buffer(cluster).is_some_and(|room| {
+        !pods.is_empty()
+            || room.surplus(cluster).max(0)
+                < room.on(cluster, &view.nodes[at]) + i64::from(!cluster.cron_jobs.is_empty())
+    }) {
         return Ok(None);
     }
     if pods.is_empty() {

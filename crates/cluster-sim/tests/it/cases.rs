@@ -38,6 +38,8 @@ cases! {
     anti_affinity
     anti_affinity_shrink
     arch_selector
+    atomic_request
+    attach_limit
     budget_everywhere
     budget_of_zero
     budget_single_replica
@@ -50,12 +52,14 @@ cases! {
     dead_kubelet
     do_not_disrupt
     dra_claim
+    dra_devices
     drift
     expiry
     fragmentation
     gang_grows
     gang_mixed
     gpu_inherited
+    headroom
     long_grace
     many_nodes_lost
     many_small_profiles

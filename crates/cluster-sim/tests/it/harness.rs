@@ -50,6 +50,16 @@ impl Sim {
         self.apply_in(0, workload);
     }
 
+    pub(crate) fn create(&mut self, objects: &[serde_json::Value]) {
+        self.world.apply(0, objects).unwrap();
+    }
+
+    /// Waits until expectations hold in the first cluster.
+    #[track_caller]
+    pub(crate) fn reach(&mut self, seconds: u64, expectations: &str) {
+        self.until(seconds, |world| world.figure(0).expect(expectations).is_ok());
+    }
+
     /// Applies a workload and waits until the cluster has this many running pods.
     #[track_caller]
     pub(crate) fn run(&mut self, workload: &Workload, running: usize) {

@@ -4,8 +4,10 @@
 
 mod awkward_pods;
 mod cases;
+mod devices;
 mod fleet;
 mod harness;
+mod headroom;
 mod health;
 mod hosts;
 mod interruption;
@@ -15,6 +17,7 @@ mod modes;
 mod odd_clusters;
 mod pod_demand;
 mod property;
+mod provisioning_requests;
 mod replacement;
 mod restarts;
 mod scale_down;

@@ -21,7 +21,15 @@ fn the_guarantees_hold_on_random_scenarios() {
             Err(violation) => panic!("{violation}\n{}", property::explain(seed, false).unwrap_err()),
         }
     }
-    for kind in ["joins", "reclaims", "evictions", "warnings"] {
+    for kind in [
+        "joins",
+        "reclaims",
+        "evictions",
+        "warnings",
+        "buffers_filled",
+        "requests_provisioned",
+        "claims_served",
+    ] {
         assert!(sums.contains_key(kind), "the scenarios have no {kind}");
     }
     property::check_excused_cost(&sums).unwrap();

@@ -78,7 +78,7 @@ impl Workload {
         let group = |group: wire::PendingGroup| PendingPods {
             state: pending::name(group.state()),
             remedy: (!matches!(group.state(), PendingState::NoMachine | PendingState::Unreported))
-                .then(|| pending::remedy(group.state())),
+                .then(|| pending::remedy_for(&row.kind, group.state())),
             count: group.count,
             message: group.message,
             machines: group.machine_ids,
@@ -87,7 +87,7 @@ impl Workload {
             shard,
             cluster: row.cluster_id,
             namespace: row.namespace,
-            kind: row.kind,
+            kind: row.kind.clone(),
             name: row.name,
             bound_pods: row.bound_pods,
             pending_pods: row.pending_pods,

@@ -16,6 +16,12 @@ const TOPOLOGY_LABELS: [(&str, &str); 4] = [
     (REGION, REGION),
     ("failure-domain.beta.kubernetes.io/region", REGION),
 ];
+/// Built-in volume plugins, and the CSI drivers that now attach their volumes.
+const IN_TREE: [(&str, &str); 3] = [
+    ("kubernetes.io/aws-ebs", "ebs.csi.aws.com"),
+    ("kubernetes.io/gce-pd", "pd.csi.storage.gke.io"),
+    ("kubernetes.io/azure-disk", "disk.csi.azure.com"),
+];
 /// Separates the zones in the label of a volume that is replicated across zones.
 const ZONE_SEPARATOR: &str = "__";
 /// The deprecated form of `spec.storageClassName`, which Kubernetes still prefers to the field.
@@ -40,6 +46,18 @@ pub fn volume(object: &PersistentVolume) -> Option<Observation> {
     let affinity = object.spec.as_ref().and_then(|spec| spec.node_affinity.as_ref()?.required.as_ref());
     let mut volume = Volume::default();
     volume.node_terms = affinity.map(selector_terms).or_else(|| label_term(object).map(|term| vec![term]));
+    volume.csi = object.spec.as_ref().and_then(|spec| {
+        let aws =
+            || Some((IN_TREE[0].1.to_owned(), spec.aws_elastic_block_store.as_ref()?.volume_id.clone()));
+        let gce = || Some((IN_TREE[1].1.to_owned(), spec.gce_persistent_disk.as_ref()?.pd_name.clone()));
+        let azure = || Some((IN_TREE[2].1.to_owned(), spec.azure_disk.as_ref()?.disk_uri.clone()));
+        spec.csi
+            .as_ref()
+            .map(|csi| (csi.driver.clone(), csi.volume_handle.clone()))
+            .or_else(aws)
+            .or_else(gce)
+            .or_else(azure)
+    });
     Some(Observation::Volume(object.metadata.name.clone()?, Some(volume)))
 }
 
@@ -69,6 +87,8 @@ pub fn storage_class(object: &storage::StorageClass) -> Option<Observation> {
     let mut class = StorageClass::default();
     class.waits_for_consumer = object.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer");
     class.provisions = !matches!(object.provisioner.as_str(), "" | "kubernetes.io/no-provisioner");
+    let migrated = IN_TREE.into_iter().find(|(plugin, _)| *plugin == object.provisioner);
+    migrated.map_or(&*object.provisioner, |(_, driver)| driver).clone_into(&mut class.provisioner);
     class.node_terms = topologies.map(|terms| terms.iter().map(term).collect());
     Some(Observation::StorageClass(object.metadata.name.clone()?, Some(class)))
 }

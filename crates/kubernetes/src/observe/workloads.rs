@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use bigfleet_operator::io::{NodeTerm, Toleration};
-use bigfleet_operator::placement::{Observation, Owner, Pod, PodSpec, Readiness, Scale};
+use bigfleet_operator::placement::{ClaimSource, Observation, Owner, Pod, PodSpec, Readiness, Scale};
 use bigfleet_types::{Quantity, ResourceName, Resources, Rounding, family};
 use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1;
@@ -17,6 +17,11 @@ use crate::pods::request;
 
 /// The only field that `matchFields` can name.
 const NODE_NAME: &str = "metadata.name";
+/// The annotation by which a pod names its ProvisioningRequest, and its earlier form.
+const CONSUME_REQUEST: [&str; 2] = [
+    "autoscaling.x-k8s.io/consume-provisioning-request",
+    "cluster-autoscaler.kubernetes.io/consume-provisioning-request",
+];
 /// Stands in for an unreadable request, in nano-units: 10^14 cores or bytes is more than any machine has, so the pod
 /// is never moved and its node has no room, yet sums of such requests do not overflow.
 const UNREADABLE: i128 = 10_i128.pow(23);
@@ -75,6 +80,17 @@ pub fn pod(object: &v1::Pod) -> Option<Observation> {
     pod.started = status.and_then(|status| status.start_time.as_ref()).map(unix_nanos);
     pod.gated = declared.scheduling_gates.as_ref().is_some_and(|gates| !gates.is_empty());
     pod.deletion = meta.deletion_timestamp.as_ref().map(unix_nanos);
+    let generated = |claim: &v1::PodResourceClaim| {
+        status?
+            .resource_claim_statuses
+            .as_ref()?
+            .iter()
+            .find(|one| one.name == claim.name)?
+            .resource_claim_name
+            .clone()
+    };
+    pod.generated_claims =
+        declared.resource_claims.iter().flatten().map(|claim| generated(claim).unwrap_or_default()).collect();
     pod.spec = Arc::new(spec);
     Some(Observation::Pod(pod))
 }
@@ -201,6 +217,14 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     );
     spec.spread = constraints::spread(declared, &spec.labels);
     spec.resource_claims = declared.resource_claims.as_ref().is_some_and(|claims| !claims.is_empty());
+    spec.device_claims =
+        Vec::from_iter(declared.resource_claims.iter().flatten().map(
+            |claim| match &claim.resource_claim_name {
+                Some(name) => ClaimSource::Shared(name.clone()),
+                None => ClaimSource::Template(claim.resource_claim_template_name.clone().unwrap_or_default()),
+            },
+        ));
+    spec.consumes = CONSUME_REQUEST.iter().find_map(|key| annotation(meta, key)).map(str::to_owned);
     spec
 }
 

@@ -6,11 +6,13 @@
 
 mod kinds;
 mod node_patch;
+pub(super) mod optional;
 mod pod_events;
 mod progress;
 mod restart;
 mod rights;
 mod saved_state;
+mod status;
 mod watch;
 
 use std::sync::Arc;
@@ -30,6 +32,7 @@ use self::kinds::Watched;
 use self::pod_events::PodEvents;
 use self::progress::{Progress, Stage};
 use self::saved_state::StateWriter;
+use self::status::StatusWriter;
 use super::sink::Sink;
 use super::{INPUTS, Inner, KubernetesShell, lock};
 use crate::disruption_file::DisruptionFile;
@@ -38,6 +41,7 @@ use crate::disruption_file::DisruptionFile;
 pub(super) struct Writers {
     pod_events: PodEvents,
     state: StateWriter,
+    status: StatusWriter,
 }
 
 impl PlacementShell for KubernetesShell {
@@ -58,6 +62,7 @@ impl PlacementShell for KubernetesShell {
             follow::<StorageClass>(inner, &progress, &sink),
             follow::<Namespace>(inner, &progress, &sink),
         ]);
+        watches.extend(optional::watches(inner, &progress, &sink, *lock(&self.reservations)));
         watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
         watches.push(reload_pod_demand(Arc::clone(inner)).boxed());
         let file = self.disruption_file.get().cloned();
@@ -84,10 +89,13 @@ impl PlacementShell for KubernetesShell {
             self.writers.get_or_init(|| Writers {
                 pod_events: PodEvents::start(inner),
                 state: StateWriter::start(inner),
+                status: StatusWriter::default(),
             })
         };
         match effect {
-            Effect::PodEvent(event) => writers().pod_events.enqueue(inner, &event),
+            Effect::PodEvent(event) => writers().pod_events.enqueue(inner, "Pod", &event),
+            Effect::ReservationEvent(kind, event) => writers().pod_events.enqueue(inner, kind, &event),
+            Effect::SetStatus(_, object) => writers().status.write(inner, &object).await,
             Effect::PatchNode(patch) => node_patch::apply(inner, &patch).await,
             Effect::RestartDeployment(deployment) => restart::apply(inner, &deployment).await,
             Effect::SaveState(text) => {

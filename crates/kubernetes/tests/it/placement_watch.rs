@@ -124,6 +124,7 @@ async fn every_object_and_the_saved_state_come_before_synced() {
     let mut expected: Vec<&str> = kinds.iter().map(|(_, word)| *word).collect();
     expected.extend(["node n1", "pod operator (self)", "state learned", "request r of Some(\"p\")"]);
     expected.extend(["Input(Listing)", "requests synced", "synced", "scale rs 1", "scale ss 1"]);
+    expected.extend(["AttachLimitsWatched(true)", "DevicesWatched(true)"]);
     seen.sort_unstable();
     expected.sort_unstable();
     assert_eq!(seen, expected);
@@ -290,4 +291,33 @@ async fn an_operator_with_placement_becomes_ready_and_exports_its_stats() {
     }
     stop.cancel();
     running.await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_api_or_permission_turns_off_only_its_feature_until_it_appears() {
+    let fake = Fake::default();
+    put(&fake, "namespaces/a/capacitybuffers/spare", json!({ "spec": { "replicas": 1 } }), false);
+    put(&fake, "namespaces/a/capacitybuffers/bad", json!({ "spec": { "replicas": "x" } }), false);
+    put(&fake, "namespaces/a/provisioningrequests/job", json!({}), false);
+    forbid(&fake, "list", "resourceslices", 1000);
+    fake.answer("list", "provisioningrequests", 404, status(404, "NotFound", "no such kind"), 1000);
+    fake.script("list", "capacitybuffers", Answer::Throttle(5), 2);
+    let shell = limited_shell(&fake);
+    shell.shell.serve_reservations(true, true);
+    shell.shell.prime().await;
+    let mut observations = shell.shell.observations();
+
+    let seen = until_verdict(&mut observations).await.join("\n");
+    for expected in ["DevicesWatched(false)", "AttachLimitsWatched(true)", "Reservation(\"spare\", Some"] {
+        assert!(seen.contains(expected), "{seen}");
+    }
+    assert!(seen.ends_with("synced") && seen.matches("Reservation(").count() == 1, "{seen}");
+    shell.readiness.wait_ready().await;
+    assert!(timeout(Duration::from_secs(200), observations.recv()).await.is_err());
+
+    fake.forget_answers();
+    let seen = next(&mut observations).await + &next(&mut observations).await;
+    assert!(seen.contains("DevicesWatched(true)") && seen.contains("Reservation(\"job\", Some"), "{seen}");
+    fake.remove("namespaces/a/capacitybuffers/spare", true);
+    assert_eq!(next(&mut observations).await, "Reservation(\"spare\", None)");
 }

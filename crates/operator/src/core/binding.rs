@@ -5,13 +5,19 @@ use std::sync::Arc;
 
 use super::Core;
 use crate::io::Uid;
-use crate::placement::PodSpec;
+use crate::placement::{PodSpec, Shortage};
 
 impl Core {
     /// The uid and node name of each pending pod that fits on a node now. Nothing changes until the driver observes the
     /// pods as bound. Unlike a plan, it counts on no machine that is still to come.
     pub fn choose_nodes(&mut self) -> Vec<(Uid, Arc<str>)> {
         self.placement.as_mut().map(|placement| placement.model.choose_nodes()).unwrap_or_default()
+    }
+
+    /// The CapacityBuffers and ProvisioningRequests that lacked room in the last plan.
+    #[must_use]
+    pub fn shortages(&self) -> Vec<Shortage> {
+        self.placement.as_ref().map(|placement| placement.model.shortages()).unwrap_or_default()
     }
 
     /// The pod templates of the DaemonSets that run on a node.

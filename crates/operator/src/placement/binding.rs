@@ -11,7 +11,7 @@ use super::provisioning::assign::{are_alike, by_size};
 use super::scheduling::search::Search;
 use super::scheduling::simulation::Simulation;
 use super::scheduling::topology::{is_anchor, is_follower};
-use super::{Placement, PodSpec, matching};
+use super::{Placement, PodSpec, Shortage, matching};
 use crate::io::Uid;
 
 /// Finding the emptiest node visits every node for every pod, so it is skipped above this many pairs.
@@ -57,6 +57,18 @@ impl Placement {
     pub(crate) fn daemon_sets_on(&self, node: &str) -> Vec<PodSpec> {
         let Some((_, node)) = self.cluster.node(node) else { return Vec::new() };
         self.cluster.daemon_sets.templates().filter(|set| matching::allows(set, node)).cloned().collect()
+    }
+
+    pub(crate) fn shortages(&self) -> Vec<Shortage> {
+        let lacks = self.reserver.entries.iter().filter_map(|(uid, entry)| Some((uid, entry.lack.as_ref()?)));
+        lacks
+            .map(|(uid, lack)| Shortage {
+                uid: uid.clone(),
+                pods: lack.pods as u64,
+
+                message: lack.message.clone(),
+            })
+            .collect()
     }
 
     pub(crate) fn unlisted_requests(&self) -> Vec<(Uid, Option<Arc<str>>)> {

@@ -14,7 +14,7 @@ use super::report::node_report::usage;
 use super::report::saved::Saved;
 use super::scheduling::requirements::RequirementBuilder;
 use super::scheduling::simulation::Simulation;
-use super::{Effect, Placement, PodEvent};
+use super::{Effect, Placement, PodEvent, reservation};
 
 /// Timers are checked and nodes are scanned this often, or more often when the configured timers are shorter.
 const TICK: Duration = Duration::from_secs(5);
@@ -35,6 +35,9 @@ impl Placement {
         }
         self.dirty = false;
         self.workloads.invalidate();
+        if self.reservations.changed || tick {
+            self.cluster.reserved_requests = self.reservations.resolve(now, &self.config);
+        }
         let settled = self.update_machines(now, tick);
         let mut urgent = false;
         if std::mem::take(&mut self.cluster.daemon_sets.changed) || tick || !settled.is_empty() {
@@ -104,7 +107,7 @@ impl Placement {
         let (outcomes, mut listed) = pending.plan(
             now,
             &mut simulation,
-            (builder, machines),
+            (builder, machines, &self.reservations),
             settled,
             (moving.clone(), disruption.offered()),
         );
@@ -124,11 +127,38 @@ impl Placement {
         }
         self.stats.unreported_pods = unreported;
 
+        let inputs = reservation::Inputs {
+            builder,
+            reservations: &self.reservations,
+            config,
+            machines,
+            outcomes: &outcomes,
+            assigned: &pending.assigned,
+            movable: disruption.offered()[0],
+            is_due: &|node| self.due.reason(node).is_some(),
+            settled,
+            tick,
+        };
+        for node in self.reserver.plan(&mut simulation, inputs, &mut listed, &mut self.effects) {
+            machines.touch(&node);
+            disruption.invalidate();
+        }
+
         let (changed, announced) =
             (std::mem::take(&mut machines.changed), std::mem::take(&mut machines.announced));
-        let (assigned, mass_failure) = (&pending.assigned, self.outages.mass_failure);
-        let context =
-            DisruptionContext { now, config, cluster, machines, assigned, mass_failure, due: &self.due };
+        let held = &self.reserver.held;
+        let (assigned, mass_failure) = (&held.with_bookings(&pending.assigned), self.outages.mass_failure);
+        let context = DisruptionContext {
+            now,
+            config,
+            cluster,
+            machines,
+            assigned,
+            mass_failure,
+            due: &self.due,
+            held,
+            types,
+        };
         let mut classify = |disruption: &mut DisruptionController, id: &MachineId| {
             report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))
         };

@@ -3,10 +3,11 @@
 mod admission;
 pub(super) mod assign;
 pub(super) mod attempts;
+mod claims;
 pub(super) mod explanation;
 pub(super) mod losses;
 mod notices;
 pub(super) mod pending;
-mod scale_up;
+pub(super) mod scale_up;
 mod shapes;
 pub(super) mod unreported;

@@ -1,6 +1,7 @@
 //! Where a pod can run: on which existing node, or on what kind of new machine.
 
 pub(super) mod choices;
+pub(super) mod device_needs;
 pub(super) mod requirements;
 pub(super) mod search;
 pub(super) mod simulation;

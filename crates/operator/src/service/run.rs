@@ -36,8 +36,10 @@ pub(super) async fn apply_effects<S: PlacementShell>(
     mut effects: mpsc::UnboundedReceiver<Effect>,
 ) {
     while let Some(effect) = effects.recv().await {
-        let (waits, shell) =
-            (matches!(effect, Effect::PatchNode(_) | Effect::RestartDeployment(_)), Arc::clone(&shell));
+        let (waits, shell) = (
+            matches!(effect, Effect::PatchNode(_) | Effect::RestartDeployment(_) | Effect::SetStatus(..)),
+            Arc::clone(&shell),
+        );
         let apply = async move {
             match shell.apply(effect).await {
                 Ok(()) | Err(WriteError::Gone | WriteError::Conflict) => {}

@@ -18,6 +18,7 @@ mod core_reversal;
 mod fake_shard;
 mod memory_cluster;
 mod memory_store;
+mod placement_claims;
 mod placement_kit;
 mod placement_names;
 mod placement_pod_demand;

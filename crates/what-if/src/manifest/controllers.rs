@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_input::{Node, Refused};
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodTemplate, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use serde::Deserialize;
 
@@ -95,6 +95,14 @@ impl Controller {
                 let (job, replicas, stopped) = of_job(*spec.job_template.unwrap_or_default());
                 (Object { metadata, ..job }, replicas, spec.suspend.then_some("it is suspended").or(stopped))
             }
+            "PodTemplate" => {
+                let PodTemplate { metadata, template } = node.deserialize()?;
+                (
+                    Object { metadata, spec: Spec { template, ..Spec::default() }, ..Object::default() },
+                    0,
+                    None,
+                )
+            }
             "DaemonSet" => (node.deserialize()?, 0, None),
             _ if REPLICATED.contains(&kind) => {
                 let object: Object = node.deserialize()?;
@@ -147,6 +155,7 @@ impl Controller {
     pub(super) fn within_template(&self, refused: Refused) -> Refused {
         let path: &[&str] = match &*self.kind {
             "Pod" => &[],
+            "PodTemplate" => &["template"],
             "CronJob" => &["template", "spec", "jobTemplate", "spec"],
             _ => &["template", "spec"],
         };

@@ -28,6 +28,12 @@ pub(super) fn has_own_claims(pod: &Pod, templates: &[PersistentVolumeClaim]) -> 
     !templates.is_empty() || volumes(pod).any(|volume| volume.ephemeral.is_some())
 }
 
+pub(super) fn drop_ephemeral(pod: &mut Pod) {
+    pod.spec.iter_mut().flat_map(|spec| &mut spec.volumes).for_each(|volumes| {
+        volumes.retain(|volume| volume.ephemeral.is_none());
+    });
+}
+
 fn volumes(pod: &Pod) -> impl Iterator<Item = &Volume> {
     pod.spec.iter().flat_map(|spec| &spec.volumes).flatten()
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bigfleet_operator::core::Core;
 use bigfleet_operator::io::Uid;
-use bigfleet_operator::placement::{Claim, Observation, Pod, PodEvent, PodSpec, Volume};
+use bigfleet_operator::placement::{Claim, Observation, Pod, PodEvent, PodSpec, Shortage, Volume};
 use bigfleet_types::{UnixNanos, keys};
 
 use crate::workload::{Workload, with_label};
@@ -33,6 +33,17 @@ pub(crate) struct Waiting {
 }
 
 impl Waiting {
+    pub(super) fn of_reservation(Shortage { uid, pods, message, .. }: Shortage) -> Self {
+        Self {
+            workload: usize::MAX,
+            name: uid,
+            spec: Arc::default(),
+            pods,
+            unlisted: None,
+            warning: Some(message),
+        }
+    }
+
     /// The cause and the remedy, in sentences.
     pub(crate) fn why(&self) -> String {
         match (&self.warning, &self.unlisted) {

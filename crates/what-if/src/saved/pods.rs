@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bigfleet_operator::io::{CapacityRequest, LabelSelector, NodeCondition, NodeTerm, Toleration};
 use bigfleet_operator::placement::{Labels, Owner, PodSpec, PodTerm, Spread};
-use bigfleet_types::placement::Unit;
-use bigfleet_types::{Need, Operator, Requirement, WhenUnsatisfiable, keys};
+use bigfleet_types::placement::{ATTACHABLE_VOLUMES, Unit};
+use bigfleet_types::{Need, Operator, Requirement, Resources, WhenUnsatisfiable, keys};
 
 use crate::workload::Workload;
 
@@ -15,6 +15,9 @@ pub(crate) const EXISTING_NODE: &str = "what-if.bigfleet.lucy.sh/existing";
 const NAMESPACE: &str = "(saved)";
 
 pub(crate) fn may_use_existing_nodes(spec: &mut Arc<PodSpec>) {
+    if spec.labels.contains_key(crate::workload::CLAIMS_DEVICES) {
+        return;
+    }
     let (key, operator) = (EXISTING_NODE.to_owned(), "Exists".to_owned());
     Arc::make_mut(spec).tolerations.push(Toleration { key, operator, ..Toleration::default() });
 }
@@ -25,8 +28,10 @@ pub(super) fn workload(owner: &str, need: &Need, unit: &Unit, never_preempts: bo
     let (mut spec, mut controller) = (PodSpec::default(), Owner::default());
     (controller.uid, controller.kind) = (owner.into(), "ReplicaSet".to_owned());
     (spec.owner, spec.namespace) = (Some(controller), NAMESPACE.to_owned());
-    (spec.requests, spec.priority, spec.never_preempts) =
-        (unit.resources.clone(), profile.priority(), never_preempts);
+    // Only the types that the cluster has had would offer attachable volumes.
+    let requests = unit.resources.iter().filter(|(name, _)| !name.as_str().starts_with(ATTACHABLE_VOLUMES));
+    let requests = Resources::from_amounts(requests.map(|(name, amount)| (name.clone(), amount)));
+    (spec.requests, spec.priority, spec.never_preempts) = (requests, profile.priority(), never_preempts);
     (spec.interruption, spec.reclamation) = (Some(profile.interruption()), Some(profile.reclamation()));
     let conditions = Vec::from_iter(profile.requirements().iter().filter_map(condition));
     spec.node_terms =

@@ -1,4 +1,4 @@
-//! Manifests on an empty cluster, with 42 slots of 8 CPUs and 32 GiB in three zones.
+//! Manifests on an empty cluster, with 42 slots of 8 CPUs, 32 GiB and 2 GPUs in three zones.
 
 use bigfleet_decide::State;
 use bigfleet_what_if::{Change, Prediction, predict};
@@ -9,7 +9,7 @@ fn add(manifest: String) -> Prediction {
         json!({ "machine": {
             "id": format!("m{number}"), "state": "MACHINE_STATE_SPECULATIVE", "instanceType": "large",
             "zone": (["zone-a", "zone-b", "zone-c"][number / 14]), "capacityType": "CAPACITY_TYPE_ON_DEMAND",
-            "pricePerHour": 0.4, "resources": { "resources": { "cpu": "8", "memory": "32Gi" } },
+            "pricePerHour": 0.4, "resources": { "resources": { "cpu": "8", "memory": "32Gi", "example.com/gpu": "2" } },
         } })
     };
     let demand = json!([{ "rollup": { "clusterId": "shop", "nodeReport": {} } }]);
@@ -215,4 +215,41 @@ fn a_note_names_the_workload_whose_pods_get_no_node_and_says_why() {
         notes[0].starts_with("Deployment web: 2 pods get no node.") && notes[0].contains("cpu"),
         "{notes:?}"
     );
+}
+
+#[test]
+fn buffers_requests_and_claims_ask_for_machines() {
+    let spec = |kind, spec| object(kind, "x", json!({ "spec": spec }));
+    let web = || deployment("web", 10, 8, json!({}));
+    let template = || object("PodTemplate", "t", web()["spec"].take());
+    let buffer = |more| {
+        spec(
+            "CapacityBuffer",
+            merged(json!({ "scalableRef": { "kind": "Deployment", "name": "web" } }), more),
+        )
+    };
+    let request = |count: u32| {
+        let sets = json!([{ "podTemplateRef": { "name": "t" }, "count": count }]);
+        let class = "best-effort-atomic-scale-up.autoscaling.x-k8s.io";
+        spec("ProvisioningRequest", json!({ "provisioningClassName": class, "podSets": sets }))
+    };
+    let claims = |class| {
+        let requests = json!([{ "name": "gpu", "exactly": { "deviceClassName": "x" } }]);
+        let pod = json!({ "resourceClaims": [{ "name": "gpu", "resourceClaimTemplateName": "x" }] });
+        let template =
+            spec("ResourceClaimTemplate", json!({ "spec": { "devices": { "requests": requests } } }));
+        vec![spec("DeviceClass", class), template, deployment("train", 6, 1, pod)]
+    };
+    check_all([
+        ("percentage", vec![web(), buffer(json!({ "replicas": 1, "percentage": 21 }))], "machines=13"),
+        ("replicas", vec![web(), buffer(json!({ "replicas": 4, "percentage": 21 }))], "machines=14"),
+        ("limits", vec![web(), buffer(json!({ "replicas": 4, "limits": { "cpu": 23 } }))], "machines=12"),
+        ("limits alone", vec![web(), buffer(json!({ "limits": { "cpu": "40" } }))], "machines=15"),
+        ("headroom is last", vec![web(), buffer(json!({ "replicas": 50 }))], "machines=42 unmet=0"),
+        ("whole", vec![template(), request(42)], "machines=42 unmet=0"),
+        ("not whole", vec![template(), request(43)], "machines=0 unmet=43"),
+        ("declared", claims(json!({ "extendedResourceName": "example.com/gpu" })), "machines=3 unmet=0"),
+        ("undeclared", claims(json!({})), "machines=0 unmet=6"),
+    ]);
+    assert!(add(request(1).to_string()).notes.concat().contains("its PodTemplate \"t\" does not exist"));
 }

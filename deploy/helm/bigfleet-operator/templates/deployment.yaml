@@ -32,6 +32,12 @@ spec:
             {{- if eq (toString .Values.reportNames) "false" }}
             - --report-names=false
             {{- end }}
+            {{- if .Values.capacityBuffers }}
+            - --capacity-buffers=true
+            {{- end }}
+            {{- if .Values.provisioningRequests }}
+            - --provisioning-requests=true
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - --require-tls
             {{- include "bigfleet.tlsArgs" "/etc/bigfleet/tls" | nindent 12 }}

@@ -9,7 +9,7 @@ use crate::outcome::Failure;
 const NAME_BYTES: usize = 253;
 const FORMS: &str = "write NAME, NAMESPACE/NAME, KIND/NAME or NAMESPACE/KIND/NAME";
 /// kubectl's short names.
-const SHORT_KINDS: [(&str, &str); 8] = [
+const SHORT_KINDS: [(&str, &str); 10] = [
     ("po", "pod"),
     ("no", "node"),
     ("deploy", "deployment"),
@@ -18,6 +18,8 @@ const SHORT_KINDS: [(&str, &str); 8] = [
     ("rs", "replicaset"),
     ("rc", "replicationcontroller"),
     ("cj", "cronjob"),
+    ("cb", "capacitybuffer"),
+    ("provreq", "provisioningrequest"),
 ];
 
 #[derive(Debug, PartialEq)]

@@ -110,6 +110,20 @@ fn workload_lines(workload: &Row) -> Vec<String> {
             format!("${} an hour, the bound pods' share of their machines", money(workload.dollars_per_hour)),
         ),
     ];
+    let reserved = [
+        field(
+            "Room",
+            format!(
+                "reserved for {} ({cpus} CPUs and {memory}); missing for {pending_pods}",
+                count(*bound_pods, "pod")
+            ),
+        ),
+        field(
+            "Cost",
+            format!("${} an hour, that room's share of its machines", money(workload.dollars_per_hour)),
+        ),
+    ];
+    let facts = if bigfleet_inspect::pending::is_reservation(&workload.kind) { reserved } else { facts };
     let mut lines = Vec::from_iter(facts.into_iter().flatten());
     for group in &workload.pending {
         lines.extend(pending_lines(

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_inspect::describe;
-use bigfleet_inspect::pending::REPORT_PODS;
+use bigfleet_inspect::pending::{REPORT_PODS, is_reservation};
 use jiff::Timestamp;
 
 use super::finding::{Finding, NAMED, Severity, counted, link};
@@ -65,6 +65,8 @@ fn groups<'a>(waiting: &'a [Workload], unmet: &Needs, shards: &[Shard]) -> Group
     for workload in waiting {
         for pods in &workload.pending {
             let severity = match &*pods.state {
+                // Headroom yields to pods by design.
+                "no-machine" if workload.kind == "CapacityBuffer" => Severity::Info,
                 "machine-delayed" if is_suspended(shards, &workload.shard) => Severity::Info,
                 "no-machine" | "machine-delayed" => Severity::Warning,
                 "cannot-help" if has_unmet_needs(unmet, &workload.cluster) => Severity::Warning,
@@ -92,7 +94,9 @@ fn of_workloads(groups: &Groups<'_>) -> Vec<Finding> {
                 ("kind", &*first.kind),
                 ("name", &*first.name),
             ];
-            (format!("{} {name} has {pods} in cluster {cluster}", first.kind), link("workload", &parts))
+            let state =
+                if is_reservation(&first.kind) { "lacks room".to_owned() } else { format!("has {pods}") };
+            (format!("{} {name} {state} in cluster {cluster}", first.kind), link("workload", &parts))
         } else {
             let others = counted(others.len().try_into().unwrap_or(i64::MAX), "more workload");
             let title = format!("{name} and {others} have {pods} in cluster {cluster}");

@@ -86,6 +86,9 @@ function Report({ workload, coming, nodes }: Schema<"WorkloadDetail">): VNode {
   const { cluster, namespace, boundPods, pendingPods, dollarsPerHour } = workload;
   const choices = [...coming, ...nodes].flatMap(({ choice }) => (choice?.chosen ? [choice] : []));
   const types = choices.map(({ chosen }) => `${chosen?.instanceType} ${chosen?.capacityType}`);
+  // The pods of a reservation do not exist; it holds room for them.
+  const isRoom = ["CapacityBuffer", "ProvisioningRequest"].includes(workload.kind);
+  const requester = isRoom ? "by the pods that have room" : "by all of its pods";
   const podsOn = new Map(nodes.map(({ id, pods }) => [id, pods]));
   return (
     <>
@@ -97,7 +100,7 @@ function Report({ workload, coming, nodes }: Schema<"WorkloadDetail">): VNode {
       {workload.pending.map((pods, at) => (
         <Notice key={at} tone={toneOf(pods.state)}>
           <h2>
-            {counted(pods.count, "pending pod")}: {label(pods.state)}
+            {isRoom ? "Room is missing" : counted(pods.count, "pending pod")}: {label(pods.state)}
           </h2>
           <p>{sentence(pods.message).replace(/([^.])$/, "$1.")}</p>
           {pods.remedy && (
@@ -109,13 +112,13 @@ function Report({ workload, coming, nodes }: Schema<"WorkloadDetail">): VNode {
       ))}
       <Tiles>
         <Tile
-          label="Pods on nodes"
+          label={isRoom ? "Pods with reserved room" : "Pods on nodes"}
           value={`${count(boundPods)} of ${count(boundPods + pendingPods)}`}
           tone={pendingPods > 0 ? "warn" : undefined}
-          note={`${count(pendingPods)} pending`}
+          note={`${count(pendingPods)} ${isRoom ? "without room" : "pending"}`}
         />
-        <Tile label="CPU requested" value={amount("cpu", workload.cpuCores)} note="by all of its pods" />
-        <Tile label="Memory requested" value={amount("memory", workload.memoryBytes)} note="by all of its pods" />
+        <Tile label="CPU requested" value={amount("cpu", workload.cpuCores)} note={requester} />
+        <Tile label="Memory requested" value={amount("memory", workload.memoryBytes)} note={requester} />
         <Tile
           label="Cost"
           link={href("cost", { by: "workload", cluster, namespace })}

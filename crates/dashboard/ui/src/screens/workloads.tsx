@@ -10,7 +10,16 @@ import { Notes, WorkloadTable } from "../components/workloads";
 import { counted } from "../format";
 import { useParams, withParams } from "../router";
 
-const KINDS = ["Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod"];
+const KINDS = [
+  "Deployment",
+  "StatefulSet",
+  "DaemonSet",
+  "Job",
+  "CronJob",
+  "Pod",
+  "CapacityBuffer",
+  "ProvisioningRequest",
+];
 
 export function Workloads(): VNode {
   const params = useParams("cluster", "namespace", "kind", "pending", "q", "page");

@@ -41,7 +41,7 @@ pub(super) trait Watched:
     /// Adds the object's demand to its observation, if it has any.
     fn attach_demand(&self, _: &PodDemand, _: &mut Observation) {}
 
-    fn gone(key: Self::Key) -> Observation;
+    fn gone(key: Self::Key) -> Option<Observation>;
 }
 
 macro_rules! watched {
@@ -61,8 +61,8 @@ macro_rules! watched {
                 $scale(self)
             })?
 
-            fn gone(key: Self::Key) -> Observation {
-                $gone(key)
+            fn gone(key: Self::Key) -> Option<Observation> {
+                Some($gone(key))
             }
         }
     };
@@ -85,8 +85,8 @@ impl Watched for Pod {
         demand.attach(self, observation);
     }
 
-    fn gone(key: Uid) -> Observation {
-        Observation::PodGone(key)
+    fn gone(key: Uid) -> Option<Observation> {
+        Some(Observation::PodGone(key))
     }
 }
 

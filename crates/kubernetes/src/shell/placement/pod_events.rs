@@ -1,4 +1,4 @@
-//! Placement's Events on pods. They have a queue and workers of their own, so they hold up no other write.
+//! Placement's Events on pods and reservations. They have a queue and workers of their own, so they hold up no other write.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,8 +43,8 @@ impl PodEvents {
     }
 
     /// Queues the Event without waiting; fails when the queue is full.
-    pub(super) fn enqueue(&self, inner: &Inner, event: &PodEvent) -> Result<(), WriteError> {
-        let pod = events::reference("Pod", Some(&event.namespace), &event.name, Some(&event.uid));
+    pub(super) fn enqueue(&self, inner: &Inner, kind: &str, event: &PodEvent) -> Result<(), WriteError> {
+        let pod = events::reference(kind, Some(&event.namespace), &event.name, Some(&event.uid));
         let event = inner.reporter.event(pod, event.warning, event.reason, &event.message);
         self.queue.try_send(event).map_err(|_| {
             let message =

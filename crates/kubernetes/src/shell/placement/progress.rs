@@ -31,7 +31,11 @@ pub(super) enum Stage {
 
 /// The stage of each kind. Clones share it.
 #[derive(Clone)]
-pub(super) struct Progress(watch::Sender<BTreeMap<&'static str, Stage>>);
+pub(super) struct Progress {
+    stages: watch::Sender<BTreeMap<&'static str, Stage>>,
+    /// Whether the kinds belong to a feature that may be off.
+    pub(super) is_optional: bool,
+}
 
 /// The last state that was reported to the operator.
 #[derive(PartialEq, Eq)]
@@ -45,16 +49,40 @@ impl Progress {
     /// Keeps the operator unready until [`Self::report`] runs.
     pub(super) fn new(inner: &Inner) -> Self {
         inner.synced.set_placement(Some("the watches for placement have not started".to_owned()));
-        Self(watch::Sender::default())
+        Self { stages: watch::Sender::default(), is_optional: false }
+    }
+
+    pub(super) fn optional() -> Self {
+        Self { stages: watch::Sender::default(), is_optional: true }
+    }
+
+    /// Sets the stage of an optional feature as a whole, which has no gauge.
+    pub(super) fn await_feature(&self, name: &'static str, stage: Stage) {
+        self.stages.send_modify(|stages| drop(stages.insert(name, stage)));
+    }
+
+    /// Waits until all kinds are listed or one is refused, and `is_wanted` accepts whether all are listed. Returns what is
+    /// refused.
+    pub(super) async fn missing(&self, is_wanted: impl Fn(bool) -> bool) -> Vec<String> {
+        let is_decided = |stages: &BTreeMap<_, _>| {
+            let (missing, unlisted) = summarize(stages);
+            (unlisted.is_empty() || !missing.is_empty()) && is_wanted(missing.is_empty())
+        };
+        self.stages
+            .subscribe()
+            .wait_for(is_decided)
+            .await
+            .map(|stages| summarize(&stages).0)
+            .unwrap_or_default()
     }
 
     pub(super) fn set(&self, inner: &Inner, kind: &'static str, stage: Stage) {
-        self.0.send_if_modified(|stages| {
+        self.stages.send_if_modified(|stages| {
             let changed = stages.get(kind) != Some(&stage);
-            if changed {
+            if changed && !self.is_optional {
                 inner.synced.set_gauge(kind, stage == Stage::Listed);
-                stages.insert(kind, stage);
             }
+            stages.insert(kind, stage);
             changed
         });
     }
@@ -63,12 +91,12 @@ impl Progress {
     pub(super) async fn all_granted(&self) {
         let granted = |stage: &Stage| matches!(stage, Stage::Listing | Stage::Listed);
         // `self` is a sender, so the channel cannot close.
-        let _ = self.0.subscribe().wait_for(|stages| stages.values().all(granted)).await;
+        let _ = self.stages.subscribe().wait_for(|stages| stages.values().all(granted)).await;
     }
 
     /// Reports each change between synced and forbidden to the operator, until it stops reading.
     pub(super) async fn report(self, inner: Arc<Inner>, sink: Sink) -> Result<Infallible, Closed> {
-        let (mut stages, mut required) = (self.0.subscribe(), inner.synced.subscribe());
+        let (mut stages, mut required) = (self.stages.subscribe(), inner.synced.subscribe());
         let mut reported = Reported::Nothing;
         let mut has_synced = false;
         let mut state_is_read = false;

@@ -80,7 +80,10 @@ impl<K: Watched> Known<K> {
             }
             Event::InitDone => {
                 let list = self.list;
-                self.seen_in.extract_if(|_, seen_in| *seen_in != list).map(|(key, _)| K::gone(key)).collect()
+                self.seen_in
+                    .extract_if(|_, seen_in| *seen_in != list)
+                    .filter_map(|(key, _)| K::gone(key))
+                    .collect()
             }
         }
     }
@@ -117,6 +120,6 @@ impl<K: Watched> Known<K> {
     }
 
     fn remove(&mut self, key: &K::Key) -> Option<Observation> {
-        self.seen_in.remove_entry(key).map(|(key, _)| K::gone(key))
+        self.seen_in.remove_entry(key).and_then(|(key, _)| K::gone(key))
     }
 }

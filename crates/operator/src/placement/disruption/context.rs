@@ -4,10 +4,12 @@ use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::due::Due;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
+use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::Machines;
 use crate::placement::model::outages::MassFailure;
 use crate::placement::model::requests::{Importance, Penalties};
+use crate::placement::model::reservations::Held;
 
 /// The state of the cluster after the scale-up half of a plan.
 #[derive(Debug, Clone, Copy)]
@@ -16,10 +18,12 @@ pub(crate) struct DisruptionContext<'a> {
     pub(crate) config: &'a Config,
     pub(crate) cluster: &'a Cluster,
     pub(crate) machines: &'a Machines,
-    /// The highest priority and penalties of the pending pods that are assigned to each node.
+    /// The highest priority and penalties of the pending and booked pods that are expected on each node.
     pub(crate) assigned: &'a ByNode<Importance>,
     pub(crate) mass_failure: MassFailure,
     pub(crate) due: &'a Due,
+    pub(crate) held: &'a Held,
+    pub(crate) types: &'a InstanceTypes,
 }
 
 impl DisruptionContext<'_> {

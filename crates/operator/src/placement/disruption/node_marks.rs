@@ -60,8 +60,11 @@ impl NodeMarks {
         evicting: bool,
     ) -> Vec<NodePatch> {
         let DisruptionContext { now, cluster, due, .. } = context;
+        // An evicted pod would prefer a node with nothing but headroom, and another would be bought for that.
+        let spare =
+            BTreeSet::from_iter(context.held.spare.iter().filter(|node| !offers.is_reserved(node)).cloned());
         let Offers { movable, empty, finishing, awaiting, kept_until: keep, budgets, .. } = offers;
-        let to_avoid = [&*movable, &*empty, &*finishing, &*awaiting];
+        let to_avoid = [&*movable, &*empty, &*finishing, &*awaiting, &spare];
         keep.retain(|name, until| {
             now < *until && cluster.node(name).is_some_and(|(_, node)| kept_until(node) < Some(*until))
         });

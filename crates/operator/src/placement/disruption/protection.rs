@@ -8,6 +8,7 @@ use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::matching::{selects, tolerates_cordon};
 use crate::placement::model::objects::{Budget, Readiness};
 use crate::placement::model::workloads::serves;
+use crate::placement::scheduling::device_needs::DeviceNeeds;
 
 /// Until this time, in RFC 3339, a node that has pods is not scaled down. Set after a scale-down failed.
 pub(super) const KEEP_UNTIL: &str = "bigfleet.lucy.sh/keep-until";
@@ -74,6 +75,12 @@ fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static 
         Some(false) => Some("is annotated as not safe to evict"),
         _ if pod.template.is_per_node() => None,
         _ if cluster.requests.penalties(&pod.pod).is_pinned() => Some("is pinned by its penalty"),
+        _ if spec.shares_claim() => Some("uses a device claim that other pods may share"),
+        _ if spec.resource_claims
+            && DeviceNeeds::of(cluster, spec, &[]).is_ok_and(|needs| needs.constrained) =>
+        {
+            Some("has constraints between its devices, which BigFleet does not check")
+        }
         Some(true) => None,
         None if spec.owner.is_none() => Some("has no controller that would recreate it"),
         None if pod.template.owner_is("Job") => Some("belongs to a running Job"),

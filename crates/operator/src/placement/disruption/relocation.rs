@@ -68,6 +68,7 @@ pub(super) fn runs_anywhere(pod: &PodState) -> bool {
     spec.node_selector.is_empty()
         && spec.node_terms.is_none()
         && spec.claims.is_empty()
+        && !spec.resource_claims
         && spec.host_ports.is_empty()
         && spec.affinity.is_empty()
         && spec.anti_affinity.is_empty()
@@ -96,7 +97,8 @@ pub(super) fn move_pods<'a>(
 ) -> Result<BTreeSet<Arc<str>>, Blocked> {
     let (checkpoint, newly_vacated) = (simulation.checkpoint(), simulation.vacated.insert(&node.name));
     let usable = |other: &NodeState| !context.machines.is_joining(&other.name) && accepts(other);
-    let pods = pods_to_move(context.cluster, node);
+    let mut pods = pods_to_move(context.cluster, node);
+    pods.extend(context.held.headroom(&node.name));
     let place_all = |simulation: &mut Simulation<'a>, mut chance: Option<Seeded>| {
         let mut destinations = BTreeSet::new();
         for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {

@@ -14,6 +14,7 @@ use crate::placement::model::reason::Reason;
 use crate::placement::model::requests::Penalties;
 use crate::placement::provisioning::assign::by_size;
 use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions, profile};
+use crate::placement::scheduling::device_needs::total_size;
 use crate::placement::scheduling::requirements::{
     Conditions, RequirementBuilder, condition, fixed_labels, needed_keys,
 };
@@ -79,8 +80,8 @@ impl<'a> Load<'a> {
         if nodes.len() > 1 {
             pods.sort_by_cached_key(|&(pod, _)| (is_follower(cluster, &pod.pod.spec), by_size(pod)));
         }
-        let size =
-            pods.iter().fold(Resources::EMPTY, |sum, (pod, _)| sum.add(&cluster.replacement_size(pod)));
+        pods.extend(nodes.iter().flat_map(|node| context.held.headroom(&node.name).map(|pod| (pod, *node))));
+        let size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
         let penalties =
             nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
         Self { nodes, purpose, pods, penalties, size, max_effective_cost }
@@ -116,6 +117,8 @@ impl ReplacementRequest {
             group: if number == 1 { Group::new(GROUP) } else { Group::new(&format!("{GROUP}-{number}")) },
             max_effective_cost: Some(load.max_effective_cost),
             never_preempts: false,
+            atomic: false,
+            headroom: false,
         };
         let key = Arc::new(row.unit(&load.size, 0));
         let nodes = load.nodes.iter().map(|node| node.name.clone()).collect();
@@ -136,7 +139,7 @@ fn pod_conditions<'a>(
     if search.topology.starts_group() {
         return None;
     }
-    let mut alternatives = builder.alternatives(spec, search.volumes(), &[], false).ok()?;
+    let mut alternatives = builder.alternatives(spec, &search, &[], false).ok()?;
     // Prefer an alternative that the current machine meets, because it is known to exist in the fleet.
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));

@@ -11,6 +11,8 @@ use bigfleet_types::{Resources, UnixNanos};
 use hashbrown::HashMap;
 
 use super::daemon_sets::DaemonSets;
+use super::device_objects::SliceDevice;
+use super::devices::Devices;
 use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
 use super::requests::Requests;
 use super::templates::{PODS, Template, Templates};
@@ -40,7 +42,7 @@ pub(crate) struct PodState {
     /// When this process first saw it ready to be scheduled.
     pub(crate) since: UnixNanos,
     /// Whether its requests are part of its node's `used`.
-    occupies: bool,
+    pub(crate) occupies: bool,
     /// As of [`Cluster::update_terminating`].
     pub(crate) is_stuck: bool,
 }
@@ -55,6 +57,12 @@ pub(crate) struct Bound {
 }
 
 impl PodState {
+    /// A pod that exists only in plans.
+    pub(super) fn planned(name: &str, template: Template) -> Self {
+        let pod = Pod { name: name.into(), spec: template.spec.clone(), ..Pod::default() };
+        Self { pod, template: Arc::new(template), since: UnixNanos(0), occupies: false, is_stuck: false }
+    }
+
     /// The workload's ID: the UID of the pod's controller, or its own if it has none.
     pub(crate) fn workload(&self) -> &Uid {
         self.pod.spec.owner.as_ref().map_or(&self.pod.uid, |owner| &owner.uid)
@@ -140,6 +148,11 @@ pub(crate) struct Cluster {
     terminating: BTreeSet<Uid>,
     pub(crate) requests: Requests,
     pub(crate) storage: Storage,
+    pub(crate) devices: Devices,
+    /// The pods that name a ProvisioningRequest.
+    pub(crate) consumers: BTreeSet<Uid>,
+    /// The largest requests of the pods that buffers and ProvisioningRequests describe.
+    pub(crate) reserved_requests: Resources,
     pub(crate) daemon_sets: DaemonSets,
     pub(crate) workloads: Workloads,
     /// The requests of pod templates, by the controller's uid.
@@ -198,6 +211,7 @@ impl Cluster {
         let mut state = PodState { pod, template, since, occupies: false, is_stuck: false };
         state.is_stuck = state.pod.deletion.is_some() && !state.is_leaving(now);
         let uid = state.pod.uid.clone();
+        self.consumers.extend(state.pod.spec.consumes.as_ref().map(|_| uid.clone()));
         match state.pod.node.take() {
             Some(name) => {
                 if let Some(before) = before.filter(|before| before.pod.node.is_none()) {
@@ -236,6 +250,7 @@ impl Cluster {
         let mut state = self.pods.remove(uid)?;
         self.workloads.count(&state.pod, false);
         self.pending.remove(uid);
+        self.consumers.remove(uid);
         self.terminating.remove(uid);
         self.occupy(&mut state, false);
         if let Some(name) = &state.pod.node {
@@ -396,6 +411,21 @@ impl Cluster {
     pub(crate) fn releasing(&self, node: &NodeState) -> Resources {
         let pods = self.pods_on(node).filter(|pod| !pod.occupies);
         pods.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size))
+    }
+
+    /// Whether a claim holds a device. Like other resources, it counts as free once the claim's pods are about to end.
+    pub(crate) fn holds(&self, device: &SliceDevice) -> bool {
+        // A pending pod that is not known to have this claim gets devices in each plan, and must not get them twice.
+        let knows_claim =
+            |pod: &Pod| pod.generated_claims.iter().any(|name| !name.is_empty()) || pod.spec.shares_claim();
+        let stays = |uid: &Uid| {
+            self.pods
+                .get(uid)
+                .is_some_and(|pod| pod.occupies || (pod.pod.node.is_none() && knows_claim(&pod.pod)))
+        };
+        self.devices
+            .holder(device)
+            .is_some_and(|claim| claim.consumers.is_empty() || claim.consumers.iter().any(stays))
     }
 
     pub(crate) fn has_workload(&self, node: &NodeState) -> bool {

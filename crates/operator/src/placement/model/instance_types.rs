@@ -2,6 +2,7 @@
 //! kubelet adds, or the resources that it reserves.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::TypeAllocatable;
@@ -11,9 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, INDEXED, NodeState, PodState};
 use super::confirmed::Confirmed;
+use super::device_objects::Device;
 use super::matching::{self, Taint};
 use super::objects::{Labels, PodSpec};
 use super::quantities::parse;
+use super::volumes::{self, Attachment};
 use super::zones::{self, Zones};
 use crate::io::Node;
 
@@ -69,9 +72,45 @@ pub(crate) struct Facts {
     #[serde(skip)]
     absent_since: Option<UnixNanos>,
     confirmed_unix_nanos: Confirmed,
+    #[serde(with = "shared_devices", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) devices: Vec<Arc<Device>>,
+    /// By CSI driver.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) attach_limits: BTreeMap<String, u32>,
+}
+
+mod shared_devices {
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    use super::{Arc, Device};
+
+    pub(super) fn serialize<S: Serializer>(
+        devices: &[Arc<Device>],
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(devices.iter().map(|device| &**device))
+    }
+
+    pub(super) fn deserialize<'d, D: Deserializer<'d>>(
+        deserializer: D,
+    ) -> Result<Vec<Arc<Device>>, D::Error> {
+        Ok(Vec::<Device>::deserialize(deserializer)?.into_iter().map(Arc::new).collect())
+    }
 }
 
 impl Facts {
+    /// Whether its nodes have a resource as allocatable.
+    pub(crate) fn lists(&self, resource: &str) -> bool {
+        self.allocatable.contains_key(resource)
+    }
+
+    /// Whether an empty node could attach these volumes.
+    pub(crate) fn attaches(&self, volumes: &BTreeSet<Attachment<'_>>) -> bool {
+        self.attach_limits
+            .iter()
+            .all(|(driver, limit)| volumes.iter().filter(|(own, _)| own == driver).count() <= *limit as usize)
+    }
+
     /// Whether its taints may have been those of one faulty node, so that another is worth trying.
     pub(crate) fn are_taints_in_doubt(&self, now: UnixNanos) -> bool {
         !self.taints_repeated && self.absent_since.is_some_and(|since| now.since(since) >= DOUBT_AFTER)
@@ -153,6 +192,9 @@ impl InstanceTypes {
         if let Some(known) = self.types.remove(name) {
             facts.taints_repeated = !facts.taints.is_empty() && facts.taints == known.taints;
             (facts.allocatable, facts.confirmed_unix_nanos) = (known.allocatable, known.confirmed_unix_nanos);
+            if cluster.devices.on_node(&sample.node.name).next().is_none() {
+                facts.devices = known.devices;
+            }
         }
         self.types.insert(name.clone(), facts);
         self.confirm(now, cluster, sample);
@@ -183,6 +225,15 @@ impl InstanceTypes {
             mirrors.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size)).to_strings();
         facts.taints.retain(|taint| sample.object.taints.contains(taint));
         facts.confirmed_unix_nanos.renew(now);
+        // A driver that restarts withdraws its devices and its limit for a while.
+        let devices =
+            Vec::from_iter(cluster.devices.on_node(&sample.node.name).map(|one| one.device.clone()));
+        if devices.len() >= facts.devices.len() {
+            facts.devices = devices;
+        }
+        facts
+            .attach_limits
+            .extend(cluster.storage.attach_limits.get(&*sample.node.name).cloned().unwrap_or_default());
     }
 
     /// Forgets the taints and custom labels of all types, which come from the bootstrap data. Sizes are kept as the
@@ -215,6 +266,32 @@ impl InstanceTypes {
         })
     }
 
+    /// What volumes request in a unit. Drivers without a known limit are left out.
+    pub(crate) fn attach_requests<'v>(&self, volumes: impl IntoIterator<Item = Attachment<'v>>) -> Resources {
+        let is_limited =
+            |driver: &&str| self.types.values().any(|facts| facts.attach_limits.contains_key(*driver));
+        volumes::as_resources(
+            volumes.into_iter().map(|(driver, _)| driver).filter(is_limited).map(|driver| (driver, 1)),
+        )
+    }
+
+    /// Whether a new node lacks a CSI driver or DRA devices that its type has had, or that its provider declares.
+    pub(crate) fn awaits_drivers(&self, cluster: &Cluster, sample: &Sample<'_>) -> bool {
+        let (facts, name) = (
+            sample.labels.get(keys::INSTANCE_TYPE).and_then(|name| self.types.get(name)),
+            &*sample.node.name,
+        );
+        let (devices, limits) = (&cluster.devices, cluster.storage.attach_limits.get(name));
+        let mut drivers = facts
+            .iter()
+            .filter(|_| cluster.storage.are_limits_watched)
+            .flat_map(|facts| facts.attach_limits.keys());
+        let expected = devices.count(facts.iter().flat_map(|facts| &facts.devices)).max(sample.resources);
+        let present = devices.published_resources(name).max(&sample.node.status.allocatable);
+        drivers.any(|driver| limits.is_none_or(|limits| !limits.contains_key(driver)))
+            || devices.resources().into_iter().any(|name| expected.get(name) > 0 && present.get(name) == 0)
+    }
+
     /// The types for the node report.
     pub(crate) fn report(&self, cluster: &Cluster) -> Vec<TypeAllocatable> {
         let plain = plain_node(Labels::new());
@@ -234,6 +311,10 @@ impl InstanceTypes {
                 allocatable: parse(&facts.allocatable)
                     .filter(|all| !all.is_empty())?
                     .add(&repelled)
+                    .max(&cluster.devices.count(facts.devices.iter()))
+                    .max(&volumes::as_resources(
+                        facts.attach_limits.iter().map(|(driver, limit)| (&**driver, *limit)),
+                    ))
                     .to_strings(),
                 overhead: own.add(&parse(&facts.static_pods)?).to_strings(),
                 reserved: parse(&facts.reserved)?.to_strings(),

@@ -7,8 +7,10 @@ use std::time::Duration;
 use bigfleet_types::Resources;
 use sha2::{Digest as _, Sha256};
 
+use super::device_objects::{DeviceClaim, DeviceClass, ResourceSlice};
 use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
 use super::policy::DisruptionPolicy;
+use super::reservation_objects::{PodTemplate, PriorityClass, Reservation};
 use crate::io::{CapacityRequest, Input, LabelSelector, Node, Uid};
 
 /// A change in the cluster. A `None` value means that the object is gone.
@@ -55,6 +57,26 @@ pub enum Observation {
     Scale(Uid, Scale),
     /// The disruption file has changed. `None` means that it is now invalid; the last policy then stays in force.
     DisruptionFile(Option<Arc<DisruptionPolicy>>),
+    /// A CSINode by name: how many volumes each driver with a limit can attach.
+    AttachLimits(String, Option<BTreeMap<String, u32>>),
+    /// Whether CSINodes are listed and watched. New nodes wait for their CSI drivers only while they are.
+    AttachLimitsWatched(bool),
+    /// A DeviceClass by name.
+    DeviceClass(String, Option<DeviceClass>),
+    /// A ResourceSlice by name.
+    ResourceSlice(String, Option<ResourceSlice>),
+    /// A ResourceClaim by namespace and name.
+    DeviceClaim((String, String), Option<DeviceClaim>),
+    /// A ResourceClaimTemplate by namespace and name.
+    DeviceClaimTemplate((String, String), Option<DeviceClaim>),
+    /// Whether those four kinds are listed and watched. Otherwise pods with claims get no machine and are not moved.
+    DevicesWatched(bool),
+    /// A CapacityBuffer or ProvisioningRequest by uid.
+    Reservation(Uid, Option<Box<Reservation>>),
+    /// A PodTemplate, Deployment, StatefulSet, ReplicaSet or Job by kind, namespace and name, for reservations.
+    PodTemplate((&'static str, String, String), Option<PodTemplate>),
+    /// A PriorityClass by name, for reservations.
+    PriorityClass(String, Option<PriorityClass>),
 }
 
 impl From<Input> for Observation {
@@ -76,6 +98,10 @@ pub enum Effect {
     SaveState(String),
     /// Restart a Deployment, unless its old pod would stop before the new one is Ready. It is not repeated.
     RestartDeployment(DeploymentRestart),
+    /// Store the status of the reservation with this uid, if it still has this version. Placement repeats it.
+    SetStatus(Uid, Box<Reservation>),
+    /// Record an Event on a reservation of this kind.
+    ReservationEvent(&'static str, PodEvent),
 }
 
 /// A Deployment with one replica, which is to move to another node.
@@ -162,6 +188,8 @@ pub struct Config {
     pub bootstrap_revision: String,
     /// Which nodes are replaced, and how many at once.
     pub disruption: Arc<DisruptionPolicy>,
+    /// How long a ProvisioningRequest keeps its room, and how long a part of it may be unavailable.
+    pub reservation_timeout: Duration,
 }
 
 fn short_hash(first: &str, second: &str) -> String {
@@ -197,6 +225,7 @@ impl Default for Config {
             report_names: true,
             bootstrap_revision: String::new(),
             disruption: Arc::default(),
+            reservation_timeout: Duration::from_secs(600),
         }
     }
 }

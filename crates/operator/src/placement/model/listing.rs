@@ -18,9 +18,11 @@ pub(crate) struct Row {
     pub(crate) group: Group,
     /// The `DaemonSet` requests on the row's machines.
     pub(crate) overhead: Resources,
-    /// The cost limit per hour. Set only for a replacement.
+    /// The cost limit per hour. Set only for a replacement and for headroom.
     pub(crate) max_effective_cost: Option<NanoDollars>,
     pub(crate) never_preempts: bool,
+    pub(crate) atomic: bool,
+    pub(crate) headroom: bool,
 }
 
 /// Identifies the unit that a verdict refers to.
@@ -99,9 +101,10 @@ impl Listing {
         need.overhead = row.overhead.to_strings();
         need.max_effective_cost = row.max_effective_cost.map(NanoDollars::dollars);
         need.never_preempts = row.never_preempts;
+        (need.atomic, need.headroom) = (row.atomic, row.headroom);
         let mut parts = units.chunks(MAX_UNITS).map(|units| units.iter().map(Unit::message).collect());
         need.units = parts.next().unwrap_or_default();
-        if row.profile.same().is_some() {
+        if row.profile.same().is_some() || row.atomic || row.headroom {
             // A second part could be placed in another domain, so the remaining units wait until the first
             // pods have fixed the domain.
             return Vec::new();

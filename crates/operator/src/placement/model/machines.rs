@@ -253,7 +253,13 @@ impl Machines {
             machine.health = match (before, ready, waited) {
                 (Health::Joining, Some((node, object)), None) => {
                     let starting = Starting { now, config, cluster, types, node, object };
-                    if starting.is_over(&machine.resources) { Health::Healthy } else { Health::Joining }
+                    let awaits_drivers =
+                        || machine.sample(cluster).is_some_and(|one| types.awaits_drivers(cluster, &one));
+                    if starting.is_over(&machine.resources) && !awaits_drivers() {
+                        Health::Healthy
+                    } else {
+                        Health::Joining
+                    }
                 }
                 (_, Some(_), _) => Health::Healthy,
                 (Health::Joining, None, Some(since)) => Health::NeverJoined(since),
@@ -383,6 +389,11 @@ impl Starting<'_> {
         let names = declared.iter().map(|(name, _)| name.as_str());
         let mut missing =
             names.filter(|name| is_extended(name) && self.node.status.allocatable.get(name) == 0);
-        missing.any(|name| self.cluster.pending_pods().any(|pod| pod.pod.spec.requests.get(name) > 0))
+        let by_class = self.cluster.devices.published_resources(&self.node.name);
+        let is_wanted = |name: &str| {
+            self.cluster.reserved_requests.get(name) > 0
+                || self.cluster.pending_pods().any(|pod| pod.pod.spec.requests.get(name) > 0)
+        };
+        missing.any(|name| by_class.get(name) == 0 && is_wanted(name))
     }
 }

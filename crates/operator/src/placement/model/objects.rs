@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bigfleet_types::{PenaltyBucket, Resources, UnixNanos};
 
+use super::device_objects::ClaimSource;
 use crate::io::{CapacityRequest, LabelSelector, NodeTerm, Toleration, Uid};
 
 /// Labels by key.
@@ -41,6 +42,8 @@ pub struct Pod {
     pub created: UnixNanos,
     /// `status.startTime`.
     pub started: Option<UnixNanos>,
+    /// For each of [`PodSpec::device_claims`], the name of the ResourceClaim that was made for it, or an empty text.
+    pub generated_claims: Vec<String>,
 }
 
 /// Whether a pod serves.
@@ -114,6 +117,16 @@ pub struct PodSpec {
     pub demand: Option<Arc<CapacityRequest>>,
     /// Whether it is annotated `bigfleet.lucy.sh/move-by: rollout`.
     pub moves_by_rollout: bool,
+    /// `spec.resourceClaims`.
+    pub device_claims: Vec<ClaimSource>,
+    /// The name of the ProvisioningRequest that it is annotated to consume.
+    pub consumes: Option<String>,
+}
+
+impl PodSpec {
+    pub(crate) fn shares_claim(&self) -> bool {
+        self.device_claims.iter().any(|one| matches!(one, ClaimSource::Shared(_)))
+    }
 }
 
 /// How many pods a ReplicaSet or StatefulSet should have.
@@ -236,6 +249,8 @@ pub struct Claim {
 pub struct Volume {
     /// Its required node affinity, or its zone label as a term; `None` when every node can mount it.
     pub node_terms: Option<Vec<NodeTerm>>,
+    /// Its CSI driver and volume handle.
+    pub csi: Option<(String, String)>,
 }
 
 /// A StorageClass.
@@ -248,4 +263,6 @@ pub struct StorageClass {
     pub provisions: bool,
     /// `allowedTopologies` as terms of `In` conditions; `None` without any.
     pub node_terms: Option<Vec<NodeTerm>>,
+    /// The CSI driver that creates its volumes.
+    pub provisioner: String,
 }

@@ -29,6 +29,13 @@ pub(crate) struct Verdict {
     pub(crate) note: String,
 }
 
+impl Verdict {
+    /// Whether the fleet has no machine for such a pod, free or not.
+    pub(crate) fn is_hopeless(&self) -> bool {
+        matches!(self.reason, Reason::NoMatchingMachine | Reason::TooLarge)
+    }
+}
+
 /// How many pods of a unit the fleet could serve when it last fell short.
 #[derive(Debug)]
 struct Limit {
@@ -91,6 +98,13 @@ impl Supply {
 
     pub(crate) fn verdict(&self, key: &UnitKey) -> Option<&Verdict> {
         self.verdicts.get(key)
+    }
+
+    /// Whether a unit lacks machines because the cluster or the fleet is at a limit of the fleet policy.
+    pub(crate) fn is_limited(&self, key: &UnitKey) -> bool {
+        self.verdict(key).is_some_and(|verdict| {
+            verdict.unserved > 0 && verdict.note.starts_with("the fleet policy limits this")
+        })
     }
 
     /// How many pods of a unit can be served; `None` when no shortage is known.

@@ -1,8 +1,9 @@
 //! Derives node constraints from a pod's volumes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_types::keys;
+use bigfleet_types::placement::ATTACHABLE_VOLUMES;
+use bigfleet_types::{ResourceName, Resources, keys};
 
 use super::objects::{Claim, PodSpec, StorageClass, Volume};
 use crate::io::NodeTerm;
@@ -14,9 +15,50 @@ pub(crate) struct Storage {
     pub(crate) claims: BTreeMap<(String, String), Claim>,
     pub(crate) volumes: BTreeMap<String, Volume>,
     pub(crate) classes: BTreeMap<String, StorageClass>,
+    /// By node and CSI driver: how many volumes can be attached.
+    pub(crate) attach_limits: BTreeMap<String, BTreeMap<String, u32>>,
+    pub(crate) are_limits_watched: bool,
+}
+
+/// A CSI volume: its driver, and its handle or the namespace and name of its unbound claim.
+pub(crate) type Attachment<'a> = (&'a str, [&'a str; 2]);
+
+/// Numbers of volumes by driver, as resources.
+pub(crate) fn as_resources<'d>(volumes: impl Iterator<Item = (&'d str, u32)>) -> Resources {
+    volumes.fold(Resources::EMPTY, |sum, (driver, count)| {
+        sum.add(&Resources::from_amounts([(
+            ResourceName::new(&format!("{ATTACHABLE_VOLUMES}{driver}")),
+            count.into(),
+        )]))
+    })
 }
 
 impl Storage {
+    /// The distinct CSI volumes of some pods.
+    pub(crate) fn attachments<'a>(
+        &'a self,
+        specs: impl IntoIterator<Item = &'a PodSpec>,
+    ) -> BTreeSet<Attachment<'a>> {
+        let claims =
+            specs.into_iter().flat_map(|spec| spec.claims.iter().map(|name| (&spec.namespace, name)));
+        let attachment = |(namespace, name): (&'a String, &'a String)| {
+            let claim = self.claims.get(&(namespace.clone(), name.clone()))?;
+            match &claim.volume {
+                Some(volume) => self
+                    .volumes
+                    .get(volume)?
+                    .csi
+                    .as_ref()
+                    .map(|(driver, handle)| (&**driver, ["", &**handle])),
+                None => Some((
+                    &*self.classes.get(claim.storage_class.as_ref()?)?.provisioner,
+                    [&**namespace, &**name],
+                )),
+            }
+        };
+        claims.filter_map(attachment).collect()
+    }
+
     /// One list of terms for each claim that restricts nodes. A node must meet one term of each list.
     ///
     /// # Errors

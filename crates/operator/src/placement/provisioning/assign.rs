@@ -69,7 +69,20 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// Whether two pods can share one search.
+/// Whether two pending pods can share one search. A pod whose own claim is allocated has its own nodes.
+pub(crate) fn share_search(cluster: &Cluster, one: &PodState, other: &PodState) -> bool {
+    let is_allocated = |pod: &PodState| {
+        let mut claims = pod
+            .pod
+            .generated_claims
+            .iter()
+            .filter_map(|name| cluster.devices.claim(&pod.pod.spec.namespace, name));
+        claims.any(|claim| claim.allocated.is_some())
+    };
+    are_alike(one, other) && !is_allocated(one) && !is_allocated(other)
+}
+
+/// Whether two pods are replicas in the same state.
 pub(crate) fn are_alike(one: &PodState, other: &PodState) -> bool {
     (one.template.id, one.pod.unschedulable, one.workload())
         == (other.template.id, other.pod.unschedulable, other.workload())
@@ -84,7 +97,7 @@ pub(crate) fn by_size(pod: &PodState) -> impl Ord + use<'_> {
 /// A sort key that puts the largest pods first and is equal for pods of the same size.
 pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
     let requests = &pod.pod.spec.requests;
-    Reverse((requests.len() > 2, requests.get("cpu"), requests.get("memory")))
+    Reverse((requests.len() > 2 || pod.pod.spec.resource_claims, requests.get("cpu"), requests.get("memory")))
 }
 
 /// Assigns every pending pod that fits. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
@@ -94,12 +107,16 @@ pub(crate) fn run<'a>(simulation: &mut Simulation<'a>, scope: Scope<'_>) -> Outc
     outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
     for (pod, outcome) in &mut outcomes {
         if let Some(node) = nominated(cluster, pod, scope) {
-            simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node));
+            let has_claims = pod.pod.spec.resource_claims || !pod.pod.spec.claims.is_empty();
+            match has_claims.then(|| Search::of_pod(simulation, pod)) {
+                Some(Ok(mut search)) => search.put(simulation, Site::Node(node)),
+                _ => simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node)),
+            }
             *outcome = Outcome::Assigned(node.name.clone());
         }
     }
     outcomes.retain(|(pod, _)| !pod.template.is_per_node());
-    for replicas in outcomes.chunk_by_mut(|a, b| are_alike(a.0, b.0)) {
+    for replicas in outcomes.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
         let usable = scope.usable(replicas[0].0);
         // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
         // so restart the shard's timer, whenever the cluster creates a pod.
@@ -127,7 +144,7 @@ fn assign_replicas<'a>(
     usable: impl Fn(&NodeState) -> bool,
 ) {
     let first = replicas[0].0;
-    let mut search = Search::new(simulation, &first.template, first.template.size.clone()).map_err(Arc::from);
+    let mut search = Search::of_pod(simulation, first).map_err(Arc::from);
     let mut full = false;
     for (pod, outcome) in replicas.iter_mut().filter(|(_, outcome)| *outcome == Outcome::Waiting) {
         match &mut search {

@@ -24,7 +24,7 @@ pub(crate) struct Failures {
 
 impl Failures {
     /// How many of the workload's pods may be listed.
-    pub(super) fn allowance(self, now: UnixNanos) -> u64 {
+    pub(crate) fn allowance(self, now: UnixNanos) -> u64 {
         if self.rounds < ROUNDS { u64::MAX } else { u64::from(now.0 >= self.retry_unix_nanos) }
     }
 

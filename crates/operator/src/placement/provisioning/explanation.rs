@@ -7,6 +7,7 @@ use bigfleet_types::{Operator, Profile, Requirement, UnixNanos, keys};
 use super::assign::Outcome;
 use super::unreported::{Absence, Unreported};
 use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::devices::CLASS_RESOURCE;
 use crate::placement::model::io::Config;
 use crate::placement::model::listing::{Listing, Row, UnitKey};
 use crate::placement::model::supply::{Supply, Verdict};
@@ -50,14 +51,20 @@ impl<'a> Explainer<'a> {
                 Absence::Unreported => Wait::Unreported,
             };
         }
+        Wait::of(self.listing, self.supply, outcome)
+    }
+}
+
+impl<'a> Wait<'a> {
+    pub(crate) fn of(listing: &'a Listing, supply: &'a Supply, outcome: &'a Outcome) -> Self {
         match outcome {
             Outcome::Waiting => Wait::Undecided,
             Outcome::Assigned(_) => Wait::Scheduler,
             Outcome::Blocked(why) => Wait::CannotHelp(why),
             Outcome::Listed { key, row, position, short } => {
-                let Some(verdict) = self.supply.verdict(key) else { return Wait::Undecided };
+                let Some(verdict) = supply.verdict(key) else { return Wait::Undecided };
                 if *short && verdict.unserved > 0 {
-                    return Wait::NoMachine(self.listing.row(*row), key, verdict);
+                    return Wait::NoMachine(listing.row(*row), key, verdict);
                 }
                 let machine = machine_at(&verdict.machines, *position);
                 if !verdict.note.is_empty() && (machine.is_some() || *position < verdict.served) {
@@ -67,9 +74,7 @@ impl<'a> Explainer<'a> {
             }
         }
     }
-}
 
-impl<'a> Wait<'a> {
     pub(crate) fn state(self) -> PendingState {
         match self {
             Self::Undecided => PendingState::Unspecified,
@@ -158,13 +163,24 @@ fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
     } else {
         ""
     };
-    let preempt = if row.never_preempts { "" } else { " or raise its priority" };
+    let preempt = if row.never_preempts || row.headroom { "" } else { " or raise its priority" };
     let (requests, constraints) = (&key.resources, constraints(profile));
     let matching = if constraints.is_empty() { String::new() } else { format!(" with {constraints}") };
+    let mut absent =
+        requests.iter().map(|(name, _)| name.as_str()).filter(|name| verdict.largest.get(name) == 0);
+    let unknown_class = absent.find_map(|name| name.strip_prefix(CLASS_RESOURCE));
     match verdict.reason {
         Reason::NoMatchingMachine => format!(
             "The fleet has no machine{matching}. Relax the pod's node selector, affinity or tolerations, or add such machines \
              to the provider.{relearn}"
+        ),
+        Reason::TooLarge if let Some(class) = unknown_class => format!(
+            "No machine{matching} is known to have devices of the DeviceClass {class}. Add such machines to the provider, and \
+             annotate the class with bigfleet.lucy.sh/resource: the resource under which the provider declares them."
+        ),
+        Reason::OutOfCapacity if row.atomic => format!(
+            "The fleet has too few free machines{matching} for all pods at once, so none is added. Ask for fewer pods, or \
+             add machines to the provider."
         ),
         Reason::TooLarge => format!(
             "The pod requests {requests}, and no machine{matching} holds that: after DaemonSets the largest offers {}. Lower \
@@ -190,7 +206,7 @@ fn constraints(profile: &Profile) -> String {
         match requirement.operator {
             Operator::In => Some(format!("{key} in ({values})")),
             Operator::NotIn if &**key == keys::INSTANCE_TYPE => Some(format!(
-                "a type other than {values} (excluded by the pod, or by their nodes' taints, labels or DaemonSet ports)"
+                "a type other than {values} (excluded by the pod, or by their nodes' taints, labels, devices, attach limits or DaemonSet ports)"
             )),
             Operator::NotIn => Some(format!("{key} notin ({values})")),
             Operator::Exists if &**key == keys::INSTANCE_TYPE => None,

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{MachineId, Resources, UnixNanos};
-use hashbrown::HashSet;
+use hashbrown::{HashMap, HashSet};
 
 use super::admission::Admission;
 use super::assign::{self, Offered, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
+use super::claims;
 use super::explanation::Explainer;
 use super::losses::Losses;
 use super::notices::{self, Notices};
@@ -23,6 +24,7 @@ use crate::placement::model::listing::Listing;
 use crate::placement::model::machines::{Health, Machines};
 use crate::placement::model::outages::MassFailure;
 use crate::placement::model::requests::Importance;
+use crate::placement::model::reservations::Reservations;
 use crate::placement::model::supply::Supply;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
@@ -73,7 +75,7 @@ impl Pending {
         &mut self,
         now: UnixNanos,
         simulation: &mut Simulation<'a>,
-        (builder, machines): (RequirementBuilder<'a>, &Machines),
+        (builder, machines, reservations): (RequirementBuilder<'a>, &Machines, &Reservations),
         settled: &[MachineId],
         (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
     ) -> (Outcomes<'a>, Listed) {
@@ -82,7 +84,8 @@ impl Pending {
         self.admission.update(now, cluster);
         let mut outcomes =
             assign::run(simulation, Scope { now, machines, attempts: &self.attempts, offered });
-        self.record_purchase_results(now, simulation, machines, settled, &outcomes);
+        claims::hold_back(simulation, reservations, &mut outcomes);
+        self.record_purchase_results(now, simulation, (builder, machines), settled, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);
         let is_rationed = builder.outages.mass_failure == MassFailure::Unexplained;
         let inputs = Inputs {
@@ -116,7 +119,7 @@ impl Pending {
         &mut self,
         now: UnixNanos,
         simulation: &Simulation<'_>,
-        machines: &Machines,
+        (builder, machines): (RequirementBuilder<'_>, &Machines),
         settled: &[MachineId],
         outcomes: &Outcomes<'_>,
     ) {
@@ -124,7 +127,8 @@ impl Pending {
             return;
         }
         let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting);
-        let without_room: HashSet<&Uid> = waiting.map(|(pod, _)| pod.workload()).collect();
+        let without_room: HashMap<&Uid, _> =
+            waiting.map(|(pod, _)| (pod.workload(), &*pod.pod.spec)).collect();
         let assigned: HashSet<&str> = assigned_nodes(outcomes).map(|node| &**node).collect();
         for id in settled {
             let node =
@@ -132,7 +136,14 @@ impl Pending {
             let used = node
                 .is_some_and(|node| assigned.contains(&*node.name) || simulation.cluster.has_workload(node));
             for (workload, attempt) in self.attempts.iter_mut() {
-                attempt.machine_settled(now, id, !used && without_room.contains(workload));
+                attempt.machine_settled(
+                    now,
+                    id,
+                    !used
+                        && without_room
+                            .get(workload)
+                            .is_some_and(|spec| !builder.rules_out(machines.all.get(id), spec)),
+                );
             }
         }
     }

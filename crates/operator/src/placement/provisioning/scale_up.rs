@@ -8,7 +8,7 @@ use bigfleet_types::{Resources, keys};
 use hashbrown::HashSet;
 
 use super::admission::Admission;
-use super::assign::{Outcome, Outcomes, Scope, are_alike};
+use super::assign::{Outcome, Outcomes, Scope, share_search};
 use super::losses::Losses;
 use super::shapes::Shapes;
 use crate::io::Uid;
@@ -20,15 +20,14 @@ use crate::placement::scheduling::requirements::{RequirementBuilder, needed_keys
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
 
-/// The maximum number of resource names in one unit.
-const MAX_RESOURCES: usize = 32;
-
 const NOT_HELPED: &str = "the machines that were added for it did not get it scheduled, so BigFleet now tries one \
                           machine at a time, every 5 to 60 minutes; see its FailedScheduling events, and check that new \
                           nodes join";
 const NOT_KEPT: &str = "its workload's pods did not stay on the machines that were added for them, so BigFleet now \
                         tries one machine at a time, every 5 to 60 minutes; check whether they were preempted or \
                         evicted, or their nodes failed";
+const TRIAL: &str = "no available machine type is known to have the devices that it selects, so BigFleet tries one \
+                     machine first, for another pod";
 const MASS_FAILURE: &str =
     "over 20 % of the nodes are unready, so machines are added slowly; find out why those nodes are unready";
 
@@ -62,6 +61,8 @@ struct Lister<'a, 's> {
     /// How many pods of each workload are listed.
     per_workload: BTreeMap<&'a Uid, u64>,
     budget_used: bool,
+    /// The units in which a pod tries a type with unknown devices.
+    trials: HashSet<Arc<UnitKey>>,
 }
 
 /// Turns the waiting pods into listed, assigned or blocked ones.
@@ -71,17 +72,19 @@ pub(crate) fn run<'a>(
     outcomes: &mut Outcomes<'a>,
 ) -> Listed {
     let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
-    let shapes = Shapes::of(simulation.cluster, waiting);
+    let shapes = Shapes::of(simulation.cluster, inputs.builder.types, waiting);
     let mut lister = Lister {
         inputs,
         listed: Listed::default(),
         shapes,
         per_workload: BTreeMap::new(),
         budget_used: false,
+        trials: HashSet::new(),
     };
     let penalties = |pod: &PodState| simulation.cluster.requests.penalties(&pod.pod);
-    let runs: Vec<_> =
-        outcomes.chunk_by_mut(|a, b| are_alike(a.0, b.0) && penalties(a.0) == penalties(b.0)).collect();
+    let runs: Vec<_> = outcomes
+        .chunk_by_mut(|a, b| share_search(simulation.cluster, a.0, b.0) && penalties(a.0) == penalties(b.0))
+        .collect();
     for replicas in runs {
         lister.list_replicas(simulation, replicas);
     }
@@ -104,21 +107,11 @@ impl<'a> Lister<'a, '_> {
         if needed_keys(spec).any(|key| builder.supply.values(key).is_none()) {
             return;
         }
-        let Ok(mut search) = Search::new(simulation, &first.template, first.template.size.clone()) else {
+        let Ok(mut search) = Search::of_pod(simulation, first) else {
             return;
         };
         let penalties = simulation.cluster.requests.penalties(&first.pod);
-        let mut choices = if spec.requests.len() > MAX_RESOURCES {
-            Err(format!("it requests more than {MAX_RESOURCES} kinds of resources; request fewer"))
-        } else {
-            Choices::new(
-                builder,
-                spec,
-                (&search.topology, search.volumes()),
-                penalties,
-                self.shapes.of_pod(first),
-            )
-        };
+        let mut choices = Choices::new(builder, spec, &search, penalties, self.shapes.of_pod(first));
         let (usable, exclusion) = (self.inputs.scope.usable(first), exclusion(spec));
         // The spread limits before the first retried pod for which the shard has not confirmed a machine.
         let mut confirmed_limits = None;
@@ -165,8 +158,9 @@ impl<'a> Lister<'a, '_> {
         let Scope { now, attempts, .. } = self.inputs.scope;
         let (listing, supply) = (&mut self.listed.listing, self.inputs.builder.supply);
         let options = || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
-        let servable =
-            options().position(|(_, key)| supply.limit(key).is_none_or(|limit| listing.count(key) < limit));
+        let servable = options().position(|(_, key)| {
+            !self.trials.contains(key) && supply.limit(key).is_none_or(|limit| listing.count(key) < limit)
+        });
         // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet
         // has capacity.
         let first = choices.iter().position(|choice| !choice.is_preference).unwrap_or(0);
@@ -174,6 +168,9 @@ impl<'a> Lister<'a, '_> {
             choices.iter().take(first + 1).map(|choice| choice.units.len()).sum::<usize>().saturating_sub(1);
         let (choice, key) = options().nth(servable.unwrap_or(fallback)).ok_or_else(String::new)?;
 
+        if choice.is_trial && !self.trials.insert(key.clone()) {
+            return Err(TRIAL.to_owned());
+        }
         let listed = self.per_workload.entry(pod.workload()).or_default();
         if attempts.get(pod.workload()).is_some_and(|attempt| *listed >= attempt.failures.allowance(now)) {
             return Err(NOT_HELPED.to_owned());

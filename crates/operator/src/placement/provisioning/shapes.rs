@@ -4,7 +4,9 @@ use bigfleet_types::placement::MAX_UNITS;
 use bigfleet_types::{Resources, is_extended, keys};
 use hashbrown::{HashMap, HashSet};
 
+use super::claims;
 use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::scheduling::choices::exclusion;
 use crate::placement::scheduling::topology::{is_anchor, is_follower};
 
@@ -17,11 +19,17 @@ pub(super) struct Shapes {
     exclusive: HashMap<u64, Resources>,
     /// By template: the requests of the pending pods that must share a node with each of its pods.
     followers: HashMap<u64, Resources>,
+    /// By template: what its volumes and the pods that share its claims add.
+    claimed: HashMap<u64, Resources>,
     round: bool,
 }
 
 impl Shapes {
-    pub(super) fn of<'a>(cluster: &Cluster, pods: impl Iterator<Item = &'a PodState>) -> Self {
+    pub(super) fn of<'a>(
+        cluster: &Cluster,
+        types: &InstanceTypes,
+        pods: impl Iterator<Item = &'a PodState>,
+    ) -> Self {
         let mut templates: HashMap<u64, (&PodState, usize)> = HashMap::new();
         pods.for_each(|pod| templates.entry(pod.template.id).or_insert((pod, 0)).1 += 1);
         let (mut exclusive, mut distinct) = (HashMap::new(), HashSet::new());
@@ -31,7 +39,12 @@ impl Shapes {
             *largest = Resources::max(largest, &common(&spec.requests));
         }
         exclusive.remove(&0);
-        Self { exclusive, followers: followers(cluster, &templates), round: distinct.len() > MAX_UNITS }
+        Self {
+            exclusive,
+            claimed: claims::additions(cluster, types, &templates),
+            followers: followers(cluster, &templates),
+            round: distinct.len() > MAX_UNITS,
+        }
     }
 
     /// The shapes under which a pod may be listed: the merged one, then its own.
@@ -42,6 +55,8 @@ impl Shapes {
         let merged =
             self.followers.get(&pod.template.id).map_or_else(|| merged.clone(), |more| merged.add(more));
         let merged = if self.round { merged.max(&rounded(&common(&merged))) } else { merged };
+        let merged =
+            self.claimed.get(&pod.template.id).map_or_else(|| merged.clone(), |more| merged.add(more));
         if merged == *own { vec![merged] } else { vec![merged, own.clone()] }
     }
 }

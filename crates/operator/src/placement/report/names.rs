@@ -34,7 +34,13 @@ pub(super) fn redact(reason: &str) -> String {
     let words = reason.split(' ').map(|word| {
         let is_name = match std::mem::replace(&mut previous, word) {
             "pod" => word.contains('/'),
-            "PodDisruptionBudget" | "PersistentVolumeClaim" | "PersistentVolume" => true,
+            "PodDisruptionBudget"
+            | "PersistentVolumeClaim"
+            | "PersistentVolume"
+            | "ResourceClaim"
+            | "ResourceClaimTemplate"
+            | "ProvisioningRequest"
+            | "CapacityBuffer" => true,
             _ => false,
         };
         if is_name { "(name withheld)" } else { word }

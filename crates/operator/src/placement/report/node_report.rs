@@ -10,6 +10,7 @@ use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::controller::dispositions::Classified;
 use crate::placement::disruption::method::Disposition;
 use crate::placement::model::requests::Importance;
+use crate::placement::model::reservations::Held;
 
 /// The entry of a machine: its disposition, and the highest priority and penalties of its pods.
 pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: Classified) -> NodeUsage {
@@ -29,8 +30,8 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
     let Importance { mut priority, penalties } = pods.fold(assigned, |highest, pod| {
         highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod))
     });
-    // The lowest priority lets any other cluster take the machine, which is right only if nothing keeps it here.
-    if node_use == Use::Busy && priority == i32::MIN {
+    // The lowest priority lets any other cluster take the machine, which is right only if nothing but headroom keeps it here.
+    if node_use == Use::Busy && priority == i32::MIN && !reason.ends_with(Held::SPARE) {
         priority = 0;
     }
     NodeUsage {

@@ -63,6 +63,6 @@ impl Placement {
         let Self { config, cluster, machines, pending, supply, workloads, .. } = self;
         let (unreported, listing) = (&pending.unreported, &pending.listing);
         let explainer = Explainer { now, config, cluster, unreported, listing, supply };
-        workloads.refresh(explainer, machines, &pending.outcomes)
+        workloads.refresh(explainer, machines, &pending.outcomes, (&self.reservations, &self.reserver))
     }
 }

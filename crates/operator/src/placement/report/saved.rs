@@ -82,6 +82,20 @@ impl Saved {
     /// The text would not fit into a ConfigMap.
     pub(crate) fn to_text(&self) -> Result<String, String> {
         match serde_json::to_string(self).map_err(|error| error.to_string())? {
+            // Devices are by far the largest facts, and must not cost the others their place.
+            text if text.len() > MAX_BYTES
+                && self.instance_types.types.values().any(|facts| !facts.devices.is_empty()) =>
+            {
+                let mut smaller = self.clone();
+                smaller
+                    .instance_types
+                    .types
+                    .values_mut()
+                    .max_by_key(|facts| facts.devices.len())
+                    .into_iter()
+                    .for_each(|facts| facts.devices.clear());
+                smaller.to_text()
+            }
             text if text.len() > MAX_BYTES => {
                 Err(format!("it has {} bytes; the limit is {MAX_BYTES}", text.len()))
             }

@@ -12,9 +12,13 @@ use super::budget::{self, Group, Key, Workload};
 use super::names;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::device_objects::ClaimSource;
 use crate::placement::model::machines::Machines;
+use crate::placement::model::objects::PodSpec;
+use crate::placement::model::reservations::{Asked, MAX_PODS, Reservations};
 use crate::placement::provisioning::assign::Outcome;
 use crate::placement::provisioning::explanation::{Explainer, Wait};
+use crate::placement::reservation::{Entry, Reserver};
 
 /// The time between two reports grows with the cluster, which bounds their share of CPU time and traffic.
 const GAP_PER_POD: Duration = Duration::from_millis(1);
@@ -50,12 +54,13 @@ impl Workloads {
         explainer: Explainer<'_>,
         machines: &Machines,
         outcomes: &[(Uid, Outcome)],
+        reserved: (&Reservations, &Reserver),
     ) -> (u64, &WorkloadReport) {
         let pods = u32::try_from(explainer.cluster.pods.len()).unwrap_or(u32::MAX);
         let gap = GAP_PER_POD.saturating_mul(pods).clamp(GAPS.0, GAPS.1);
         if self.is_stale && self.built.is_none_or(|at| explainer.now.since(at) >= gap) {
             (self.is_stale, self.built) = (false, Some(explainer.now));
-            let report = build(explainer, machines, outcomes);
+            let report = build(explainer, machines, outcomes, reserved);
             self.version += u64::from(report != self.report);
             self.report = report;
         }
@@ -67,6 +72,7 @@ fn build<'a>(
     explainer: Explainer<'a>,
     machines: &Machines,
     outcomes: &'a [(Uid, Outcome)],
+    (reservations, reserver): (&'a Reservations, &Reserver),
 ) -> WorkloadReport {
     let (cluster, has_names) = (explainer.cluster, explainer.config.report_names);
     let (mut nodes, rates) = nodes(cluster, machines);
@@ -80,10 +86,19 @@ fn build<'a>(
     }
     for pod in cluster.pods.values().filter(|pod| pod.pod.deletion.is_none()) {
         match &pod.pod.node {
-            Some(node) => tally.add_bound(pod, rates.get(&**node).copied().unwrap_or_default()),
+            Some(node) => tally.add_bound(cluster, pod, rates.get(&**node).copied().unwrap_or_default()),
             None if pod.pod.gated => tally.add_pending(pod, GATED),
             None if pod.template.is_per_node() => tally.add_pending(pod, PER_NODE),
             None => {}
+        }
+    }
+    for (uid, asked) in &reservations.asked {
+        let Some((object, entry)) = reservations.objects.get(uid).zip(reserver.entries.get(uid)) else {
+            continue;
+        };
+        let workload = reserved(cluster, &object.name, asked, entry, &rates);
+        if !(workload.bound.is_empty() && workload.pending.is_empty()) {
+            tally.workloads.push(((&object.namespace, &object.name, object.kind()), workload));
         }
     }
     if !has_names {
@@ -92,6 +107,35 @@ fn build<'a>(
     let report =
         WorkloadReport { nodes, unreported_pods, names_off: !has_names, ..WorkloadReport::default() };
     budget::fill(report, tally.workloads)
+}
+
+/// The virtual pods of a reservation, as a workload. Their name is one that no pod can have.
+fn reserved(
+    cluster: &Cluster,
+    name: &str,
+    asked: &Asked,
+    entry: &Entry,
+    rates: &HashMap<&str, Rate>,
+) -> Workload<'static> {
+    let (mut workload, hash) = (Workload::default(), pod_hash(&format!("{name}/")));
+    let sets = if let Asked::Pods(sets) = asked { &sets[..] } else { &[] };
+    for (set, node) in
+        sets.iter().zip(&entry.nodes).flat_map(|(set, nodes)| nodes.iter().map(move |node| (set, node)))
+    {
+        let ((number, rate), requests) =
+            (rates.get(&**node).copied().unwrap_or_default(), &set.pod.pod.spec.requests);
+        workload.cpu_millis = workload.cpu_millis.saturating_add(amount(requests, "cpu"));
+        workload.memory_bytes = workload.memory_bytes.saturating_add(amount(requests, "memory"));
+        workload.nano_dollars += (rate * pod_weight(cluster, &set.pod.pod.spec)).floor();
+        workload.bound.push((hash, number));
+    }
+    workload.pending.extend(entry.lack.iter().map(|lack| Group {
+        state: lack.state,
+        message: lack.message[..lack.message.floor_char_boundary(1024)].to_owned(),
+        machines: Vec::new(),
+        pods: vec![hash; lack.pods.clamp(1, MAX_PODS)],
+    }));
+    workload
 }
 
 /// A node's number in the report, counted from 1, and the nano-dollars an hour for each unit of [`weight`].
@@ -111,8 +155,10 @@ fn nodes<'a>(cluster: &'a Cluster, machines: &Machines) -> (Vec<NodeLoad>, HashM
             requested_memory_mib: amount(used, "memory") / MIB,
             allocatable_memory_mib: amount(allocatable, "memory") / MIB,
         });
+        let gpus =
+            cluster.devices.on_node(&node.name).filter(|one| one.device.driver.contains("gpu")).count();
         // Pods that were bound without the scheduler can request more than the node has.
-        let whole = weight(allocatable).max(weight(used));
+        let whole = (weight(allocatable) + gpus as f64 * CORES_PER_GPU).max(weight(used));
         let price = machine.price().map_or(0, NanoDollars::nano) as f64;
         let rate = if whole > 0.0 { price / whole } else { 0.0 };
         rates.insert(&*node.name, (u32::try_from(loads.len()).unwrap_or(0), rate));
@@ -133,6 +179,18 @@ fn weight(resources: &Resources) -> f64 {
         _ => 0.0,
     };
     resources.iter().map(|(name, amount)| one((name.as_str(), amount as f64))).sum()
+}
+
+/// The [`weight`] of a pod's requests and of the GPUs in its own DRA claims.
+fn pod_weight(cluster: &Cluster, spec: &PodSpec) -> f64 {
+    let claims = spec.device_claims.iter().filter_map(|source| match source {
+        ClaimSource::Template(name) => cluster.devices.templates.get(&(spec.namespace.clone(), name.clone())),
+        ClaimSource::Shared(_) => None,
+    });
+    let requests = claims.flat_map(|claim| &claim.requests).filter_map(|alternatives| alternatives.first());
+    let gpus: f64 =
+        requests.filter(|one| one.class.contains("gpu")).map(|one| f64::from(one.count.unwrap_or(1))).sum();
+    weight(&spec.requests) + gpus * CORES_PER_GPU
 }
 
 #[derive(Default)]
@@ -165,10 +223,10 @@ impl<'a> Tally<'a> {
         workload
     }
 
-    fn add_bound(&mut self, pod: &'a PodState, (node, rate): Rate) {
+    fn add_bound(&mut self, cluster: &Cluster, pod: &'a PodState, (node, rate): Rate) {
         let workload = self.add(pod);
         // Whole nano-dollars add up exactly, so the order of the pods does not change the report.
-        workload.nano_dollars += (rate * weight(&pod.pod.spec.requests)).floor();
+        workload.nano_dollars += (rate * pod_weight(cluster, &pod.pod.spec)).floor();
         workload.bound.push((pod_hash(&pod.pod.name), node));
     }
 

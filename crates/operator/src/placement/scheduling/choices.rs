@@ -7,19 +7,22 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bigfleet_proto::validate::rollup::MAX_REQUIREMENTS;
-use bigfleet_types::{Group, Operator, Profile, Requirement, Resources, keys};
+use bigfleet_types::{Group, NanoDollars, Operator, Profile, Requirement, Resources, keys};
 use hashbrown::HashMap;
 
 use super::requirements::{Conditions, RequirementBuilder, accept, condition, fixed_labels};
+use super::search::Search;
 use super::topology::Topology;
 use crate::aggregate::{self, SkipReason, gang_group, kinds_group, pods_group};
-use crate::io::{CoLocation, NodeCondition, NodeTerm};
+use crate::io::{CoLocation, NodeCondition};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::requests::Penalties;
 
 /// The maximum number of domain combinations tried for one pod and alternative.
 const MAX_COMBINATIONS: usize = 64;
+/// The maximum number of resource names in one unit.
+const MAX_RESOURCES: usize = 32;
 
 /// One domain for each chosen topology key.
 type Domains<'a> = Vec<&'a str>;
@@ -34,6 +37,8 @@ pub(crate) struct Choice {
     pub(crate) labels: Rc<Labels>,
     /// Whether it only avoids failing zones. A later choice is then the same without that.
     pub(crate) is_preference: bool,
+    /// Whether its types have not shown the devices that the pod selects. Only one pod may try them at a time.
+    pub(crate) is_trial: bool,
 }
 
 #[derive(Debug)]
@@ -72,6 +77,10 @@ pub(crate) struct Choices<'a> {
     /// The key whose domain the shard chooses for the whole group.
     same: Option<&'a str>,
     group: Group,
+    /// For a pod with device selectors, the condition for the types that are known to serve it.
+    proven_types: Option<NodeCondition>,
+    /// Set for virtual pods: the cost limit of headroom, or `None` for an atomic group.
+    reserved: Option<Option<NanoDollars>>,
     /// By alternative and chosen domains.
     cache: HashMap<(usize, Domains<'a>), Result<Rc<Choice>, String>>,
 }
@@ -84,14 +93,32 @@ impl<'a> Choices<'a> {
     pub(crate) fn new(
         builder: RequirementBuilder<'a>,
         spec: &'a PodSpec,
-        (topology, volumes): (&Topology<'a>, &[&[NodeTerm]]),
+        search: &Search<'a>,
         penalties: Penalties,
         shapes: Vec<Resources>,
     ) -> Result<Self, String> {
-        let mut alternatives = builder.alternatives(spec, volumes, &affinity_conditions(topology)?, true)?;
+        let topology = &search.topology;
+        let with_devices = |shape| search.devices.shapes(&builder.cluster.devices, builder.types, shape);
+        let shapes: Vec<Resources> = shapes.iter().flat_map(with_devices).collect();
+        if shapes.iter().any(|shape| shape.len() > MAX_RESOURCES) {
+            return Err(format!("it requests more than {MAX_RESOURCES} kinds of resources; request fewer"));
+        }
+        let mut alternatives = builder.alternatives(spec, search, &affinity_conditions(topology)?, true)?;
         let apart = exclusion_conditions(topology);
         alternatives.iter_mut().for_each(|conditions| conditions.extend(apart.iter().cloned()));
 
+        let serves = |facts: &_| search.devices.is_served_by(&builder.cluster.devices, facts);
+        let proven_types = search
+            .devices
+            .is_selective()
+            .then(|| condition(keys::INSTANCE_TYPE, "In", builder.types_where(serves)));
+        if let Some(proven) = proven_types.as_ref().filter(|proven| !proven.values.is_empty()) {
+            let both = [proven.clone(), condition(keys::INSTANCE_TYPE, "NotIn", &proven.values)];
+            alternatives = both
+                .chunks(1)
+                .flat_map(|more| alternatives.iter().map(move |known| [known, more].concat()))
+                .collect();
+        }
         let spread = topology.spread.iter().map(|spread| &*spread.constraint.topology_key);
         // Anti-affinity on a label that no machine has excludes nothing.
         let in_fleet = |key: &&str| builder.supply.values(key).is_some_and(|values| !values.is_empty());
@@ -105,7 +132,7 @@ impl<'a> Choices<'a> {
                     CoLocation { topology_key: term.topology_key.clone(), selector: term.selector.clone() };
                 gang_group(&spec.namespace, &place)
             }
-            None => kinds_group(spec.requests.iter().map(|(name, _)| name.as_str())),
+            None => kinds_group(shapes.iter().flat_map(Resources::iter).map(|(name, _)| name.as_str())),
         };
         Ok(Self {
             builder,
@@ -117,8 +144,15 @@ impl<'a> Choices<'a> {
             chosen_keys,
             same: gang.filter(|_| topology.starts_group()).map(|term| &*term.topology_key),
             group: pods_group(&group),
+            reserved: None,
+            proven_types,
             cache: HashMap::new(),
         })
+    }
+
+    /// Makes the rows headroom within an hourly cost, or without a cost one atomic group.
+    pub(crate) fn reserve(&mut self, group: Group, max_effective_cost: Option<NanoDollars>) {
+        (self.group, self.reserved) = (group, Some(max_effective_cost));
     }
 
     /// The choices for the next pod, at least one.
@@ -181,6 +215,7 @@ impl<'a> Choices<'a> {
             conditions.extend(self.builder.in_domain(key, domain));
             labels.insert((*key).to_owned(), (*domain).to_owned());
         }
+        let is_trial = self.proven_types.as_ref().is_some_and(|proven| !conditions.contains(proven));
         // Another cluster must not lose a machine while the avoided zone may work.
         let never_preempts = self.spec.never_preempts || *is_preference;
         let row = Row {
@@ -191,17 +226,19 @@ impl<'a> Choices<'a> {
                 self.penalties,
             )?,
             // A gang's rows are joined by their group. Any other row may have a twin that does preempt.
-            group: if never_preempts && self.same.is_none() {
+            group: if never_preempts && self.same.is_none() && self.reserved.is_none() {
                 Group::new(&format!("{}/never-preempts", self.group))
             } else {
                 self.group.clone()
             },
             never_preempts,
             overhead: self.builder.types.overhead(self.builder.cluster, labels.clone()),
-            max_effective_cost: None,
+            max_effective_cost: self.reserved.flatten(),
+            atomic: self.reserved == Some(None),
+            headroom: self.reserved.flatten().is_some(),
         };
         let units = self.shapes.iter().map(|shape| Arc::new(row.unit(shape, self.max_per_machine))).collect();
-        Ok(Choice { row, units, labels: Rc::new(labels), is_preference: *is_preference })
+        Ok(Choice { row, units, labels: Rc::new(labels), is_preference: *is_preference, is_trial })
     }
 }
 

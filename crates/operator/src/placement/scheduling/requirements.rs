@@ -7,9 +7,12 @@ use std::collections::BTreeSet;
 use bigfleet_proto::validate::rollup::MAX_VALUES;
 use bigfleet_types::{UnixNanos, keys};
 
+use super::device_needs::DeviceNeeds;
+use super::search::Search;
 use crate::io::{NodeCondition, NodeTerm};
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::instance_types::{Facts, InstanceTypes, KUBELET_LABELS};
+use crate::placement::model::machines::Machine;
 use crate::placement::model::matching::{self, holds};
 use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::outages::Outages;
@@ -110,7 +113,18 @@ impl<'a> RequirementBuilder<'a> {
         Ok(conditions)
     }
 
-    /// The alternatives of a pod, at least one. `volumes` are the node terms of its claims, and `near` what its pod
+    /// Whether a machine has shown that its type lacks a pod's devices. That purchase is not repeated, so it is no failure.
+    pub(crate) fn rules_out(self, machine: Option<&Machine>, spec: &PodSpec) -> bool {
+        let facts = machine
+            .filter(|_| spec.resource_claims)
+            .and_then(|machine| self.types.types.get(machine.label(keys::INSTANCE_TYPE)?));
+        facts.is_some_and(|facts| {
+            DeviceNeeds::of(self.cluster, spec, &[])
+                .is_ok_and(|needs| needs.rejects(&self.cluster.devices, facts))
+        })
+    }
+
+    /// The alternatives of a pod, at least one. `search` is that of the pod, and `near` what its pod
     /// affinity requires. With `may_probe`, types whose taints are in doubt are added as a last resort.
     ///
     /// # Errors
@@ -118,10 +132,12 @@ impl<'a> RequirementBuilder<'a> {
     pub(crate) fn alternatives(
         &self,
         spec: &PodSpec,
-        volumes: &[&[NodeTerm]],
+        search: &Search<'_>,
         near: &[NodeCondition],
         may_probe: bool,
     ) -> Result<Vec<Conditions>, String> {
+        search.devices.check_types(&self.cluster.devices, self.types)?;
+        let (volumes, attachments) = (search.volumes(), self.cluster.storage.attachments([spec]));
         let selector = spec.node_selector.iter().map(|(key, value)| condition(key, "In", [value]));
         let mut written: Vec<Conditions> = vec![selector.chain(near.iter().cloned()).collect()];
         for terms in spec.node_terms.as_deref().into_iter().chain(volumes.iter().copied()) {
@@ -132,7 +148,7 @@ impl<'a> RequirementBuilder<'a> {
             written = both.take(MAX_ALTERNATIVES).collect();
         }
         let mut problem =
-            "its node affinity or volume names specific nodes, or none; make room there or relax it"
+            "its node affinity, volume or allocated device names specific nodes, or none; make room there or relax it"
                 .to_owned();
         let mut alternatives = Vec::new();
         for trusts_all in [true, false] {
@@ -140,6 +156,8 @@ impl<'a> RequirementBuilder<'a> {
                 let trusted = trusts_all || !facts.are_taints_in_doubt(self.now);
                 (trusted && !matching::tolerates(spec, &facts.taints))
                     || facts.has_port_conflict(self.cluster, spec)
+                    || !facts.attaches(&attachments)
+                    || search.devices.rejects(&self.cluster.devices, facts)
             };
             for translated in written.iter().flat_map(|conditions| self.translations(conditions, &rejects)) {
                 match translated {
@@ -239,7 +257,7 @@ impl<'a> RequirementBuilder<'a> {
         }))
     }
 
-    fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&String> {
+    pub(super) fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&String> {
         self.types.types.iter().filter(|(_, facts)| test(facts)).map(|(name, _)| name).collect()
     }
 

@@ -1,18 +1,20 @@
 //! Finds nodes for pods within a scheduling simulation.
 
-use std::collections::btree_set;
+use std::collections::{BTreeSet, btree_set};
 use std::sync::Arc;
 
 use bigfleet_types::Resources;
 use bigfleet_types::chance::{Rng, Seeded};
 use hashbrown::HashSet;
 
-use super::simulation::{Simulation, Site};
+use super::device_needs::DeviceNeeds;
+use super::simulation::{Simulation, Site, Use};
 use super::topology::Topology;
 use crate::io::{Node, NodeTerm};
-use crate::placement::model::cluster::{INDEXED, NodeState};
+use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
 use crate::placement::model::matching;
 use crate::placement::model::templates::Template;
+use crate::placement::model::volumes::Attachment;
 
 /// Finds nodes for consecutive pods of one template. No other pod may be placed while it is in use.
 #[derive(Debug)]
@@ -21,6 +23,8 @@ pub(crate) struct Search<'a> {
     size: Resources,
     volumes: Vec<&'a [NodeTerm]>,
     pub(crate) topology: Topology<'a>,
+    pub(crate) devices: DeviceNeeds<'a>,
+    attachments: BTreeSet<Attachment<'a>>,
     /// The nodes with enough of each indexed resource. A node that fits is in both, so the shorter range ends the search.
     ranges: [btree_set::Range<'a, (i64, Arc<str>)>; 2],
     seen: HashSet<&'a str>,
@@ -38,17 +42,29 @@ impl<'a> Search<'a> {
         template: &'a Template,
         size: Resources,
     ) -> Result<Self, String> {
+        Self::with_claims(simulation, template, size, &[])
+    }
+
+    /// Like [`Self::new`], for a pending pod, which may already have its claims.
+    pub(crate) fn of_pod(simulation: &Simulation<'a>, pod: &'a PodState) -> Result<Self, String> {
+        Self::with_claims(simulation, &pod.template, pod.template.size.clone(), &pod.pod.generated_claims)
+    }
+
+    fn with_claims(
+        simulation: &Simulation<'a>,
+        template: &'a Template,
+        size: Resources,
+        generated: &[String],
+    ) -> Result<Self, String> {
         let cluster = simulation.cluster;
-        if template.spec.resource_claims {
-            return Err(
-                "it has a DRA resource claim, and BigFleet cannot tell which machines have that device; \
-                        request an extended resource instead, or add the node yourself"
-                    .to_owned(),
-            );
-        }
+        let devices = DeviceNeeds::of(cluster, &template.spec, generated)?;
+        let mut volumes = cluster.storage.node_terms(&template.spec)?;
+        volumes.extend(&devices.node_terms);
         Ok(Self {
             template,
-            volumes: cluster.storage.node_terms(&template.spec)?,
+            volumes,
+            devices,
+            attachments: cluster.storage.attachments([&*template.spec]),
             topology: Topology::new(simulation, &template.spec),
             ranges: [0, 1].map(|at| cluster.room[at].range((size.get(INDEXED[at]), Arc::from(""))..)),
             size,
@@ -57,7 +73,7 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// The node terms of the pod's volumes.
+    /// The node terms of the pod's volumes and allocated claims.
     pub(crate) fn volumes(&self) -> &[&'a [NodeTerm]] {
         &self.volumes
     }
@@ -76,7 +92,7 @@ impl<'a> Search<'a> {
             }
             let node = self.open[at];
             let object = node.object.as_deref()?;
-            if !simulation.has_room(node, &self.size) || self.topology.excludes(object) {
+            if !self.has_room(simulation, node) || self.topology.excludes(object) {
                 self.open.remove(at);
             } else if self.topology.allows(object) {
                 self.put(simulation, Site::Node(node));
@@ -98,7 +114,7 @@ impl<'a> Search<'a> {
         while self.scan_next_nodes(simulation, usable).is_some() {}
         let is_allowed = |object: &Node| !self.topology.excludes(object) && self.topology.allows(object);
         let fits = |node: &&NodeState| {
-            simulation.has_room(node, &self.size) && node.object.as_deref().is_some_and(is_allowed)
+            self.has_room(simulation, node) && node.object.as_deref().is_some_and(is_allowed)
         };
         let nodes = self.open.iter().copied().filter(fits);
         let node = match chance {
@@ -112,7 +128,79 @@ impl<'a> Search<'a> {
     /// Puts one pod at a site, whether or not it fits.
     pub(crate) fn put(&mut self, simulation: &mut Simulation<'a>, site: Site<'a>) {
         self.topology.add(&site);
+        if let Site::Node(node) = site {
+            simulation.take(node, self.uses(simulation, node).unwrap_or_default());
+        }
         simulation.put(&self.template.spec, &self.size, site);
+    }
+
+    /// Places one pod on a given node. Returns whether it fits there.
+    pub(crate) fn place_on(&mut self, simulation: &mut Simulation<'a>, node: &'a NodeState) -> bool {
+        let is_allowed = |object: &Node| {
+            self.may_use(simulation, object)
+                && !self.topology.excludes(object)
+                && self.topology.allows(object)
+        };
+        let fits = node.schedulable_since.is_some()
+            && self.has_room(simulation, node)
+            && node.object.as_deref().is_some_and(is_allowed);
+        if fits {
+            self.put(simulation, Site::Node(node));
+        }
+        fits
+    }
+
+    fn may_use(&self, simulation: &Simulation<'a>, node: &Node) -> bool {
+        !simulation.vacated.contains(&*node.name)
+            && matching::allows(&self.template.spec, node)
+            && self.volumes.iter().all(|terms| matching::meets_any(terms, node))
+    }
+
+    fn has_room(&self, simulation: &Simulation<'a>, node: &'a NodeState) -> bool {
+        simulation.has_room(node, self.devices.size_on(node, &self.size).as_ref().unwrap_or(&self.size))
+            && self.uses(simulation, node).is_some()
+    }
+
+    /// The devices, claims and volumes that one more pod would take on a node; `None` if the node lacks one.
+    fn uses(&self, simulation: &Simulation<'a>, node: &'a NodeState) -> Option<Vec<Use<'a>>> {
+        if self.devices.is_empty() && self.attachments.is_empty() {
+            return Some(Vec::new());
+        }
+        let (cluster, namespace) = (simulation.cluster, &*self.template.spec.namespace);
+        let has_claim = |name: &str| simulation.uses(node).any(|one| one == Use::Claim(namespace, name));
+        let is_taken = |id: &str| simulation.uses(node).any(|one| one == Use::Device(id));
+        if self.devices.shared.iter().any(|name| !has_claim(name) && simulation.has_claim(namespace, name))
+            || !self.attaches(simulation, node)
+        {
+            return None;
+        }
+        let devices = self
+            .devices
+            .allocate(cluster, node, is_taken, has_claim)?
+            .into_iter()
+            .map(|one| Use::Device(&one.id));
+        let claims = self.devices.shared.iter().map(|name| Use::Claim(namespace, name));
+        Some(devices.chain(claims).chain(self.attachments.iter().copied().map(Use::Volume)).collect())
+    }
+
+    /// Whether the pod's volumes stay within a node's limits. A volume that is already there counts once.
+    fn attaches(&self, simulation: &Simulation<'a>, node: &'a NodeState) -> bool {
+        let (cluster, storage) = (simulation.cluster, &simulation.cluster.storage);
+        let Some(limits) = storage.attach_limits.get(&*node.name).filter(|_| !self.attachments.is_empty())
+        else {
+            return true;
+        };
+        let mut present =
+            storage.attachments(cluster.pods_on(node).filter(|pod| pod.occupies).map(|pod| &*pod.pod.spec));
+        present.extend(
+            simulation
+                .uses(node)
+                .filter_map(|one| if let Use::Volume(volume) = one { Some(volume) } else { None }),
+        );
+        self.attachments.difference(&present).all(|(driver, _)| {
+            let count = present.union(&self.attachments).filter(|(other, _)| other == driver).count();
+            limits.get(*driver).is_none_or(|limit| count <= *limit as usize)
+        })
     }
 
     /// Visits the next node of each range. Returns `None` when there are no more candidates.
@@ -124,12 +212,10 @@ impl<'a> Search<'a> {
         let [by_cpu, by_memory] = &mut self.ranges;
         for (_, name) in [by_cpu.next()?, by_memory.next()?] {
             let Some((node, object)) = simulation.cluster.node(name) else { continue };
-            if node.free.covers(&self.size)
+            if node.free.covers(self.devices.size_on(node, &self.size).as_ref().unwrap_or(&self.size))
                 && self.seen.insert(name)
-                && !simulation.vacated.contains(&**name)
                 && usable(node)
-                && matching::allows(&self.template.spec, object)
-                && self.volumes.iter().all(|terms| matching::meets_any(terms, object))
+                && self.may_use(simulation, object)
             {
                 self.open.push(node);
             }

@@ -12,6 +12,7 @@ use crate::placement::model::cluster::{Cluster, INDEXED, NodeState};
 use crate::placement::model::matching;
 use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::templates::{Entry, is_exclusive};
+use crate::placement::model::volumes::Attachment;
 
 /// Where a pod is, or is expected to be.
 #[derive(Debug, Clone)]
@@ -43,6 +44,16 @@ pub(crate) struct Occupant<'a> {
     pub(crate) moved: bool,
 }
 
+/// What a placed pod takes on its node apart from resources.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Use<'a> {
+    /// By its id.
+    Device(&'a str),
+    Volume(Attachment<'a>),
+    /// A shared ResourceClaim by namespace and name, which is thereby allocated on the node.
+    Claim(&'a str, &'a str),
+}
+
 /// The cluster plus the pods that were placed so far.
 #[derive(Debug)]
 pub(crate) struct Simulation<'a> {
@@ -54,6 +65,8 @@ pub(crate) struct Simulation<'a> {
     /// The positions in `placed` by label, so that each of many pending workloads does not read all placed pods.
     labelled: HashMap<(&'a str, &'a str), Vec<usize>>,
     taken: HashMap<&'a str, Resources>,
+    /// By node, each with the position of its pod in `placed`.
+    uses: HashMap<&'a str, Vec<(usize, Use<'a>)>>,
     /// Nodes whose pods count as evicted, and that accept no pods.
     pub(crate) vacated: BTreeSet<&'a str>,
     /// Nodes whose capacity the shard still counts.
@@ -62,8 +75,8 @@ pub(crate) struct Simulation<'a> {
 
 impl<'a> Simulation<'a> {
     pub(crate) fn new(cluster: &'a Cluster) -> Self {
-        let (placed, exclusive, labelled, taken, vacated, joining) = Default::default();
-        Self { cluster, placed, exclusive, labelled, taken, vacated, joining }
+        let (placed, exclusive, labelled, taken, uses, vacated, joining) = Default::default();
+        Self { cluster, placed, exclusive, labelled, taken, uses, vacated, joining }
     }
 
     /// Puts a pod at a site, whether or not it fits.
@@ -79,6 +92,22 @@ impl<'a> Simulation<'a> {
             self.labelled.entry((key, value)).or_default().push(self.placed.len());
         }
         self.placed.push((Occupant { spec, site, live: 1, vacated: false, moved: false }, size.clone()));
+    }
+
+    /// Records what the next pod that is put on a node takes there.
+    pub(crate) fn take(&mut self, node: &'a NodeState, uses: Vec<Use<'a>>) {
+        for one in uses {
+            self.uses.entry(&node.name).or_default().push((self.placed.len(), one));
+        }
+    }
+
+    pub(crate) fn uses(&self, node: &NodeState) -> impl Iterator<Item = Use<'a>> {
+        self.uses.get(&*node.name).into_iter().flatten().map(|(_, one)| *one)
+    }
+
+    /// Whether a placed pod has allocated a shared claim.
+    pub(crate) fn has_claim(&self, namespace: &str, name: &str) -> bool {
+        self.uses.values().flatten().any(|(_, one)| *one == Use::Claim(namespace, name))
     }
 
     /// Returns a position to pass to [`Self::roll_back`].
@@ -102,6 +131,10 @@ impl<'a> Simulation<'a> {
                 && let Some(taken) = self.taken.get_mut(&*node.name)
             {
                 *taken = taken.saturating_sub(&size);
+                self.uses
+                    .get_mut(&*node.name)
+                    .into_iter()
+                    .for_each(|uses| uses.retain(|(at, _)| *at < checkpoint));
             }
         }
     }

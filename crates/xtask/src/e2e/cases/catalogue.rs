@@ -13,6 +13,9 @@ pub(super) struct Class {
     pub(super) taints: Vec<Value>,
     /// The declared resources minus the kubelet's reservations.
     pub(super) allocatable: Value,
+    /// The `spec` of its CSINode and of its ResourceSlice, without the names of the node.
+    pub(super) csi_node: Option<Value>,
+    pub(super) slice: Option<Value>,
 }
 
 impl Class {
@@ -29,6 +32,7 @@ impl Class {
                 "kubelet_reserved" => {
                     reserved.clone_from(value.as_object().context("kubelet_reserved must be an object")?);
                 }
+                "attach_limit" | "gpu_model" => {}
                 _ => declared[key] = value.clone(),
             }
         }
@@ -45,7 +49,16 @@ impl Class {
         if allocatable["pods"].is_null() {
             allocatable["pods"] = "110".into();
         }
-        Ok(Self { declared, taints, allocatable })
+        let csi_node = given.get("attach_limit").map(|limit| json!({"drivers": [{"name": "disk.example", "nodeID": "host", "allocatable": {"count": limit}}]}));
+        let mut slice = None;
+        if let Some(model) = given.get("gpu_model") {
+            let gpus = allocatable.as_object_mut().and_then(|all| all.remove("example.com/gpu"));
+            let count = nano(&gpus.context("gpu_model needs the resource example.com/gpu")?)? / 1_000_000_000;
+            let device =
+                |at| json!({"name": format!("gpu-{at}"), "attributes": {"model": {"string": model}}});
+            slice = Some(json!({"driver": "gpu.example", "devices": Vec::from_iter((0..count).map(device))}));
+        }
+        Ok(Self { declared, taints, allocatable, csi_node, slice })
     }
 
     /// The hourly price in dollars.

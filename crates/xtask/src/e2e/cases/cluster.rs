@@ -31,6 +31,7 @@ pub(super) struct Cluster {
     pub(super) nodes: Vec<Value>,
     upcoming: Vec<Value>,
     tracker: Option<Tracker>,
+    has_reservations: bool,
     folder: PathBuf,
     reaper: Reaper,
     plane: Plane,
@@ -65,6 +66,7 @@ impl Cluster {
             nodes: Vec::new(),
             upcoming: Vec::new(),
             tracker: None,
+            has_reservations: false,
             folder,
             reaper: setup.reaper.clone(),
             plane,
@@ -73,6 +75,25 @@ impl Cluster {
 
     pub(super) fn kubectl(&self) -> &Kubectl {
         self.plane.admin()
+    }
+
+    /// Installs the kinds and the permissions for `--capacity-buffers` and `--provisioning-requests`.
+    pub(super) fn install_reservations(&mut self) -> Result<()> {
+        for manifest in ["e2e/reservation-crds.yaml", "deploy/rbac/operator-reservations.yaml"] {
+            self.kubectl().apply(&std::fs::read_to_string(workspace::root().join(manifest))?)?;
+        }
+        self.has_reservations = true;
+        self.kubectl().run(&["wait", "--for=condition=Established", "crd", "--all"]).map(drop)
+    }
+
+    /// How many ProvisioningRequests have a true condition of this type.
+    pub(super) fn requests_with(&self, kind: &str) -> Result<usize> {
+        if !self.has_reservations {
+            return Ok(0);
+        }
+        let requests = self.api.list("/apis/autoscaling.x-k8s.io/v1/provisioningrequests")?;
+        let conditions = requests.iter().filter_map(|one| one["status"]["conditions"].as_array()).flatten();
+        Ok(conditions.filter(|one| one["type"] == kind && one["status"] == "True").count())
     }
 
     /// Lists pods, Nodes and UpcomingNodes again. Fails when a part of the control plane has ended.

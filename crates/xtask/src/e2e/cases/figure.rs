@@ -27,17 +27,22 @@ pub(super) struct Figure {
     pub(super) cordoned: usize,
     /// The hourly price of the machines.
     pub(super) cents: usize,
+    /// How often the shard has had a host created, in the whole fleet.
+    pub(super) creates: usize,
+    /// ProvisioningRequests with these conditions.
+    pub(super) provisioned: usize,
+    pub(super) failed: usize,
     /// The lowest number of Ready pods of the tracked app, if there is one.
     pub(super) fewest_ready: Option<usize>,
 }
 
 /// The numbers that only grow.
-const COUNTERS: [&str; 4] = ["joins", "evictions", "killed", "grace_cut"];
+const COUNTERS: [&str; 5] = ["creates", "joins", "evictions", "killed", "grace_cut"];
 /// The number that only falls.
 const FEWEST_READY: &str = "fewest_ready";
 
 impl Figure {
-    fn values(&self) -> [(&'static str, Option<usize>); 11] {
+    fn values(&self) -> [(&'static str, Option<usize>); 14] {
         [
             ("running", Some(self.running)),
             ("pending", Some(self.pending)),
@@ -49,6 +54,9 @@ impl Figure {
             ("grace_cut", Some(self.grace_cut)),
             ("cordoned", Some(self.cordoned)),
             ("cents", Some(self.cents)),
+            ("creates", Some(self.creates)),
+            ("provisioned", Some(self.provisioned)),
+            ("failed", Some(self.failed)),
             (FEWEST_READY, self.fewest_ready),
         ]
     }

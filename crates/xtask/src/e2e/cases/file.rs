@@ -24,6 +24,8 @@ pub(super) struct Case {
     pub(super) disruption: Option<String>,
     /// Whether a pod asks to be moved by a rollout, for which the operator needs more rights.
     pub(super) has_rollouts: bool,
+    /// Whether it has a CapacityBuffer or a ProvisioningRequest.
+    pub(super) has_reservations: bool,
     pub(super) steps: Vec<Step>,
     pub(super) expect: Vec<Expectation>,
     /// Whether it has an `until` step or a `kubelet.example/` annotation. Its outcome then depends on how its times
@@ -92,6 +94,7 @@ impl Case {
         }
         case.real_time = case.steps.iter().any(|step| matches!(step, Step::Until(..)))
             || text.lines().any(|line| !line.starts_with('#') && line.contains(KUBELET));
+        case.has_reservations = text.contains("autoscaling.x-k8s.io");
         case.has_rollouts = text.contains("bigfleet.lucy.sh/move-by");
         Ok(case)
     }

@@ -50,8 +50,7 @@ const BOOT_STAGE: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 struct Host {
     zone: String,
-    /// Dollars an hour.
-    price: f64,
+    class: Class,
     state: State,
 }
 
@@ -61,6 +60,8 @@ enum State {
     Booting(Instant, Value),
     /// Becomes Ready at the given time.
     Registered(Instant),
+    /// Its DRA driver publishes its devices at the given time.
+    Ready(Instant),
     Up,
     /// Its zone has failed. It stays bound to the cluster until it is drained.
     Dead,
@@ -98,6 +99,15 @@ impl Hosts {
         }
     }
 
+    /// How many purchases the shard's audit log has.
+    pub(super) fn creates(&self) -> usize {
+        let log = std::fs::read_to_string(self.folder.join("audit.jsonl")).unwrap_or_default();
+        log.lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok())
+            .filter(|record| record["kind"] == "Provision")
+            .count()
+    }
+
     /// How many hosts are powered on.
     pub(super) fn count(&self) -> usize {
         self.hosts.len()
@@ -105,7 +115,7 @@ impl Hosts {
 
     /// The hourly price of the hosts that are powered on.
     pub(super) fn cents(&self) -> Result<usize> {
-        let dollars = self.hosts.values().fold(0.0, |sum, host| sum + host.price);
+        let dollars = self.hosts.values().fold(0.0, |sum, host| sum + host.class.price());
         format!("{:.0}", 100.0 * dollars).parse().context("the fleet's price is out of range")
     }
 
@@ -139,11 +149,22 @@ impl Hosts {
             let node = format!("node-{machine}");
             let state = match host.state {
                 State::Booting(at, object) if at <= now => {
+                    if let Some(spec) = &host.class.csi_node {
+                        publish(cluster, ("storage.k8s.io/v1", "CSINode"), &node, spec)?;
+                    }
                     register(cluster, &node, &object)?;
                     State::Registered(now + BOOT_STAGE / self.speed)
                 }
                 State::Registered(at) if at <= now => {
                     annotate(cluster, &node, &json!({OFF: null}))?;
+                    State::Ready(now + BOOT_STAGE)
+                }
+                State::Ready(at) if at <= now => {
+                    if let Some(mut spec) = host.class.slice.clone() {
+                        spec["nodeName"] = node.as_str().into();
+                        spec["pool"] = json!({"name": node, "generation": 1, "resourceSliceCount": 1});
+                        publish(cluster, ("resource.k8s.io/v1", "ResourceSlice"), &node, &spec)?;
+                    }
                     State::Up
                 }
                 State::Draining(deadline) => {
@@ -185,7 +206,7 @@ impl Hosts {
                 State::Draining(now + Duration::from_secs(call["grace"].as_u64().unwrap_or(0)))
             };
             let zone = call["zone"].as_str().unwrap_or_default().to_owned();
-            self.hosts.insert(machine.to_owned(), Host { zone, price: class.price(), state });
+            self.hosts.insert(machine.to_owned(), Host { zone, class: class.clone(), state });
             self.handled += 1;
         }
         Ok(())
@@ -250,6 +271,12 @@ fn register(cluster: &Cluster, node: &str, object: &Value) -> Result<()> {
         cluster.api.send("POST", "/api/v1/nodes", object)?;
     }
     Ok(())
+}
+
+/// Creates the object of a node's driver.
+fn publish(cluster: &Cluster, (version, kind): (&str, &str), node: &str, spec: &Value) -> Result<()> {
+    let object = json!({"apiVersion": version, "kind": kind, "metadata": {"name": node}, "spec": spec});
+    cluster.kubectl().call(&["apply", "--validate=false", "-f", "-"], &object.to_string()).map(drop)
 }
 
 fn annotate(cluster: &Cluster, node: &str, annotations: &Value) -> Result<()> {

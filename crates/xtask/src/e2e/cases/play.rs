@@ -21,6 +21,9 @@ pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
             std::fs::write(setup.folder.join("disruption.yaml"), text)?;
             bed.operator_args.push("--disruption-file=disruption.yaml");
         }
+        if case.has_reservations {
+            bed.clusters[0].install_reservations()?;
+        }
         if case.has_rollouts {
             let rights = workspace::root().join("deploy/rbac/restart-deployments.yaml");
             bed.clusters[0].kubectl().run(&["apply", "-f", &rights.to_string_lossy()])?;

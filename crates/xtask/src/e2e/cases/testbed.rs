@@ -308,6 +308,9 @@ impl Testbed {
             grace_cut: hosts.terminating.grace_cut(),
             cordoned: cluster.nodes.iter().filter(cordoned).count(),
             cents: hosts.cents()?,
+            creates: hosts.creates(),
+            provisioned: cluster.requests_with("Provisioned")?,
+            failed: cluster.requests_with("Failed")?,
             fewest_ready: cluster.fewest_ready(),
         })
     }

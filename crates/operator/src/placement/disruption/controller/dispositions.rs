@@ -17,6 +17,7 @@ use crate::placement::disruption::protection;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::machines::{Health, Machine};
 use crate::placement::model::reason::Reason;
+use crate::placement::model::reservations::Held;
 
 /// A machine's disposition, and what else the shard is told about it.
 #[derive(Debug)]
@@ -96,10 +97,14 @@ impl DisruptionController {
         if let Some(reason) = protected.or_else(|| protection::of_pods(context.now, context.cluster, node)) {
             return Some(Disposition::Keep(reason));
         }
-        let expected = if context.assigned.contains_key(&node.name) {
+        let expected = if let Some((reason, _)) = context.held.booked.get(&node.name) {
+            Some(&**reason)
+        } else if context.assigned.contains_key(&node.name) {
             Some("a pending pod is expected on it")
         } else {
-            (self.offers.is_reserved(&node.name) || self.offers.is_target(&node.name)).then_some(RESERVED)
+            (self.offers.is_reserved(&node.name) || self.offers.is_target(&node.name))
+                .then_some(RESERVED)
+                .or(context.held.spare.contains(&node.name).then_some(Held::SPARE))
         };
         let is_requested = node.object.as_deref().is_some_and(protection::is_requested);
         let is_cordoned = node.schedulable_since.is_none() && !is_requested;

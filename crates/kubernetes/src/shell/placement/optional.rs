@@ -1,0 +1,200 @@
+//! The watches of the features that placement can do without. A missing API or permission turns off only its feature.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_operator::placement::Observation;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use kube::api::ObjectMeta;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::follow;
+use super::kinds::Watched;
+use super::progress::{Progress, Stage};
+use crate::observe;
+use crate::shell::Inner;
+use crate::shell::sink::{Closed, Sink};
+
+/// How long the first roll-up waits for an API that neither answers nor refuses.
+const LONGEST_WAIT: Duration = Duration::from_secs(120);
+
+/// The features that are off unless asked for, because another autoscaler may serve their objects.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Reservations {
+    pub(crate) buffers: bool,
+    pub(crate) requests: bool,
+}
+
+/// Declares kinds whose objects are converted as they are read.
+macro_rules! kinds {
+    ($($kind:ident: $api:literal = $group:literal $version:literal $plural:literal,)*) => {$(
+        #[derive(Debug, Clone, Deserialize)]
+        #[serde(try_from = "Value")]
+        pub(super) struct $kind(ObjectMeta, Option<Observation>);
+
+        impl TryFrom<Value> for $kind {
+            type Error = serde_json::Error;
+
+            fn try_from(object: Value) -> Result<Self, Self::Error> {
+                let meta = ObjectMeta::deserialize(&object["metadata"])?;
+                Ok(Self(meta, observe::optional(stringify!($kind), &object)?))
+            }
+        }
+
+        impl k8s_openapi::Resource for $kind {
+            const API_VERSION: &str = $api;
+            const GROUP: &str = $group;
+            const KIND: &str = stringify!($kind);
+            const VERSION: &str = $version;
+            const URL_PATH_SEGMENT: &str = $plural;
+            // Lists of all objects have the same path in either scope.
+            type Scope = k8s_openapi::NamespaceResourceScope;
+        }
+
+        impl k8s_openapi::Metadata for $kind {
+            type Ty = ObjectMeta;
+
+            fn metadata(&self) -> &ObjectMeta {
+                &self.0
+            }
+
+            fn metadata_mut(&mut self) -> &mut ObjectMeta {
+                &mut self.0
+            }
+        }
+
+        impl Watched for $kind {
+            /// Namespace and name, and the uid of a reservation.
+            type Key = [Option<String>; 3];
+
+            fn key(meta: &ObjectMeta) -> Option<Self::Key> {
+                let uid = meta.uid.clone().filter(|_| $group == "autoscaling.x-k8s.io");
+                Some([meta.namespace.clone(), meta.name.clone(), uid])
+            }
+
+            fn observe(&self) -> Option<Observation> {
+                self.1.clone()
+            }
+
+            fn gone([namespace, name, uid]: Self::Key) -> Option<Observation> {
+                observe::optional_gone(stringify!($kind), &ObjectMeta { namespace, name, uid, ..ObjectMeta::default() })
+            }
+        }
+    )*};
+}
+
+kinds! {
+    CSINode: "storage.k8s.io/v1" = "storage.k8s.io" "v1" "csinodes",
+    DeviceClass: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "deviceclasses",
+    ResourceSlice: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceslices",
+    ResourceClaim: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceclaims",
+    ResourceClaimTemplate: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceclaimtemplates",
+    ProvisioningRequest: "autoscaling.x-k8s.io/v1" = "autoscaling.x-k8s.io" "v1" "provisioningrequests",
+    CapacityBuffer: "autoscaling.x-k8s.io/v1beta1" = "autoscaling.x-k8s.io" "v1beta1" "capacitybuffers",
+    PriorityClass: "scheduling.k8s.io/v1" = "scheduling.k8s.io" "v1" "priorityclasses",
+    PodTemplate: "v1" = "" "v1" "podtemplates",
+    Deployment: "apps/v1" = "apps" "v1" "deployments",
+    StatefulSet: "apps/v1" = "apps" "v1" "statefulsets",
+    ReplicaSet: "apps/v1" = "apps" "v1" "replicasets",
+    Job: "batch/v1" = "batch" "v1" "jobs",
+}
+
+type Task = BoxFuture<'static, ()>;
+
+struct Feature {
+    name: &'static str,
+    kinds: &'static [fn(&Arc<Inner>, &Progress, &Sink) -> Task],
+    /// Tells placement whether the watches are current. Without it, the last objects stay in force.
+    is_watched: Option<fn(bool) -> Observation>,
+    remedy: &'static str,
+}
+
+const ATTACH_LIMITS: Feature = Feature {
+    name: "volume attach limits",
+    kinds: &[follow::<CSINode>],
+    is_watched: Some(Observation::AttachLimitsWatched),
+    remedy: "apply deploy/rbac/operator.yaml",
+};
+const DEVICES: Feature = Feature {
+    name: "DRA devices",
+    kinds: &[
+        follow::<DeviceClass>,
+        follow::<ResourceSlice>,
+        follow::<ResourceClaim>,
+        follow::<ResourceClaimTemplate>,
+    ],
+    is_watched: Some(Observation::DevicesWatched),
+    remedy: "they need Kubernetes 1.34 or newer and deploy/rbac/operator.yaml",
+};
+const REQUESTS: Feature = Feature {
+    name: "ProvisioningRequests",
+    kinds: &[follow::<ProvisioningRequest>, follow::<PodTemplate>, follow::<PriorityClass>],
+    is_watched: None,
+    remedy: "they need their CustomResourceDefinition and deploy/rbac/operator-reservations.yaml",
+};
+const BUFFERS: Feature = Feature {
+    name: "CapacityBuffers",
+    kinds: &[
+        follow::<CapacityBuffer>,
+        follow::<PodTemplate>,
+        follow::<Deployment>,
+        follow::<StatefulSet>,
+        follow::<ReplicaSet>,
+        follow::<Job>,
+    ],
+    is_watched: None,
+    remedy: REQUESTS.remedy,
+};
+
+/// `required` does not become synced until each feature is listed or off, so that a restart releases no reserved room.
+pub(super) fn watches(
+    inner: &Arc<Inner>,
+    required: &Progress,
+    sink: &Sink,
+    wanted: Reservations,
+) -> Vec<Task> {
+    let features = [ATTACH_LIMITS, DEVICES]
+        .into_iter()
+        .chain(wanted.requests.then_some(REQUESTS))
+        .chain(wanted.buffers.then_some(BUFFERS));
+    let mut tasks = Vec::new();
+    for feature in features {
+        let own = Progress::optional();
+        required.await_feature(feature.name, Stage::Listing);
+        tasks.extend(feature.kinds.iter().map(|follow| follow(inner, &own, sink)));
+        tasks.push(feature.report(own, required.clone(), sink.clone()).map(drop).boxed());
+    }
+    let when_granted = |task: Task| {
+        let required = required.clone();
+        async move { required.all_granted().then(|()| task).await }.boxed()
+    };
+    tasks.into_iter().map(when_granted).collect()
+}
+
+impl Feature {
+    async fn report(self, own: Progress, required: Progress, sink: Sink) -> Result<Infallible, Closed> {
+        let first = tokio::time::timeout(LONGEST_WAIT, own.missing(|_| true)).await;
+        let mut missing = first.unwrap_or_else(|_| vec!["get an answer for their objects".to_owned()]);
+        loop {
+            let is_on = missing.is_empty();
+            if is_on {
+                tracing::info!("{} are on", self.name);
+            } else {
+                tracing::warn!(
+                    "{} are off, because the operator cannot {}; {}",
+                    self.name,
+                    missing.join(", "),
+                    self.remedy
+                );
+            }
+            if let Some(is_watched) = self.is_watched {
+                sink.send(is_watched(is_on)).await?;
+            }
+            required.await_feature(self.name, Stage::Listed);
+            missing = own.missing(|is_listed| is_listed != is_on).await;
+        }
+    }
+}
