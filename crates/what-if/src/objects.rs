@@ -8,8 +8,8 @@ use bigfleet_types::Quantity;
 use k8s_openapi::api::core::v1::{PodSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde::Deserialize;
+use serde_json::{Value, json};
 
 /// Lists may hold lists, but not without end.
 const MAX_NESTING: usize = 8;
@@ -66,18 +66,16 @@ fn visit(
 
 /// What the operator reads of a DRA object or a reservation.
 pub(crate) fn observe(kind: &str, node: Node<'_>) -> Result<Option<Observation>, Refused> {
-    #[derive(Deserialize, Serialize)]
+    #[derive(Deserialize)]
     struct Object {
         metadata: ObjectMeta,
-        #[serde(default)]
-        spec: Value,
     }
-    let mut object: Object = node.deserialize()?;
-    let meta = &mut object.metadata;
+    let mut meta = node.deserialize::<Object>()?.metadata;
     (meta.namespace, meta.name, meta.uid) =
-        (Some(namespace(meta).to_owned()), Some(name(meta).to_owned()), Some(String::new()));
-    let observed =
-        serde_json::to_value(object).and_then(|object| bigfleet_kubernetes::observe::optional(kind, &object));
+        (Some(namespace(&meta).to_owned()), Some(name(&meta).to_owned()), Some(String::new()));
+    let observed = serde_json::from_str(node.source()).and_then(|object: Value| {
+        bigfleet_kubernetes::observe::optional(kind, &json!({"metadata": meta, "spec": object["spec"]}))
+    });
     observed.map_err(|error| Refused::at("spec", format_args!("is invalid: {error}")))
 }
 

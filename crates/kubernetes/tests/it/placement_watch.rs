@@ -194,7 +194,10 @@ async fn missing_rights_are_named_and_placement_starts_once_they_are_granted() {
     assert_eq!(fake.calls("list", "pods").len(), 1, "pods are checked, but not listed in vain");
 
     fake.forget_answers();
-    assert_eq!(until_verdict(&mut observations).await, ["pod p", "synced"]);
+    assert_eq!(
+        until_verdict(&mut observations).await,
+        ["pod p", "AttachLimitsWatched(true)", "DevicesWatched(true)", "synced"]
+    );
     assert!(shell.readiness.is_ready());
 }
 
@@ -230,7 +233,10 @@ async fn a_saved_state_that_cannot_be_read_does_not_stop_placement() {
     let fake = Fake::default();
     forbid(&fake, "GET", "configmaps", usize::MAX);
     let (_shell, mut observations) = start(&fake).await;
-    assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", "synced"]);
+    assert_eq!(
+        until_verdict(&mut observations).await,
+        ["Input(Listing)", "requests synced", "AttachLimitsWatched(true)", "DevicesWatched(true)", "synced"]
+    );
 }
 
 #[tokio::test(start_paused = true)]
