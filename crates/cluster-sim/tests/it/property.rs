@@ -43,6 +43,11 @@ fn an_evicted_pod_is_kept_off_the_replacement_of_another_node() {
 }
 
 #[test]
+fn a_restart_finds_the_same_layout_of_headroom() {
+    property::check(69, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_stateful_set_whose_pod_hangs_is_not_moved_again_once_it_has_recovered() {
     property::check(5607, Mode::Placement).unwrap();
 }

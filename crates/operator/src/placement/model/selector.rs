@@ -19,6 +19,8 @@ use super::device_objects::{Attribute, Device};
 /// The API server's limit.
 const MAX_BYTES: usize = 10 << 10;
 const MAX_DEPTH: u16 = 16;
+/// The library recurses with large frames, so it gets a stack of its own. Only the pages that it touches take memory.
+const STACK_BYTES: usize = 64 << 20;
 /// For one device, roughly in operations.
 const MAX_COST: usize = 20_000;
 /// For one value, in elements or in words of text.
@@ -45,7 +47,7 @@ impl Selector {
             return Err(format!("is longer than {MAX_BYTES} bytes; shorten it"));
         }
         let parser = ENV.as_ref().map_err(ToString::to_string)?.parser().max_recursion_depth(MAX_DEPTH);
-        let mut expression = parser.parse(text).map_err(|errors| {
+        let mut expression = stacker::grow(STACK_BYTES, || parser.parse(text)).map_err(|errors| {
             let first = errors.errors.first().map_or("", |error| &error.msg);
             format!("is invalid ({}); correct or simplify it", &first[..first.floor_char_boundary(200)])
         })?;
@@ -57,7 +59,7 @@ impl Selector {
         let cost = Arc::new(AtomicUsize::new(0));
         let mut context = context(cost.clone()).map_err(|error| error.to_string())?;
         context.add_variable_from_value("device", value(device));
-        match context.resolve(&self.0) {
+        match stacker::grow(STACK_BYTES, || context.resolve(&self.0)) {
             _ if cost.load(Ordering::Relaxed) > MAX_COST => {
                 Err("is too expensive to evaluate; simplify it".to_owned())
             }
@@ -350,6 +352,9 @@ mod tests {
             (&["1"; 3000].join("+"), "is invalid"),
             (&" ".repeat(20_000), "is longer than"),
             ("device.driver", "neither true nor false"),
+            (&format!("{}1{}", "(".repeat(15), format!("{})", "+1".repeat(15)).repeat(15)), "correct"),
+            (&format!("{}1", "-".repeat(10_000)), "correct"),
+            (&format!("{}1", "true?1:".repeat(1400)), "is invalid"),
             ("device.attributes['gpu'].typo == 1", "typo"),
             ("quantity('lots').sign() == 1", "quantity"),
             (&nested("[0,1,2,3,4,5,6,7,8,9].all(x, ", "true", 10), "too expensive"),

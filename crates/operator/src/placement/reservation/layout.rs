@@ -1,5 +1,5 @@
-//! Places virtual pods on nodes. They keep their nodes unless another layout is strictly better, so that a steady
-//! cluster has a steady node report.
+//! Places virtual pods on nodes. The nodes that stay only for them change only for a strictly better layout, so
+//! that a steady cluster has a steady node report.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -140,18 +140,23 @@ impl<'a, 'p> Planner<'a, 'p> {
         (missing(parts), due, spare.iter().map(|node| i128::from(self.price(node))).sum(), spare.len())
     }
 
-    /// Places the pods on their earlier nodes, or from scratch if that is better.
+    /// Places the pods on their earlier nodes, or from scratch if that is no worse.
     pub(super) fn place(&mut self, parts: &mut Vec<Part<'a>>) {
         let checkpoint = self.simulation.checkpoint();
         self.fill(parts);
         let score = self.score(parts);
-        if score == Score::default() || (score.0 == 0 && !self.inputs.tick) {
+        if score.0 == 0 && !self.inputs.tick {
             return;
         }
         let mut fresh = Vec::from_iter(parts.iter().map(|part| Part { nodes: Vec::new(), ..*part }));
         self.simulation.roll_back(checkpoint);
         self.fill(&mut fresh);
-        if self.score(&fresh) < score {
+        // Scale-down depends on the layout, so of two equal ones that is taken which a restart would find. While a node is
+        // offered, a change could withdraw the offer.
+        let spare = |parts| Vec::from_iter(self.spare_nodes(parts).into_iter().map(|node| &node.name));
+        if self.score(&fresh) < score
+            || (self.inputs.movable.is_empty() && missing(&fresh) == score.0 && spare(&fresh) == spare(parts))
+        {
             *parts = fresh;
         } else {
             self.simulation.roll_back(checkpoint);
