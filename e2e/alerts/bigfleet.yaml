@@ -71,6 +71,17 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="BigFleetProviderUnreachable"}', value: 1}
+  - name: BigFleetProviderDown
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_provider_up{provider="a"}', values: 0x90}
+      - {series: 'bigfleet_shard_provider_up{provider="b"}', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetProviderDown"}', value: 1}
   - name: BigFleetShardCycleSlow
     interval: 1m
     input_series:

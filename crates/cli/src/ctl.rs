@@ -25,6 +25,7 @@ mod needs;
 mod nodes;
 pub(crate) mod output;
 mod policy;
+mod providers;
 mod sessions;
 mod status;
 mod time;

@@ -1,5 +1,6 @@
 //! `bigfleet demo`: a simulated cloud, a real shard and three simulated clusters with real operators in one process,
-//! shown live in the terminal or line by line. The `rebalance` scenario adds a second shard and three coordinators.
+//! shown live in the terminal or line by line. The `rebalance` scenario adds a second shard and three coordinators,
+//! and `burst` divides the machines among three providers.
 
 mod audit;
 mod cluster;
@@ -8,6 +9,7 @@ mod keys;
 mod live;
 mod observe;
 mod picture;
+mod providers;
 mod scenario;
 mod scrape;
 mod shards;

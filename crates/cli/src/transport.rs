@@ -67,7 +67,7 @@ impl TlsFlags {
 }
 
 /// The identity `role/id`, if `id` is valid in a certificate.
-fn identity(role: Role, id: &str) -> Result<Identity, String> {
+pub(crate) fn identity(role: Role, id: &str) -> Result<Identity, String> {
     Identity::of_uri(&format!("bigfleet://{}/{id}", role.name())).ok_or_else(|| {
         format!(
             "the {} id {id:?} cannot be used with TLS; use lower-case letters and digits, with `.` and `-` between them",

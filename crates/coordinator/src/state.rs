@@ -12,6 +12,7 @@ pub mod command;
 mod domain;
 mod handover;
 pub mod limits;
+pub(crate) mod provider_list;
 mod quotas;
 mod refusal;
 mod shards;

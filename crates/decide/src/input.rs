@@ -31,6 +31,12 @@ pub fn read(bytes: &[u8]) -> Result<Input, Refused> {
     if placement.fleet_policy.is_some() {
         return Err(Refused::at("fleetPolicy", "is not supported here; read the file with State::read"));
     }
+    if !placement.provider_access.clusters.is_empty() {
+        return Err(Refused::at(
+            "excludedProviders",
+            "is not supported here; read the file with State::read",
+        ));
+    }
     if placement != Placement::default() {
         return Err(Refused::at("demand", "has units or node reports; read the file with State::read"));
     }
@@ -54,9 +60,11 @@ fn file(root: Node<'_>) -> Result<(Input, Placement), Refused> {
     let ready = object.take("readyClusters", ready_clusters);
     let policy = object.take("policy", PolicyFile::read).unwrap_or_default();
     let fleet_policy = object.take("fleetPolicy", fleet_policy::member);
+    let provider_access =
+        object.take("excludedProviders", fleet_policy::excluded_providers).unwrap_or_default();
     object.finish()?;
 
-    let mut placement = Placement { fleet_policy, ..Placement::default() };
+    let mut placement = Placement { fleet_policy, provider_access, ..Placement::default() };
     let split = |rollup: Rollup| {
         placement.units.extend(rollup.placement.units);
         placement.reports.extend(rollup.placement.reports);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_engine::fleet_policy::FleetPolicy;
+use bigfleet_engine::fleet_policy::{FleetPolicy, ProviderAccess};
 use bigfleet_engine::{Engine, Event, Facts, Policy, Snapshot};
 use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ClusterId, Machine, Need, NeedKey, UnixNanos};
@@ -37,6 +37,8 @@ pub struct Placement {
     pub reports: BTreeMap<ClusterId, Arc<NodeReport>>,
     /// The fleet policy, with the shard's share of the fleet's limits.
     pub fleet_policy: Option<Arc<FleetPolicy>>,
+    /// Which providers each cluster may take machines from.
+    pub provider_access: Arc<ProviderAccess>,
 }
 
 impl Placement {
@@ -44,7 +46,12 @@ impl Placement {
     #[must_use]
     pub fn of(content: &Snapshot) -> Self {
         let fleet_policy = content.fleet_policy().cloned();
-        Self { units: content.units().clone(), reports: content.reports().clone(), fleet_policy }
+        Self {
+            units: content.units().clone(),
+            reports: content.reports().clone(),
+            fleet_policy,
+            provider_access: content.provider_access(),
+        }
     }
 
     /// Replaces a cluster's demand in `engine` with `rows` and their units. Rows with equal keys are merged.

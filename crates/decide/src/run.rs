@@ -36,6 +36,7 @@ pub(crate) fn engine(input: &Input, placement: &Placement) -> Engine {
     for cluster in &input.ready {
         engine.apply(Event::Heard(cluster.clone()));
     }
+    engine.set_provider_access(placement.provider_access.clone());
     if placement.fleet_policy.is_some() {
         engine.set_fleet_policy(placement.fleet_policy.clone());
         engine.apply_usage(&mut Usage::of(input.fleet.iter().map(|(machine, facts)| (machine, facts))));

@@ -102,6 +102,10 @@ impl Input {
         writeln!(to, "{{\n\"format\": \"bigfleet.decide/v1\",\n\"nowUnixNanos\": {},", self.now.0)?;
         write!(to, "\"policy\": ")?;
         serde_json::to_writer(&mut *to, &self.policy_view(&mut beside))?;
+        if placement.provider_access != plain.provider_access {
+            let excluded = fleet_policy::excluded_providers(&placement.provider_access, &mut beside.other);
+            write!(to, ",\n\"excludedProviders\": {excluded}")?;
+        }
         if let Some(policy) = &placement.fleet_policy {
             write!(to, ",\n\"fleetPolicy\": {}", fleet_policy::member(policy, &mut beside.other))?;
         }

@@ -21,20 +21,27 @@ pub enum Dimension {
     Capacity,
     /// The machine's state.
     State,
+    /// The name of the provider.
+    Provider,
 }
 
 impl Dimension {
-    /// Every dimension.
+    /// Every dimension but [`Self::Provider`].
     pub const ALL: [Self; 5] = [Self::Cluster, Self::Type, Self::Zone, Self::Capacity, Self::State];
+
+    /// Every dimension.
+    pub fn all() -> impl Iterator<Item = Self> + Clone {
+        Self::ALL.into_iter().chain([Self::Provider])
+    }
 
     /// The dimension's name as users type it.
     #[must_use]
     pub fn name(self) -> &'static str {
-        ["cluster", "type", "zone", "capacity", "state"][self as usize]
+        ["cluster", "type", "zone", "capacity", "state", "provider"][self as usize]
     }
 
     fn facet(self) -> &'static str {
-        ["cluster", "instance_type", "zone", "capacity_type", "state"][self as usize]
+        ["cluster", "instance_type", "zone", "capacity_type", "state", "provider"][self as usize]
     }
 }
 

@@ -8,6 +8,7 @@ pub mod failure;
 pub mod names;
 pub mod pending;
 pub mod policy;
+pub mod providers;
 pub mod remedy;
 pub mod spreadsheet;
 pub mod units;

@@ -70,6 +70,9 @@ pub fn for_obstacle(cause: &str) -> &'static str {
         "provider_down" => {
             "check the provider's process and log, and the shard's --provider-addr; the shard retries by itself"
         }
+        "provider_not_used" => {
+            "add the provider to the operator's --providers, if its machines can join the cluster"
+        }
         "no_session" => "start the cluster's operator, or check its --shard-addr",
         "operator_silent" => "check the operator's log; restart it if it hangs",
         "bootstrap_refused" => "fix the operator's bootstrap template; its error is in the cause",

@@ -353,6 +353,10 @@ struct VersionedRender {
 }
 
 impl Render for VersionedRender {
+    fn providers(&self) -> Vec<String> {
+        self.bootstrap.providers()
+    }
+
     fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String> {
         let version = self.version.borrow().clone();
         let began = Instant::now();

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::codegen::http::uri::PathAndQuery;
 
 use crate::cluster::{Counts, Need, SEEDED_TYPE, TYPES, wanted};
-use crate::operator::{self, Operator, Status};
+use crate::operator::{self, Joins, Operator, Status};
 use crate::process::Server;
 
 /// Sessions that connect at once; more would overflow the listener's backlog.
@@ -85,8 +85,9 @@ pub struct Fleet {
     pub operators: Vec<Operator>,
     /// The shard.
     pub shard: Server,
-    /// The provider.
+    /// The provider, or the first of several.
     pub provider: Server,
+    other_providers: Vec<Server>,
     limit: Duration,
     certificates: Certificates,
     _folder: TempDir,
@@ -129,8 +130,19 @@ impl Fleet {
     /// # Errors
     /// When a process or session does not start within the limit.
     pub async fn start(setup: &Setup, size: Size, bound_percent: u32) -> Result<Self> {
+        Self::start_split(setup, size, bound_percent, &[], None).await
+    }
+
+    /// [`Self::start`] with the machines divided evenly among providers of these names, if there are any.
+    pub(crate) async fn start_split(
+        setup: &Setup,
+        size: Size,
+        bound_percent: u32,
+        names: &[String],
+        joins: Option<Joins>,
+    ) -> Result<Self> {
         let each = size.machines / size.sessions * bound_percent / 100;
-        let started = timeout(setup.limit, Self::start_processes(setup, size, each)).await;
+        let started = timeout(setup.limit, Self::start_processes(setup, size, each, names)).await;
         let mut fleet =
             started.with_context(|| format!("the processes are not ready after {:?}", setup.limit))??;
         let needs: Vec<Need> = (0..INITIAL_NEEDS)
@@ -147,7 +159,14 @@ impl Fleet {
             let (cluster, phase) = (cluster_id(n), f64::from(n) / f64::from(size.sessions));
             let mut options = setup.operator.clone();
             options.channel.tls = fleet.certificates.client(&format!("cluster/{cluster}"))?;
-            fleet.operators.push(Operator::start(&fleet.shard.addr, cluster, needs.clone(), &options, phase));
+            fleet.operators.push(Operator::start_with(
+                &fleet.shard.addr,
+                cluster,
+                needs.clone(),
+                &options,
+                phase,
+                (names, joins.clone()),
+            ));
             if fleet.operators.len().is_multiple_of(CONNECT_BATCH) || n + 1 == size.sessions {
                 let connected = fleet.settle_by(deadline).await?;
                 ensure!(connected, "fewer than {} sessions are up after {:?}", n + 1, setup.limit);
@@ -157,26 +176,44 @@ impl Fleet {
         Ok(fleet)
     }
 
-    async fn start_processes(setup: &Setup, size: Size, each: u32) -> Result<Self> {
+    async fn start_processes(setup: &Setup, size: Size, each: u32, names: &[String]) -> Result<Self> {
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
         let idle = size.machines - each * size.sessions;
-        let args = format!(
-            "provider fakecloud --addr 127.0.0.1:0 --seed-machines {idle} --seed-configured-per-cluster {each} \
-             --seed-cluster-total {}",
-            size.sessions
-        );
         let certificates = Certificates::new(setup.tls, &folder.path().join("certs"))?;
         let (provider_tls, shard_tls) =
             (certificates.flags("provider/fakecloud")?, certificates.flags("shard/shard-0")?);
-        let args: Vec<&str> = args.split(' ').chain(provider_tls.iter().map(String::as_str)).collect();
-        let provider = Server::start(&setup.exe, &args, folder.path().join("provider.log")).await?;
+        let (parts, mut providers, mut flags) = (u32::try_from(names.len().max(1))?, Vec::new(), Vec::new());
+        for part in 0..parts {
+            let [idle, each] = [idle, each].map(|total| (total + part) / parts);
+            let args = format!(
+                "provider fakecloud --addr 127.0.0.1:0 --seed-machines {idle} --seed-configured-per-cluster {each} \
+                 --seed-cluster-total {}",
+                size.sessions
+            );
+            let args: Vec<&str> = args.split(' ').chain(provider_tls.iter().map(String::as_str)).collect();
+            let provider =
+                Server::start(&setup.exe, &args, folder.path().join(format!("provider-{part}.log"))).await?;
+            flags.push(match names.get(providers.len()) {
+                Some(name) => format!("--provider={name}={}", provider.addr),
+                None => format!("--provider-addr={}", provider.addr),
+            });
+            providers.push(provider);
+        }
         let data = folder.path().join("data");
         let data = data.to_str().context("the temporary folder's name is not UTF-8")?;
         let mut args = vec!["shard", "--listen", "127.0.0.1:0", "--data-dir", data];
-        args.extend(["--provider-addr", &provider.addr]);
+        args.extend(flags.iter().map(String::as_str));
         args.extend(setup.shard_flags.iter().chain(&shard_tls).map(String::as_str));
         let shard = Server::start(&setup.exe, &args, folder.path().join("shard.log")).await?;
-        Ok(Self { operators: Vec::new(), shard, provider, limit: setup.limit, certificates, _folder: folder })
+        Ok(Self {
+            operators: Vec::new(),
+            shard,
+            provider: providers.remove(0),
+            other_providers: providers,
+            limit: setup.limit,
+            certificates,
+            _folder: folder,
+        })
     }
 
     /// The TLS flags for `ctl`, if it needs any.
@@ -253,9 +290,17 @@ impl Fleet {
     }
 
     async fn bound_machines(&self) -> Result<BTreeMap<String, Counts>> {
+        let mut bound = BTreeMap::new();
+        for provider in [&self.provider].into_iter().chain(&self.other_providers) {
+            self.count_bound(provider, &mut bound).await?;
+        }
+        Ok(bound)
+    }
+
+    async fn count_bound(&self, provider: &Server, bound: &mut BTreeMap<String, Counts>) -> Result<()> {
         use MachineState::{Configured, Configuring, Creating, Draining, Failed};
         let channel = channel::connect_lazy(
-            &self.provider.addr,
+            &provider.addr,
             &channel::Options::with_tls(self.certificates.client("readonly")?),
         )?;
         let mut client = tonic::client::Grpc::new(channel).max_decoding_message_size(limits::LIST_BYTES);
@@ -265,7 +310,6 @@ impl Fleet {
         let path = PathAndQuery::from_static("/bigfleet.v1alpha1.CapacityProvider/List");
         let list: BriefList =
             client.unary(filter, path, tonic_prost::ProstCodec::default()).await?.into_inner();
-        let mut bound = BTreeMap::<String, Counts>::new();
         for BriefMachine { id, state, instance_type, cluster } in list.machines {
             let state = MachineState::try_from(state)?;
             ensure!(state == Configured, "machine {id} is {state:?}");
@@ -273,13 +317,15 @@ impl Fleet {
             bound.entry(cluster).or_default()
                 [index.with_context(|| format!("unknown type {instance_type}"))?] += 1;
         }
-        Ok(bound)
+        Ok(())
     }
 
     /// Kills the processes and waits for them to exit.
     pub async fn stop(self) {
         self.shard.stop().await;
-        self.provider.stop().await;
+        for provider in self.other_providers.into_iter().chain([self.provider]) {
+            provider.stop().await;
+        }
     }
 }
 

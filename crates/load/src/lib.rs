@@ -9,6 +9,7 @@
 //! * [`fleet`]: a provider, a shard and their operators, and the check of the result.
 //! * [`stages`]: the workloads.
 //! * [`policy`]: what a fleet policy adds to the CPU time of a ramp.
+//! * [`providers`]: the same for several providers, and what a frozen one does to the others.
 //! * [`results`] and [`table`]: measurements, and their comparison with the targets.
 //! * [`coordinator`]: the same for three replicas of `bigfleet coordinator`.
 //! * [`dashboard`]: what viewers of `bigfleet dashboard` cost.
@@ -20,6 +21,7 @@ pub mod fleet;
 pub mod operator;
 pub mod policy;
 pub mod process;
+pub mod providers;
 pub mod results;
 pub mod stages;
 pub mod table;

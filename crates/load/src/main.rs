@@ -9,6 +9,7 @@ use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::operator;
 use bigfleet_load::policy::Comparison;
 use bigfleet_load::process::{built_executable, raise_open_file_limit, run_benchmark};
+use bigfleet_load::providers::Split;
 use bigfleet_load::results::{self, Measurement, Outcome, Variant};
 use bigfleet_load::stages::{self, CHURN_PERIOD, Ramp};
 use bigfleet_load::table::{BACKLOGS, Table};
@@ -24,7 +25,7 @@ struct Args {
     /// An older `bigfleet` executable, measured in the same run without node reports
     #[arg(long, value_name = "PATH")]
     baseline: Option<PathBuf>,
-    /// Only these stages [default: all but policy, or none with --soak]
+    /// Only these stages [default: all but policy and providers, or none with --soak]
     #[arg(long, value_delimiter = ',')]
     stage: Vec<Stage>,
     /// Only these sizes: 5k, 50k or 500k machines, with a session for every 100. The backlog stage has its own size
@@ -39,7 +40,7 @@ struct Args {
     /// How long the steady stage measures. The shard's periodic work counts only if its interval fits in
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     window: u64,
-    /// How often the policy stage runs each of its two ramps
+    /// How often the policy and providers stages run each of their ramps
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
     pairs: u32,
     /// How long a start, a ramp or a check may take
@@ -69,6 +70,8 @@ enum Stage {
     Steady,
     /// The ramp at the largest selected size, without and with a policy for every cluster. Not kept in --results
     Policy,
+    /// The same ramp on one provider, on eight, and with one of those frozen. Not kept in --results
+    Providers,
 }
 
 fn size(text: &str) -> Result<Size, String> {
@@ -175,7 +178,7 @@ async fn run(args: &Args) -> Result<()> {
         }
     }
     let table = Table::new(&measurements);
-    if args.stage != [Stage::Policy] || !measurements.is_empty() {
+    if !args.workloads().is_empty() || !measurements.is_empty() {
         print!("{}", if args.markdown { table.markdown() } else { table.text() });
     }
     let mut misses = Vec::from_iter(table.misses().into_iter().map(str::to_owned));
@@ -188,6 +191,15 @@ async fn run(args: &Args) -> Result<()> {
                 Comparison::run(setup, Ramp::of(*size), args.pairs).await.context(name.clone())?;
             print!("{variant:?}: {comparison}");
             misses.extend((!comparison.is_met()).then_some(name));
+        }
+    }
+    if let Some(size) = largest.filter(|_| args.stage.contains(&Stage::Providers)) {
+        for (variant, setup) in setups.iter().filter(|(variant, _)| *variant != Variant::Baseline) {
+            let name = format!("eight providers at {size} ({variant:?})");
+            eprintln!("measuring {name}");
+            let split = Split::run(setup, Ramp::of(*size), args.pairs).await.context(name.clone())?;
+            print!("{variant:?}: {split}");
+            misses.extend((!split.is_met()).then_some(name));
         }
     }
     ensure!(failures.is_empty(), "failed: {}", failures.join("; "));

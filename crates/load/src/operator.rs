@@ -59,6 +59,9 @@ pub struct Status {
     pub error: Option<String>,
 }
 
+/// When each machine joined, and its id.
+pub(crate) type Joins = mpsc::UnboundedSender<(Instant, String)>;
+
 /// A running operator. Dropping it closes the session.
 #[derive(Debug)]
 pub struct Operator {
@@ -74,20 +77,36 @@ impl Operator {
     /// interval, so that those of many operators arrive evenly.
     #[must_use]
     pub fn start(addr: &str, cluster: String, needs: Vec<Need>, options: &Options, phase: f64) -> Self {
+        Self::start_with(addr, cluster, needs, options, phase, (&[], None))
+    }
+
+    /// [`Self::start`] for a cluster that accepts named providers.
+    pub(crate) fn start_with(
+        addr: &str,
+        cluster: String,
+        needs: Vec<Need>,
+        options: &Options,
+        phase: f64,
+        (providers, joins): (&[String], Option<Joins>),
+    ) -> Self {
         let (out, frames) = mpsc::unbounded_channel();
         let status = Arc::<Mutex<Status>>::default();
         let mut session = Session {
             cluster: Cluster::new(cluster.clone(), options.reports, needs.clone()),
             options: options.clone(),
             status: status.clone(),
+            joins,
             out,
             resynced: false,
             sent: 0,
             last_change: 0,
             acknowledged: 0,
         };
-        session
-            .send(Request::Hello(Hello { cluster_id: cluster.clone(), protocol_version: "v1alpha1".into() }));
+        session.send(Request::Hello(Hello {
+            cluster_id: cluster.clone(),
+            protocol_version: "v1alpha1".into(),
+            providers: providers.to_vec(),
+        }));
         let (needs, changes) = watch::channel(needs);
         let addr = addr.to_owned();
         let task = tokio::spawn(async move {
@@ -129,6 +148,7 @@ fn lock(status: &Mutex<Status>) -> MutexGuard<'_, Status> {
 }
 
 struct Session {
+    joins: Option<Joins>,
     cluster: Cluster,
     options: Options,
     status: Arc<Mutex<Status>>,
@@ -197,8 +217,12 @@ impl Session {
                 }
             }
             Payload::NodeStateUpdate(update) => {
+                let id = self.joins.as_ref().map(|_| update.machine_id.clone());
                 if self.cluster.observe(update).map_err(|reason| anyhow!(reason))? && self.resynced {
                     lock(&self.status).binds += 1;
+                    if let Some((joins, id)) = self.joins.as_ref().zip(id) {
+                        joins.send((Instant::now(), id))?;
+                    }
                     // Without this, a short ramp would end before the shard has processed the node report,
                     // and miss that cost.
                     if self.options.reports && self.cluster.is_satisfied() {

@@ -112,6 +112,11 @@ impl Server {
         Ok(self.child.wait().await?)
     }
 
+    /// Sends SIGSTOP. [`Self::stop`] and dropping still end the process.
+    pub(crate) fn freeze(&self) -> Result<()> {
+        Ok(kill_process(Pid::from_raw(self.pid.cast_signed()).context("no process id")?, Signal::STOP)?)
+    }
+
     /// Kills the process and waits for it to exit, so that its memory is free for the next one.
     pub async fn stop(mut self) {
         // An error means that it has ended already.

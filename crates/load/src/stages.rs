@@ -74,9 +74,7 @@ impl Ramp {
         Ok(result)
     }
 
-    pub(crate) async fn measure(self, fleet: &Fleet) -> Result<RampResult> {
-        let cycles_before = cycles(fleet).await?;
-        let (start, shard, provider) = (Instant::now(), fleet.shard.cpu()?, fleet.provider.cpu()?);
+    pub(crate) fn raise_demand(self, fleet: &Fleet) {
         let mut types = (0..TYPES.len()).cycle();
         for operator in &fleet.operators {
             let mut counts = Counts::default();
@@ -90,6 +88,12 @@ impl Ramp {
             }));
             operator.set_needs(needs);
         }
+    }
+
+    pub(crate) async fn measure(self, fleet: &Fleet) -> Result<RampResult> {
+        let cycles_before = cycles(fleet).await?;
+        let (start, shard, provider) = (Instant::now(), fleet.shard.cpu()?, fleet.provider.cpu()?);
+        self.raise_demand(fleet);
         let result = RampResult {
             complete: fleet.settle().await?,
             seconds: start.elapsed().as_secs_f64(),

@@ -422,13 +422,7 @@ impl Core {
             }
             "rollup" => self.on_rollup_acked(now, ack),
             "rollup_rejected" => self.on_rollup_rejected(ack),
-            "resync" => {
-                if let Some(session) = &mut self.session {
-                    session.resynced = true;
-                }
-                self.cancel_superseded_drains();
-                self.sweep_after_resync(now);
-            }
+            "resync" | "resync_partial" => self.on_resync(now, ack.echo == "resync"),
             _ => bump(&mut self.counters.frames_ignored, "unknown_echo"),
         }
     }

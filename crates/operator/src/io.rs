@@ -465,6 +465,11 @@ pub trait Render: Send + Sync {
     /// # Errors
     /// Returns a one-line message, which must not contain secrets.
     fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String>;
+
+    /// The providers whose machines can join with this data. Empty for only the shard's unnamed provider.
+    fn providers(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// Bootstrap data. It is a secret and must not be logged or stored.

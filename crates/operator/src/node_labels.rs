@@ -1,6 +1,8 @@
 //! The labels of a new node: which are valid, and which a kubelet may set itself.
 
-use bigfleet_types::keys;
+use std::collections::BTreeMap;
+
+use bigfleet_types::{keys, provider};
 use sha2::{Digest as _, Sha256};
 
 use crate::io::Node;
@@ -44,6 +46,16 @@ pub(crate) fn of_machine(id: &str) -> MachineLabel {
 pub(crate) fn machine_label(node: &Node) -> Option<MachineLabel> {
     let of = |key| Some((key, node.labels.get(key).filter(|value| !value.is_empty())?.clone()));
     of(keys::MACHINE_ID).or_else(|| of(keys::MACHINE_HASH))
+}
+
+/// The provider of a machine with these labels.
+pub(crate) fn provider(labels: &BTreeMap<String, String>) -> &str {
+    labels.get(keys::PROVIDER).map_or(provider::DEFAULT, String::as_str)
+}
+
+/// The label whose value tells a machine's instance type from those of all providers.
+pub(crate) fn type_key(labels: &BTreeMap<String, String>) -> &'static str {
+    if labels.contains_key(keys::PROVIDER_TYPE) { keys::PROVIDER_TYPE } else { keys::INSTANCE_TYPE }
 }
 
 /// Whether Kubernetes accepts this label, or a taint with this key and value.

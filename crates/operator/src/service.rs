@@ -173,8 +173,9 @@ pub fn start<S: ClusterShell>(
     clock: Arc<dyn Clock>,
     stop: &CancellationToken,
 ) -> Result<Handle, StartError> {
+    let providers = render.providers();
     let core = Core::new(options.core.clone(), render);
-    launch(options, core, shell, clock, stop, (S::inputs, mpsc::unbounded_channel().0))
+    launch(options, core, providers, shell, clock, stop, (S::inputs, mpsc::unbounded_channel().0))
 }
 
 /// [`start`] with placement: roll-ups carry units and node reports, if the shard supports them.
@@ -189,11 +190,13 @@ pub fn start_with_placement<S: PlacementShell>(
     clock: Arc<dyn Clock>,
     stop: &CancellationToken,
 ) -> Result<Handle, StartError> {
+    let providers = render.providers();
     let mut core = Core::new(options.core.clone(), render);
     core.enable_placement(config);
     // The channel can be unbounded because the core limits the rate of effects.
     let (effects, queue) = mpsc::unbounded_channel();
-    let handle = launch(options, core, Arc::clone(&shell), clock, stop, (S::observations, effects))?;
+    let handle =
+        launch(options, core, providers, Arc::clone(&shell), clock, stop, (S::observations, effects))?;
     // The task ends when the core's task drops the sender.
     tokio::spawn(run::apply_effects(shell, queue));
     Ok(handle)
@@ -202,13 +205,15 @@ pub fn start_with_placement<S: PlacementShell>(
 fn launch<S: ClusterShell, I: Into<Observation> + Send + 'static>(
     options: Options,
     core: Core,
+    providers: Vec<String>,
     shell: Arc<S>,
     clock: Arc<dyn Clock>,
     stop: &CancellationToken,
     (watch_cluster, effects): (run::Watch<S, I>, mpsc::UnboundedSender<Effect>),
 ) -> Result<Handle, StartError> {
     let stop = stop.child_token();
-    let (session, events, session_task) = session::start(options.session, stop.clone())?;
+    let (session, events, session_task) =
+        session::start_with_providers(options.session, providers, stop.clone())?;
     let (publish, counters) = watch::channel(Counters::default());
     let ack_concurrency = options.core.ack_concurrency;
     let (stats, placement) = watch::channel(placement::Stats::default());

@@ -162,6 +162,8 @@ pub struct Stats {
 pub struct Handle {
     queues: Arc<Queues>,
     counters: Arc<Counters>,
+    /// For Hello.
+    providers: Arc<[String]>,
     max_rollup_bytes: usize,
 }
 
@@ -234,10 +236,19 @@ pub fn start(
     options: Options,
     stop: CancellationToken,
 ) -> Result<(Handle, mpsc::Receiver<Event>, tokio::task::JoinHandle<()>), channel::Error> {
+    start_with_providers(options, Vec::new(), stop)
+}
+
+pub(crate) fn start_with_providers(
+    options: Options,
+    providers: Vec<String>,
+    stop: CancellationToken,
+) -> Result<(Handle, mpsc::Receiver<Event>, tokio::task::JoinHandle<()>), channel::Error> {
     let addresses = Addresses::parse(&options.shard_addr, &options.channel)?;
     let handle = Handle {
         queues: Arc::new(Queues::default()),
         counters: Arc::new(Counters::default()),
+        providers: providers.into(),
         max_rollup_bytes: options.max_rollup_bytes,
     };
     let (events, reader) = mpsc::channel(EVENTS);

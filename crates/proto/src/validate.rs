@@ -17,7 +17,7 @@ use std::fmt;
 use std::hash::RandomState;
 use std::sync::Arc;
 
-use bigfleet_types::{IdError, QuantityError, ResourceName};
+use bigfleet_types::{IdError, Labels, QuantityError, ResourceName};
 use hashbrown::HashSet;
 
 mod amounts;
@@ -182,6 +182,8 @@ fn shown(text: &str) -> String {
 struct Texts {
     texts: HashSet<Arc<str>, RandomState>,
     resources: HashSet<ResourceName, RandomState>,
+    /// The labels of a named provider's machines, by their own labels and instance type.
+    provider_labels: hashbrown::HashMap<(Labels, Arc<str>), Labels, RandomState>,
 }
 
 impl Texts {

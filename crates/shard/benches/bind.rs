@@ -51,7 +51,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
 
     let channel = channel::connect_lazy(&shard.grpc_addr().to_string(), &channel::Options::default())?;
     let (say, said) = mpsc::channel(16);
-    let hello = Hello { cluster_id: "bench".into(), protocol_version: "v1alpha1".into() };
+    let hello = Hello { cluster_id: "bench".into(), protocol_version: "v1alpha1".into(), ..Hello::default() };
     say.send(OperatorMessage { payload: Some(Said::Hello(hello)) }).await?;
     let mut frames = ShardClient::new(channel).session(ReceiverStream::new(said)).await?.into_inner();
 

@@ -21,6 +21,8 @@ pub(crate) enum Cause {
     QuotaExhausted,
     NoDomains,
     PolicyLimit,
+    /// Not in [`Cause::ALL`], because a shard without named providers does not export it.
+    ProviderNotUsed,
 }
 
 impl Cause {
@@ -62,6 +64,7 @@ impl Cause {
             Self::QuotaExhausted => "quota_exhausted",
             Self::NoDomains => "no_domains",
             Self::PolicyLimit => "policy_limit",
+            Self::ProviderNotUsed => "provider_not_used",
         }
     }
 

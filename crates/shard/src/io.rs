@@ -18,7 +18,8 @@ pub use listing::{Known, Listing};
 
 pub use crate::published::{Note, PlacementView, Published};
 
-/// One call to the provider, numbered from 1 in the order in which the core asked for it.
+/// One call to the provider, numbered from 1 in the order in which the core asked for it. With several
+/// providers, the numbers are only distinct.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 

@@ -21,6 +21,7 @@ pub mod options;
 pub mod outbox;
 pub mod ownership;
 pub mod provider_client;
+pub mod providers;
 mod published;
 mod secret;
 pub mod service;

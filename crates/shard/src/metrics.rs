@@ -3,6 +3,7 @@
 mod cost;
 mod ownership;
 mod placement;
+mod providers;
 mod safety;
 
 use std::sync::atomic::AtomicU64;
@@ -23,6 +24,7 @@ pub(crate) use cost::CostMetrics;
 pub use ownership::OwnershipMetrics;
 pub use placement::PlacementMetrics;
 pub(crate) use placement::{NODE_USES, UNSERVED_REASONS};
+pub use providers::ProviderMetrics;
 pub use safety::SafetyMetrics;
 
 /// A gauge of fractions.

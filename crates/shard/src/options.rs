@@ -4,9 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bigfleet_net::{admin, limits, listen};
-use bigfleet_types::{ShardId, duration};
+use bigfleet_types::{ShardId, duration, provider};
 
 use crate::control;
+use crate::providers::ProviderEntry;
 
 /// The options of a shard, named after its flags.
 #[derive(Debug, Clone)]
@@ -19,7 +20,7 @@ pub struct Options {
     pub metrics_addr: admin::Addr,
     /// Where its epoch and the PAUSE file are, `--data-dir`.
     pub data_dir: PathBuf,
-    /// The provider's `host:port`, `--provider-addr`.
+    /// The provider's `host:port`, `--provider-addr`. It may be empty with [`Settings::providers`].
     pub provider_addr: String,
     /// Where the audit log goes, `--audit-log`; `None` for nowhere.
     pub audit_log: Option<PathBuf>,
@@ -47,6 +48,10 @@ pub struct Settings {
     pub tls: Option<bigfleet_net::tls::Tls>,
     /// TLS to the provider; `None` is plaintext.
     pub provider_tls: Option<bigfleet_net::tls::Tls>,
+    /// The named providers, `--provider`.
+    pub providers: Vec<ProviderEntry>,
+    /// Providers that may be missing although they had bound machines, `--forget-providers`.
+    pub forgotten_providers: Vec<String>,
     /// The fleet policy, `--policy-file`. It is reloaded while the shard runs.
     pub policy_file: Option<PathBuf>,
     /// The last valid content of `policy_file`. With it, an invalid file does not stop the start.
@@ -83,6 +88,16 @@ pub struct Invalid {
     pub problem: &'static str,
 }
 
+impl Invalid {
+    pub(crate) fn same_provider(entry: &ProviderEntry, other: &ProviderEntry) -> Self {
+        Self {
+            flag: "provider",
+            found: format!("{}={}, the same address as provider {}", entry.name, entry.addr, other.name),
+            problem: "its machines would be counted twice; remove one of the two entries",
+        }
+    }
+}
+
 impl Options {
     /// The default options, with the provider's address, which has no default.
     ///
@@ -107,9 +122,49 @@ impl Options {
     /// # Errors
     /// The first invalid value.
     pub fn validate(&self) -> Result<(), Invalid> {
+        self.validate_with(&Settings::default())
+    }
+
+    /// The unnamed provider, if there is one, and then the named ones.
+    #[must_use]
+    pub fn providers(&self, settings: &Settings) -> Vec<ProviderEntry> {
+        let mut unnamed = ProviderEntry::new(provider::DEFAULT, &self.provider_addr);
+        unnamed.tls.clone_from(&settings.provider_tls);
+        let unnamed = (!self.provider_addr.is_empty()).then_some(unnamed);
+        unnamed.into_iter().chain(settings.providers.iter().cloned()).collect()
+    }
+
+    fn validate_providers(&self, settings: &Settings) -> Result<(), Invalid> {
+        let all = self.providers(settings);
+        for (at, entry) in all.iter().enumerate().skip(all.len() - settings.providers.len()) {
+            let has_address =
+                |other: &&ProviderEntry| other.host_and_port().eq_ignore_ascii_case(entry.host_and_port());
+            let problem = if entry.name == provider::DEFAULT {
+                "default stands for the unnamed provider; give that one as --provider-addr, or choose another name"
+            } else if provider::check_name(&entry.name).is_err() {
+                "give a name of 1 to 24 lower-case letters and digits, with `-` between them"
+            } else if all[..at].iter().any(|other| other.name == entry.name) {
+                "this name is given twice; remove one entry, or give each provider its own name"
+            } else if let Some(other) = all[..at].iter().find(has_address) {
+                return Err(Invalid::same_provider(entry, other));
+            } else {
+                continue;
+            };
+            let found = format!("{}={}", entry.name.escape_debug(), entry.addr);
+            return Err(Invalid { flag: "provider", found, problem });
+        }
+        Ok(())
+    }
+
+    /// [`Self::validate`] with the named providers of `settings`.
+    ///
+    /// # Errors
+    /// The first invalid value.
+    pub fn validate_with(&self, settings: &Settings) -> Result<(), Invalid> {
+        self.validate_providers(settings)?;
         let control = &self.control;
         let refuse = |flag, found: String, problem| Err(Invalid { flag, found, problem });
-        if self.provider_addr.is_empty() {
+        if self.provider_addr.is_empty() && settings.providers.is_empty() {
             return refuse("provider-addr", "empty".into(), "a shard needs a provider; give its host:port");
         }
         if ShardId::parse(self.id.as_str()).is_err() {

@@ -19,9 +19,9 @@ use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_proto::v1alpha1::{
     ConfigureRequest, CreateRequest, DeleteRequest, DrainRequest, ListFilter, MachineRef,
 };
-use bigfleet_proto::validate::machine::{self, OWNER_KEY, OwnIds};
+use bigfleet_proto::validate::machine::{self, OWNER_KEY, OwnIds, PROVIDER_KEY};
 use bigfleet_proto::validate::metadata;
-use bigfleet_types::{MachineId, ShardId};
+use bigfleet_types::{MachineId, ShardId, provider};
 use tokio::time::Instant;
 use tonic::client::Grpc;
 use tonic::transport::Channel;
@@ -152,7 +152,7 @@ impl ProviderClient {
     /// The classified error of the call.
     pub async fn get(&self, id: &MachineId) -> Result<Reported, CallError> {
         let mut client = self.0.calls.clone();
-        let request = MachineRef { id: id.to_string() };
+        let request = MachineRef { id: self.0.bare_id(id)? };
         let answer = self
             .call("Get", CALL_DEADLINE, |left| async move { client.get(within(left, request)).await })
             .await?;
@@ -175,7 +175,7 @@ impl ProviderClient {
         mutation: Mutation,
         release_failed: bool,
     ) -> Result<Acknowledged, CallError> {
-        let (mut client, machine_id) = (self.0.calls.clone(), id.to_string());
+        let (mut client, machine_id) = (self.0.calls.clone(), self.0.bare_id(id)?);
         let token = || self.0.token();
         let ack = match mutation {
             Mutation::Create => {
@@ -193,6 +193,8 @@ impl ProviderClient {
             Mutation::Configure { cluster, blob, attribution } => {
                 let mut shard_metadata = metadata::encode(&attribution);
                 shard_metadata.insert(OWNER_KEY.to_owned(), self.0.shard.to_string());
+                let name = Some(self.0.own_ids.provider()).filter(|name| *name != provider::DEFAULT);
+                shard_metadata.extend(name.map(|name| (PROVIDER_KEY.to_owned(), name.to_owned())));
                 let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
                     client
@@ -308,6 +310,11 @@ fn within<T>(left: Duration, message: T) -> Request<T> {
 }
 
 impl Inner {
+    /// The provider's own id of a machine.
+    fn bare_id(&self, id: &MachineId) -> Result<String, CallError> {
+        provider::bare_id(self.own_ids.provider(), id.as_str()).map(str::to_owned).ok_or(CallError::NotFound)
+    }
+
     fn token(&self) -> Token {
         Token {
             shard_id: self.shard.to_string(),

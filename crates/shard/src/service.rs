@@ -12,6 +12,7 @@ mod link;
 mod pause;
 mod pinned_group;
 mod policy_file;
+mod providers;
 mod supervise;
 
 use std::net::SocketAddr;
@@ -38,9 +39,10 @@ use crate::election::Store;
 use crate::epoch::{self, Epoch, Superseded};
 use crate::inspect::{InspectService, ReadService, Sources};
 use crate::io::Published;
-use crate::metrics::{CostMetrics, Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics};
+use crate::metrics::{
+    CostMetrics, Metrics, OwnershipMetrics, PlacementMetrics, ProviderMetrics, SafetyMetrics,
+};
 use crate::options::{Invalid, Options, Settings};
-use crate::provider_client::{self, ProviderClient};
 use crate::session::{Intake, SessionService, Sessions};
 use crate::workload_reports::WorkloadReports;
 use costs::Sampler;
@@ -154,7 +156,9 @@ impl Shard {
         settings: Settings,
         mut registry: Registry,
     ) -> Result<Handle, StartError> {
-        options.validate()?;
+        options.validate_with(&settings)?;
+        let entries = options.providers(&settings);
+        providers::refuse_aliases(&entries).await?;
         let rng = OsRng::new()?;
         let clock = SystemClock::start();
         // The election has recorded the epoch already.
@@ -171,11 +175,15 @@ impl Shard {
         }
         let mut core = Control::new(config, Box::new(rng), metrics.clone())
             .with_settings(control)
+            .with_providers(&entries)
             .with_placement_metrics(PlacementMetrics::register(&mut registry))
             .with_safety_metrics(SafetyMetrics::register(&mut registry))
             .with_ownership_metrics(OwnershipMetrics::register(&mut registry))
             .with_audit_details()
             .measured_by(Box::new(move || origin.elapsed()));
+        if !settings.providers.is_empty() {
+            core = core.with_provider_metrics(ProviderMetrics::register(&mut registry));
+        }
         let build = BuildInfo::this("shard");
         build.register(&mut registry);
 
@@ -192,18 +200,11 @@ impl Shard {
         assignments::load(&mut core, &options.data_dir, ownership)?;
         let policy = span.in_scope(|| policy_file::Poller::begin(&settings, &mut core, clock.now()))?;
 
-        let provider = provider_client::Options {
-            addr: options.provider_addr.clone(),
-            shard: options.id.clone(),
-            epoch: epoch.value(),
-            max_list_bytes: options.max_list_bytes,
-        };
-        let provider = ProviderClient::with_own_ids(
-            provider,
-            core.own_ids(),
-            settings.provider_tls.clone(),
-            metrics.clone(),
-        )?;
+        providers::refuse_removals(&core, &settings.forgotten_providers)?;
+        let providers = entries
+            .iter()
+            .map(|entry| providers::connect(entry, &options, &core))
+            .collect::<Result<_, _>>()?;
         let audit = options.audit_log.as_deref().map(|path| {
             let lost = metrics.audit_records_lost.clone();
             Audit::open_rotating(path, &options.id, epoch.value(), lost, settings.audit.max_bytes)
@@ -266,7 +267,7 @@ impl Shard {
         let shell = Shell {
             clock,
             runtime: tokio::runtime::Handle::current(),
-            provider,
+            providers,
             sessions: sessions.clone(),
             unread_timeout: settings.session.unread_timeout,
             audit,

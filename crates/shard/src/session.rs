@@ -117,8 +117,8 @@ impl SessionService {
         connection: Option<Connection>,
         outbox: &Outbox,
     ) -> Status {
-        let cluster = match tokio::time::timeout(HELLO_WITHIN, hello(&mut stream)).await {
-            Ok(Ok(cluster)) => cluster,
+        let (cluster, providers) = match tokio::time::timeout(HELLO_WITHIN, hello(&mut stream)).await {
+            Ok(Ok(hello)) => hello,
             Ok(Err(status)) => return status,
             Err(_) => {
                 let seconds = HELLO_WITHIN.as_secs();
@@ -134,7 +134,7 @@ impl SessionService {
             self.identity_rejected.inc();
             return refusal;
         }
-        let installed = self.sessions.install(&cluster, outbox, &self.inputs).await;
+        let installed = self.sessions.install(&cluster, providers, outbox, &self.inputs).await;
         let (session, ended) = match installed {
             Ok(installed) => installed,
             Err(status) => return status,
@@ -161,8 +161,8 @@ impl SessionService {
     }
 }
 
-/// Reads the first frame.
-async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<ClusterId, Status> {
+/// Reads the first frame: the cluster and its providers.
+async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<(ClusterId, Vec<String>), Status> {
     let first = match stream.message().await {
         Ok(Some(OperatorFrame { payload })) => payload,
         Ok(None) => return Err(Status::invalid_argument("the session ended before it said Hello")),
@@ -171,12 +171,14 @@ async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<ClusterId, Statu
     let Some(Payload::Hello(hello)) = first else {
         return Err(Status::invalid_argument("the first frame of a session must be hello"));
     };
-    validate::session::hello(&hello).map_err(|error| match error.problem {
-        Problem::UnknownVersion(_) => {
-            tracing::warn!(%error, "refused a session of an unknown protocol version");
-            Status::unimplemented(format!("hello.{error}; upgrade the shard before the operator"))
+    validate::session::hello(&hello).map(|cluster| (cluster, hello.providers)).map_err(|error| {
+        match error.problem {
+            Problem::UnknownVersion(_) => {
+                tracing::warn!(%error, "refused a session of an unknown protocol version");
+                Status::unimplemented(format!("hello.{error}; upgrade the shard before the operator"))
+            }
+            _ => Status::invalid_argument(format!("hello.{error}")),
         }
-        _ => Status::invalid_argument(format!("hello.{error}")),
     })
 }
 

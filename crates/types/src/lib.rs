@@ -17,6 +17,7 @@ mod time;
 pub mod chance;
 pub mod duration;
 pub mod placement;
+pub mod provider;
 
 pub use id::{ClusterId, Fingerprint, Group, IdError, MachineId, ShardId};
 pub use machine::{Attribution, CapacityType, Host, Labels, Machine};

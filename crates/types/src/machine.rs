@@ -269,6 +269,12 @@ impl Machine {
         }
     }
 
+    /// The name of its provider, which is [`crate::provider::DEFAULT`] for the unnamed one.
+    #[must_use]
+    pub fn provider(&self) -> &str {
+        self.labels.get(keys::PROVIDER).map_or(crate::provider::DEFAULT, |name| name)
+    }
+
     /// The resources available to pods: `allocatable` if specified, otherwise `resources`.
     #[must_use]
     pub fn capacity(&self) -> &Resources {

@@ -31,6 +31,10 @@ pub mod keys {
     /// Replaces [`MACHINE_ID`] for an id that is not a valid label value: the first 32 hex digits of its
     /// SHA-256.
     pub const MACHINE_HASH: &str = "bigfleet.lucy.sh/machine-hash";
+    /// The name of the machine's provider. The shard sets it, except on machines of the unnamed provider.
+    pub const PROVIDER: &str = "bigfleet.lucy.sh/provider";
+    /// Set with [`PROVIDER`], so that one requirement can exclude an instance type at one provider only.
+    pub const PROVIDER_TYPE: &str = "bigfleet.lucy.sh/provider-type";
     /// The labels whose values come from a machine's own fields.
     pub const OF_FIELDS: &[&str] =
         &[INSTANCE_TYPE, INSTANCE_TYPE_BETA, ZONE, ZONE_BETA, CAPACITY_TYPE, CAPACITY_TYPE_KARPENTER];

@@ -60,6 +60,11 @@ pub enum Change {
         /// The content of a `bigfleet.policy/v1` file.
         policy: String,
     },
+    /// All machines and slots of a provider disappear.
+    LoseProvider {
+        /// Its name; `default` for the unnamed one.
+        provider: String,
+    },
 }
 
 impl Change {
@@ -78,6 +83,10 @@ impl Change {
             Self::LoseZone { zone } => {
                 require("zone", zone, world.machines().map(|machine| &*machine.zone))?;
                 world.lose(|machine| *machine.zone == **zone);
+            }
+            Self::LoseProvider { provider } => {
+                require("provider", provider, world.machines().map(|machine| machine.provider()))?;
+                world.lose(|machine| machine.provider() == provider);
             }
             Self::LoseSpot { instance_type } => lose_spot(world, instance_type.as_deref())?,
             Self::SetPrice { instance_type, capacity_type, dollars_per_hour } => {

@@ -13,8 +13,8 @@ use crate::operator::Waiting;
 const ESTIMATED: &str = "the shard does not know which pod runs on which node, so the free room on existing nodes is \
                          estimated from each cluster's total requests";
 
-/// Cluster, instance type, zone and capacity type.
-type Group = (Option<ClusterId>, Arc<str>, Arc<str>, CapacityType);
+/// Cluster, instance type, zone, capacity type and named provider.
+type Group = (Option<ClusterId>, Arc<str>, Arc<str>, CapacityType, Option<Arc<str>>);
 /// Machines, and their price in nano-dollars an hour.
 type Sums = BTreeMap<Group, (i64, i128)>;
 
@@ -44,8 +44,13 @@ enum Unmet {
 }
 
 fn add(sums: &mut Sums, cluster: Option<&ClusterId>, machine: &Machine) {
-    let group =
-        (cluster.cloned(), machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type);
+    let group = (
+        cluster.cloned(),
+        machine.instance_type.clone(),
+        machine.zone.clone(),
+        machine.capacity_type,
+        machine.labels.get(bigfleet_types::keys::PROVIDER).cloned(),
+    );
     let (machines, price) = sums.entry(group).or_default();
     *machines += 1;
     *price += i128::from(machine.price.nano());
@@ -199,6 +204,9 @@ pub struct Totals {
 pub struct Machines {
     /// `None` for machines that serve no cluster.
     pub cluster: Option<String>,
+    /// Their provider, unless that is the unnamed one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub provider: Option<String>,
     /// Their type.
     pub instance_type: String,
     /// Their zone.
@@ -281,11 +289,12 @@ fn difference(without: &Sums, with: &Sums) -> Vec<Machines> {
     let row = |group: &Group| {
         let [(before, old), (after, new)] =
             [without, with].map(|sums| sums.get(group).copied().unwrap_or_default());
-        let (cluster, instance_type, zone, capacity_type) = group;
+        let (cluster, instance_type, zone, capacity_type, provider) = group;
         ((before, old) != (after, new)).then(|| Machines {
             cluster: cluster.as_ref().map(ToString::to_string),
             instance_type: instance_type.to_string(),
             zone: zone.to_string(),
+            provider: provider.as_deref().map(str::to_owned),
             capacity_type: capacity_type.to_string(),
             machines: after - before,
             dollars_per_hour: dollars(new - old),

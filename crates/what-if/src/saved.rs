@@ -94,7 +94,8 @@ impl Saved {
 
     /// The allocatable resources of a machine's node, and what the per-node pods of its type request.
     pub(crate) fn size(&self, machine: &Machine) -> (Resources, Resources) {
-        let known = self.types.as_ref().and_then(|types| types.get(&machine.instance_type));
+        let name = bigfleet_types::provider::qualified_type(machine.provider(), &machine.instance_type);
+        let known = self.types.as_ref().and_then(|types| types.get(&*name));
         (node::allocatable(machine, known), known.map(|known| known.overhead.clone()).unwrap_or_default())
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bigfleet_decide::State;
-use bigfleet_engine::fleet_policy::{FleetPolicy, Usage};
+use bigfleet_engine::fleet_policy::{FleetPolicy, ProviderAccess, Usage};
 use bigfleet_engine::{Action, ActionKind, Decisions, Engine, Event, Facts, Policy};
 use bigfleet_proto::v1alpha1::{LabelValues, PlacementUpdate};
 use bigfleet_shard::frames;
@@ -25,6 +25,7 @@ pub(crate) struct World {
     now: UnixNanos,
     policy: Policy,
     pub(crate) fleet_policy: Option<Arc<FleetPolicy>>,
+    provider_access: Arc<ProviderAccess>,
     pub(crate) shard: Option<String>,
     heard: BTreeSet<ClusterId>,
     machines: BTreeMap<MachineId, (Arc<Machine>, Facts)>,
@@ -45,6 +46,7 @@ impl World {
             now: input.now,
             policy: input.policy.clone(),
             fleet_policy: placement.fleet_policy.clone(),
+            provider_access: placement.provider_access.clone(),
             shard: shard.clone(),
             heard: input.ready.clone(),
             machines: input.fleet.iter().map(entry).collect(),
@@ -122,6 +124,7 @@ impl World {
         }
         let mut engine = Engine::new(self.policy.clone());
         engine.set_fleet_policy(self.fleet_policy.clone());
+        engine.set_provider_access(self.provider_access.clone());
         self.heard.iter().for_each(|cluster| engine.apply(Event::Heard(cluster.clone())));
         self.changed = self.machines.keys().cloned().collect();
         // Machines that have just joined are in no report yet.

@@ -51,6 +51,8 @@ bootstrap:
   apiServerEndpoint: ""
   # KEY=VALUE:EFFECT, with @LABEL=VALUE for some machines only.
   nodeTaints: []
+  # The shard's providers whose machines can join; default is the unnamed one, and the only one if this is empty.
+  providers: []
   # Any text, such as the name of the node image. With disruption.drift, a change replaces the existing nodes.
   revision: ""
 # Replaces the distribution's template. It is stored in a ConfigMap, so it should hold no secret.

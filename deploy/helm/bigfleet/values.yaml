@@ -60,7 +60,7 @@ shard:
   # More than one needs the coordinator and assigned domains. See docs/shards.md.
   replicas: 1
   provider:
-    # host:port. Required, unless addrs is set or fakecloud is enabled.
+    # host:port. Required, unless addrs or providers is set or fakecloud is enabled.
     addr: ""
     # One address for each ordinal, instead of addr.
     addrs: []
@@ -68,6 +68,10 @@ shard:
     id: ""
     # Dials the provider without TLS although tls.enabled is set.
     plaintext: false
+  # Named providers, beside or instead of provider. Each has addr, and optionally id, plaintext, tlsCert, tlsKey, tlsCa,
+  # executeConcurrency and maxListBytes. See docs/several-providers.md.
+  #   racks: {addr: racks.example.com:9000, id: racks}
+  providers: {}
   dataDir: /var/lib/bigfleet-shard
   storage:
     # claim needs a default StorageClass or storageClassName. With emptyDir, the cost history and the audit log end with

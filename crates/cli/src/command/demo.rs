@@ -21,6 +21,7 @@ impl Choice for Scenario {
         ("saturate", Self::Saturate),
         ("critical", Self::Critical),
         ("rebalance", Self::Rebalance),
+        ("burst", Self::Burst),
     ];
 }
 
@@ -29,7 +30,8 @@ settings! {
         /// Run a scenario and check its results. day, the default, checks nothing: traffic rises and falls, and nodes
         /// are consolidated. move: machines move from one cluster to another. saturate: demand
         /// exceeds the owned machines. critical: high-priority pods preempt batch work. rebalance: a shard borrows
-        /// machines from another while the coordinator's leader is killed
+        /// machines from another while the coordinator's leader is killed. burst: racks fill first, one cloud takes the
+        /// peak and fails, and another takes over
         "scenario" => scenario: Optional<OneOf<Scenario>> = "",
         /// Exit when the scenario ends, with status 1 if one of its checks failed
         "exit" => exit: Switch = "false",
@@ -125,7 +127,7 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
         (true, true) => return usage("--exit: contradicts --keep; give one of them"),
         (true, false) if flags.scenario.is_none() => {
             return usage(
-                "--exit: requires a scenario; give --scenario day, move, saturate, critical or rebalance",
+                "--exit: requires a scenario; give --scenario day, move, saturate, critical, rebalance or burst",
             );
         }
         (true, false) => Afterwards::Exit,
@@ -162,6 +164,7 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
             provider_listen: flags.provider_listen.clone(),
             shard,
             has_two_shards: flags.scenario == Some(Scenario::Rebalance),
+            has_three_providers: flags.scenario == Some(Scenario::Burst),
         },
         data_dir: flags.data_dir.clone(),
         scenario: flags.scenario.unwrap_or(Scenario::Day),

@@ -6,6 +6,7 @@ mod launch;
 mod leader;
 mod ownership;
 mod policy;
+mod providers;
 mod relay;
 mod settings;
 mod standby;
@@ -15,7 +16,7 @@ use bigfleet_net::tls::{Expect, Role, Tls};
 use bigfleet_types::ShardId;
 
 use super::{Failure, Outcome, block_on};
-use crate::config::kind::{Address, FilePath, Line, Listen, ListenOrOff, Optional, Switch};
+use crate::config::kind::{FilePath, Line, Listen, ListenOrOff, Optional, Switch};
 use crate::config::{Program, Unsupported, settings};
 use crate::logging::LogFlags;
 use crate::stop::Signals;
@@ -24,6 +25,7 @@ pub(super) use control::{ControlFlags, PaceFlags};
 use election::ElectionFlags;
 pub(super) use launch::Launch;
 use ownership::OwnershipFlags;
+use providers::{ProviderFlags, UnnamedAddress};
 pub(super) use settings::TuningFlags;
 
 settings! {
@@ -36,10 +38,11 @@ settings! {
         "metrics-addr" => metrics_addr: ListenOrOff = ":8780",
         /// Directory for the fencing epoch and domain assignments. A file named PAUSE in it pauses all actions
         "data-dir" => data_dir: FilePath = "./data",
-        /// Address of the provider that supplies this shard's machines (see `bigfleet provider`)
-        "provider-addr" => provider_addr: Address,
+        /// Address of the provider that supplies this shard's machines (see `bigfleet provider`). Required without --provider
+        "provider-addr" => provider_addr: UnnamedAddress = "",
     }
     include {
+        providers: ProviderFlags,
         ownership: OwnershipFlags,
         election: ElectionFlags,
         pace: PaceFlags,
@@ -113,14 +116,20 @@ const UNSUPPORTED: &[Unsupported] = &[
 
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "shard",
-    about: "Run a shard, which allocates a provider's machines to the clusters that connect to it",
+    about: "Run a shard, which allocates its providers' machines to the clusters that connect to it",
     unsupported: UNSUPPORTED,
     run,
 };
 
 fn run(flags: &Flags) -> Outcome {
     flags.log.start();
-    let mut options = flags.control.options(&flags.pace, &flags.provider_addr)?;
+    let any_provider =
+        flags.provider_addr.as_ref().or(flags.providers.entries.first().map(|entry| &entry.addr));
+    let missing = "--provider-addr: is empty; give HOST:PORT, or --provider NAME=HOST:PORT";
+    let mut options = flags
+        .control
+        .options(&flags.pace, any_provider.ok_or_else(|| Failure::Usage(missing.to_owned()))?)?;
+    options.provider_addr = flags.provider_addr.clone().unwrap_or_default();
     options.id = ShardId::parse(&flags.id).map_err(|error| Failure::Usage(format!("--id: {error}")))?;
     options.listen = flags.listen.clone();
     options.metrics_addr = flags.metrics_addr.clone();
@@ -130,10 +139,13 @@ fn run(flags: &Flags) -> Outcome {
     let tls = flags.tls.load_as(Role::Shard, options.id.as_str())?;
     settings.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
     settings.tls.clone_from(&tls);
+    flags.providers.apply(&mut settings, options.id.as_str(), &flags.tls)?;
+    options.validate_with(&settings).map_err(|error| Failure::Usage(error.to_string()))?;
     flags.election.validate(&options.id)?;
     crate::allocator::return_large_blocks();
     block_on(async {
         let signals = Signals::listen()?;
+        providers::check_addresses(&settings.providers)?;
         let client = flags.ownership.coordinator_addr.as_deref().map(Client::new).transpose();
         let client = client.map_err(|error| Failure::Usage(format!("--coordinator-addr: {error}")))?;
         let mut launch = Launch::new(options, settings);

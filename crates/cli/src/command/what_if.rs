@@ -15,10 +15,13 @@ use crate::ctl::output::{self, Format, printable};
 type Parse = fn(&str) -> Result<Change, String>;
 
 /// Each change's flag, value, help and parser.
-const CHANGES: [(&str, &str, &str, Parse); 6] = [
+const CHANGES: [(&str, &str, &str, Parse); 7] = [
     ("add", "CLUSTER=MANIFEST", "Add the workloads of a Kubernetes manifest file to a cluster", add),
     ("lose-zone", "ZONE", "Remove all machines and Speculative slots of this zone", |zone| {
         Ok(Change::LoseZone { zone: zone.to_owned() })
+    }),
+    ("lose-provider", "NAME", "Remove all machines and Speculative slots of this provider", |name| {
+        Ok(Change::LoseProvider { provider: name.to_owned() })
     }),
     (
         "lose-spot",
@@ -129,9 +132,10 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
 
 fn machines(row: &Machines) -> String {
     let Machines { machines, instance_type, capacity_type, zone, dollars_per_hour, .. } = row;
+    let provider = row.provider.as_ref().map(|name| format!(" of {name}")).unwrap_or_default();
     let cluster = row.cluster.as_deref().unwrap_or("no cluster");
     format!(
-        "{machines:+} {instance_type} ({capacity_type}, {}) in {cluster}: {dollars_per_hour:+.2} $/h",
+        "{machines:+} {instance_type} ({capacity_type}, {}){provider} in {cluster}: {dollars_per_hour:+.2} $/h",
         output::or_dash(zone)
     )
 }

@@ -17,6 +17,10 @@ pub(crate) trait Kind {
     const PLACEHOLDER: &'static str;
     /// Whether the flag may be given without a value.
     const IS_SWITCH: bool = false;
+    /// Whether the flag may be repeated. Its values are then joined with commas.
+    const IS_REPEATED: bool = false;
+    /// The flag's default applies only if this other flag is set.
+    const REQUIRED_WITHOUT: Option<&'static str> = None;
 
     /// Parses a value. The error completes a sentence that begins with the flag and the quoted text.
     fn parse(text: &str) -> Result<Self::Value, String>;
@@ -94,6 +98,37 @@ impl Kind for List {
 
     fn parse(text: &str) -> Result<Vec<String>, String> {
         Ok(text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect())
+    }
+}
+
+/// Items of kind `K`, separated by commas or given by repeating the flag.
+pub(crate) struct Repeated<K>(PhantomData<K>);
+
+impl<K: Kind> Kind for Repeated<K> {
+    type Value = Vec<K::Value>;
+    const PLACEHOLDER: &'static str = K::PLACEHOLDER;
+    const IS_REPEATED: bool = true;
+
+    fn parse(text: &str) -> Result<Self::Value, String> {
+        let parse = |item: &String| {
+            K::parse(item)
+                .map_err(|problem| if item == text { problem } else { format!("{item:?} {problem}") })
+        };
+        List::parse(text)?.iter().map(parse).collect()
+    }
+}
+
+/// The name of a provider, or `default`.
+pub(crate) struct ProviderName;
+
+impl Kind for ProviderName {
+    type Value = String;
+    const PLACEHOLDER: &'static str = "NAME";
+
+    fn parse(text: &str) -> Result<String, String> {
+        bigfleet_types::provider::check_name(text)
+            .map(|()| text.to_owned())
+            .map_err(|error| error.to_string())
     }
 }
 

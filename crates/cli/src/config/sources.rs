@@ -69,6 +69,12 @@ impl<'a> Sources<'a> {
         }
     }
 
+    fn is_set(&self, name: &str) -> bool {
+        argument(self.matches, name).is_some()
+            || (self.environment)(&variable(name)).is_some()
+            || self.file.get(name).is_some()
+    }
+
     fn parse<K: Kind>(&self, flag: &Flag) -> Result<(K::Value, String, Origin), String> {
         let name = flag.name;
         let parse = |text: &str, origin, place: &str| match K::parse(text) {
@@ -76,7 +82,7 @@ impl<'a> Sources<'a> {
             Err(problem) => Err(format!("{place} {text:?}: {problem}")),
         };
         if let Some(text) = argument(self.matches, name) {
-            parse(text, Origin::Flag, &format!("--{name}"))
+            parse(&text, Origin::Flag, &format!("--{name}"))
         } else if let Some(text) = (self.environment)(&variable(name)) {
             let text = text.to_str().ok_or_else(|| format!("{}: is not valid UTF-8", variable(name)))?;
             parse(text, Origin::Environment, &variable(name))
@@ -86,7 +92,9 @@ impl<'a> Sources<'a> {
             parse(text, Origin::File, &place).or_else(|problem| {
                 flag_syntax(text).and_then(|text| parse(&text, Origin::File, &place).ok()).ok_or(problem)
             })
-        } else if let Some(text) = flag.default {
+        } else if let Some(text) =
+            flag.default.filter(|_| K::REQUIRED_WITHOUT.is_none_or(|other| self.is_set(other)))
+        {
             parse(text, Origin::Default, &format!("--{name}"))
         } else {
             Err(format!("--{name}: is required: {}", flag.help))
@@ -94,7 +102,10 @@ impl<'a> Sources<'a> {
     }
 }
 
-fn argument<'a>(matches: &'a ArgMatches, name: &str) -> Option<&'a str> {
+fn argument(matches: &ArgMatches, name: &str) -> Option<String> {
     let is_given = matches.value_source(name) == Some(ValueSource::CommandLine);
-    matches.get_one::<String>(name).filter(|_| is_given).map(String::as_str)
+    matches
+        .get_many::<String>(name)
+        .filter(|_| is_given)
+        .map(|values| Vec::from_iter(values.cloned()).join(","))
 }

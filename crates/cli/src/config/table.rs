@@ -14,6 +14,7 @@ pub(crate) struct Flag {
     pub(super) help: &'static str,
     placeholder: &'static str,
     is_switch: bool,
+    is_repeated: bool,
     choices: Vec<&'static str>,
 }
 
@@ -26,6 +27,7 @@ impl Flag {
             help: help.trim(),
             placeholder: K::PLACEHOLDER,
             is_switch: K::IS_SWITCH,
+            is_repeated: K::IS_REPEATED,
             choices: K::choices(),
         }
     }
@@ -44,7 +46,8 @@ impl Flag {
         if !self.choices.is_empty() {
             help += &format!(" [possible values: {}]", self.choices.join(", "));
         }
-        argument(self.name, self.is_switch).value_name(self.placeholder).help(help)
+        let action = if self.is_repeated { ArgAction::Append } else { ArgAction::Set };
+        argument(self.name, self.is_switch).action(action).value_name(self.placeholder).help(help)
     }
 }
 

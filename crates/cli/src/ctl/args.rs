@@ -198,7 +198,7 @@ fn cost() -> Command {
         .args([
             cluster(),
             namespace(),
-            option("by", "DIMENSIONS", "Group by namespace, by workload, or by any of cluster, type, zone, capacity and state, separated by commas")
+            option("by", "DIMENSIONS", "Group by namespace, by workload, or by any of cluster, type, zone, capacity, state and provider, separated by commas")
                 .default_value("cluster,type,state"),
             option("days", "N", "Show the last 1 to 35 days (UTC), including today, by cluster, namespace or workload")
                 .value_parser(value_parser!(i32).range(1..=35)),
@@ -260,6 +260,7 @@ fn machines() -> Command {
             option("state", "STATES", "Show only these comma-separated states, such as Idle,Failed"),
             option("type", "TYPE", "Show only this instance type"),
             option("zone", "ZONE", "Show only this zone"),
+            option("provider-name", "NAME", "Show only the machines of this provider of the shard; default is the unnamed one"),
             option("capacity", "TYPES", "Show only these comma-separated capacity types, such as spot,on-demand"),
             option("why", "REASONS", "Show only machines with these comma-separated values in the WHY column, such as excess,stuck"),
             option("search", "TEXT", "Show only machines whose ID, host, node, cluster, type, zone or error contains this text"),

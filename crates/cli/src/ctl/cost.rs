@@ -59,13 +59,12 @@ impl Row {
 }
 
 pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
-    let known = Dimension::ALL.map(Dimension::name).into_iter().chain(["namespace", "workload"]);
+    let known = Dimension::all().map(Dimension::name).chain(["namespace", "workload"]);
     let by = names::choices(matches, "by", known, str::to_owned)?;
     if let Some(grouping) = grouping(matches, &by)? {
         return workloads::run(context, matches, grouping).await;
     }
-    let dimensions =
-        by.iter().filter_map(|name| Dimension::ALL.into_iter().find(|known| known.name() == *name));
+    let dimensions = by.iter().filter_map(|name| Dimension::all().find(|known| known.name() == *name));
     let cluster = text(matches, "cluster");
     let filter = Some(MachineFilter { cluster_id: cluster.clone(), ..MachineFilter::default() });
     let request = GetCostRequest { filter };

@@ -196,6 +196,23 @@ impl Report {
         }
     }
 
+    fn named_providers(&mut self, status: &GetStatusResponse, now: i64) {
+        for row in &status.providers {
+            let (result, remedy) = if !row.problem.is_empty() {
+                (Verdict::Fail, "; see the logs of the provider and the shard")
+            } else if row.clusters == 0 && status.sessions > 0 {
+                (Verdict::Warn, "; add it to an operator's --providers")
+            } else {
+                (Verdict::Ok, "")
+            };
+            self.add(
+                result,
+                "provider",
+                format!("{}{remedy}", super::providers::Provider::new(row.clone(), now)),
+            );
+        }
+    }
+
     fn shard_status(&mut self, asked: SystemTime, status: &GetStatusResponse) {
         let now = status.freshness.unwrap_or_default().now_unix_nanos;
         self.version(&status.version);
@@ -205,6 +222,7 @@ impl Report {
             Duration::try_from_secs_f64(3.0 * status.cycle_interval_seconds + LIST_SLACK).unwrap_or_default();
         let outage = status.breakers.iter().find(|breaker| breaker.cause == PROVIDER_DOWN);
         match (outage, time::seconds_since(status.listed_unix_nanos, now)) {
+            _ if !status.providers.is_empty() => self.named_providers(status, now),
             (Some(outage), _) => {
                 let remedy = remedy::for_obstacle(PROVIDER_DOWN);
                 self.add(Verdict::Fail, "provider", format!("{provider}: {}; {remedy}", outage.message));

@@ -25,6 +25,8 @@ const HEADERS: [&str; 11] =
 #[derive(Serialize)]
 pub(super) struct Row {
     pub(super) id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    provider: Option<String>,
     pub(super) state: String,
     pub(super) cluster: String,
     pub(super) instance_type: String,
@@ -117,6 +119,7 @@ fn filter(matches: &ArgMatches) -> Result<MachineFilter, Failure> {
         cluster_id: text(matches, "cluster"),
         instance_type: text(matches, "type"),
         zone: text(matches, "zone"),
+        provider: text(matches, "provider-name"),
         capacity_types: capacity_types.into_iter().map(|known| known as i32).collect(),
         dispositions: dispositions.into_iter().map(Into::into).collect(),
         text: text(matches, "search"),
@@ -126,16 +129,19 @@ fn filter(matches: &ArgMatches) -> Result<MachineFilter, Failure> {
 
 pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let (filter, summary) = (filter(matches)?, matches.get_flag("summary"));
-    let needs_shard = summary || !filter.dispositions.is_empty();
+    let needs_shard = summary || !filter.dispositions.is_empty() || !filter.provider.is_empty();
     if context.provider_only && needs_shard {
         return Err(Failure::Usage(
-            "--why and --summary need the shard: give --shard, or remove --provider".into(),
+            "--provider-name, --why and --summary need the shard: give --shard, or remove --provider".into(),
         ));
     }
     if context.provider_only {
         return from_provider(context, matches, &filter).await;
     }
     let (shard, mut left) = (Shard::new(context)?, client::limit(matches));
+    if !filter.provider.is_empty() {
+        super::providers::require(&shard, &filter.provider).await?;
+    }
     let mut request = ListMachinesRequest {
         page_size: client::page_size(left),
         filter: Some(filter.clone()),
@@ -300,6 +306,7 @@ fn row(machine: Machine) -> Row {
         state: fleet::state(&machine),
         capacity_type: CapacityType::from_number(machine.capacity_type).unwrap_or_default().to_string(),
         id: machine.id,
+        provider: machine.labels.get(bigfleet_types::keys::PROVIDER).cloned(),
         cluster: machine.cluster,
         instance_type: machine.instance_type,
         zone: machine.zone,

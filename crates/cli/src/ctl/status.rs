@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::amounts::count;
 use super::client::Shard;
 use super::output::{self, field, fields};
+use super::providers::Provider;
 use super::{Context, sessions, time};
 use crate::outcome::Outcome;
 
@@ -21,6 +22,8 @@ struct Status {
     uptime_seconds: u64,
     config_digest: String,
     provider: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    providers: Vec<Provider>,
     list_age_seconds: Option<u64>,
     cycle: Option<i64>,
     cycle_age_seconds: Option<u64>,
@@ -97,6 +100,11 @@ fn status(answer: GetStatusResponse) -> Status {
         uptime_seconds: age(answer.started_unix_nanos).unwrap_or(0),
         config_digest: answer.config_digest,
         provider: answer.provider_address,
+        providers: answer
+            .providers
+            .into_iter()
+            .map(|row| Provider::new(row, freshness.now_unix_nanos))
+            .collect(),
         list_age_seconds: age(answer.listed_unix_nanos),
         cycle: freshness.computed.then_some(freshness.cycle),
         cycle_age_seconds: age(freshness.computed_at_unix_nanos),
@@ -166,7 +174,8 @@ fn lines(status: &Status) -> Vec<String> {
             "Shard",
             format!("{shard}, version {version}, epoch {epoch}, up {}", time::span(status.uptime_seconds)),
         ),
-        field("Provider", format!("{provider}, last listed its machines: {}", ago(status.list_age_seconds))),
+        field("Provider", format!("{provider}, last listed its machines: {}", ago(status.list_age_seconds)))
+            .filter(|_| status.providers.is_empty()),
         field("Cycle", cycle.as_deref().unwrap_or(UNKNOWN)),
         field("Machines", machines.as_deref().unwrap_or(UNKNOWN)),
         field("Demand", demand.as_deref().unwrap_or(UNKNOWN)),
@@ -176,5 +185,6 @@ fn lines(status: &Status) -> Vec<String> {
         field("Audit log", lost.unwrap_or_default()),
         field("Blocked by", if status.breakers.is_empty() { "nothing" } else { "" }),
     ];
-    lines.into_iter().flatten().chain(fields("Blocked by", breakers)).collect()
+    let providers = fields("Providers", status.providers.iter().map(ToString::to_string));
+    lines.into_iter().flatten().chain(fields("Blocked by", breakers)).chain(providers).collect()
 }

@@ -13,7 +13,7 @@ use bigfleet_operator::{placement, service};
 use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::fakecloud::NodeHook;
 use bigfleet_provider_kit::{Blob, Operation};
-use bigfleet_types::{CapacityType, Clock, ClusterId, keys};
+use bigfleet_types::{CapacityType, Clock, ClusterId, MachineId, keys, provider};
 use tokio_util::sync::CancellationToken;
 
 /// The number of pods in one level of demand. Together they fill a machine: 7 of its 7.5 cores and all its
@@ -100,13 +100,15 @@ impl Cluster {
     pub(crate) fn operate(
         &self,
         shard: &str,
+        providers: &[String],
         clock: Arc<dyn Clock>,
         stop: &CancellationToken,
     ) -> anyhow::Result<service::Handle> {
         let id = self.memory.id().clone();
         let template =
             Template::parse(blob::TEMPLATE).context("the bootstrap template of simulated machines")?;
-        let bootstrap = Bootstrap::new(id.clone(), Some(template), Statics::default(), BLOB_TTL);
+        let bootstrap = Bootstrap::new(id.clone(), Some(template), Statics::default(), BLOB_TTL)
+            .with_providers(providers);
         let options = service::Options::new(id, shard);
         let (mut config, shell) = (placement::Config::default(), Arc::new(self.memory.clone()));
         config.pod_demand = true;
@@ -185,12 +187,22 @@ fn split(deployment: &str) -> (&str, &str) {
 }
 
 /// Simulates hosts joining and leaving their clusters.
-pub(crate) struct Hosts(pub(crate) BTreeMap<String, MemoryCluster>);
+pub(crate) struct Hosts {
+    pub(crate) provider: &'static str,
+    pub(crate) clusters: BTreeMap<String, MemoryCluster>,
+}
 
 impl Hosts {
+    /// The id by which the cluster knows the machine.
+    fn id(&self, operation: Operation<'_>) -> MachineId {
+        MachineId::trusted(provider::qualified_id(self.provider, operation.id.as_str()))
+    }
+
     fn cluster(&self, operation: Operation<'_>) -> Result<&MemoryCluster, Error> {
         let name = &operation.machine.cluster;
-        self.0.get(name).ok_or_else(|| Error::new(format!("there is no cluster {name:?} in this demo")))
+        self.clusters
+            .get(name)
+            .ok_or_else(|| Error::new(format!("there is no cluster {name:?} in this demo")))
     }
 }
 
@@ -210,19 +222,20 @@ impl NodeHook for Hosts {
         };
         let mut allocatable = of(&machine.allocatable).or_else(|| of(&machine.resources)).unwrap_or_default();
         allocatable.insert("pods".to_owned(), "110".to_owned());
-        let joined = self.cluster(operation)?.join(operation.id, blob.expose(), labels, &allocatable).await;
+        let joined =
+            self.cluster(operation)?.join(&self.id(operation), blob.expose(), labels, &allocatable).await;
         joined.map(|_node| ()).map_err(|error| Error::new(error.to_string()))
     }
 
     /// Waits up to the grace period for the operator's evictions, then removes the node.
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
-        let cluster = self.cluster(operation)?;
+        let (cluster, id) = (self.cluster(operation)?, self.id(operation));
         let grace = Duration::from_secs(u64::try_from(operation.grace_seconds).unwrap_or(0));
-        let empty = cluster
-            .wait_for(|view| view.nodes.iter().all(|node| node.machine != *operation.id || node.pods == 0));
+        let empty =
+            cluster.wait_for(|view| view.nodes.iter().all(|node| node.machine != id || node.pods == 0));
         // Pods that remain after the grace period are lost with their host.
         let _ = tokio::time::timeout(grace, empty).await;
-        cluster.remove_node(operation.id);
+        cluster.remove_node(&id);
         Ok(())
     }
 }

@@ -97,7 +97,7 @@ impl Observer {
     /// When the audit log cannot be read.
     pub(crate) fn look(&mut self) -> anyhow::Result<Vec<String>> {
         let mut lines = Vec::new();
-        let machines = self.world.control().machines();
+        let machines = self.world.machines();
         self.note_machines(&machines, &mut lines);
         self.note_clusters(&machines, &mut lines);
         for entry in Tail::read_all(&mut self.audit)? {

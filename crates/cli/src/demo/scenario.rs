@@ -1,6 +1,7 @@
 //! Scripted demo scenarios. Their claims are checked against what the provider and the shard report, not against
 //! what the demo requested.
 
+mod burst;
 mod critical;
 mod day;
 mod r#move;
@@ -40,6 +41,8 @@ pub(crate) enum Scenario {
     Critical,
     /// One shard borrows from another, while the coordinator's leader is killed.
     Rebalance,
+    /// Racks and two clouds, of which one fails.
+    Burst,
 }
 
 impl fmt::Display for Scenario {
@@ -50,6 +53,7 @@ impl fmt::Display for Scenario {
             Self::Saturate => "saturate",
             Self::Critical => "critical",
             Self::Rebalance => "rebalance",
+            Self::Burst => "burst",
         })
     }
 }
@@ -131,6 +135,10 @@ pub(crate) async fn play(
         Scenario::Rebalance => Box::pin(rebalance::play(&director)).await?,
         _ if world.coordinators().is_some() => {
             bail!("scenario {scenario}: needs a demo with one shard; start one without --scenario rebalance")
+        }
+        Scenario::Burst => Box::pin(burst::play(&director)).await?,
+        _ if world.control_of(super::providers::RACKS).is_some() => {
+            bail!("scenario {scenario}: needs a demo with one provider; start one without --scenario burst")
         }
         Scenario::Day => day::play(&director).await.map(|()| Vec::new())?,
         Scenario::Move => r#move::play(&director).await?,
@@ -227,7 +235,7 @@ impl Director<'_> {
         let world = self.world;
         world.reset()?;
         self.rest().await?;
-        let owned = world.control().machines().iter().filter(|m| !is_bought(m)).count();
+        let owned = world.machines().iter().filter(|m| !is_bought(m)).count();
         let needed: usize = world.clusters().iter().map(Cluster::nodes_needed).sum();
         if needed > owned {
             bail!(
@@ -236,7 +244,7 @@ impl Director<'_> {
             );
         }
         let bought = || {
-            let machines = world.control().machines();
+            let machines = world.machines();
             machines.iter().filter(|m| is_bought(m) && state(m) != Some(MachineState::Speculative)).count()
         };
         let done = || (bought() == 0 && world.is_consolidated()).then_some(());

@@ -13,16 +13,17 @@ use bigfleet_operator::service as operator;
 use bigfleet_proto::v1alpha1::Machine;
 use bigfleet_provider_kit::fakecloud::{self, Class, Control, FakeCloud, Latency};
 use bigfleet_provider_kit::{FileStore, Host, Instance};
-use bigfleet_shard::options::Options as ShardOptions;
-use bigfleet_types::{CapacityType, Clock, MachineId, MachineState};
+use bigfleet_shard::options::{Options as ShardOptions, Settings};
+use bigfleet_shard::providers::ProviderEntry;
+use bigfleet_types::{CapacityType, Clock, MachineId, MachineState, provider};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::audit::{Entry, Tail};
 use super::cluster::{Cluster, Hosts, Tier, Workload};
 use super::coordinators::Coordinators;
-use super::scrape;
 use super::shards::{self, RunningShard};
+use super::{providers, scrape};
 use crate::ctl::fleet;
 
 /// The clusters and their Deployments.
@@ -62,6 +63,8 @@ pub(crate) struct Stage {
     pub(crate) shard: ShardOptions,
     /// Adds three coordinators and a second shard, which serves the last cluster.
     pub(crate) has_two_shards: bool,
+    /// Divides the catalogue among racks and two clouds.
+    pub(crate) has_three_providers: bool,
 }
 
 /// The addresses and files of the demo's components. `metrics` is the first shard's.
@@ -78,7 +81,8 @@ pub(crate) struct Places {
 /// The running components of the demo. Dropping it stops them without waiting.
 pub(crate) struct World {
     clusters: Vec<Cluster>,
-    control: Control,
+    /// By provider.
+    controls: Vec<(&'static str, Control)>,
     places: Places,
     /// Receives the reason when a component stops unexpectedly.
     failed: watch::Receiver<Option<String>>,
@@ -94,7 +98,7 @@ pub(crate) struct World {
 struct Parts {
     operators: Vec<operator::Handle>,
     shards: Vec<RunningShard>,
-    provider: fakecloud::Handle,
+    providers: Vec<fakecloud::Handle>,
 }
 
 impl World {
@@ -110,29 +114,43 @@ impl World {
         let clusters = CLUSTERS.map(|(name, opening)| Cluster::start(name, opening, clock.clone(), &stop));
         let clusters = clusters.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
 
-        let hosts = Hosts(clusters.iter().map(|c| (c.name().to_owned(), c.memory().clone())).collect());
-        let store =
-            FileStore::open(data_dir.join("provider")).context("cannot open the simulated cloud's store")?;
-        let listener = listen::bind_addr(&stage.provider_listen).await.context("--provider-listen")?;
-        let cloud = fakecloud::Options {
-            classes: stage.classes,
-            latency: latencies(stage.pace),
-            ..Default::default()
-        };
-        let cloud = FakeCloud::new(cloud)?.hook(Arc::new(hosts)).store(store);
-        let provider = cloud.start(listener).await.context("cannot start the simulated cloud")?;
-
-        let mut options = stage.shard;
-        options.provider_addr = provider.dial_addr().to_string();
+        let (mut options, mut settings) = (stage.shard, Settings::default());
+        options.provider_addr.clear();
+        settings.control.provider_failover_after = providers::FAILOVER_AFTER;
+        let (mut providers, mut controls, mut address) = (Vec::new(), Vec::new(), stage.provider_listen);
+        for (name, classes) in providers::divide(stage.classes, stage.has_three_providers) {
+            let hosts = Hosts {
+                provider: name,
+                clusters: clusters.iter().map(|c| (c.name().to_owned(), c.memory().clone())).collect(),
+            };
+            let folder =
+                if providers.is_empty() { "provider".to_owned() } else { format!("provider-{name}") };
+            let store =
+                FileStore::open(data_dir.join(folder)).context("cannot open the simulated cloud's store")?;
+            let listener = listen::bind_addr(&address).await.context("--provider-listen")?;
+            address = "127.0.0.1:0".parse()?;
+            let cloud = fakecloud::Options { classes, latency: latencies(stage.pace), ..Default::default() };
+            let cloud = FakeCloud::new(cloud)?.hook(Arc::new(hosts)).store(store);
+            let cloud = cloud.start(listener).await.context("cannot start the simulated cloud")?;
+            match name {
+                provider::DEFAULT => options.provider_addr = cloud.dial_addr().to_string(),
+                _ => settings.providers.push(ProviderEntry::new(name, cloud.dial_addr().to_string())),
+            }
+            controls.push((name, cloud.control().clone()));
+            providers.push(cloud);
+        }
+        let names = Vec::from_iter(controls.iter().map(|(name, _)| (*name).to_owned()));
         let coordinators = if stage.has_two_shards {
             Some(Box::pin(Coordinators::start(data_dir)).await.context("cannot start the coordinators")?)
         } else {
             None
         };
         let (tell, failed) = watch::channel(None);
-        let shards = Box::pin(shards::start(options, data_dir, coordinators.as_ref(), &tell, &stop)).await?;
+        let shards =
+            Box::pin(shards::start(options, &settings, data_dir, coordinators.as_ref(), &tell, &stop))
+                .await?;
         let places = Places {
-            provider: provider.dial_addr(),
+            provider: providers[0].dial_addr(),
             shard: shards[0].address,
             shards: shards.iter().map(|shard| shard.address).collect(),
             metrics: shards[0].metrics,
@@ -140,12 +158,12 @@ impl World {
         };
         let operators = clusters.iter().enumerate().map(|(number, cluster)| {
             let shard = if number + 1 == clusters.len() { shards.len() - 1 } else { 0 };
-            cluster.operate(&shards[shard].address.to_string(), clock.clone(), &stop)
+            cluster.operate(&shards[shard].address.to_string(), &names, clock.clone(), &stop)
         });
         let operators = operators.collect::<anyhow::Result<_>>()?;
         Ok(Self {
             clusters,
-            control: provider.control().clone(),
+            controls,
             places,
             failed,
             coordinators,
@@ -153,7 +171,7 @@ impl World {
             began,
             stop,
             _stop_on_drop: stop_on_drop,
-            parts: Mutex::new(Some(Parts { operators, shards, provider })),
+            parts: Mutex::new(Some(Parts { operators, shards, providers })),
         })
     }
 
@@ -163,14 +181,16 @@ impl World {
     /// A shard failed, or the provider could not be stopped.
     pub(crate) async fn stop(&self) -> anyhow::Result<()> {
         let parts = self.parts.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let Some(Parts { operators, shards, provider }) = parts else { return Ok(()) };
+        let Some(Parts { operators, shards, providers }) = parts else { return Ok(()) };
         self.stop.cancel();
         for operator in operators {
             operator.stop().await;
         }
         let ended = futures::future::join_all(shards.into_iter().map(RunningShard::ended)).await;
         self.coordinators.iter().for_each(Coordinators::kill_all);
-        provider.shutdown().await.context("cannot stop the simulated cloud")?;
+        for provider in providers {
+            provider.shutdown().await.context("cannot stop the simulated cloud")?;
+        }
         ended.into_iter().collect()
     }
 
@@ -196,9 +216,26 @@ impl World {
             .ok_or_else(|| anyhow!("there is no cluster {name}"))
     }
 
-    /// The simulated cloud's controls. They also list its machines, bypassing injected faults.
+    /// The controls of the first simulated provider.
     pub(crate) fn control(&self) -> &Control {
-        &self.control
+        &self.controls[0].1
+    }
+
+    pub(crate) fn control_of(&self, provider: &str) -> Option<&Control> {
+        self.controls.iter().find(|(name, _)| *name == provider).map(|(_, control)| control)
+    }
+
+    /// The machines of all providers, with the shard's ids. It bypasses injected faults.
+    pub(crate) fn machines(&self) -> Vec<Arc<Machine>> {
+        let all = self.controls.iter().flat_map(|(name, control)| {
+            control.machines().into_iter().map(|machine| {
+                Arc::new(Machine {
+                    id: provider::qualified_id(name, &machine.id).into_owned(),
+                    ..Machine::clone(&machine)
+                })
+            })
+        });
+        all.collect()
     }
 
     pub(crate) fn coordinators(&self) -> Option<&Coordinators> {
@@ -252,7 +289,7 @@ impl World {
     /// state.
     pub(crate) fn at_rest(&self) -> bool {
         let on_its_way = |m: &Arc<Machine>| state(m).is_some_and(MachineState::is_transitional);
-        self.all_run() && !self.control.machines().iter().any(on_its_way)
+        self.all_run() && !self.machines().iter().any(on_its_way)
     }
 
     /// Whether every cluster has exactly its desired pods, all running.
@@ -265,27 +302,32 @@ impl World {
         let is_wasted = |m: &Arc<Machine>| is_bought(m) && state(m) == Some(MachineState::Idle);
         self.at_rest()
             && self.clusters.iter().all(|c| c.memory().view().nodes.len() == c.nodes_needed())
-            && !self.control.machines().iter().any(is_wasted)
+            && !self.machines().iter().any(is_wasted)
     }
 
     /// Counts the provider's machines whose state matches `is`.
     pub(crate) fn count(&self, is: impl Fn(MachineState) -> bool) -> usize {
-        self.control.machines().iter().filter(|machine| state(machine).is_some_and(&is)).count()
+        self.machines().iter().filter(|machine| state(machine).is_some_and(&is)).count()
     }
 
     /// Fails one of the cluster's machines, like a spot interruption, preferring spot machines. Returns its
     /// id, or `None` if the cluster has none. The cloud replaces it after the repair latency.
     pub(crate) async fn kill(&self, cluster: &Cluster) -> anyhow::Result<Option<String>> {
-        let machines = self.control.machines();
+        let machines = self.machines();
         let of_cluster =
             |m: &&Arc<Machine>| m.cluster == cluster.name() && state(m) == Some(MachineState::Configured);
         let Some(victim) = machines.iter().filter(of_cluster).max_by_key(|m| (m.capacity_type, &m.id)) else {
             return Ok(None);
         };
         let id = MachineId::parse(&victim.id)?;
-        self.control.fail_machine(id.as_str(), "taken away by the demo").await.map_err(|e| anyhow!("{e}"))?;
+        let mut controls = self.controls.iter();
+        let (bare_id, control) = controls
+            .find_map(|(name, control)| Some((provider::bare_id(name, &victim.id)?, control)))
+            .context("the machine has no provider")?;
+        control.fail_machine(bare_id, "taken away by the demo").await.map_err(|e| anyhow!("{e}"))?;
         cluster.memory().remove_node(&id);
-        let (control, stop, instance) = (self.control.clone(), self.stop.clone(), instance(victim));
+        let (control, stop, instance) =
+            (control.clone(), self.stop.clone(), Instance { id: bare_id.to_owned(), ..instance(victim) });
         let repaired_after = self.repaired_after;
         tokio::spawn(async move {
             tokio::select! {

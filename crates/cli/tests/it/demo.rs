@@ -360,3 +360,8 @@ fn a_signal_restores_the_terminal() {
     assert_eq!(demo.ends().code(), Some(0), "{}", demo.seen);
     assert!(demo.seen.contains("\x1b[?1049l"), "the terminal was left as it was drawn upon");
 }
+
+#[test]
+fn burst_fills_the_racks_survives_a_cloud_and_releases_the_clouds_first() {
+    holds("burst", &["racks 48, gcp 4, aws 4", "scenario burst holds: 5 claims"]);
+}

@@ -61,3 +61,10 @@ async fn the_dashboard_benchmark_gets_every_page_that_it_asks_for() {
     assert_eq!(short.to_string(), "sessions has 4 rows instead of 100");
     watched.stop().await;
 }
+
+#[tokio::test]
+async fn seven_providers_with_tls_bind_their_machines_while_the_eighth_is_frozen() {
+    let ramp = Ramp { size: SIZE, bound_percent: 50, binds: 40 };
+    let printed = bigfleet_load::providers::Split::run(&setup(true), ramp, 1).await.unwrap().to_string();
+    assert!(printed.contains("at most 1.5"), "{printed}");
+}

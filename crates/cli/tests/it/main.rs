@@ -34,6 +34,7 @@ mod quorum;
 mod reference;
 mod released;
 mod savings;
+mod several_providers;
 mod simulate;
 mod size_limits;
 mod standby;

@@ -41,14 +41,18 @@ pub(crate) struct RawOperator {
 impl RawOperator {
     /// Sends Hello and waits for the resync to finish.
     pub(crate) async fn connect(shard: SocketAddr, cluster: &str) -> Self {
-        let mut operator = Self::hello(shard, cluster).await.unwrap();
+        let mut operator = Self::hello(shard, cluster, &[]).await.unwrap();
         operator.acknowledged("resync").await;
         operator
     }
 
-    async fn hello(shard: SocketAddr, cluster: &str) -> Result<Self, Status> {
+    pub(crate) async fn hello(shard: SocketAddr, cluster: &str, providers: &[&str]) -> Result<Self, Status> {
         let (frames, outgoing) = mpsc::channel(16);
-        let hello = Hello { cluster_id: cluster.into(), protocol_version: "v1alpha1".into() };
+        let hello = Hello {
+            cluster_id: cluster.into(),
+            protocol_version: "v1alpha1".into(),
+            providers: providers.iter().map(ToString::to_string).collect(),
+        };
         let hello = OperatorMessage { payload: Some(operator_message::Payload::Hello(hello)) };
         frames.send(hello).await.unwrap();
         let mut client = ShardClient::new(dial(shard));
@@ -65,7 +69,7 @@ impl RawOperator {
     ) {
         const PAUSE: Duration = Duration::from_millis(200);
         loop {
-            if let Ok(mut operator) = Self::hello(shard, &cluster).await {
+            if let Ok(mut operator) = Self::hello(shard, &cluster, &[]).await {
                 let frames = operator.frames.clone();
                 let report = async {
                     loop {

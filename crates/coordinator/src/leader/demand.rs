@@ -1,13 +1,14 @@
 //! Shortfalls and pools as the rebalancer compares them. It only estimates: the donor matches exactly.
 
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::{self as wire, MachineSelector, NodeSelectorRequirement};
-use bigfleet_types::{CapacityType, Resources, Rounding, keys};
+use bigfleet_types::{CapacityType, Resources, Rounding, keys, provider};
 use siphasher::sip::SipHasher13;
 
-use crate::state::{Refusal, RefusalKind, check_count, shown};
+use crate::state::{QuotaKey, Refusal, RefusalKind, check_count, shown};
 
 /// Providers rarely declare this resource; a pool without it is not limited by it.
 const PODS: &str = "pods";
@@ -22,8 +23,11 @@ pub(super) fn digest(value: &impl Hash) -> u64 {
 /// A pool of machines of one kind.
 #[derive(Debug, Clone)]
 pub(super) struct Pool {
-    /// Identifies type, zone, capacity type and region, across shards.
+    /// Identifies provider, type, zone, capacity type and region, across shards.
     pub(super) id: u64,
+    pub(super) provider: String,
+    /// The named providers of its shard.
+    named: Arc<[String]>,
     pub(super) instance_type: String,
     zone: String,
     pub(super) region: String,
@@ -47,6 +51,8 @@ pub(super) struct Demand {
     pub(super) min_unit: Resources,
     /// The most machines that the fleet policy lets its clusters take.
     pub(super) max_machines: i32,
+    /// Empty for all of its shard's.
+    providers: Vec<String>,
     /// Sorted, as are their values.
     requirements: Vec<NodeSelectorRequirement>,
 }
@@ -69,12 +75,15 @@ fn to_wire(resources: &Resources) -> Option<wire::Resources> {
 }
 
 impl Pool {
-    pub(super) fn parse(pool: &wire::PoolCount) -> Result<Self, Refusal> {
+    pub(super) fn parse(pool: &wire::PoolCount, named: &Arc<[String]>) -> Result<Self, Refusal> {
         if pool.idle.min(pool.speculative).min(pool.preemptible) < 0 {
             return Err(RefusalKind::Invalid.because("summary.pools: a count is negative"));
         }
+        let provider = if named.contains(&pool.provider) { &pool.provider } else { provider::DEFAULT };
         Ok(Self {
-            id: digest(&(&pool.instance_type, &pool.zone, pool.capacity_type, &pool.region)),
+            provider: provider.to_owned(),
+            named: named.clone(),
+            id: digest(&(provider, &pool.instance_type, &pool.zone, pool.capacity_type, &pool.region)),
             instance_type: pool.instance_type.clone(),
             zone: pool.zone.clone(),
             region: pool.region.clone(),
@@ -93,16 +102,18 @@ impl Pool {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => &self.instance_type,
             keys::ZONE | keys::ZONE_BETA => &self.zone,
             keys::REGION => &self.region,
+            keys::PROVIDER if self.provider != provider::DEFAULT => &self.provider,
             keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => self.capacity_type.label()?,
             _ => return None,
         };
         Some(value).filter(|value| !value.is_empty())
     }
 
-    /// Whether a quota slice of this region limits the creation of its machines.
-    pub(super) fn is_under_quota_of(&self, region: &str) -> bool {
+    /// Whether a quota slice limits the creation of its machines. One that names no named provider is the unnamed one's.
+    pub(super) fn is_under_quota_of(&self, (name, region): &QuotaKey) -> bool {
         matches!(self.capacity_type, CapacityType::OnDemand | CapacityType::Spot)
-            && (self.region.is_empty() || self.region == region)
+            && (self.region.is_empty() || self.region == *region)
+            && self.provider == if self.named.contains(name) { name } else { provider::DEFAULT }
     }
 }
 
@@ -113,8 +124,14 @@ impl Demand {
         requirements
             .sort_unstable_by(|a, b| (&a.key, a.operator, &a.values).cmp(&(&b.key, b.operator, &b.values)));
         let min_unit = resources("shortfalls.min_unit", shortfall.min_unit.as_ref(), Rounding::Up)?;
+        let shape = digest(&(&requirements, &min_unit));
         Ok(Self {
-            shape: digest(&(&requirements, &min_unit)),
+            shape: if shortfall.providers.is_empty() {
+                shape
+            } else {
+                digest(&(shape, &shortfall.providers))
+            },
+            providers: shortfall.providers.clone(),
             priority: shortfall.priority,
             bucket: shortfall.interruption_penalty_bucket,
             age_cycles: shortfall.age_cycles,
@@ -154,7 +171,9 @@ impl Demand {
                 Operator::Exists | Operator::Same | Operator::Unspecified => true,
             }
         };
-        self.requirements.iter().all(holds) && self.units_per_machine(pool) > 0
+        (self.providers.is_empty() || self.providers.contains(&pool.provider))
+            && self.requirements.iter().all(holds)
+            && self.units_per_machine(pool) > 0
     }
 
     /// Whether the pool tells enough to decide every requirement.
@@ -192,15 +211,21 @@ impl Demand {
         most.map_or(0, |most| i32::try_from(most + 1).unwrap_or(i32::MAX))
     }
 
-    /// Describes `count` machines that serve it; with `pool`, only machines of that pool.
-    pub(super) fn selector(&self, count: i32, pool: Option<&Pool>) -> MachineSelector {
+    /// Describes `count` machines that serve it; only those of the pool's provider, and with `exact` of the pool.
+    pub(super) fn selector(&self, count: i32, pool: &Pool, exact: bool) -> MachineSelector {
+        let of_provider = (!pool.named.is_empty()).then(|| {
+            let values = Vec::from_iter(pool.label(keys::PROVIDER).map(str::to_owned));
+            let operator = if values.is_empty() { Operator::DoesNotExist } else { Operator::In };
+            NodeSelectorRequirement { key: keys::PROVIDER.to_owned(), operator: operator.into(), values }
+        });
+        let pool = exact.then_some(pool);
         let pins = [keys::INSTANCE_TYPE, keys::ZONE].into_iter().filter_map(|key| {
             let values = vec![pool?.label(key)?.to_owned()];
             Some(NodeSelectorRequirement { key: key.to_owned(), operator: Operator::In.into(), values })
         });
         let capacity_type = pool.map(|pool| pool.capacity_type).filter(|kind| kind.label().is_some());
         MachineSelector {
-            requirements: self.requirements.iter().cloned().chain(pins).collect(),
+            requirements: self.requirements.iter().cloned().chain(pins).chain(of_provider).collect(),
             min_unit: to_wire(&self.min_unit),
             count,
             capacity_types: capacity_type

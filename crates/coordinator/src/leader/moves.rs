@@ -13,7 +13,7 @@ use super::claims::{Claim, Clusters, Record};
 use super::memory::{Leader, Peer};
 use super::report::MOVES_CLUSTERS;
 use crate::state::command::{BindClusters, UnbindCluster};
-use crate::state::{Command, Refusal, RefusalKind, State, check_id};
+use crate::state::{Command, Refusal, RefusalKind, State, check_id, provider_list};
 
 fn rebind(state: &State, cluster: &str, to: &str) -> Vec<Command> {
     let unbind = Command::UnbindCluster(UnbindCluster { cluster: cluster.to_owned() });
@@ -70,10 +70,12 @@ impl Leader {
                     "shard {id} runs a release that cannot move clusters; upgrade it first"
                 ));
             }
-            if state.shard(id).is_some_and(|shard| shard.provider_address != target.provider_address) {
+            if state.shard(id).is_some_and(|shard| {
+                !provider_list::includes(&target.provider_address, &shard.provider_address)
+            }) {
                 return refuse(format!(
-                    "shards {id} and {to} have different --provider-addr values, so {to} could not manage the \
-                     cluster's machines; choose a shard of the same provider"
+                    "shards {id} and {to} have different --provider-addr or --provider values, so {to} could not \
+                     manage the cluster's machines; choose a shard with the same providers and names"
                 ));
             }
         }
@@ -213,7 +215,12 @@ impl Leader {
         let provider = |id: &ShardId| state.shard(id.as_str()).map(|shard| &shard.provider_address);
         let passes = match peer.clusters.claim(id, cluster) {
             _ if bound == id => is_abandoned() && is_alone(),
-            _ if provider(id) != provider(bound) => false,
+            _ if provider(bound)
+                .zip(provider(id))
+                .is_none_or(|(all, part)| !provider_list::includes(all, part)) =>
+            {
+                false
+            }
             Some(Claim::Connected) => is_ordered,
             Some(Claim::Silent) => {
                 is_ordered

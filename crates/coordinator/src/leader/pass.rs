@@ -1,7 +1,7 @@
 //! Chooses the moves for the eligible shortfalls of one pass: the cheapest tier that has something, from the donors
 //! that have most.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bigfleet_types::{ShardId, UnixNanos};
 
@@ -16,7 +16,7 @@ const MAX_SKIPPED: usize = 16;
 
 pub(super) struct Pass<'a> {
     pub(super) now: UnixNanos,
-    pub(super) markets: BTreeMap<&'a str, SupplyIndex<'a>>,
+    pub(super) market: SupplyIndex<'a>,
     pub(super) headroom: Headroom<'a>,
     pub(super) plan: Plan<'a>,
 }
@@ -57,12 +57,12 @@ impl<'a> Pass<'a> {
     }
 
     fn borrow(&mut self, search: &mut Search<'a>, stock: SupplyKind) -> Option<Tier> {
-        let Request { shard, provider, shortfall, .. } = search.request;
+        let Request { shard, providers, shortfall, .. } = search.request;
         let (demand, tier, before) = (&shortfall.demand, stock.tier(), self.plan.moves.len());
-        let market = self.markets.get_mut(provider)?;
-        // A donor that chooses among all its pools has nothing more to be asked for.
-        let mut asked = BTreeSet::from([shard]);
-        for kind in market.kinds(demand, stock) {
+        let market = &mut self.market;
+        // A donor that chooses among all its pools of a provider is not asked for that provider again.
+        let mut asked = BTreeSet::new();
+        for kind in market.kinds(providers, demand, stock) {
             let lots = market.lots(kind, stock);
             let (moves, mut skipped) = (self.plan.moves.len(), 0);
             for lot in lots.iter_mut() {
@@ -76,13 +76,16 @@ impl<'a> Pass<'a> {
                     search.obstacle.get_or_insert(Outcome::DonorBusy);
                     break;
                 }
-                if asked.contains(lot.donor) || (is_victim && lot.peer.lacks(lot.pool, demand.priority)) {
+                if lot.donor == shard
+                    || asked.contains(&(lot.donor, &lot.pool.provider))
+                    || (is_victim && lot.peer.lacks(lot.pool, demand.priority))
+                {
                     continue;
                 }
                 // The pool is a guess if it does not decide the requirements, or if the donor refused it before.
                 let exact = demand.is_decided_by(lot.pool)
                     && !shortfall.refusals.contains_key(&(tier, lot.donor.clone()));
-                asked.extend((!exact).then_some(lot.donor));
+                asked.extend((!exact).then_some((lot.donor, &lot.pool.provider)));
                 let pools = candidate_pools(search, lot, exact);
                 let quota = if stock == SupplyKind::Slots {
                     self.headroom.room(lot.donor, lot.pool)
@@ -100,12 +103,12 @@ impl<'a> Pass<'a> {
                 }
                 (lot.left, skipped) = (lot.left - count, 0);
                 if stock == SupplyKind::Slots {
-                    self.headroom.spend(lot.donor, count, |key| lot.pool.is_under_quota_of(&key.1));
+                    self.headroom.spend(lot.donor, count, |key| lot.pool.is_under_quota_of(key));
                 }
                 // Counted as the largest machines that the donor may choose, so that no move exceeds the deficit.
                 let largest = pools.iter().min_by_key(|pool| demand.machines_for(&search.missing, pool));
                 search.cover(largest.unwrap_or(&lot.pool), count);
-                let goods = Goods::Machines(demand.selector(count, exact.then_some(lot.pool)));
+                let goods = Goods::Machines(demand.selector(count, lot.pool, exact));
                 let pools = pools.iter().map(|pool| pool.id).collect();
                 self.plan.add(search, lot.route(shard), tier, count, pools, goods);
             }
@@ -134,9 +137,9 @@ impl<'a> Pass<'a> {
     /// A lent slot counts against its lender's slice. So a shard with slots and no quota gets quota first, and lends the
     /// slots in a later pass.
     fn quota_for_lender(&mut self, search: &mut Search<'a>) -> Option<Tier> {
-        let Request { shard, provider, shortfall, .. } = search.request;
-        for kind in self.markets.get_mut(provider)?.kinds(&shortfall.demand, SupplyKind::Starved) {
-            let lots = self.markets.get_mut(provider)?.lots(kind, SupplyKind::Starved);
+        let Request { shard, providers, shortfall, .. } = search.request;
+        for kind in self.market.kinds(providers, &shortfall.demand, SupplyKind::Starved) {
+            let lots = self.market.lots(kind, SupplyKind::Starved);
             for lot in lots.iter().take(MAX_SKIPPED).copied().collect::<Vec<_>>() {
                 let has_source = |(key, _)| self.headroom.donors.get(key).is_some_and(|all| !all.is_empty());
                 if !self.headroom.of(lot.donor, lot.pool).any(has_source) {
@@ -200,6 +203,7 @@ fn candidate_pools<'a>(search: &Search<'_>, lot: &DonorSupply<'a>, exact: bool) 
     lot.peer
         .pools
         .iter()
+        .filter(|pool| pool.provider == lot.pool.provider)
         .filter(|pool| demand.accepts(pool) && demand.machines_for(&search.missing, pool) > 0)
         .collect()
 }

@@ -20,7 +20,8 @@ const MAX_PER_PASS: i32 = 1_000;
 pub(super) struct Request<'a> {
     pub(super) shard: &'a ShardId,
     pub(super) peer: &'a Peer,
-    pub(super) provider: &'a str,
+    /// The shard's provider list.
+    pub(super) providers: &'a str,
     pub(super) shortfall: &'a Shortfall,
     pub(super) old_enough_to_drain: bool,
 }

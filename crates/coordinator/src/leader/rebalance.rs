@@ -12,7 +12,7 @@ use super::outcome::Outcome;
 use super::pass::Pass;
 use super::plan::{Goods, Move, Plan, Request};
 use super::report::TRANSFERS;
-use super::supply::{Headroom, SupplyIndex};
+use super::supply::Headroom;
 use crate::state::command::MoveQuota;
 use crate::state::{Command, Shard, State};
 
@@ -101,7 +101,7 @@ impl Leader {
 
     fn plan(&self, state: &State, now: UnixNanos) -> (Vec<(ShardId, u64, Outcome)>, Vec<Move>) {
         let mut pass =
-            Pass { now, markets: BTreeMap::new(), headroom: Headroom::default(), plan: self.cooldowns() };
+            Pass { now, market: Default::default(), headroom: Headroom::default(), plan: self.cooldowns() };
         let (mut outcomes, mut requests, mut fit) = (Vec::new(), Vec::new(), Vec::new());
         let awaiting_quota: BTreeSet<_> = state
             .quota_moves()
@@ -127,16 +127,16 @@ impl Leader {
                 }
                 let old_enough_to_drain = shortfall.demand.age_cycles > DRAIN_CYCLES
                     && now.since(shortfall.first_seen) >= self.config.drain_age;
-                let provider = shard.provider_address.as_str();
-                requests.push((*key, Request { shard: id, peer, provider, shortfall, old_enough_to_drain }));
+                let providers = shard.provider_address.as_str();
+                requests.push((*key, Request { shard: id, peer, providers, shortfall, old_enough_to_drain }));
             }
         }
         for (id, shard, peer) in fit.into_iter().filter(|_| !requests.is_empty()) {
             pass.headroom.add(id, peer);
-            pass.markets.entry(&shard.provider_address).or_default().add(id, peer, &pass.headroom);
+            pass.market.add(id, &shard.provider_address, peer, &pass.headroom);
         }
         pass.headroom.sort();
-        pass.markets.values_mut().for_each(SupplyIndex::sort);
+        pass.market.sort();
         requests.sort_by_key(|(_, request)| {
             Reverse((request.shortfall.demand.priority, request.shortfall.demand.age_cycles))
         });

@@ -11,6 +11,7 @@ use super::demand::{Demand, Pool};
 use crate::state::command::ObserveShard;
 use crate::state::{
     Command, Domain, Refusal, RefusalKind, State, check_count, check_id, check_optional, limits,
+    provider_list,
 };
 
 const MAX_BYTES: usize = 16 << 20;
@@ -59,7 +60,10 @@ impl Report {
                 + fold_smallest(&mut summary.per_zone_counts);
         }
         let demands = wire.shortfalls.iter().map(Demand::parse).collect::<Result<_, _>>()?;
-        let pools = wire.summary.iter().flat_map(|summary| &summary.pools).map(Pool::parse);
+        let named =
+            wire.summary.iter().flat_map(|summary| &summary.providers).map(|one| one.name.clone()).collect();
+        let pools =
+            wire.summary.iter().flat_map(|summary| &summary.pools).map(|pool| Pool::parse(pool, &named));
         Ok(Self { pools: pools.collect::<Result<_, _>>()?, wire, demands, truncated })
     }
 
@@ -78,12 +82,12 @@ impl Report {
 
     /// What the report says by itself.
     pub(super) fn observation(&self, state: &State) -> ObserveShard {
-        let reported = self.wire.summary.as_ref().map(|summary| &summary.provider_address);
+        let reported = self.wire.summary.as_ref().map(provider_list::of);
         let recorded = state.shard(self.shard_id()).map(|shard| &shard.provider_address);
         ObserveShard {
             shard: self.wire.shard_id.clone(),
             address: self.wire.shard_address.clone(),
-            provider_address: reported.or(recorded).cloned().unwrap_or_default(),
+            provider_address: reported.or_else(|| recorded.cloned()).unwrap_or_default(),
             restricted: self.wire.restricted,
             revision: self.wire.assignment_revision,
             ..ObserveShard::default()
@@ -168,6 +172,14 @@ fn check_clusters(report: &ShardReport) -> Result<(), Refusal> {
 
 fn check_summary(summary: &ShardSummary) -> Result<(), Refusal> {
     check_optional("summary.provider_address", &summary.provider_address, limits::ADDRESS_BYTES)?;
+    check_optional("summary.providers", &provider_list::of(summary), limits::PROVIDER_LIST_BYTES)?;
+    if summary
+        .providers
+        .iter()
+        .any(|one| bigfleet_types::provider::check_name(&one.name).is_err() || one.address.contains(','))
+    {
+        return Err(RefusalKind::Invalid.because("summary.providers: a name or an address is invalid"));
+    }
     let counts = summary.per_instance_type_counts.values().chain(summary.per_zone_counts.values());
     not_negative(
         "a count of the summary",

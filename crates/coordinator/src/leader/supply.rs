@@ -10,7 +10,7 @@ use super::demand::{Demand, Pool, digest};
 use super::event::Tier;
 use super::memory::Peer;
 use super::report::KEEPS_QUOTAS;
-use crate::state::QuotaKey;
+use crate::state::{QuotaKey, provider_list};
 
 /// Where a loan comes from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,21 +44,22 @@ pub(super) struct DonorSupply<'a> {
     pub(super) left: i32,
 }
 
-/// The pools of all donors with one id and size.
+/// The pools of all donors with one provider, id and size.
 struct Kind<'a> {
     sample: &'a Pool,
+    provider: provider_list::Entry<'a>,
     /// The best lot first, once sorted.
     lots: BTreeMap<SupplyKind, Vec<DonorSupply<'a>>>,
 }
 
-/// The supply of the shards that share one provider address.
+/// The supply of all shards.
 #[derive(Default)]
 pub(super) struct SupplyIndex<'a> {
     kinds: Vec<Kind<'a>>,
     by_id: BTreeMap<u64, usize>,
     by_type: BTreeMap<&'a str, Vec<usize>>,
-    /// By `Demand::shape`, the kinds that it accepts.
-    accepted: BTreeMap<u64, Vec<usize>>,
+    /// By provider list and `Demand::shape`, the kinds that are of use.
+    accepted: BTreeMap<(&'a str, u64), Vec<usize>>,
 }
 
 /// How much of its slices each shard has not used.
@@ -76,7 +77,7 @@ impl<'a> Headroom<'a> {
             let key = (slice.provider.clone(), slice.region.clone());
             let spare = slice.limit - usage.used;
             let needs_it = |pool: &Pool| {
-                pool.speculative > 0 && pool.is_under_quota_of(&key.1) && peer.lacks(pool, i32::MIN)
+                pool.speculative > 0 && pool.is_under_quota_of(&key) && peer.lacks(pool, i32::MIN)
             };
             if spare > 0 && !peer.pools.iter().any(needs_it) {
                 self.donors.entry(key.clone()).or_default().push((id, peer));
@@ -94,7 +95,7 @@ impl<'a> Headroom<'a> {
     /// The slices of a shard that limit a pool, with what is left of each.
     pub(super) fn of(&self, id: &ShardId, pool: &Pool) -> impl Iterator<Item = (&QuotaKey, i32)> {
         let slices = self.by_shard.get(id).into_iter().flatten();
-        slices.filter(|(key, _)| pool.is_under_quota_of(&key.1)).map(|(key, spare)| (key, *spare))
+        slices.filter(|(key, _)| pool.is_under_quota_of(key)).map(|(key, spare)| (key, *spare))
     }
 
     /// How many machines of a pool a shard may still create.
@@ -122,8 +123,18 @@ impl Peer {
 }
 
 impl<'a> SupplyIndex<'a> {
-    pub(super) fn add(&mut self, donor: &'a ShardId, peer: &'a Peer, headroom: &Headroom<'_>) {
+    pub(super) fn add(
+        &mut self,
+        donor: &'a ShardId,
+        providers: &'a str,
+        peer: &'a Peer,
+        headroom: &Headroom<'_>,
+    ) {
         for pool in &peer.pools {
+            let Some(provider) = provider_list::entries(providers).find(|one| one.name == pool.provider)
+            else {
+                continue;
+            };
             let is_free = pool.idle.max(pool.speculative) > 0 && !peer.lacks(pool, i32::MIN);
             let (idle, slots) = if is_free { (pool.idle, pool.speculative) } else { (0, 0) };
             // A tenth, rounded up.
@@ -137,11 +148,14 @@ impl<'a> SupplyIndex<'a> {
                 (SupplyKind::Victims, pool.preemptible),
             ];
             for (stock, left) in stocks.into_iter().filter(|(_, left)| *left > 0) {
-                let index = *self.by_id.entry(digest(&(pool.id, &pool.allocatable))).or_insert_with(|| {
-                    self.by_type.entry(&pool.instance_type).or_default().push(self.kinds.len());
-                    self.kinds.push(Kind { sample: pool, lots: BTreeMap::new() });
-                    self.kinds.len() - 1
-                });
+                let index = *self
+                    .by_id
+                    .entry(digest(&(pool.id, &pool.allocatable, provider.address)))
+                    .or_insert_with(|| {
+                        self.by_type.entry(&pool.instance_type).or_default().push(self.kinds.len());
+                        self.kinds.push(Kind { sample: pool, provider, lots: BTreeMap::new() });
+                        self.kinds.len() - 1
+                    });
                 self.kinds[index].lots.entry(stock).or_default().push(DonorSupply {
                     donor,
                     peer,
@@ -159,8 +173,8 @@ impl<'a> SupplyIndex<'a> {
     }
 
     /// The kinds that have some of `stock` for a demand, the one with the best lot first.
-    pub(super) fn kinds(&mut self, demand: &Demand, stock: SupplyKind) -> Vec<usize> {
-        let accepted = self.accepted.entry(demand.shape).or_insert_with(|| {
+    pub(super) fn kinds(&mut self, providers: &'a str, demand: &Demand, stock: SupplyKind) -> Vec<usize> {
+        let accepted = self.accepted.entry((providers, demand.shape)).or_insert_with(|| {
             let candidates: BTreeSet<usize> = match demand.instance_types() {
                 Some(types) => types
                     .iter()
@@ -170,7 +184,14 @@ impl<'a> SupplyIndex<'a> {
                     .collect(),
                 None => (0..self.kinds.len()).collect(),
             };
-            candidates.into_iter().filter(|index| demand.accepts(self.kinds[*index].sample)).collect()
+            let is_shared = |index: &usize| {
+                provider_list::entries(providers).any(|one| one == self.kinds[*index].provider)
+            };
+            candidates
+                .into_iter()
+                .filter(is_shared)
+                .filter(|index| demand.accepts(self.kinds[*index].sample))
+                .collect()
         });
         let best = |index: &usize| Some((rank(stock, self.kinds[*index].lots.get(&stock)?.first()?), *index));
         let mut ranked: Vec<_> = accepted.iter().filter_map(best).collect();

@@ -18,7 +18,7 @@ use super::demand::Demand;
 use super::memory::{Leader, Peer};
 use super::recovery::differences;
 use super::transfer::{Abort, Side};
-use crate::state::{Refusal, RefusalKind, State, check_id};
+use crate::state::{Refusal, RefusalKind, State, check_id, provider_list};
 
 /// The gauges that only the leader knows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -140,19 +140,29 @@ impl Leader {
         entries
     }
 
-    /// The provider registry, and without a name the other addresses that shards report; by name, then address.
+    /// The providers that only shards report, by address, and then the registry, by name.
     #[must_use]
     pub fn providers(&self, state: &State, now: UnixNanos) -> Vec<ProviderStatusEntry> {
+        let mut names = BTreeMap::new();
         let mut users: BTreeMap<&str, Vec<(&ShardId, &Peer)>> = BTreeMap::new();
         for (id, shard) in state.shards().filter(|(_, shard)| !shard.provider_address.is_empty()) {
             if let Some(peer) = self.peer(state, id.as_str()) {
-                users.entry(&shard.provider_address).or_default().push((id, peer));
+                for entry in provider_list::entries(&shard.provider_address) {
+                    users.entry(entry.address).or_default().push((id, peer));
+                    names.extend(
+                        (entry.name != bigfleet_types::provider::DEFAULT)
+                            .then_some((entry.address, entry.name)),
+                    );
+                }
             }
         }
         let registered: BTreeSet<_> = state.providers().map(|entry| entry.address.as_str()).collect();
         let unnamed = users.keys().filter(|address| !registered.contains(*address));
-        let unnamed = unnamed
-            .map(|address| ProviderEntry { address: (*address).to_owned(), ..ProviderEntry::default() });
+        let unnamed = unnamed.map(|address| ProviderEntry {
+            name: names.get(address).copied().unwrap_or_default().to_owned(),
+            address: (*address).to_owned(),
+            ..ProviderEntry::default()
+        });
         let entries = unnamed.chain(state.providers().cloned()).map(|provider| {
             let users = users.get(provider.address.as_str()).map_or(&[][..], Vec::as_slice);
             let newest = users.iter().map(|(_, peer)| *peer).min_by_key(|peer| Reverse(peer.received_at));

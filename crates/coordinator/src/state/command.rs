@@ -260,7 +260,7 @@ impl Command {
                     return Err(RefusalKind::Invalid.because("assignment revision must be below 2^61"));
                 }
                 check_optional("shard address", &seen.address, ADDRESS_BYTES)?;
-                check_optional("provider address", &seen.provider_address, ADDRESS_BYTES)
+                check_optional("provider address", &seen.provider_address, limits::PROVIDER_LIST_BYTES)
             }
             Self::RemoveShard(remove) => check_id("shard id", &remove.shard),
             Self::BindClusters(bind) => {

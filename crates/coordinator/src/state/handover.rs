@@ -14,6 +14,7 @@ use bigfleet_types::ShardId;
 use super::command::{AssignDomains, ReconcileDomains, UnassignDomains};
 use super::domain::{Domain, specificity};
 use super::limits;
+use super::provider_list;
 use super::refusal::{Refusal, RefusalKind, check_room};
 use super::store::{Ownership, Shard, State};
 
@@ -115,7 +116,8 @@ impl<'a> Waits<'a> {
             let provider = &state.shards.get(owner)?.provider_address;
             state.unbounded.iter().filter(|id| *id != owner).find_map(|id| match state.shards.get(id)? {
                 other if other.unverified.is_some() => Some(Wait::Unverified(id.clone())),
-                other => (other.provider_address == *provider).then(|| Wait::Unrestricted(id.clone())),
+                other => provider_list::overlap(&other.provider_address, provider)
+                    .then(|| Wait::Unrestricted(id.clone())),
             })
         };
         self.by_owner.entry(owner.clone()).or_insert_with(find).clone()

@@ -28,3 +28,5 @@ pub const VALUE_BYTES: usize = 63;
 pub const FEATURE_LEVEL: u32 = 1;
 /// A revision that a shard reports must be below this, because the state continues above it.
 pub(crate) const FOREIGN_REVISION: u64 = 1 << 61;
+/// The names and addresses of all providers of a shard.
+pub(crate) const PROVIDER_LIST_BYTES: usize = 32 * ADDRESS_BYTES;

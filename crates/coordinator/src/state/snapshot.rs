@@ -229,7 +229,7 @@ impl State {
         let StoredShard { restricted_at, open, unverified, forced_at, .. } = stored;
         check_id("shard id", &stored.id)?;
         check_optional("shard address", &address, limits::ADDRESS_BYTES)?;
-        check_optional("provider address", &provider_address, limits::ADDRESS_BYTES)?;
+        check_optional("provider address", &provider_address, limits::PROVIDER_LIST_BYTES)?;
         stored.clusters.iter().try_for_each(|cluster| check_id("cluster id", cluster))?;
         let id = ShardId::trusted(stored.id.as_str());
         let latest =

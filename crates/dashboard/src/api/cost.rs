@@ -32,7 +32,7 @@ struct CostWarning {
     title: &'static str,
     remedy: &'static str,
     shard: String,
-    /// The provider's address.
+    /// The addresses of the shard's providers.
     provider: Option<String>,
     machines: i64,
     dollars_per_hour: f64,
@@ -89,7 +89,10 @@ pub(super) async fn summary(ask: Ask, OfCluster { cluster }: OfCluster) -> Resul
                 title,
                 remedy,
                 shard: member.id.clone(),
-                provider: member.status.as_ref().map(|(status, _)| status.provider_address.clone()),
+                provider: member
+                    .status
+                    .as_ref()
+                    .map(|(status, _)| bigfleet_inspect::providers::addresses(status)),
                 machines: flag.machines,
                 dollars_per_hour: flag.dollars_per_hour,
                 machine_ids: flag.machine_ids.clone(),
@@ -98,7 +101,7 @@ pub(super) async fn summary(ask: Ask, OfCluster { cluster }: OfCluster) -> Resul
     });
     Ok(CostSummary {
         total: (!bodies.is_empty()).then(|| cost::total(&bodies)),
-        by: Dimension::ALL.map(lines).into(),
+        by: Dimension::all().map(lines).collect(),
         expected_interruption_per_hour: sum(&answers, |answer| answer.expected_interruption_per_hour)
             .map(exact),
         spot_saving_per_hour: sum(&answers, |answer| answer.spot_saving_per_hour).map(exact),

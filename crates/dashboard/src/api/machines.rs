@@ -30,6 +30,8 @@ pub(super) struct Machine {
     cluster: Option<String>,
     pub(super) instance_type: String,
     zone: String,
+    /// The name of its provider, unless that is the unnamed one.
+    provider: Option<String>,
     capacity_type: String,
     /// A Speculative slot has a price, and costs nothing.
     price_per_hour: f64,
@@ -113,6 +115,7 @@ impl Machine {
             id: machine.id,
             instance_type: machine.instance_type,
             zone: machine.zone,
+            provider: machine.labels.get(bigfleet_types::keys::PROVIDER).cloned(),
             labels: machine.labels,
         }
     }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_inspect::providers;
 use bigfleet_proto::v1alpha1::{
     self as wire, ActionRecord, GetCostRequest, ListActionsRequest, ListProviderStatusesRequest,
 };
+use bigfleet_types::provider::DEFAULT;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -33,7 +35,7 @@ pub(super) struct Providers {
 #[serde(rename_all = "camelCase")]
 struct Provider {
     address: String,
-    /// From the coordinator's registry.
+    /// From its shards, or from the coordinator's registry.
     name: Option<String>,
     region: Option<String>,
     shards: Vec<String>,
@@ -136,23 +138,43 @@ async fn provider(
 ) -> Result<Provider, Problem> {
     let costs = ask.each(members, GetCostRequest::default()).await?;
     let actions = ask.each(members, ListActionsRequest { page_size: RECORDS, ..Default::default() }).await?;
-    let (operations, errors) =
-        operations(&Vec::from_iter(actions.iter().flat_map(|(_, answer)| &answer.actions)));
-    let statuses = || members.iter().filter_map(|member| Some(&*member.status.as_ref()?.0));
+    let row = |member: &Member| {
+        providers::of(&member.status.as_ref()?.0).into_iter().find(|row| row.address == address)
+    };
+    // As in offerings and offers, the name of the unnamed provider is empty.
+    let name =
+        |member: &Member| row(member).map(|row| row.name).filter(|name| name != DEFAULT).unwrap_or_default();
+    let records = actions.iter().flat_map(|(member, answer)| {
+        let name = name(member);
+        answer
+            .actions
+            .iter()
+            .filter(move |record| record.chosen.as_ref().map_or("", |offer| &offer.provider) == name)
+    });
+    let (operations, errors) = operations(&Vec::from_iter(records));
+    let offerings = costs.iter().flat_map(|(member, cost)| {
+        let name = name(member);
+        cost.offerings
+            .iter()
+            .filter(move |known| known.provider == name)
+            .map(|known| offering(&member.id, known))
+    });
+    let breakers = members.iter().filter_map(|member| {
+        let (mut status, name) = (wire::GetStatusResponse::clone(&member.status.as_ref()?.0), name(member));
+        status.breakers.retain(|breaker| breaker.provider == name && BREAKERS.contains(&&*breaker.cause));
+        Some(Vec::from_iter(shards::breakers(&status)))
+    });
     Ok(Provider {
-        address,
-        name: entry.and_then(|entry| values::text(&entry.name)),
+        address: address.clone(),
+        name: members
+            .iter()
+            .find_map(|member| values::text(&name(member)))
+            .or_else(|| values::text(&entry?.name)),
         region: entry.and_then(|entry| values::text(&entry.region)),
         shards: members.iter().map(|member| member.id.clone()).collect(),
-        listed_at: statuses().map(|status| status.listed_unix_nanos).min().and_then(time),
-        breakers: statuses()
-            .flat_map(shards::breakers)
-            .filter(|breaker| BREAKERS.contains(&&*breaker.cause))
-            .collect(),
-        offerings: costs
-            .iter()
-            .flat_map(|(member, cost)| cost.offerings.iter().map(|known| offering(&member.id, known)))
-            .collect(),
+        listed_at: members.iter().filter_map(row).map(|row| row.listed_unix_nanos).min().and_then(time),
+        breakers: breakers.flatten().collect(),
+        offerings: offerings.collect(),
         more_offerings: costs.iter().any(|(_, cost)| cost.more_offerings),
         operations,
         errors,
@@ -168,8 +190,8 @@ pub(super) async fn providers(ask: Ask, _: NoParameters) -> Result<Providers, Pr
     let mut users: BTreeMap<String, Vec<Member>> =
         entries().map(|entry| (entry.address.clone(), Vec::new())).collect();
     for member in ask.shards("").await? {
-        if let Some((status, _)) = &member.status {
-            users.entry(status.provider_address.clone()).or_default().push(member);
+        for row in member.status.iter().flat_map(|(status, _)| providers::of(status)) {
+            users.entry(row.address).or_default().push(member.clone());
         }
     }
     let mut providers = Vec::new();

@@ -90,7 +90,12 @@ impl Rollup {
         let (needs, units): (Vec<Need>, Vec<_>) = needs.into_iter().unzip();
         let units = units_by_key(&cluster, &needs, units).map_err(|refused| refused.within("needs"))?;
         let reports = report.map(|report| (cluster.clone(), Arc::new(report))).into_iter().collect();
-        Ok(Self { cluster, needs, placement: Placement { units, reports, fleet_policy: None }, keeps_report })
+        Ok(Self {
+            cluster,
+            needs,
+            placement: Placement { units, reports, ..Placement::default() },
+            keeps_report,
+        })
     }
 }
 

@@ -1,12 +1,14 @@
-//! Reads a policy file, and the member `fleetPolicy` of a saved fleet.
+//! Reads a policy file, and the members `fleetPolicy` and `excludedProviders` of a saved fleet.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, FleetPolicy, Measure, PreemptionRate};
+use bigfleet_engine::fleet_policy::{
+    Bounds, ClusterAccess, ClusterRules, FleetPolicy, Measure, PreemptionRate, ProviderAccess,
+};
 use bigfleet_input::{Node, Object, Refused, shown};
-use bigfleet_types::{CapacityType, ClusterId, NanoDollars, ResourceName, Rounding, duration};
+use bigfleet_types::{CapacityType, ClusterId, NanoDollars, ResourceName, Rounding, duration, provider};
 
 use super::of_format;
 use super::values::{amount, price};
@@ -39,6 +41,24 @@ pub(crate) fn member(node: Node<'_>) -> Result<Arc<FleetPolicy>, Refused> {
         return Err(Refused::at("shares", reason).within("fleet"));
     }
     Ok(whole)
+}
+
+/// Lists of provider names by cluster.
+pub(crate) fn excluded_providers(node: Node<'_>) -> Result<Arc<ProviderAccess>, Refused> {
+    let mut all = ProviderAccess::default();
+    each_entry(node, |id, names| {
+        let id = ClusterId::parse(id).map_err(|error| Refused::here(format_args!("the id {error}")))?;
+        let mut access = ClusterAccess::default();
+        access.excluded = names.each(|_, name| {
+            let name = name.text()?;
+            provider::check_name(&name)
+                .map_err(|error| Refused::here(format_args!("{} {error}", shown(&name))))?;
+            Ok((name.into(), None))
+        })?;
+        all.clusters.insert(id, Arc::new(access));
+        Ok(())
+    })?;
+    Ok(Arc::new(all))
 }
 
 /// Refuses a key without a value, which would otherwise remove its rule without notice.

@@ -1,6 +1,6 @@
-//! Writes the member `fleetPolicy` of a saved fleet.
+//! Writes the members `fleetPolicy` and `excludedProviders` of a saved fleet.
 
-use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, FleetPolicy, Measure};
+use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, FleetPolicy, Measure, ProviderAccess};
 use bigfleet_input::Node;
 use bigfleet_types::{NanoDollars, Resources, duration};
 use serde_json::{Map, Value, json};
@@ -15,6 +15,20 @@ pub(super) fn member(policy: &FleetPolicy, beside: &mut Vec<String>) -> String {
         beside.push("fleetPolicy cannot express the fleet policy exactly".to_owned());
     }
     text
+}
+
+/// As [`member`], for `excludedProviders`.
+pub(super) fn excluded_providers(access: &ProviderAccess, beside: &mut Vec<String>) -> Value {
+    let mut is_exact = !access.is_uncounted;
+    let clusters = Map::from_iter(access.clusters.iter().map(|(id, own)| {
+        is_exact &= own.excluded.iter().all(|(_, profile)| profile.is_none());
+        let names = own.excluded.iter().filter(|(_, profile)| profile.is_none());
+        (id.to_string(), names.map(|(name, _)| &**name).collect())
+    }));
+    if !is_exact {
+        beside.push("a provider has not answered, or is excluded for one profile only".to_owned());
+    }
+    clusters.into()
 }
 
 fn rules(rules: &ClusterRules) -> Value {

@@ -10,7 +10,7 @@ use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ClusterId, Machine, Need, NeedKey};
 
 use crate::fleet::{Columns, Mark, Marks};
-use crate::fleet_policy::FleetPolicy;
+use crate::fleet_policy::{FleetPolicy, ProviderAccess};
 use crate::model::event::Facts;
 use crate::model::policy::Policy;
 use crate::model::symbols::Texts;
@@ -39,7 +39,13 @@ impl Snapshot {
     /// The fleet policy, if there is one.
     #[must_use]
     pub fn fleet_policy(&self) -> Option<&Arc<FleetPolicy>> {
-        self.policy_input.as_ref().map(|input| &input.policy)
+        self.policy_input.as_ref()?.policy()
+    }
+
+    /// Which providers each cluster may take machines from.
+    #[must_use]
+    pub fn provider_access(&self) -> Arc<ProviderAccess> {
+        self.policy_input.as_ref().map(|input| input.access.clone()).unwrap_or_default()
     }
 
     /// All machines, in no particular order.

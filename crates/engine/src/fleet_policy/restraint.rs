@@ -1,6 +1,7 @@
 //! Why a fleet policy leaves a Need unmet.
 
 use std::fmt;
+use std::sync::Arc;
 
 use super::rules::Measure;
 
@@ -34,6 +35,10 @@ pub enum Restraint {
     CapacityTypes,
     /// The priority ceiling of the Need's cluster, which has this value.
     PriorityCeiling(i32),
+    /// The Need's cluster is excluded from this provider.
+    Provider(Arc<str>),
+    /// The machines of a provider are unknown, and would have to be counted.
+    Uncounted,
 }
 
 impl Restraint {
@@ -47,14 +52,24 @@ impl Restraint {
             Self::Floor => "FLOOR",
             Self::CapacityTypes => "CAPACITY_TYPES",
             Self::PriorityCeiling(_) => "PRIORITY_CEILING",
+            Self::Provider(_) => "PROVIDER",
+            Self::Uncounted => "UNCOUNTED",
         }
     }
 }
 
 impl fmt::Display for Restraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the fleet policy ")?;
+        if !matches!(self, Self::Provider(_) | Self::Uncounted) {
+            f.write_str("the fleet policy ")?;
+        }
         match self {
+            Self::Provider(name) => {
+                write!(f, "provider {name} has matching machines, but this cluster does not use it")
+            }
+            Self::Uncounted => {
+                f.write_str("nothing is acquired until the machines of all providers are counted")
+            }
             Self::ClusterLimit { measure, limit, used } => {
                 let (limit, used) = (measure.describe(*limit), measure.describe(*used));
                 write!(f, "limits this cluster to {limit}, and it has {used}")

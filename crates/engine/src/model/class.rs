@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys};
+use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys, provider};
 use smallvec::SmallVec;
 
 use super::resource_vector::ResourceVector;
@@ -15,6 +15,8 @@ use crate::base::index::{CapacityIx, ClassIx, KeyIx, ValueIx};
 /// The attributes that define a class.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Traits {
+    /// The name of the provider.
+    pub(crate) provider: ValueIx,
     /// The instance type.
     pub(crate) instance_type: ValueIx,
     /// The zone.
@@ -45,6 +47,7 @@ impl Traits {
             })
             .collect();
         Self {
+            provider: symbols.value(shape.attribute(keys::PROVIDER).unwrap_or(provider::DEFAULT)),
             instance_type: symbols.value(&shape.instance_type),
             zone: symbols.value(&shape.zone),
             capacity_type: shape.capacity_type,

@@ -20,7 +20,7 @@ pub(super) const SHARED: [(Tier, PlaceIx); 3] = [
 ];
 
 /// The populated classes that match some profiles. The classes of a group match the same profiles, and have
-/// one instance type, capacity type, capacity and cost.
+/// one provider, instance type, capacity type, capacity and cost.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     pub(super) of_class: Map<ClassIx, usize>,
@@ -40,6 +40,7 @@ impl Groups {
                 profiles.iter().copied().filter(|profile| pass.matching.matches(*profile, ix)).collect();
             let traits = &class.traits;
             let key = (
+                traits.provider,
                 traits.instance_type,
                 traits.capacity_type,
                 class.capacity,

@@ -1,7 +1,7 @@
 //! The resources that a new node offers to the pods of one cluster.
 
 use bigfleet_types::placement::{ATTACHABLE_VOLUMES, NodeReport, UnitDemand};
-use bigfleet_types::{ResourceName, Resources, is_extended};
+use bigfleet_types::{ResourceName, Resources, is_extended, provider};
 
 use crate::base::hash::Map;
 use crate::base::index::{CapacityIx, ClassIx, ValueIx};
@@ -19,8 +19,8 @@ pub(super) struct Offers<'a> {
     report: Option<&'a NodeReport>,
     /// By dimension: the smallest reservation known in the cluster.
     reserved: ResourceVector,
-    /// By instance type and declared capacity.
-    known: Map<(ValueIx, CapacityIx), ResourceVector>,
+    /// By provider, instance type and declared capacity.
+    known: Map<(ValueIx, ValueIx, CapacityIx), ResourceVector>,
 }
 
 impl<'a> Offers<'a> {
@@ -67,9 +67,13 @@ impl<'a> Offers<'a> {
     /// What a machine of a class offers before a row's overhead.
     pub(super) fn of(&mut self, pass: &Pass<'_>, class: ClassIx) -> &ResourceVector {
         let class = pass.fleet.classes.get(class);
-        self.known.entry((class.traits.instance_type, class.capacity)).or_insert_with(|| {
+        let key = (class.traits.provider, class.traits.instance_type, class.capacity);
+        self.known.entry(key).or_insert_with(|| {
             let instance_type = pass.symbols.value_text(class.traits.instance_type);
-            let reported = self.report.zip(instance_type).and_then(|(report, name)| report.types.get(name));
+            let provider =
+                pass.symbols.value_text(class.traits.provider).map_or(provider::DEFAULT, |name| name);
+            let name = instance_type.map(|name| provider::qualified_type(provider, name));
+            let reported = self.report.zip(name).and_then(|(report, name)| report.types.get(&*name));
             let offer = |(dimension, resource): (usize, &ResourceName)| {
                 let name = resource.as_str();
                 let dimension_of_class = pass.symbols.dimensions.find(resource);

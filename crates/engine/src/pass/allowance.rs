@@ -2,7 +2,7 @@
 //! commit one.
 
 use bigfleet_types::placement::NodeUse;
-use bigfleet_types::{MachineState, NanoDollars};
+use bigfleet_types::{Fingerprint, MachineState, NanoDollars};
 use smallvec::SmallVec;
 
 use super::budgets::{Account, Meter, Refusal, Room, Rooms, charge};
@@ -19,6 +19,9 @@ pub(crate) struct Allowance(Option<Box<Spending>>);
 #[derive(Debug, Clone)]
 struct Spending {
     cluster: ClusterIx,
+    profile: Fingerprint,
+    /// Whether what the row lacks is derived from the machines that its cluster has.
+    is_plain: bool,
     own: Account,
     fleet: Rooms,
     /// The accounts of the clusters that it has taken victims from.
@@ -66,6 +69,22 @@ impl Spending {
         known.or_else(|| Some((cluster, pass.budgets.account(cluster)?)))
     }
 
+    fn provider_refusal(&self, pass: &Pass<'_>, slot: Slot, class: &Class) -> Option<Refusal> {
+        if let Some(access) = &self.own.access {
+            let provider = pass.symbols.value_text(class.traits.provider);
+            let excluded = access.excluded.iter().position(|(name, profile)| {
+                Some(name) == provider && profile.is_none_or(|profile| profile == self.profile)
+            });
+            if excluded.is_some() {
+                return excluded.map(Refusal::Provider);
+            }
+            if access.is_uncounted && (self.is_plain || !self.own.limits.is_empty()) {
+                return Some(Refusal::Uncounted);
+            }
+        }
+        (pass.budgets.is_fleet_uncounted() && is_purchase(pass, slot)).then_some(Refusal::Uncounted)
+    }
+
     /// How many of `wanted` machines like this one are allowed. Records the rule that refuses the others.
     fn allowed(&mut self, pass: &Pass<'_>, slot: Slot, wanted: u64) -> u64 {
         if self.is_counted(pass, slot) {
@@ -80,6 +99,7 @@ impl Spending {
         }
         let victim = self.victim(pass, slot).map(|(_, account)| account);
         let bounds = [
+            self.provider_refusal(pass, slot, class).map(|refusal| (0, refusal)),
             (!self.own.rules.allows(class.traits.capacity_type)).then_some((0, Refusal::CapacityTypes)),
             fitting(&self.own.limits, class, self.surges.0)
                 .map(|(most, at)| (most, Refusal::ClusterLimit(at))),
@@ -126,7 +146,11 @@ impl Allowance {
     /// Whether it may refuse a free machine.
     pub(crate) fn restricts_acquisition(&self) -> bool {
         self.0.as_deref().is_some_and(|Spending { own, fleet, floors_only, .. }| {
-            *floors_only || !own.limits.is_empty() || !fleet.is_empty() || own.rules.capacity_types.is_some()
+            *floors_only
+                || !own.limits.is_empty()
+                || !fleet.is_empty()
+                || own.rules.capacity_types.is_some()
+                || own.access.is_some()
         })
     }
 
@@ -198,7 +222,19 @@ impl Pass<'_> {
             }
             let (victims, refusal, met_rate) = Default::default();
             let (cluster, fleet, floors_only) = (row.cluster, budgets.fleet.clone(), budgets.floors_only);
-            Box::new(Spending { cluster, own, fleet, victims, floors_only, surges, refusal, met_rate })
+            let (profile, is_plain) = (row.need.profile.fingerprint(), row.mode() == Mode::Plain);
+            Box::new(Spending {
+                cluster,
+                profile,
+                is_plain,
+                own,
+                fleet,
+                victims,
+                floors_only,
+                surges,
+                refusal,
+                met_rate,
+            })
         }))
     }
 

@@ -8,14 +8,19 @@ use smallvec::SmallVec;
 use crate::base::hash::Map;
 use crate::base::index::{ClusterIx, RowIx};
 use crate::demand::Row;
-use crate::fleet_policy::{Bounds, ClusterRules, FleetPolicy, Measure, Restraint, Usage};
+use crate::fleet_policy::{
+    Bounds, ClusterAccess, ClusterRules, FleetPolicy, Measure, ProviderAccess, Restraint, Usage,
+};
 use crate::model::class::Class;
 use crate::model::symbols::Symbols;
 
 /// A policy and its usage, as the engine keeps them between decisions.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PolicyInput {
-    pub(crate) policy: Arc<FleetPolicy>,
+    /// The default if only `access` is given.
+    policy: Arc<FleetPolicy>,
+    has_policy: bool,
+    pub(crate) access: Arc<ProviderAccess>,
     pub(crate) usage: Usage,
     /// A cache by cluster, for the symbols of `epoch`.
     rules: Vec<Arc<ClusterRules>>,
@@ -25,7 +30,13 @@ pub(crate) struct PolicyInput {
 }
 
 impl PolicyInput {
-    pub(crate) fn set_policy(&mut self, policy: Arc<FleetPolicy>) {
+    pub(crate) fn policy(&self) -> Option<&Arc<FleetPolicy>> {
+        self.has_policy.then_some(&self.policy)
+    }
+
+    pub(crate) fn set_policy(&mut self, policy: Option<Arc<FleetPolicy>>) {
+        self.has_policy = policy.is_some();
+        let policy = policy.unwrap_or_default();
         let all = policy.clusters.values().chain([&policy.defaults]);
         self.lowest_ceiling = all.filter_map(|rules| rules.max_priority).min().unwrap_or(i32::MAX);
         (self.policy, self.rules) = (policy, Vec::new());
@@ -42,7 +53,13 @@ impl PolicyInput {
 
     /// A copy without the cache, which is valid only for one engine.
     pub(crate) fn detached(&self) -> Self {
-        Self { policy: self.policy.clone(), usage: self.usage.clone(), rules: Vec::new(), ..*self }
+        Self {
+            policy: self.policy.clone(),
+            access: self.access.clone(),
+            usage: self.usage.clone(),
+            rules: Vec::new(),
+            ..*self
+        }
     }
 }
 
@@ -99,6 +116,7 @@ fn rooms(bounds: &Bounds, symbols: &Symbols, left: impl Fn(&Measure, i128) -> i1
 #[derive(Debug, Clone)]
 pub(super) struct Account {
     pub(super) rules: Arc<ClusterRules>,
+    pub(super) access: Option<Arc<ClusterAccess>>,
     pub(super) limits: Rooms,
     /// What it lacks of its floor.
     pub(super) to_floor: Rooms,
@@ -121,9 +139,12 @@ impl Account {
 pub(crate) enum Refusal {
     ClusterLimit(usize),
     FleetLimit(usize),
+    Uncounted,
     PreemptionRate,
     Floor,
     CapacityTypes,
+    /// With its index among the cluster's exclusions.
+    Provider(usize),
 }
 
 /// The accounts of one pass.
@@ -165,6 +186,11 @@ impl<'a> Budgets<'a> {
         self.input.is_some()
     }
 
+    /// Whether the fleet has limits whose usage is unknown.
+    pub(super) fn is_fleet_uncounted(&self) -> bool {
+        !self.fleet.is_empty() && self.input.is_some_and(|input| input.access.is_uncounted)
+    }
+
     /// `None` without a policy.
     pub(crate) fn rules(&self, cluster: ClusterIx) -> Option<&'a ClusterRules> {
         Some(&self.input?.rules[cluster.at()])
@@ -195,13 +221,16 @@ impl<'a> Budgets<'a> {
         let (rules, name) = (&input.rules[cluster.at()], symbols.name(cluster));
         let usage = input.usage.cluster(name);
         let bound = |measure: &Measure| i128::from(usage.bound.get(measure));
+        let access = input.access.clusters.get(name).cloned();
+        let is_uncounted = access.as_ref().is_some_and(|access| access.is_uncounted);
         Some(Account {
             rules: rules.clone(),
+            access,
             limits: rooms(&rules.limits, symbols, |measure, limit| {
                 limit - i128::from(usage.all.get(measure))
             }),
             to_floor: rooms(&rules.floor, symbols, |measure, floor| {
-                floor - bound(measure) - i128::from(usage.coming.get(measure))
+                if is_uncounted { 0 } else { floor - bound(measure) - i128::from(usage.coming.get(measure)) }
             }),
             above_floor: rooms(&rules.floor, symbols, |measure, floor| bound(measure) - floor),
             may_lose: rules.preemption_rate.map(|rate| input.usage.may_lose(name, rate, self.now).into()),
@@ -245,6 +274,10 @@ impl<'a> Budgets<'a> {
             Refusal::PreemptionRate => Restraint::PreemptionRate,
             Refusal::Floor => Restraint::Floor,
             Refusal::CapacityTypes => Restraint::CapacityTypes,
+            Refusal::Uncounted => Restraint::Uncounted,
+            Refusal::Provider(at) => {
+                Restraint::Provider(self.account(cluster)?.access?.excluded[at].0.clone())
+            }
         })
     }
 }

@@ -56,6 +56,7 @@ fn summary() -> ShardSummary {
             .collect(),
         per_zone_counts: BTreeMap::from(ZONES.map(|zone| (zone.to_owned(), MACHINES / 3))),
         provider_address: "provider.invalid:7800".into(),
+        providers: Vec::new(),
         pools,
     }
 }

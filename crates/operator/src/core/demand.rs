@@ -67,6 +67,8 @@ pub(super) struct Session {
     dropped: bool,
     /// Whether the shard marked the end of its replay. Such a shard also refreshes its hints.
     pub(super) resynced: bool,
+    /// Whether the replay has ended without the machines of a provider that has not answered the shard.
+    pub(super) is_partial: bool,
     /// The epoch of the shard process, or 0 until it is reported.
     pub(super) epoch: i64,
     /// Whether the shard understands placement.
@@ -99,6 +101,7 @@ impl Session {
             missed: 0,
             dropped: false,
             resynced: false,
+            is_partial: false,
             epoch: 0,
             placement: false,
             confirmed_report: None,

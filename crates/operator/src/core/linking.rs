@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_types::{MachineId, MachineState, UnixNanos, keys};
+use bigfleet_types::{MachineId, MachineState, UnixNanos, keys, provider};
 
 use super::Core;
 use super::machines::Machine;
@@ -13,19 +13,52 @@ use crate::io::Write;
 use crate::node_labels;
 
 impl Core {
+    /// The Node that a machine matches by itself. The provider's own id is tried last.
+    fn candidate(&self, id: &MachineId, machine: &Machine) -> Resolution {
+        let provider = machine.provider();
+        let is_excluded = |name: &str| {
+            let labelled = self.nodes.get(name).and_then(|node| node.labels.get(keys::PROVIDER));
+            self.leftovers.is_replaced(name) || labelled.is_some_and(|other| other != provider)
+        };
+        let found = self.nodes.resolve(id, (&machine.node_name, &machine.provider_id), is_excluded);
+        match provider::bare_id(provider, id.as_str()).filter(|bare| *bare != id.as_str()) {
+            Some(bare) if found == Resolution::None => {
+                self.nodes.resolve(&MachineId::trusted(bare), ("", ""), |name| {
+                    let owner = self.owners.get(name);
+                    is_excluded(name)
+                        || self.leftovers.contains(name)
+                        || owner.is_some_and(|owner| owner != id)
+                })
+            }
+            _ => found,
+        }
+    }
+
+    /// Whether a machine of another provider matches a Node too. Providers may use the same ids and host references.
+    fn is_contested(&self, id: &MachineId, machine: &Machine, node: &str) -> bool {
+        let label = || self.nodes.get(node).and_then(|node| node_labels::machine_label(node));
+        machine.node.as_deref() != Some(node)
+            && label() != Some(node_labels::of_machine(id.as_str()))
+            && self.machines.iter().any(|(other_id, other)| {
+                other.node.as_deref().is_none_or(|linked| linked == node)
+                    && other.provider() != machine.provider()
+                    && matches!(self.candidate(other_id, other), Resolution::One(name) if name == node)
+            })
+    }
+
     /// Matches a machine to its Node again. Returns `true` if the match changed.
     pub(super) fn resolve(&mut self, id: &MachineId) -> bool {
-        let Some(machine) = self.machines.get_mut(id) else {
-            return false;
+        let Some(machine) = self.machines.get(id) else { return false };
+        let resolution = match self.candidate(id, machine) {
+            Resolution::One(node) if self.is_contested(id, machine, &node) => Resolution::Ambiguous,
+            found => found,
         };
-        let resolution = self
-            .nodes
-            .resolve(id, (&machine.node_name, &machine.provider_id), |name| self.leftovers.is_replaced(name));
+        let Some(machine) = self.machines.get_mut(id) else { return false };
         let ambiguous = resolution == Resolution::Ambiguous;
         if ambiguous && !machine.ambiguous {
             self.counters.identity_conflicts += 1;
-            tracing::warn!(machine = %id, "several nodes match this machine, so none is linked to it; check their machine-id labels \
-                 and provider IDs");
+            tracing::warn!(machine = %id, "several nodes match this machine, or a machine of another provider matches its node, so none is \
+                 linked to it; check their machine-id labels and provider IDs");
         }
         machine.ambiguous = ambiguous;
         let node = match resolution {
@@ -84,13 +117,15 @@ impl Core {
         let Some(node) = self.nodes.get(name) else { return };
         let is_missing = |(key, value): &(&String, &String)| {
             // Nodes that joined under an older release lack Karpenter's label.
-            (node_labels::is_set_by_operator(key, value) || *key == keys::CAPACITY_TYPE_KARPENTER)
+            (node_labels::is_set_by_operator(key, value)
+                || [keys::CAPACITY_TYPE_KARPENTER, keys::PROVIDER].contains(&key.as_str()))
                 && !node.labels.contains_key(*key)
         };
         let mut labels: BTreeMap<String, String> =
             frame.labels.iter().filter(is_missing).map(|(key, value)| (key.clone(), value.clone())).collect();
-        if node_labels::machine_label(node).is_none() {
-            let (key, value) = node_labels::of_machine(id.as_str());
+        let (key, value) = node_labels::of_machine(id.as_str());
+        // This also replaces the provider's own id, which may be that of another provider's machine.
+        if node.labels.get(key) != Some(&value) {
             labels.insert(key.to_owned(), value);
         }
         let key = Key::Label(node.name.clone());

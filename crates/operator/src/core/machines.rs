@@ -266,9 +266,22 @@ impl Core {
         }
     }
 
+    /// Handles the end of the shard's replay.
+    pub(super) fn on_resync(&mut self, now: UnixNanos, is_complete: bool) {
+        let Some(session) = &mut self.session else { return };
+        session.resynced = is_complete;
+        if std::mem::replace(&mut session.is_partial, !is_complete) == is_complete {
+            self.machines_changed();
+        }
+        self.cancel_superseded_drains();
+        if is_complete {
+            self.sweep_after_resync(now);
+        }
+    }
+
     /// Deletes the objects of machines that the completed replay omitted. A large sweep waits for a second
     /// resync.
-    pub(super) fn sweep_after_resync(&mut self, now: UnixNanos) {
+    fn sweep_after_resync(&mut self, now: UnixNanos) {
         let stored: Vec<&MachineId> = self.machines.keys().filter(|id| self.upcoming(id).is_some()).collect();
         let unnamed = |id: &&&MachineId| self.machines.get(**id).is_some_and(|m| m.frame.is_none());
         let stale: Vec<MachineId> = stored.iter().filter(unnamed).map(|id| (*id).clone()).collect();
@@ -324,6 +337,15 @@ impl Core {
 }
 
 impl Machine {
+    pub(super) fn provider(&self) -> &str {
+        let labels = self
+            .frame
+            .as_ref()
+            .map(|(frame, _)| &frame.labels)
+            .or(self.stored.as_ref().map(|object| &object.labels));
+        labels.map_or(bigfleet_types::provider::DEFAULT, crate::node_labels::provider)
+    }
+
     fn new(confirmed: Duration) -> Self {
         Self {
             stored: None,

@@ -303,6 +303,8 @@ impl Core {
                     MachineState::Failed if frame.releasable => Binding::Failed,
                     _ => return None,
                 },
+                // The shard could not release it, so its node is left alone like one that is not BigFleet's.
+                (None, _) if self.session.as_ref().is_some_and(|session| session.is_partial) => return None,
                 // Use the stored object until the shard's replay arrives.
                 (None, Phase::Registered) => Binding::Configuring,
                 (None, Phase::Ready) => Binding::Configured,

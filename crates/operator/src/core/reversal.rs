@@ -51,7 +51,7 @@ impl Core {
     /// Whether a machine's drain was ordered in this session, by a shard that sends no redundant state
     /// updates.
     pub(super) fn is_ordered_now(&self, id: &MachineId) -> bool {
-        self.session.as_ref().is_some_and(|session| session.resynced)
+        self.session.as_ref().is_some_and(|session| session.resynced || session.is_partial)
             && self
                 .drains
                 .values()

@@ -83,10 +83,12 @@ pub(super) async fn run(
         };
         match frame {
             Ok(Some(frame)) => {
-                outcome.greeted |= matches!(
-                    &frame.payload,
-                    Some(shard_message::Payload::Ack(ack)) if ack.echo == "hello"
-                );
+                if let Some(shard_message::Payload::Ack(ack)) = &frame.payload
+                    && ack.echo == "hello"
+                {
+                    outcome.greeted = true;
+                    report_unknown_providers(&handle.providers, &ack.providers);
+                }
                 let input = Input::Frame(Box::new(frame));
                 if events.send(Event { session, input }).await.is_err() {
                     return outcome;
@@ -101,6 +103,14 @@ pub(super) async fn run(
     }
 }
 
+fn report_unknown_providers(wanted: &[String], known: &[String]) {
+    let unnamed = [bigfleet_types::provider::DEFAULT.to_owned()];
+    let [wanted, known] = [wanted, known].map(|names| if names.is_empty() { &unnamed[..] } else { names });
+    for name in wanted.iter().filter(|name| !known.contains(name)) {
+        tracing::warn!("the shard has no provider {name}; set --providers to some of: {}", known.join(","));
+    }
+}
+
 /// The outgoing stream: Hello, then the queued frames. The transport pulls, so a roll-up can be replaced by a
 /// newer one until it is encoded.
 fn outgoing(
@@ -109,8 +119,11 @@ fn outgoing(
     session: u64,
     events: &mpsc::Sender<Event>,
 ) -> impl Stream<Item = OperatorMessage> + Send + use<> {
-    let hello =
-        Hello { cluster_id: options.cluster_id.to_string(), protocol_version: PROTOCOL_VERSION.to_owned() };
+    let hello = Hello {
+        cluster_id: options.cluster_id.to_string(),
+        protocol_version: PROTOCOL_VERSION.to_owned(),
+        providers: handle.providers.to_vec(),
+    };
     let hello = OperatorMessage { payload: Some(operator_message::Payload::Hello(hello)) };
     let (handle, events) = (handle.clone(), events.clone());
     let queued = stream::unfold((handle, events), move |(handle, events)| async move {

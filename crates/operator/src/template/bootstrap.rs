@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::{BootstrapRequest, NodeSelectorRequirement, Taint};
-use bigfleet_types::{ClusterId, keys};
+use bigfleet_types::{ClusterId, keys, provider};
 use bytes::Bytes;
 
 use super::untrusted::Untrusted;
@@ -53,6 +53,7 @@ pub struct Bootstrap {
     template: Option<Arc<Template>>,
     statics: Statics,
     taints: Arc<NodeTaints>,
+    providers: Arc<[String]>,
     ttl: Duration,
 }
 
@@ -65,13 +66,26 @@ impl Bootstrap {
             tracing::warn!(%cluster, "no bootstrap template: machines get a stub that cannot join the cluster");
         }
         let ttl = ttl.max(Duration::from_secs(1));
-        Self { cluster, template: template.map(Arc::new), statics, taints: Arc::default(), ttl }
+        Self {
+            cluster,
+            template: template.map(Arc::new),
+            statics,
+            taints: Arc::default(),
+            providers: Arc::default(),
+            ttl,
+        }
     }
 
     /// Adds these taints to those that a request carries.
     #[must_use]
     pub fn with_taints(self, taints: NodeTaints) -> Self {
         Self { taints: Arc::new(taints), ..self }
+    }
+
+    /// Sets [`Render::providers`].
+    #[must_use]
+    pub fn with_providers(self, providers: &[String]) -> Self {
+        Self { providers: providers.into(), ..self }
     }
 
     /// Uses a token that is valid for `ttl` from now.
@@ -113,7 +127,16 @@ impl Bootstrap {
             problem.starts_with(eval::UNKNOWN_FIELD)
                 || [NO_TOKEN, NO_ENDPOINT, NO_BUNDLE, NO_HASH].contains(&problem)
         };
-        for (sample, is_typical) in [(bare, false), (full, true)] {
+        let unnamed = self.providers.is_empty().then_some(provider::DEFAULT);
+        let samples = self.providers.iter().map(String::as_str).chain(unnamed).flat_map(|name| {
+            [(bare.clone(), false), (full.clone(), true)].map(|(mut sample, is_typical)| {
+                sample.labels.extend(
+                    (name != provider::DEFAULT).then(|| (keys::PROVIDER.to_owned(), name.to_owned())),
+                );
+                (sample, is_typical)
+            })
+        });
+        for (sample, is_typical) in samples {
             let error = match trial.blob(&sample) {
                 Err(BootstrapError::Render(error)) => error,
                 Ok(rendered) if is_typical && has_crlf_script(&rendered.user_data) => {
@@ -210,6 +233,11 @@ impl Bootstrap {
             "" => Value::Absent(".MachineID has no value: the shard named no machine"),
             id => untrusted.text(id),
         };
+        let provider = node_labels::provider(&request.labels);
+        let bare_id = match provider::bare_id(provider, &request.machine_id) {
+            None | Some("") => machine.clone(),
+            Some(id) => untrusted.text(id),
+        };
         let kubelet = match kubelet {
             Some(version) => untrusted.text(&version),
             None => Value::Absent(".KubeletVersion has no value: the API server's version is not known"),
@@ -222,6 +250,8 @@ impl Bootstrap {
             [
                 ("ClusterID", Value::text(self.cluster.as_str())),
                 ("MachineID", machine),
+                ("Provider", untrusted.text(provider)),
+                ("ProviderMachineID", bare_id),
                 ("Requirements", requirements),
                 ("NodeLabels", Value::Map(Arc::new(labels))),
                 ("KubeletLabels", Value::text(&label_list.join(","))),
@@ -239,6 +269,10 @@ impl Bootstrap {
 }
 
 impl Render for Bootstrap {
+    fn providers(&self) -> Vec<String> {
+        self.providers.to_vec()
+    }
+
     fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String> {
         self.blob(request).map_err(|error| error.to_string())
     }

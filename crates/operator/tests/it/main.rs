@@ -12,6 +12,7 @@ mod core_invariants;
 mod core_kit;
 mod core_nodes;
 mod core_overhead;
+mod core_providers;
 mod core_read_back;
 mod core_reclaim;
 mod core_reversal;

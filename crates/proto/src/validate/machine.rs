@@ -19,7 +19,7 @@ mod walk;
 
 use check::check;
 pub use list::{Difference, Known, Listing, Said};
-pub use owner::{OWNER_KEY, OwnIds, other_owner, without_owner};
+pub use owner::{OWNER_KEY, OwnIds, PROVIDER_KEY, other_owner, other_provider_name, without_owner};
 use view::View;
 
 /// The maximum number of labels on one machine.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use bigfleet_types::ClusterId;
+use bigfleet_types::{ClusterId, provider};
 use bytes::Bytes;
 
 use super::{Error, Problem, shown};
@@ -18,14 +18,29 @@ pub const UNKNOWN_TTL: Duration = Duration::from_secs(600);
 /// The length in bytes at which an operator's error is truncated.
 const MAX_REASON_BYTES: usize = 4 << 10;
 
+/// The most providers in a Hello.
+const MAX_PROVIDERS: usize = 256;
+
 /// Validates a Hello and returns its cluster.
 ///
 /// # Errors
-/// `cluster_id` is invalid, or `protocol_version` is unsupported. An empty version means the only existing
+/// `cluster_id` or `providers` is invalid, or `protocol_version` is unsupported. An empty version means the only existing
 /// one.
 pub fn hello(hello: &Hello) -> Result<ClusterId, Error> {
     let cluster =
         ClusterId::parse(&hello.cluster_id).map_err(|error| Error::at("cluster_id", Problem::Id(error)))?;
+    if hello.providers.len() > MAX_PROVIDERS {
+        return Err(Error::at(
+            "providers",
+            Problem::TooMany { found: hello.providers.len(), limit: MAX_PROVIDERS },
+        ));
+    }
+    if let Some(name) = hello.providers.iter().find(|name| provider::check_name(name).is_err()) {
+        return Err(Error::at(
+            "providers",
+            Problem::OutOfRange { found: shown(name), expected: "a provider name" },
+        ));
+    }
     match hello.protocol_version.as_str() {
         "" | PROTOCOL_VERSION => Ok(cluster),
         other => Err(Error::at("protocol_version", Problem::UnknownVersion(shown(other)))),

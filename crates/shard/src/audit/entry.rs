@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::{
     Attribution, CapacityType, EffectiveCost, Machine, MachineId, MachineState, NanoDollars, Need, NeedKey,
-    Resources, ShardId, StampedPenalty, UnixNanos,
+    Resources, ShardId, StampedPenalty, UnixNanos, keys,
 };
 
 use crate::io::AuditRecord;
@@ -17,6 +17,8 @@ pub(crate) const ALTERNATIVES: usize = 3;
 #[derive(Debug, Clone)]
 pub(crate) struct Offer {
     machine: MachineId,
+    /// `None` for the unnamed provider.
+    provider: Option<Arc<str>>,
     state: MachineState,
     instance_type: Arc<str>,
     zone: Arc<str>,
@@ -91,6 +93,7 @@ impl Offer {
     pub(crate) fn new(machine: &Machine, need: Option<&Need>) -> Self {
         Self {
             machine: machine.id.clone(),
+            provider: machine.labels.get(keys::PROVIDER).cloned(),
             state: machine.state,
             instance_type: machine.instance_type.clone(),
             zone: machine.zone.clone(),
@@ -101,13 +104,14 @@ impl Offer {
     }
 
     /// The same type in another zone is no alternative: three of those would hide the next cheapest type.
-    fn kind(&self) -> (&str, CapacityType, MachineState) {
-        (&self.instance_type, self.capacity_type, self.state)
+    fn kind(&self) -> (Option<&str>, &str, CapacityType, MachineState) {
+        (self.provider.as_deref(), &self.instance_type, self.capacity_type, self.state)
     }
 
     fn to_wire(&self) -> wire::Offer {
         wire::Offer {
             machine_id: self.machine.to_string(),
+            provider: self.provider.as_deref().unwrap_or_default().to_owned(),
             state: wire::MachineState::from(self.state).into(),
             instance_type: self.instance_type.to_string(),
             zone: self.zone.to_string(),

@@ -67,6 +67,9 @@ pub struct Line {
     /// For a Preempt: the priority that the machine was bound at.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub victim_priority: Option<i32>,
+    /// The machine's provider, unless that is the unnamed one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub provider: String,
     /// The machine's type.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub instance_type: String,
@@ -99,6 +102,9 @@ pub struct Alternative {
     pub machine: String,
     /// Idle or Speculative.
     pub state: String,
+    /// Its provider, unless that is the unnamed one.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub provider: String,
     /// Its type.
     pub instance_type: String,
     /// Its zone.
@@ -149,6 +155,7 @@ impl From<wire::Offer> for Alternative {
     fn from(offer: wire::Offer) -> Self {
         Self {
             machine: offer.machine_id,
+            provider: offer.provider,
             state: MachineState::from_number(offer.state).map_or("", MachineState::name).to_owned(),
             instance_type: offer.instance_type,
             zone: offer.zone,
@@ -191,6 +198,7 @@ impl From<wire::ActionRecord> for Line {
             victim_priority: record.victim_priority,
             instance_type: chosen.instance_type,
             zone: chosen.zone,
+            provider: chosen.provider,
             capacity_type: chosen.capacity_type,
             price,
             effective_cost: chosen.effective_cost,

@@ -10,11 +10,12 @@ use bigfleet_proto::v1alpha1::{
     GetStatusResponse, ListSessionsResponse, NeedObstacle, ReportAck, ShardReport,
 };
 use bigfleet_proto::validate::machine::OwnIds;
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos, provider};
 
 use crate::control::driver::Control;
 use crate::control::inputs::coordinator::CoordinatorHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
+use crate::control::inputs::sessions::SessionHandler;
 use crate::control::inspect::engine_state::EngineStateView;
 use crate::control::inspect::export::Exporter;
 use crate::control::inspect::fleet_policy::PolicyView;
@@ -29,9 +30,11 @@ use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::schedule::phase_timer::Stopwatch;
 use crate::control::state::settings::Settings;
 use crate::control::state::shortfalls::{Deficit, ProfileDeficit};
-use crate::io::{PlacementView, SessionId};
-use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, SafetyMetrics};
+use crate::control::state::{Providers, Reconcile};
+use crate::io::{CallId, PlacementView, SessionId};
+use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, ProviderMetrics, SafetyMetrics};
 use crate::ownership;
+use crate::providers::ProviderEntry;
 use crate::published::Bills;
 
 impl Control {
@@ -40,6 +43,50 @@ impl Control {
     pub fn with_settings(mut self, settings: Settings) -> Self {
         self.ctx.settings = settings.defer_to(&self.ctx.config.stuck);
         self
+    }
+
+    /// Replaces the one unnamed provider, if `entries` has a named one. Names must be distinct. Call it before
+    /// [`Self::start_ownership`] and the first input, and validate records with [`OwnIds::at_provider`].
+    #[must_use]
+    pub fn with_providers(mut self, entries: &[ProviderEntry]) -> Self {
+        if entries.iter().any(|entry| entry.name != provider::DEFAULT) {
+            (self.providers, self.reconcile) = (Providers::new(entries), Reconcile::new(entries.len()));
+            self.ownership.routes = self.providers.routes.clone();
+            self.ctx.provider_names = entries.iter().map(|entry| entry.name.clone()).collect();
+        }
+        self
+    }
+
+    /// Uses these metrics for each provider. Without this call they are not exported.
+    #[must_use]
+    pub fn with_provider_metrics(mut self, metrics: ProviderMetrics) -> Self {
+        self.ctx.provider_metrics = Some(metrics);
+        self
+    }
+
+    /// The position, among the entries of [`Self::with_providers`], of the provider that a call goes to.
+    #[must_use]
+    pub fn provider_of(&self, call: CallId) -> usize {
+        self.providers.position_of_call(call)
+    }
+
+    /// The providers that the core lacks although they may have bound machines. Call it after
+    /// [`Self::start_ownership`]; the first cycle forgets them.
+    #[must_use]
+    pub fn missing_providers(&self) -> Vec<String> {
+        let is_missing = |name: &String| self.providers.all.iter().all(|provider| *provider.name != **name);
+        self.ownership.providers_in_use().into_iter().filter(is_missing).collect()
+    }
+
+    /// [`crate::io::Input::SessionOpened`] with the providers of the operator's Hello.
+    pub fn handle_hello(
+        &mut self,
+        now: UnixNanos,
+        session: SessionId,
+        cluster: &ClusterId,
+        providers: Vec<String>,
+    ) {
+        SessionHandler!(self).on_opened(now, session, cluster, providers);
     }
 
     /// Measures cycles and their phases with this clock. Without it, the cycle histograms stay empty.

@@ -9,7 +9,6 @@ use bigfleet_proto::validate::rollup::{Heading, Ingest, Update};
 use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
 use bytes::Bytes;
-use tracing::info;
 
 use crate::audit::Started;
 use crate::control::actions::bootstrap::BootstrapHandler;
@@ -27,14 +26,12 @@ use crate::control::cycle::hints::HintPublisher;
 use crate::control::cycle::loans::LoanReviewer;
 use crate::control::cycle::node_reports::NodeReportSync;
 use crate::control::cycle::obstacles::{Notes, ObstacleFinder};
+use crate::control::cycle::provider_access::AccessReviewer;
 use crate::control::cycle::quotas::QuotaReviewer;
 use crate::control::cycle::verdicts::VerdictPublisher;
 use crate::control::effects::reads::ProviderReader;
-use crate::control::inputs::clusters::ClusterHandler;
-use crate::control::inputs::host_queries::HostQueryHandler;
+use crate::control::inputs::arrival::ArrivalHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
-use crate::control::inputs::reconcile::ListHandler;
-use crate::control::inputs::recovery::RecoveryHandler;
 use crate::control::inputs::rollups::RollupHandler;
 use crate::control::inputs::sessions::SessionHandler;
 use crate::control::inspect::fleet_policy::PolicyView;
@@ -51,11 +48,11 @@ use crate::control::state::schedule::phase_timer::{CyclePhase, PhaseTimer};
 use crate::control::state::sessions::Position;
 use crate::control::state::{
     Audits, BufferedEngine, Context, CycleResults, CycleSchedule, Demand, Dispatch, Effects, Inventory,
-    Operators, Ownership, Placement, Provider, Reconcile, Restrictions, SentCaches, Sessions,
+    Operators, Ownership, Placement, Providers, Reconcile, Restrictions, SentCaches, Sessions,
     ShortfallTracker, Tombstones,
 };
 use crate::convert::count;
-use crate::io::{AuditRecord, CallError, Input, Known, Listing, Output, Published, SessionId};
+use crate::io::{AuditRecord, CallError, CallId, Input, Output, Published, SessionId};
 use crate::metrics::Metrics;
 
 /// The minimum time between sweeps (hints and gauges of every cluster), per 100 sessions.
@@ -73,7 +70,7 @@ pub struct Control {
     pub(super) tombstones: Tombstones,
     pub(super) placement: Placement,
     pub(super) operators: Operators,
-    pub(super) provider: Provider,
+    pub(super) providers: Providers,
     pub(super) dispatch: Dispatch,
     pub(super) demand: Demand,
     pub(super) reconcile: Reconcile,
@@ -102,10 +99,10 @@ impl Control {
             tombstones: Tombstones::default(),
             placement: Placement::default(),
             operators: Operators::default(),
-            provider: Provider::default(),
+            providers: Providers::default(),
             dispatch: Dispatch::default(),
             demand: Demand::default(),
-            reconcile: Reconcile::default(),
+            reconcile: Reconcile::new(1),
             shortfalls: ShortfallTracker::default(),
             results: CycleResults::default(),
             sent: SentCaches::default(),
@@ -116,22 +113,18 @@ impl Control {
 
     /// Applies one input. `now` must never decrease.
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
-        let response = match &input {
-            Input::Listed { result, .. } => Some(result.as_ref().err()),
-            Input::Got { result, .. } => Some(result.as_ref().err()),
-            Input::Acked { result, .. } => Some(result.as_ref().err()),
-            _ => None,
-        };
-        if let Some(error) = response {
-            self.effects.needs_cycle |= self.provider.update_outage(now, error);
-        }
         match input {
             Input::Listed { call, known, result } => {
-                if let Some(Call::List { generation, is_delta }) = self.provider.calls.close(call) {
-                    self.timed(|core| core.on_listed(now, (generation, is_delta), known, result));
+                if let Some(Call::List { generation, is_delta }) =
+                    self.close_call(now, call, result.as_ref().err())
+                {
+                    let at = self.providers.position_of_call(call);
+                    self.timed(|core| {
+                        ArrivalHandler!(core).on_listed(now, at, (generation, is_delta), known, result)
+                    });
                 }
             }
-            Input::Got { call, result } => match self.provider.calls.close(call) {
+            Input::Got { call, result } => match self.close_call(now, call, result.as_ref().err()) {
                 Some(Call::Poll(id)) => {
                     self.timed(|core| PollHandler!(core).on_poll_result(now, call, &id, result))
                 }
@@ -141,12 +134,12 @@ impl Control {
                 _ => {}
             },
             Input::Acked { call, result } => {
-                if let Some(Call::Mutate { id, .. }) = self.provider.calls.close(call) {
+                if let Some(Call::Mutate { id, .. }) = self.close_call(now, call, result.as_ref().err()) {
                     OutcomeHandler!(self).on_response(now, call, &id, result);
                 }
             }
             Input::SessionOpened { session, cluster } => {
-                SessionHandler!(self).on_opened(now, session, &cluster)
+                SessionHandler!(self).on_opened(now, session, &cluster, Vec::new())
             }
             Input::HelloAgain { session } => SessionHandler!(self).on_repeated_hello(session),
             Input::SessionClosed { session } => SessionHandler!(self).on_closed(now, session),
@@ -231,42 +224,20 @@ impl Control {
         }
     }
 
-    /// Applies a List. The first successful one also releases what waited for the inventory.
-    fn on_listed(
-        &mut self,
-        now: UnixNanos,
-        request: (u64, bool),
-        known: Box<Known>,
-        result: Result<Listing, CallError>,
-    ) {
-        let is_first = result.is_ok() && !self.reconcile.is_ready();
-        if is_first {
-            ProtectionHandler!(self).start_protection(now);
-            self.inventory.usage_mut().into_iter().for_each(|usage| usage.start_rates(now));
-        }
-        let was_whole = result.as_ref().ok().map(|listing| listing.whole);
-        ListHandler!(self).on_list_result(now, request, known, result);
-        let Some(was_whole) = was_whole else { return };
-        ClusterHandler!(self).review_refusals(now, was_whole);
-        if is_first {
-            ClusterHandler!(self).admit_early_clusters(now);
-        }
-        if let Some(before) = RecoveryHandler!(self).finish_recovery(now) {
-            OwnershipHandler!(self).on_state_edited(now, &before);
-        }
-        HostQueryHandler!(self).answer_queries();
-        if is_first {
-            info!(machines = self.inventory.len(), "first List applied; the shard is ready");
-            self.effects.needs_cycle = true;
-            SessionHandler!(self).send_resync_markers();
-            RollupHandler!(self).ingest_waiting(now);
-        }
+    /// Ends a call, and records whether it reached its provider.
+    fn close_call(&mut self, now: UnixNanos, call: CallId, error: Option<&CallError>) -> Option<Call> {
+        let at = self.providers.position_of_call(call);
+        let provider = &mut self.providers.all[at];
+        let call = provider.calls.close(call);
+        self.effects.needs_cycle |=
+            provider.update_outage(now, matches!(call, Some(Call::Mutate { .. })), error);
+        call
     }
 
     /// Drops the queued actions and abandons those that have not reached the provider.
     pub(super) fn stop_actions(&mut self, now: UnixNanos, detail: &str) {
         self.dispatch.queue.clear();
-        CallSender!(self).abandon_waiting(now, detail);
+        CallSender!(self).abandon_waiting(now, None, detail);
     }
 
     /// Runs what is due at `now`: timers, at most one decision cycle, queued actions and Gets.
@@ -304,7 +275,8 @@ impl Control {
             }
         }
         RollbackHandler!(self).remove_departed(now);
-        ProviderReader!(self).request_list(now);
+        ArrivalHandler!(self).start_if_due(now);
+        ProviderReader!(self).request_lists(now);
     }
 
     /// Starts queued actions on free workers and sends the Gets that are due.
@@ -324,8 +296,9 @@ impl Control {
         }
         [
             self.effects.timers.first(),
-            self.reconcile.lists.at,
-            self.provider.gets.next(),
+            self.reconcile.starts_at(),
+            self.reconcile.sources.iter().filter_map(|source| source.lists.at).min(),
+            self.providers.all.iter().filter_map(|provider| provider.gets.next()).min(),
             self.cycle_due(),
             self.dispatch.resumes_at(&self.ctx, &self.operators, now),
         ]
@@ -391,6 +364,7 @@ impl Control {
             OwnershipHandler!(self).on_state_edited(now, &before);
         }
         QuotaReviewer!(self).review_quotas(now);
+        AccessReviewer!(self).review_access(now);
         UsageSync!(self).apply_usage();
 
         self.effects.needs_cycle = false;

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::{self as wire, CostFlag, Disposition, GetCostResponse};
-use bigfleet_types::{CapacityType, Machine, MachineState, StampedPenalty, UnixNanos};
+use bigfleet_types::{CapacityType, Machine, MachineState, StampedPenalty, UnixNanos, keys};
 
 use super::facets::{Counter, Sum};
 use super::filter::{Collector, billed};
@@ -13,15 +13,15 @@ use super::page::dollars;
 use crate::audit::penalty_in_dollars;
 use crate::control::MachineStanding;
 
-const DIMENSIONS: [&str; 5] = ["cluster", "instance_type", "zone", "capacity_type", "state"];
+const DIMENSIONS: [&str; 6] = ["cluster", "instance_type", "zone", "capacity_type", "state", "provider"];
 const COUNTED_OFFERINGS: usize = 50_000;
 const LISTED_OFFERINGS: usize = 2000;
 const FLAGGED_IDS: usize = 5;
 /// From this interruption penalty on, in dollars, a workload on spot is flagged.
 const HIGH_PENALTY: f64 = 1024.0;
 
-/// Instance type, zone and capacity type.
-type OfferingKey = (Arc<str>, Arc<str>, CapacityType);
+/// Instance type, zone, capacity type and named provider.
+type OfferingKey = (Arc<str>, Arc<str>, CapacityType, Option<Arc<str>>);
 
 #[derive(Debug)]
 pub(super) struct Cost {
@@ -53,6 +53,7 @@ impl Sums {
             &machine.zone,
             machine.capacity_type.label().unwrap_or_default(),
             machine.state.name(),
+            machine.provider(),
         ];
         let sum = Sum::one(machine.price.nano());
         self.total.add(sum);
@@ -105,7 +106,9 @@ impl Cost {
     }
 
     fn add_to_offering(&mut self, machine: &Machine) {
-        let key = (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type);
+        let provider = machine.labels.get(keys::PROVIDER);
+        let key =
+            (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type, provider.cloned());
         if self.offerings.len() >= COUNTED_OFFERINGS && !self.offerings.contains_key(&key) {
             return;
         }
@@ -114,6 +117,7 @@ impl Cost {
             let offering = wire::Offering {
                 instance_type: machine.instance_type.to_string(),
                 zone: machine.zone.to_string(),
+                provider: provider.map(ToString::to_string).unwrap_or_default(),
                 capacity_type: wire::CapacityType::from(machine.capacity_type).into(),
                 allocatable: Some(machine.capacity().into()),
                 min_price_per_hour: price,
@@ -141,12 +145,16 @@ impl Cost {
     /// Dollars an hour, and the machines that have no on-demand price to compare with.
     fn spot_saving(&self) -> (f64, i64) {
         let (mut saving, mut without_basis) = (0, 0);
-        for ((instance_type, zone, capacity_type), (spot, price)) in &self.offerings {
+        for ((instance_type, zone, capacity_type, provider), (spot, price)) in &self.offerings {
             if *capacity_type != CapacityType::Spot {
                 continue;
             }
-            let on_demand =
-                self.offerings.get(&(instance_type.clone(), zone.clone(), CapacityType::OnDemand));
+            let on_demand = self.offerings.get(&(
+                instance_type.clone(),
+                zone.clone(),
+                CapacityType::OnDemand,
+                provider.clone(),
+            ));
             match on_demand
                 .and_then(|(other, _)| bigfleet_types::NanoDollars::from_dollars(other.min_price_per_hour))
             {

@@ -20,6 +20,7 @@ pub(super) struct Filter {
     pub(super) scope: Scope,
     instance_type: String,
     zone: String,
+    provider: String,
     capacity_types: Vec<CapacityType>,
     dispositions: Vec<Disposition>,
     text: Text,
@@ -53,6 +54,7 @@ impl Filter {
             },
             instance_type: filter.instance_type,
             zone: filter.zone,
+            provider: filter.provider,
             capacity_types: page::enums("capacity_types", &filter.capacity_types, CapacityType::from_number)?,
             dispositions: page::enums("dispositions", &filter.dispositions, |n| {
                 Disposition::try_from(n).ok()
@@ -81,6 +83,7 @@ impl Filter {
         };
         equals(&self.instance_type, &machine.instance_type)
             && equals(&self.zone, &machine.zone)
+            && (self.provider.is_empty() || self.provider == machine.provider())
             && allows(&self.capacity_types, &machine.capacity_type)
             && self.labels.iter().all(|(key, value)| machine.attribute(key) == Some(value))
             && (self.text.is_in(texts) || self.text.is_in(node_name()))

@@ -52,8 +52,7 @@ pub(crate) struct Slice {
 }
 
 impl Slice {
-    /// `region` is from [`quota_region`]. A shard has one provider, so the provider's name need not match
-    /// anything.
+    /// `region` is from [`quota_region`].
     pub(crate) fn covers(&self, region: &str) -> bool {
         region.is_empty() || region == self.region
     }

@@ -61,6 +61,9 @@ pub(crate) struct Extension {
     pub(crate) recovering: bool,
     /// By cluster.
     pub(crate) moves: BTreeMap<String, Owner>,
+    /// The providers at which the shard has bound machines. `None` for a shard without named providers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) providers_in_use: Option<BTreeSet<String>>,
 }
 
 impl Extension {

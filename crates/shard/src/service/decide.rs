@@ -37,7 +37,8 @@ const MEASURE_EVERY: Duration = Duration::from_secs(1);
 pub(super) struct Shell {
     pub(super) clock: SystemClock,
     pub(super) runtime: tokio::runtime::Handle,
-    pub(super) provider: ProviderClient,
+    /// In the order of the core's providers.
+    pub(super) providers: Vec<ProviderClient>,
     pub(super) sessions: Sessions,
     pub(super) unread_timeout: Duration,
     pub(super) audit: Option<Audit>,
@@ -165,10 +166,11 @@ impl Shell {
     }
 
     fn execute(&self, output: Output, core: &mut Control) {
-        let (provider, inputs) = (self.provider.clone(), self.inputs.clone());
+        let inputs = self.inputs.clone();
         // Send errors are ignored: they mean that the decision thread has ended.
         match output {
             Output::List { call, known } => {
+                let provider = self.providers[core.provider_of(call)].clone();
                 let task = async move {
                     let (known, result) = provider.list(known).await;
                     let _ = inputs.send(Input::Listed { call, known, result }.into()).await;
@@ -176,6 +178,7 @@ impl Shell {
                 self.runtime.spawn(task.in_current_span());
             }
             Output::Get { call, machine } => {
+                let provider = self.providers[core.provider_of(call)].clone();
                 let task = async move {
                     let result = provider.get(&machine).await;
                     let _ = inputs.send(Input::Got { call, result }.into()).await;
@@ -183,6 +186,7 @@ impl Shell {
                 self.runtime.spawn(task.in_current_span());
             }
             Output::Mutate { call, machine, mutation } => {
+                let provider = self.providers[core.provider_of(call)].clone();
                 // The public `Mutation` cannot gain a variant, so a release is the Delete of a Failed machine.
                 let is_release = matches!(mutation, Mutation::Delete)
                     && core.machine(&machine).is_some_and(|machine| machine.state == MachineState::Failed);

@@ -5,7 +5,7 @@ use std::fmt;
 use bigfleet_decide::policy::PolicyFile;
 use bigfleet_proto::v1alpha1::{NodeObservation, ReclaimAck, ReportAck, ShardReport};
 use bigfleet_proto::validate::rollup::Update;
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{ClusterId, UnixNanos};
 use tokio::sync::oneshot;
 
 use crate::control::{Control, Position};
@@ -26,6 +26,7 @@ impl fmt::Debug for Query {
 #[derive(Debug)]
 pub(crate) enum Message {
     Input(Input),
+    Hello { session: SessionId, cluster: ClusterId, providers: Vec<String> },
     Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
     ReclaimAck { session: SessionId, ack: ReclaimAck },
     NodeObservation { session: SessionId, observation: NodeObservation },
@@ -47,6 +48,9 @@ impl Message {
     pub(crate) fn deliver(self, core: &mut Control, now: UnixNanos) {
         match self {
             Self::Input(input) => core.handle(now, input),
+            Self::Hello { session, cluster, providers } => {
+                core.handle_hello(now, session, &cluster, providers)
+            }
             Self::Rollup { position, timestamp_unix_nanos, update } => {
                 core.rollup(now, position, timestamp_unix_nanos, update);
             }

@@ -13,7 +13,7 @@ use tonic::Status;
 
 use super::{Message, stopping};
 use crate::control::Refusal;
-use crate::io::{CloseReason, Input, Lane, SessionId};
+use crate::io::{CloseReason, Lane, SessionId};
 use crate::metrics::Metrics;
 use crate::outbox::{Depth, Outbox, Pushed};
 
@@ -78,6 +78,7 @@ impl Sessions {
     pub(crate) async fn install(
         &self,
         cluster: &ClusterId,
+        providers: Vec<String>,
         outbox: &Outbox,
         inputs: &mpsc::Sender<Message>,
     ) -> Result<(SessionId, CancellationToken), Status> {
@@ -107,7 +108,7 @@ impl Sessions {
             table.end(older, Status::aborted("session replaced"));
             table.note_replacement(cluster, Instant::now());
         }
-        place.send(Input::SessionOpened { session, cluster: cluster.clone() }.into());
+        place.send(Message::Hello { session, cluster: cluster.clone(), providers });
         drop(table);
         tracing::debug!(%cluster, session = session.0, replaced = older.is_some(), "session installed");
         Ok((session, ended))

@@ -47,6 +47,7 @@ pub(crate) struct World {
     pub(crate) model: Model,
     registry: Registry,
     pub(crate) lists: Lists,
+    pub(crate) split: crate::core_split::Split,
     /// Gets fail.
     pub(crate) gets_fail: bool,
     /// The number of upcoming Gets that answer `NotFound`.
@@ -107,6 +108,7 @@ impl World {
             model,
             registry,
             lists: Lists::Truth,
+            split: Default::default(),
             gets_fail: false,
             gets_unknown: 0,
             history: Vec::new(),
@@ -156,7 +158,7 @@ impl World {
         self.next_session += 1;
         let session = SessionId(self.next_session);
         self.sessions.insert(cluster(name), session);
-        self.handle(Input::SessionOpened { session, cluster: cluster(name) });
+        self.core.handle_hello(self.now, session, &cluster(name), self.split.accepted.clone());
         self.settle();
         session
     }
@@ -248,6 +250,11 @@ impl World {
         self.states = states;
     }
 
+    pub(crate) fn answer_after(&mut self, delay: Duration, input: Input) {
+        self.sequence += 1;
+        self.later.insert((self.now.after(delay), self.sequence), input);
+    }
+
     fn answer(&mut self, input: Input) {
         if let Some(chaos) = &mut self.chaos {
             let delay = match chaos.below(4) {
@@ -256,8 +263,7 @@ impl World {
                 2 => chaos.below(2_000),
                 _ => chaos.below(20_000),
             };
-            self.sequence += 1;
-            self.later.insert((self.now.after(Duration::from_millis(delay)), self.sequence), input);
+            self.answer_after(Duration::from_millis(delay), input);
         } else {
             self.deliver(input);
         }
@@ -265,6 +271,7 @@ impl World {
 
     fn carry_out(&mut self, output: Output) {
         self.model.advance(self.now);
+        let Some(output) = self.route(output) else { return };
         match output {
             Output::List { call, mut known } => {
                 let result = match &mut self.lists {

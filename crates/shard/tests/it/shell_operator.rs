@@ -216,7 +216,7 @@ impl Debug for Operator {
 }
 
 pub(crate) fn hello(cluster: &str, version: &str) -> Hello {
-    Hello { cluster_id: cluster.into(), protocol_version: version.into() }
+    Hello { cluster_id: cluster.into(), protocol_version: version.into(), ..Hello::default() }
 }
 
 /// `n` pods of one core and one GiB at priority 100.

@@ -105,7 +105,7 @@ impl Report {
             sides.for_each(|side| add(key, side, (1, node.entry.price.nano().into())));
         }
         // Machines that are paid for in advance stay Idle when they are not needed, and those were never today's.
-        for ((_, name, _, capacity_type), sum) in
+        for ((_, name, _, capacity_type, _), sum) in
             outcome.fleet.iter().filter(|((cluster, ..), _)| cluster.is_some())
         {
             add((name, *capacity_type), 1, *sum);

@@ -3,6 +3,7 @@
 //! Each case file and each scenario gets fresh control planes, a provider and a shard in a folder of its own. The folder
 //! is kept after a failure.
 
+mod burst;
 mod catalogue;
 mod cluster;
 mod fields;

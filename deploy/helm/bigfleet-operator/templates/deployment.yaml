@@ -56,6 +56,9 @@ spec:
             {{- with .Values.bootstrap.apiServerEndpoint }}
             - {{ print "--api-server-endpoint=" . | quote }}
             {{- end }}
+            {{- with .Values.bootstrap.providers }}
+            - {{ print "--providers=" (join "," .) | quote }}
+            {{- end }}
             {{- with .Values.bootstrap.nodeTaints }}
             - {{ print "--node-taints=" (join "," .) | quote }}
             {{- end }}

@@ -21,7 +21,7 @@ from its own, and renders their templates with those.
 {{- $hub := mergeOverwrite $parts.bigfleet.Values (deepCopy $own) }}
 {{- $_ := set $hub "global" (omit $root.Values.global "bigfleetStack") }}
 {{- if not (hasKey ($own.fakecloud | default dict) "enabled") }}
-  {{- $_ := set $hub.fakecloud "enabled" (not (or $hub.shard.provider.addr $hub.shard.provider.addrs)) }}
+  {{- $_ := set $hub.fakecloud "enabled" (not (or $hub.shard.provider.addr $hub.shard.provider.addrs $hub.shard.providers)) }}
 {{- end }}
 
 {{- range $name := list "operator" "dashboard" }}

@@ -27,6 +27,9 @@
       {{- end }}
     {{- end }}
   {{- end }}
+  {{- range $hub.shard.providers }}{{ with .id }}
+    {{- $_ := set $issued (print . "-tls") (print "provider/" .) }}
+  {{- end }}{{ end }}
   {{- range compact (list $hub.shard.provider.id (ternary (print $prefix "-fakecloud") "" $hub.fakecloud.enabled)) }}
     {{- $_ := set $issued (print . "-tls") (print "provider/" .) }}
   {{- end }}

@@ -70,6 +70,14 @@ groups:
         annotations:
           summary: "A shard gets no List from its provider"
           runbook_url: docs/runbooks.md#bigfleetproviderunreachable
+      - alert: BigFleetProviderDown
+        expr: >-
+          bigfleet_shard_provider_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A shard cannot use one of its providers"
+          runbook_url: docs/runbooks.md#bigfleetproviderdown
       - alert: BigFleetShardCycleSlow
         expr: >-
           histogram_quantile(0.99, sum by (le, job, instance) (rate(bigfleet_shard_cycle_duration_seconds_bucket[10m]))) > 1

@@ -47,15 +47,23 @@ spec:
             - --metrics-addr=:{{ $values.service.metricsPort }}
             {{- if $values.provider.addrs }}
             - --config=/etc/bigfleet/providers/{{ $id }}.yaml
-            {{- else }}
+            {{- else if or $values.provider.addr $root.Values.fakecloud.enabled }}
             - {{ print "--provider-addr=" ($values.provider.addr | default (printf "%s.%s.svc:9000" (include "bigfleet.name" (list $root "bigfleet-fakecloud")) $namespace)) | quote }}
+            {{- end }}
+            {{- $plaintext := false }}
+            {{- range $provider, $options := $values.providers }}
+            - {{ printf "--provider=%s=%s" $provider $options.addr | quote }}
+            {{- range $key, $value := omit $options "addr" }}
+            - {{ printf "--provider-option=%s.%s=%v" $provider (kebabcase $key) $value | quote }}
+            {{- end }}
+            {{- $plaintext = or $plaintext $options.plaintext }}
             {{- end }}
             {{- with $values.provider.id }}
             - --provider-id={{ . }}
             {{- end }}
             {{- if $values.provider.plaintext }}
             - --provider-plaintext
-            {{- else if $root.Values.tls.enabled }}
+            {{- else if and $root.Values.tls.enabled (not $plaintext) }}
             - --require-tls
             {{- end }}
             {{- if $root.Values.coordinator.enabled }}

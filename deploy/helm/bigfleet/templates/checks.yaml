@@ -1,7 +1,7 @@
 {{- if include "bigfleet.enabled" . }}
 {{- $shard := .Values.shard }}
 {{- if $shard.enabled }}
-  {{- if not (or $shard.provider.addr $shard.provider.addrs .Values.fakecloud.enabled) }}
+  {{- if not (or $shard.provider.addr $shard.provider.addrs $shard.providers .Values.fakecloud.enabled) }}
     {{- fail "shard.provider.addr is empty: set it to your provider's host:port, or use the chart bigfleet-stack for a trial" }}
   {{- end }}
   {{- if and $shard.provider.addrs (ne (len $shard.provider.addrs) (int $shard.replicas)) }}

@@ -8,7 +8,7 @@ use bigfleet_operator::template::bootstrap::Bootstrap;
 use bigfleet_operator::template::{NodeTaints, Template};
 use bigfleet_types::ClusterId;
 
-use crate::config::kind::{FilePath, Line, Optional, PositiveDuration, Switch, Text};
+use crate::config::kind::{FilePath, Line, Optional, PositiveDuration, ProviderName, Repeated, Switch, Text};
 use crate::config::settings;
 use crate::outcome::Failure;
 
@@ -34,6 +34,9 @@ settings! {
         /// Comma-separated taints of new nodes, for the template's .Taints: KEY=VALUE:EFFECT. Append @LABEL=VALUE to
         /// taint only machines with that label
         "node-taints" => node_taints: Text = "",
+        /// The shard's providers whose machines can join this cluster, separated by commas; default is the one of
+        /// --provider-addr. The template gets a machine's as .Provider
+        "providers" => providers: Repeated<ProviderName> = "default",
     }
 }
 
@@ -43,6 +46,7 @@ pub(super) struct Joining {
     ttl: Duration,
     endpoint: Option<String>,
     taints: NodeTaints,
+    providers: Vec<String>,
     pub(super) tokens: Option<Minting>,
 }
 
@@ -76,7 +80,7 @@ impl Joining {
         // The message already holds its cause.
         let template = template.map_err(|error| anyhow::anyhow!("{error}"))?;
         let endpoint = flags.api_server_endpoint.clone();
-        Ok(Self { template, ttl, endpoint, taints, tokens })
+        Ok(Self { template, ttl, endpoint, taints, tokens, providers: flags.providers.clone() })
     }
 
     /// The template's text; empty without one.
@@ -97,7 +101,8 @@ impl Joining {
             given => given,
         };
         let bootstrap = Bootstrap::new(cluster, template, statics(config, endpoint.as_deref()), self.ttl)
-            .with_taints(self.taints);
+            .with_taints(self.taints)
+            .with_providers(&self.providers);
         bootstrap.try_out(self.tokens.is_some()).map_err(|error| {
             anyhow::anyhow!("the bootstrap template {} is wrong: {error}", path.unwrap_or_default().display())
         })?;

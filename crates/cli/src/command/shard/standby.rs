@@ -39,8 +39,10 @@ impl Standby {
         writable.with_context(|| format!("--data-dir: cannot write to {}", data_dir.display()))?;
         bigfleet_shard::epoch::stored(data_dir)?;
         let channel = bigfleet_net::channel::Options::with_tls(launch.settings.provider_tls.clone());
-        bigfleet_net::channel::connect_lazy(&launch.options.provider_addr, &channel)
-            .context("--provider-addr")?;
+        if !launch.options.provider_addr.is_empty() {
+            bigfleet_net::channel::connect_lazy(&launch.options.provider_addr, &channel)
+                .context("--provider-addr")?;
+        }
 
         let listener = listen::bind_addr(&launch.options.listen).await.context("--listen")?;
         let (local, grpc_addr) = (listener.local_addr(), listener.dial_addr());

@@ -19,6 +19,7 @@ async fn world(folder: &Path) -> World {
         provider_listen: "127.0.0.1:0".parse().unwrap(),
         shard,
         has_two_shards: false,
+        has_three_providers: false,
     };
     let world = World::start(stage, folder).await.unwrap();
     eventually("the opening", || world.at_rest()).await;

@@ -147,3 +147,25 @@ fn a_shard_accepts_a_provider_without_a_uri_and_says_what_is_wrong_with_others()
     let output = run(&["ctl", "doctor", &format!("--provider={plain}")]);
     assert_says(&stdout(&output), &["WARN", "no TLS", "Get is answered"]);
 }
+
+#[test]
+fn each_provider_has_its_own_identity_and_authority() {
+    let [own, other] = [(); 2].map(|()| Certs::new(&["shard/shard-0", "provider/cloud"]));
+    let args = ["provider", "fakecloud", "--addr=127.0.0.1:0", "--metrics-addr=0"];
+    let mut providers = [&own, &own, &other].map(|certs| certs.start("cloud", &args));
+    let [right, wrong, foreign] = providers.each_mut().map(|provider| provider.ready("provider"));
+    let line = format!(
+        "shard --listen=127.0.0.1:0 --metrics-addr=127.0.0.1:0 --data-dir={}/data --provider-failover-after=1s \
+         --cycle-interval=100ms --provider=right={right},wrong={wrong},foreign={foreign} \
+         --provider-option=right.id=cloud,wrong.id=racks {}",
+        own.dir().display(),
+        other.flags("shard-0").join(" ").replace("--tls", "--provider-option=foreign.tls")
+    );
+    let mut shard = own.start("shard-0", &Vec::from_iter(line.split(' ')));
+    let metrics = shard.ready("shard-metrics");
+    let up =
+        |name| crate::process::metric(metrics, &format!("bigfleet_shard_provider_up{{provider=\"{name}\"}}"));
+    eventually("two providers are up", || {
+        (["right", "wrong", "foreign"].map(up) == [1.0, 0.0, 1.0].map(Some)).then_some(())
+    });
+}

@@ -4,7 +4,7 @@ use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
 use bigfleet_proto::v1alpha1::instruct_ack::Outcome;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::open_transfer::State::{Adopted, Draining, Lent};
-use bigfleet_proto::v1alpha1::{NodeSelectorRequirement, PoolCount, Shortfall};
+use bigfleet_proto::v1alpha1::{NodeSelectorRequirement, PoolCount, ProviderEntry, Shortfall};
 use bigfleet_types::keys;
 
 use super::fleet::{Fleet, cpus, ids, pool, set_quota, shortfall, transfer};
@@ -207,4 +207,25 @@ fn an_offer_is_dropped_when_its_shortfall_has_gone() {
     fleet.shard("b").report.shortfalls.clear();
     fleet.report("b");
     assert!(fleet.report("a").instructions.is_empty());
+}
+
+#[test]
+fn machines_are_lent_only_at_a_provider_that_both_shards_have_under_one_name_and_the_cluster_uses() {
+    for (name, address, used, expected) in [
+        ("x", "x:1", "x", "idle a>b 2"),
+        ("y", "x:1", "y", "no_supply"),
+        ("x", "y:1", "x", "no_supply"),
+        ("x", "x:1", "default", "no_supply"),
+    ] {
+        let wanted = Shortfall { providers: vec![used.into()], ..shortfall(8) };
+        let mut fleet = short(wanted, &[PoolCount { provider: "x".into(), ..pool("m", 10) }]);
+        for (shard, name, address) in [("a", "x", "x:1"), ("a", "z", "z:1"), ("b", name, address)] {
+            let entry = ProviderEntry { name: name.into(), address: address.into(), region: String::new() };
+            fleet.shard(shard).report.summary.as_mut().unwrap().providers.push(entry);
+        }
+        fleet.run(30);
+        assert_eq!(decision(&mut fleet), expected, "{name}={address} for {used}");
+        let instructions = format!("{:?}", fleet.report("a").instructions);
+        assert_eq!(instructions.contains(keys::PROVIDER), expected != "no_supply", "{instructions}");
+    }
 }

@@ -20,6 +20,7 @@ const DIMENSIONS = {
   capacity: "Capacity type",
   state: "State",
   zone: "Zone",
+  provider: "Provider",
 };
 
 type Line = Schema<"CostLine">;

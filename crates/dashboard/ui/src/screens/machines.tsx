@@ -170,6 +170,7 @@ function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
             of={{
               Type: `${machine.instanceType} (${machine.capacityType})`,
               Zone: machine.zone,
+              ...(machine.provider ? { Provider: machine.provider } : {}),
               Price: price(machine.pricePerHour),
               Interruption: `${percent(machine.interruptionProbability)} an hour`,
               Allocatable: <Resources of={machine.allocatable} />,

@@ -23,7 +23,7 @@ function Machines({
         {...{ label: title, rows, empty }}
         columns={[
           ["Cluster", (row) => <Name of="cluster" id={row.cluster} />],
-          ["Type", (row) => `${row.instanceType} (${row.capacityType})`],
+          ["Type", (row) => `${row.instanceType} (${[row.capacityType, row.provider].filter(Boolean).join(", ")})`],
           ["Zone", (row) => row.zone],
           ["Machines", (row) => signed(row.machines), "number"],
           ["Price", (row) => signed(row.dollarsPerHour, perHour), "number"],

@@ -32,6 +32,7 @@ const TYPE: Input = { name: "instanceType", label: "Instance type", offers: "ins
 const KINDS = new Map<string, [string, Input[]]>([
   ["addManifest", ["Add a manifest", [CLUSTER, { name: "manifest", label: "Kubernetes manifest", isFile: true }]]],
   ["loseZone", ["Lose a zone", [{ name: "zone", label: "Zone", offers: "zone" }]]],
+  ["loseProvider", ["Lose a provider", [{ name: "provider", label: "Provider" }]]],
   ["loseSpot", ["Lose spot capacity", [{ ...TYPE, isOptional: true }]]],
   [
     "setPrice",

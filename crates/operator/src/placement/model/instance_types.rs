@@ -19,6 +19,7 @@ use super::quantities::parse;
 use super::volumes::{self, Attachment};
 use super::zones::{self, Zones};
 use crate::io::Node;
+use crate::node_labels::type_key;
 
 /// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
 const STARTUP_TAINTS: [&str; 10] = [
@@ -61,7 +62,7 @@ pub(crate) struct Facts {
     reserved: BTreeMap<String, String>,
     /// The total requests of its static pods, and of the per-node pods of controllers that are not watched.
     static_pods: BTreeMap<String, String>,
-    declared_labels: Labels,
+    pub(crate) declared_labels: Labels,
     /// The labels that the node has and the provider does not declare.
     pub(crate) node_labels: Labels,
     pub(crate) taints: Vec<Taint>,
@@ -179,7 +180,7 @@ impl InstanceTypes {
     /// Records a node that has just joined.
     pub(crate) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
         self.zones.confirm(now, sample.labels, &sample.object.labels);
-        let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        let Some(name) = sample.labels.get(type_key(sample.labels)) else { return };
         // A kubelet that takes over an existing Node does not change its taints or labels.
         if Some(sample.node.status.created) < self.bootstrap_changed {
             return self.confirm(now, cluster, sample);
@@ -203,7 +204,7 @@ impl InstanceTypes {
     /// Updates a type from its newest node. Taints and custom labels of an older node may have been set by hand,
     /// so none is added.
     pub(crate) fn confirm(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
-        let Some(name) = sample.labels.get(keys::INSTANCE_TYPE) else { return };
+        let Some(name) = sample.labels.get(type_key(sample.labels)) else { return };
         let standard = || label_facts(sample, |key| key.starts_with("topology.") || is_kubelet_label(key));
         let facts = self.types.entry(name.clone()).or_insert_with(standard);
         let allocatable = &sample.node.status.allocatable;
@@ -278,7 +279,7 @@ impl InstanceTypes {
     /// Whether a new node lacks a CSI driver or DRA devices that its type has had, or that its provider declares.
     pub(crate) fn awaits_drivers(&self, cluster: &Cluster, sample: &Sample<'_>) -> bool {
         let (facts, name) = (
-            sample.labels.get(keys::INSTANCE_TYPE).and_then(|name| self.types.get(name)),
+            sample.labels.get(type_key(sample.labels)).and_then(|name| self.types.get(name)),
             &*sample.node.name,
         );
         let (devices, limits) = (&cluster.devices, cluster.storage.attach_limits.get(name));

@@ -291,7 +291,10 @@ impl Machines {
         let mut newest: BTreeMap<&str, &Machine> = BTreeMap::new();
         let mut newest_in_zone = newest.clone();
         for machine in self.all.values().filter(|machine| machine.health == Health::Healthy) {
-            for (key, newest) in [(keys::INSTANCE_TYPE, &mut newest), (keys::ZONE, &mut newest_in_zone)] {
+            for (key, newest) in [
+                (crate::node_labels::type_key(&machine.labels), &mut newest),
+                (keys::ZONE, &mut newest_in_zone),
+            ] {
                 let Some(name) = machine.labels.get(key) else { continue };
                 let known = newest.entry(name).or_insert(machine);
                 if machine.joined_at > known.joined_at {

@@ -155,8 +155,9 @@ fn machine_at(machines: &[MachineComing], position: u64) -> Option<&MachineComin
 
 fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
     let profile = &row.profile;
-    let excludes_types =
-        |one: &Requirement| one.operator == Operator::NotIn && &*one.key == keys::INSTANCE_TYPE;
+    let excludes_types = |one: &Requirement| {
+        one.operator == Operator::NotIn && matches!(&*one.key, keys::INSTANCE_TYPE | keys::PROVIDER_TYPE)
+    };
     let relearn = if profile.requirements().iter().any(excludes_types) {
         " If new nodes no longer have those taints or labels, delete the ConfigMap bigfleet-operator-state and \
          restart the operator."
@@ -205,7 +206,7 @@ fn constraints(profile: &Profile) -> String {
         let (key, values) = (&requirement.key, requirement.values.join(", "));
         match requirement.operator {
             Operator::In => Some(format!("{key} in ({values})")),
-            Operator::NotIn if &**key == keys::INSTANCE_TYPE => Some(format!(
+            Operator::NotIn if matches!(&**key, keys::INSTANCE_TYPE | keys::PROVIDER_TYPE) => Some(format!(
                 "a type other than {values} (excluded by the pod, or by their nodes' taints, labels, devices, attach limits or DaemonSet ports)"
             )),
             Operator::NotIn => Some(format!("{key} notin ({values})")),

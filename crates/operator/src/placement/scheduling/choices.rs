@@ -108,12 +108,10 @@ impl<'a> Choices<'a> {
         alternatives.iter_mut().for_each(|conditions| conditions.extend(apart.iter().cloned()));
 
         let serves = |facts: &_| search.devices.is_served_by(&builder.cluster.devices, facts);
-        let proven_types = search
-            .devices
-            .is_selective()
-            .then(|| condition(keys::INSTANCE_TYPE, "In", builder.types_where(serves)));
+        let proven_types =
+            search.devices.is_selective().then(|| builder.one_of_types(builder.types_where(serves)));
         if let Some(proven) = proven_types.as_ref().filter(|proven| !proven.values.is_empty()) {
-            let both = [proven.clone(), condition(keys::INSTANCE_TYPE, "NotIn", &proven.values)];
+            let both = [proven.clone(), condition(&proven.key, "NotIn", &proven.values)];
             alternatives = both
                 .chunks(1)
                 .flat_map(|more| alternatives.iter().map(move |known| [known, more].concat()))

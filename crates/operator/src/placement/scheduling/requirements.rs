@@ -10,6 +10,7 @@ use bigfleet_types::{UnixNanos, keys};
 use super::device_needs::DeviceNeeds;
 use super::search::Search;
 use crate::io::{NodeCondition, NodeTerm};
+use crate::node_labels::type_key;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::instance_types::{Facts, InstanceTypes, KUBELET_LABELS};
 use crate::placement::model::machines::Machine;
@@ -117,7 +118,7 @@ impl<'a> RequirementBuilder<'a> {
     pub(crate) fn rules_out(self, machine: Option<&Machine>, spec: &PodSpec) -> bool {
         let facts = machine
             .filter(|_| spec.resource_claims)
-            .and_then(|machine| self.types.types.get(machine.label(keys::INSTANCE_TYPE)?));
+            .and_then(|machine| self.types.types.get(machine.label(type_key(&machine.labels))?));
         facts.is_some_and(|facts| {
             DeviceNeeds::of(self.cluster, spec, &[])
                 .is_ok_and(|needs| needs.rejects(&self.cluster.devices, facts))
@@ -211,9 +212,11 @@ impl<'a> RequirementBuilder<'a> {
                 .filter(|one| !zones::is_zonal(&one.key))
                 .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
         };
-        let rejecting = self.types_where(|facts| contradicts(facts) || rejects(facts));
-        if !rejecting.is_empty() {
-            conditions.push(condition(keys::INSTANCE_TYPE, "NotIn", rejecting));
+        for key in [keys::INSTANCE_TYPE, keys::PROVIDER_TYPE] {
+            let rejecting = self.types_where(|facts| {
+                type_key(&facts.declared_labels) == key && (contradicts(facts) || rejects(facts))
+            });
+            conditions.extend((!rejecting.is_empty()).then(|| condition(key, "NotIn", rejecting)));
         }
         Ok(conditions)
     }
@@ -249,12 +252,25 @@ impl<'a> RequirementBuilder<'a> {
         let everywhere = having.len() == self.types.types.len();
         Some(self.by_provider_labels(&rest, rejects).map(|mut conditions| {
             if !everywhere {
-                conditions.push(condition(keys::INSTANCE_TYPE, "In", having));
+                conditions.push(self.one_of_types(having));
             }
             let elsewhere = self.types.zones.in_other_regions(&learned);
             conditions.extend((!elsewhere.is_empty()).then(|| condition(keys::ZONE, "NotIn", elsewhere)));
             conditions
         }))
+    }
+
+    /// With a type of the unnamed provider, this also accepts the types of the same names at other providers.
+    pub(super) fn one_of_types(&self, names: Vec<&String>) -> NodeCondition {
+        let labels = |name: &String| &self.types.types[name].declared_labels;
+        if !names.is_empty() && names.iter().all(|name| type_key(labels(name)) == keys::PROVIDER_TYPE) {
+            return condition(keys::PROVIDER_TYPE, "In", names);
+        }
+        condition(
+            keys::INSTANCE_TYPE,
+            "In",
+            names.into_iter().map(|name| labels(name).get(keys::INSTANCE_TYPE).unwrap_or(name)),
+        )
     }
 
     pub(super) fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&String> {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bigfleet_types::{
     Attribution, CapacityType, ClusterId, Host, Machine, MachineId, MachineState, NanoDollars, Probability,
-    Resources, is_extended,
+    Resources, is_extended, provider,
 };
 
-use super::owner::{OWNER_KEY, OwnIds};
+use super::owner::{OWNER_KEY, OwnIds, PROVIDER_KEY};
 use super::view::View;
 use super::{MAX_LABELS, MAX_LAST_ERROR_BYTES, MAX_METADATA_BYTES, Reason, Record, Refused, Violation};
 use crate::validate::amounts::Supply;
@@ -20,16 +20,21 @@ const NO_ERROR_GIVEN: &str = "the provider reports FAILED without an error";
 /// Checks one record; `path` is the field that holds it.
 pub(super) fn check(wire: &View<'_>, path: impl fmt::Display, own: &OwnIds, texts: &mut Texts) -> Record {
     let mut violations = Vec::new();
-    let id = MachineId::parse(wire.id);
+    let id = MachineId::parse(&provider::qualified_id(own.provider(), wire.id));
     let mut machine = match &id {
         Ok(id) => build(wire, id.clone(), texts, &mut violations),
         Err(error) => Err(structural("id", Problem::Id(error.clone()))),
     };
-    if let Ok(machine) = &mut machine
-        && (machine.state.is_bound() || machine.cluster.is_some())
-        && let Some((_, owner)) = wire.shard_metadata.iter().find(|(key, _)| *key == OWNER_KEY)
-    {
-        own.mark(machine, owner);
+    if let Ok(machine) = &mut machine {
+        own.label(machine, texts);
+        let stored =
+            |wanted| wire.shard_metadata.iter().find(|(key, _)| *key == wanted).map(|(_, value)| *value);
+        if (machine.state.is_bound() || machine.cluster.is_some())
+            && let Some(owner) = stored(OWNER_KEY)
+        {
+            own.mark(machine, owner);
+            own.mark_name(machine, stored(PROVIDER_KEY));
+        }
     }
     let machine = machine.map(Arc::new).map_err(|mut refused| {
         // Repairs are not reported for a rejected record.

@@ -6,7 +6,7 @@
 use std::hash::RandomState;
 use std::sync::Arc;
 
-use bigfleet_types::{Machine, MachineId};
+use bigfleet_types::{Machine, MachineId, provider};
 use bytes::Bytes;
 use hashbrown::{HashMap, HashSet, HashTable, hash_table};
 use prost::Message as _;
@@ -302,10 +302,12 @@ impl Known {
                     at += 1;
                 }
                 REVISION => revision = cursor.bytes()?,
-                REMOVED_IDS => match MachineId::parse(cursor.text()?) {
-                    Ok(id) => removed.push(id),
-                    Err(_) => walk.difference.violations.push(Violation::BadRemovedId),
-                },
+                REMOVED_IDS => {
+                    match MachineId::parse(&provider::qualified_id(own.provider(), cursor.text()?)) {
+                        Ok(id) => removed.push(id),
+                        Err(_) => walk.difference.violations.push(Violation::BadRemovedId),
+                    }
+                }
                 RELEASES_FAILED => releases_failed = cursor.int64()? != 0,
                 key => cursor.skip_unless(key, &[1, 2, 100, 101])?,
             }
@@ -386,7 +388,8 @@ impl<'a> Walk<'_, 'a> {
             self.next += 1;
             return Ok(());
         }
-        if let Some(found) = known.find(id) {
+        let qualified = str::from_utf8(id).map(|id| provider::qualified_id(self.own.provider(), id));
+        if let Some(found) = qualified.ok().and_then(|id| known.find(id.as_bytes())) {
             let slot = &mut known.slots[found];
             let repeats = std::mem::replace(&mut slot.seen, known.lists) == known.lists;
             let same = slot.digest == digest && !(repeats && slot.told == known.lists);

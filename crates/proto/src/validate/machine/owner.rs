@@ -1,4 +1,4 @@
-//! Which shard bound a machine.
+//! Which shard bound a machine, and which provider it is from.
 //!
 //! A shard writes its id into `shard_metadata` with every Configure. [`Machine`] has no field for it, so validation marks the
 //! machines of other shards with a reserved label. A shard's own machines, and those without an owner, are unchanged.
@@ -6,27 +6,78 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_types::{Machine, ShardId};
+use bigfleet_types::{Machine, ShardId, keys, provider};
+
+use crate::validate::Texts;
 
 /// The key in `shard_metadata` that names the shard which bound the machine.
 pub const OWNER_KEY: &str = "bigfleet.shard";
 
+/// The key in `shard_metadata` with the name that the provider had when the machine was bound. Absent for the unnamed one.
+pub const PROVIDER_KEY: &str = "bigfleet.provider";
+
 /// Not a valid Kubernetes label key, so no provider uses it.
 const MARK: &str = "owning shard";
+const NAME_MARK: &str = "bound under provider name";
 
 /// The shard ids that a reader regards as its own. The default regards every id as its own.
 #[derive(Debug, Clone, Default)]
-pub struct OwnIds(Option<Arc<BTreeSet<String>>>);
+pub struct OwnIds {
+    shards: Option<Arc<BTreeSet<String>>>,
+    provider: Option<Arc<str>>,
+}
 
 impl OwnIds {
     /// Exactly these ids.
     pub fn new<'a>(ids: impl IntoIterator<Item = &'a ShardId>) -> Self {
-        Self(Some(Arc::new(ids.into_iter().map(ToString::to_string).collect())))
+        Self { shards: Some(Arc::new(ids.into_iter().map(ToString::to_string).collect())), provider: None }
+    }
+
+    /// For the records of the provider with this name. Validation then qualifies their ids and sets their provider labels.
+    #[must_use]
+    pub fn at_provider(self, name: &str) -> Self {
+        Self { provider: Some(name.into()), ..self }
+    }
+
+    /// The name given to [`Self::at_provider`], or [`provider::DEFAULT`].
+    #[must_use]
+    pub fn provider(&self) -> &str {
+        self.provider.as_deref().unwrap_or(provider::DEFAULT)
+    }
+
+    /// Replaces whatever the provider says about its own name, so that it cannot pass for another.
+    pub(super) fn label(&self, machine: &mut Machine, texts: &mut Texts) {
+        let Some(name) = &self.provider else { return };
+        let is_reserved = |key: &str| [keys::PROVIDER, keys::PROVIDER_TYPE].contains(&key);
+        if machine.labels.iter().any(|(key, _)| is_reserved(key)) {
+            machine.labels.retain(|key, _| !is_reserved(key));
+        }
+        if &**name == provider::DEFAULT {
+            return;
+        }
+        let key = (machine.labels.clone(), machine.instance_type.clone());
+        if let Some(known) = texts.provider_labels.get(&key) {
+            return machine.labels.clone_from(known);
+        }
+        machine.labels.insert(texts.text(keys::PROVIDER), name.clone());
+        if !machine.instance_type.is_empty() {
+            let qualified = texts.text(&provider::qualified_type(name, &machine.instance_type));
+            machine.labels.insert(texts.text(keys::PROVIDER_TYPE), qualified);
+        }
+        texts.provider_labels.insert(key, machine.labels.clone());
+    }
+
+    /// Marks one of the reader's bound machines for [`other_provider_name`]. `stored` is the value of [`PROVIDER_KEY`].
+    pub(super) fn mark_name(&self, machine: &mut Machine, stored: Option<&str>) {
+        let stored = stored.filter(|name| provider::check_name(name).is_ok()).unwrap_or(provider::DEFAULT);
+        if self.provider.as_deref().is_some_and(|name| name != stored) && other_owner(machine).is_none() {
+            machine.labels.insert(NAME_MARK.into(), stored.into());
+        }
     }
 
     /// Marks a bound machine for [`other_owner`] if `owner`, the value of [`OWNER_KEY`], is another shard.
     pub fn mark(&self, machine: &mut Machine, owner: &str) {
-        if !owner.is_empty() && self.0.as_ref().is_some_and(|ids| !ids.contains(owner)) {
+        if !owner.is_empty() && self.shards.as_ref().is_some_and(|ids| !ids.contains(owner)) {
             machine.labels.insert(MARK.into(), owner.into());
         }
     }
@@ -44,4 +95,10 @@ pub fn without_owner(machine: &Machine) -> Machine {
     let mut machine = machine.clone();
     machine.labels.retain(|key, _| &**key != MARK);
     machine
+}
+
+/// The name that the machine's provider had when the reader bound it, if the provider has another now.
+#[must_use]
+pub fn other_provider_name(machine: &Machine) -> Option<&Arc<str>> {
+    machine.labels.get(NAME_MARK)
 }

@@ -185,7 +185,7 @@ proptest! {
         prop_assert!(session::blob(response).is_err());
         let asked = Inspect::try_from(&InspectNeedsRequest { cluster_id: cluster_id.clone(), limit });
         prop_assert!(asked.is_err() || limit >= 0);
-        prop_assert_eq!(session::hello(&Hello { cluster_id: String::new(), protocol_version }).is_ok(), false);
+        prop_assert_eq!(session::hello(&Hello { cluster_id: String::new(), protocol_version, ..Hello::default() }).is_ok(), false);
     }
 
     /// Real messages with a few corrupted bytes reach edge cases that generated ones do not.

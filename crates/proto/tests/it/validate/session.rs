@@ -10,8 +10,12 @@ use bytes::Bytes;
 #[test]
 fn hello_names_a_cluster_and_a_version() {
     let say = |cluster_id: &str, protocol_version: &str| {
-        hello(&Hello { cluster_id: cluster_id.to_owned(), protocol_version: protocol_version.to_owned() })
-            .map_err(|error| error.to_string())
+        hello(&Hello {
+            cluster_id: cluster_id.to_owned(),
+            protocol_version: protocol_version.to_owned(),
+            ..Hello::default()
+        })
+        .map_err(|error| error.to_string())
     };
     assert_eq!(say("c1", "v1alpha1"), Ok(ClusterId::trusted("c1")));
     assert_eq!(say("c1", ""), Ok(ClusterId::trusted("c1")));
@@ -96,7 +100,7 @@ fn frames_are_operator_messages_with_their_rollups_as_bytes() {
     };
     use prost::Message as _;
 
-    let hello = Hello { cluster_id: "c".to_owned(), protocol_version: "v".to_owned() };
+    let hello = Hello { cluster_id: "c".to_owned(), protocol_version: "v".to_owned(), ..Hello::default() };
     let rollup = ClusterCapacityNeeds {
         cluster_id: "c".to_owned(),
         timestamp_unix_nanos: 5,

@@ -70,11 +70,13 @@ impl Admission<'_> {
             ActionKind::Reclaim | ActionKind::Preempt => Operation::Drain,
             ActionKind::Delete => Operation::Delete,
         };
-        let is_refused =
-            |key: &NeedKey| self.operators.bootstraps.is_refused(&key.cluster, key.fingerprint, now);
+        let is_refused = |key: &NeedKey| {
+            self.operators.bootstraps.is_refused(key, &record.machine, now)
+                || !self.sessions.providers_of(&key.cluster).contains(record.machine.provider())
+        };
         if record.is_cooling_down(now)
             || !self.ownership.owns(&record.machine)
-            || self.restrictions.cooldowns.is_unsupported(operation, record.machine.capacity_type)
+            || self.restrictions.cooldowns.is_unsupported(operation, &record.machine)
             || action.need_key.as_ref().is_some_and(is_refused)
             || !(self.restrictions.failures.admits(now, action, &record.machine)
                 || self.drains_dead_node(action))

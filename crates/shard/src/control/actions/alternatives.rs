@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use bigfleet_engine::Action;
 use bigfleet_types::placement::NodeReport;
-use bigfleet_types::{Machine, MachineId, Need, Resources, is_extended};
+use bigfleet_types::{Machine, MachineId, Need, Resources, is_extended, provider};
 use itertools::Itertools as _;
 
 use crate::audit::{ALTERNATIVES, Choice, Offer};
 use crate::control::handler::handler;
-use crate::control::state::{BufferedEngine, Context, Demand, Effects, Inventory, Placement};
+use crate::control::state::{BufferedEngine, Context, Demand, Effects, Inventory, Placement, Sessions};
+use crate::providers::NameSet;
 
 /// How many offerings to ask the engine for, until enough are left. It lists a type once for each zone.
 const OFFERINGS_ASKED: [usize; 3] = [8, 32, 128];
@@ -19,7 +20,7 @@ const OFFERINGS_ASKED: [usize; 3] = [8, 32, 128];
 handler! {
     /// Lists the cheapest machines that would hold the pods of an action.
     struct AlternativeFinder {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, demand: Demand }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, demand: Demand, sessions: Sessions }
         writes { effects: Effects }
     }
 }
@@ -40,10 +41,12 @@ impl AlternativeFinder<'_> {
         let overhead = |name: &str| units.map_or(0, |units| units.overhead.get(name));
         let wanted =
             pod.iter().map(|(name, amount)| (name.clone(), amount.saturating_add(overhead(name.as_str()))));
-        let cache_key =
-            (report.map(|_| key.cluster.clone()), key.fingerprint, Resources::from_amounts(wanted));
+        let providers = self.sessions.providers_of(&key.cluster);
+        let cluster = (report.is_some() || self.ctx.has_named_providers()).then(|| key.cluster.clone());
+        let cache_key = (cluster, key.fingerprint, Resources::from_amounts(wanted));
         let cached = self.effects.audit_trail.cheapest.get(&cache_key).cloned();
-        let cheapest = cached.unwrap_or_else(|| self.cheapest(need, &cache_key.2, report.map(|one| &**one)));
+        let cheapest =
+            cached.unwrap_or_else(|| self.cheapest(need, providers, &cache_key.2, report.map(|one| &**one)));
         self.effects.audit_trail.cheapest.insert(cache_key, cheapest.clone());
         Some(Choice { pod, cheapest })
     }
@@ -61,7 +64,13 @@ impl AlternativeFinder<'_> {
     }
 
     /// One more than is shown: the chosen machine's own type is usually among them.
-    fn cheapest(&self, need: &Need, wanted: &Resources, report: Option<&NodeReport>) -> Arc<[Offer]> {
+    fn cheapest(
+        &self,
+        need: &Need,
+        providers: &NameSet,
+        wanted: &Resources,
+        report: Option<&NodeReport>,
+    ) -> Arc<[Offer]> {
         let declared =
             wanted.iter().filter(|(name, _)| report.is_none() || !may_be_undeclared(name.as_str()));
         let min_unit = Resources::from_amounts(declared.map(|(name, amount)| (name.clone(), amount)));
@@ -69,8 +78,11 @@ impl AlternativeFinder<'_> {
         for asked in OFFERINGS_ASKED {
             let found = self.engine.decided().cheapest_unclaimed(&sized, asked);
             offers = (found.iter().filter_map(|alternative| self.inventory.machine(&alternative.machine)))
+                .filter(|machine| providers.contains(machine.provider()))
                 .filter(|machine| report.is_none_or(|report| holds(machine, wanted, report)))
-                .unique_by(|machine| (&machine.instance_type, machine.capacity_type, machine.state))
+                .unique_by(|machine| {
+                    (&machine.instance_type, machine.capacity_type, machine.state, machine.provider())
+                })
                 .map(|machine| Offer::new(machine, Some(need)))
                 .take(ALTERNATIVES + 1)
                 .collect();
@@ -91,7 +103,10 @@ fn may_be_undeclared(resource: &str) -> bool {
 fn holds(machine: &Machine, wanted: &Resources, report: &NodeReport) -> bool {
     wanted.iter().all(|(name, amount)| {
         let (name, declared) = (name.as_str(), machine.capacity().get(name.as_str()));
-        let (allocatable, taken) = match report.types.get(&machine.instance_type) {
+        let (allocatable, taken) = match report
+            .types
+            .get(&*provider::qualified_type(machine.provider(), &machine.instance_type))
+        {
             Some(seen) => match seen.allocatable.get(name) {
                 0 if is_extended(name) || may_be_undeclared(name) => (declared, seen.overhead.get(name)),
                 allocatable => (allocatable, seen.overhead.get(name)),

@@ -20,7 +20,7 @@ use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::operators::bootstraps::SILENT_LIMIT;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
     Sessions, Tombstones,
 };
 use crate::frames::{node_key, node_labels};
@@ -38,7 +38,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
         }
     }
 }
@@ -125,15 +125,15 @@ impl BootstrapHandler<'_> {
         let Some(in_flight) = self.inventory.in_flight_mut(&id) else { return };
         let Stage::Blob { asked, again, .. } = &in_flight.stage else { return };
         let (asked, again, reissued) = (*asked, *again, in_flight.reissued);
-        let fingerprint = in_flight.work.as_ref().and_then(|w| Some(w.action.need_key.as_ref()?.fingerprint));
+        let key = in_flight.work.as_ref().and_then(|work| work.action.need_key.clone());
         self.operators.requests.remove(request_id);
         self.placement.reports.binding_known(&cluster, &id, self.sessions.position_of(&cluster));
         match answer {
             Ok(blob) => {
                 self.operators.bootstraps.answered(&cluster);
                 self.ctx.metrics.request_bootstrap_seconds.observe(now.since(asked).as_secs_f64());
-                if let Some(fingerprint) = fingerprint {
-                    self.operators.bootstraps.accepted(&cluster, fingerprint);
+                if let Some((key, machine)) = key.zip(self.inventory.machine(&id)) {
+                    self.operators.bootstraps.accepted(&key, machine);
                 }
                 if blob.ttl > BLOB_SAFETY {
                     // Half of the safety margin may pass while the call waits for a worker.
@@ -188,14 +188,14 @@ impl BootstrapHandler<'_> {
     /// Handles an operator's error in rendering a blob: the profile is backed off and the machine is free
     /// again.
     fn on_blob_refused(&mut self, now: UnixNanos, id: &MachineId, message: &str) {
-        let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
-        if let Some((cluster, need, _)) = in_flight.work.as_ref().and_then(|work| work.target()) {
-            let (cluster, fingerprint) = (cluster.clone(), need.profile.fingerprint());
+        let Some(record) = self.inventory.get(id) else { return };
+        let Some(in_flight) = &record.in_flight else { return };
+        if let Some((cluster, _, key)) = in_flight.work.as_ref().and_then(|work| work.target()) {
             warn!(
-                %cluster, profile = %fingerprint,
+                %cluster, profile = %key.fingerprint,
                 "the operator cannot bootstrap this profile: {message}; check its bootstrap template"
             );
-            let until = self.operators.bootstraps.refuse(&cluster, fingerprint, now, message);
+            let until = self.operators.bootstraps.refuse(key, &record.machine, now, message);
             self.effects.timers.set(until, Timer::Wake);
         }
         if self.inventory.in_flight_mut(id).is_some_and(|in_flight| in_flight.reissued) {

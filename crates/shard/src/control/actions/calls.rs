@@ -1,4 +1,4 @@
-//! Sends lifecycle calls. At most `execute_concurrency` of them (the workers) are outstanding at once.
+//! Sends lifecycle calls. At most `execute_concurrency` of them (the workers) are outstanding at one provider.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::provider::calls::{Call, ReadyCall};
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
     Sessions, Tombstones,
 };
 use crate::io::{Mutation, Output};
@@ -28,7 +28,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
         }
     }
 }
@@ -42,16 +42,29 @@ impl CallSender<'_> {
         if !in_flight.reissued {
             latest = latest.min(in_flight.began.after(self.ctx.config.execute_timeout));
         }
-        let call = self.provider.calls.reserve();
+        let at = self.providers.position(id);
+        let call = self.providers.all[at].calls.reserve();
         in_flight.stage = Stage::Call { call };
-        self.provider.calls.ready.push_back(ReadyCall { call, machine: id.clone(), mutation, latest });
-        self.send_ready_calls(now);
+        self.providers.all[at].calls.ready.push_back(ReadyCall {
+            call,
+            machine: id.clone(),
+            mutation,
+            latest,
+        });
+        self.send_ready_calls_to(now, at);
     }
 
     /// Sends the calls for which workers are free, and abandons those that expired or are blocked.
     pub(crate) fn send_ready_calls(&mut self, now: UnixNanos) {
-        while self.provider.is_halted(self.ctx) || self.provider.calls.mutations() < self.ctx.workers() {
-            let Some(ReadyCall { call, machine, mutation, latest }) = self.provider.calls.ready.pop_front()
+        (0..self.providers.all.len()).for_each(|at| self.send_ready_calls_to(now, at));
+    }
+
+    fn send_ready_calls_to(&mut self, now: UnixNanos, at: usize) {
+        let workers = self.providers.all[at].workers(self.ctx);
+        while self.providers.all[at].is_halted(self.ctx) || self.providers.all[at].calls.mutations() < workers
+        {
+            let Some(ReadyCall { call, machine, mutation, latest }) =
+                self.providers.all[at].calls.ready.pop_front()
             else {
                 return;
             };
@@ -62,16 +75,16 @@ impl CallSender<'_> {
             let Some(reissued) = in_flight.map(|in_flight| in_flight.reissued) else { continue };
             let rejection = if now > latest {
                 "the action took too long"
-            } else if self.provider.is_halted(self.ctx) || !self.provider.breaker.allows(&machine, now) {
+            } else if self.providers.all[at].is_halted(self.ctx)
+                || !self.providers.all[at].breaker.allows(&machine, now)
+            {
                 "halted"
             } else {
                 let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete);
-                self.provider.calls.open_as(call, Call::Mutate { id: machine.clone(), is_release });
+                self.providers.all[at].calls.open_as(call, Call::Mutate { id: machine.clone(), is_release });
+                self.providers.all[at].failover.sent(now, true);
                 self.effects.outputs.push_back(Output::Mutate { call, machine, mutation });
-                debug_assert!(
-                    self.provider.calls.mutations() <= self.ctx.workers(),
-                    "every call has a worker"
-                );
+                debug_assert!(self.providers.all[at].calls.mutations() <= workers, "every call has a worker");
                 continue;
             };
             if reissued {
@@ -82,15 +95,18 @@ impl CallSender<'_> {
         }
     }
 
-    /// Abandons every action that has not reached the provider.
-    pub(crate) fn abandon_waiting(&mut self, now: UnixNanos, detail: &str) {
-        ProposalHandler!(self).cancel_all(detail);
+    /// Abandons every action that has not reached its provider, at one provider or at all.
+    pub(crate) fn abandon_waiting(&mut self, now: UnixNanos, provider: Option<usize>, detail: &str) {
+        let routes = self.providers.routes.clone();
+        let is_affected = |id: &MachineId| provider.is_none() || routes.of_machine(id.as_str()) == provider;
+        ProposalHandler!(self).cancel_where(is_affected, detail);
         self.send_ready_calls(now);
         let waiting: Vec<MachineId> = self
             .inventory
             .in_flight()
             .filter(|(_, in_flight)| !matches!(in_flight.stage, Stage::Call { .. } | Stage::Poll(_)))
             .map(|(id, _)| id.clone())
+            .filter(is_affected)
             .collect();
         for id in waiting {
             if self.inventory.in_flight_mut(&id).is_some_and(|in_flight| in_flight.reissued) {

@@ -20,7 +20,7 @@ use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::placement::proposals::{ProposalEnd, ReclaimStep};
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Restrictions, Sessions, Tombstones,
 };
 use crate::io::{Mutation, SessionId};
@@ -43,7 +43,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
         }
     }
@@ -169,7 +169,7 @@ impl DrainHandler<'_> {
         self.operators.requests.cancel(&in_flight.stage);
         let work = in_flight.work.as_deref().cloned()?;
         let live = self.inventory.get(id).is_some_and(|record| record.state() == MachineState::Configured);
-        if !live || !self.provider.breaker.allows(id, now) {
+        if !live || !self.providers.of(id).breaker.allows(id, now) {
             let detail = if live { "breaker_open" } else { "stale_state" };
             RollbackHandler!(self).abandon(now, id, "transition_error", detail);
             return None;
@@ -212,7 +212,7 @@ impl DrainHandler<'_> {
     fn log_failed_node(&self, machine: &Machine, reason: &str) {
         let deletable = (self.ctx.config.policy.idle_hold(machine.capacity_type).is_some()
             || self.ctx.settings.release_failed_after.is_some())
-            && !self.restrictions.cooldowns.is_unsupported(Operation::Delete, machine.capacity_type);
+            && !self.restrictions.cooldowns.is_unsupported(Operation::Delete, machine);
         let next = if deletable {
             "its host is deleted after the drain, if the provider supports that"
         } else {

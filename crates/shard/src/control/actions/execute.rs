@@ -18,8 +18,8 @@ use crate::control::handler::handler;
 use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::{
-    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
-    Restrictions, Sessions, Tombstones,
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
+    Providers, Restrictions, Sessions, Tombstones,
 };
 use crate::io::Mutation;
 
@@ -40,7 +40,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
         }
     }
@@ -50,32 +50,26 @@ impl Executor<'_> {
     /// Fills the free workers, first with calls that are ready and then with queued actions.
     pub(crate) fn fill_workers(&mut self, now: UnixNanos) {
         CallSender!(self).send_ready_calls(now);
-        let (workers, per_cluster) = (self.ctx.workers(), self.ctx.config.waits_per_cluster());
-        loop {
+        // Providers take turns, because they share the limits on requests to operators.
+        let (providers, mut passed) = (self.providers.all.len(), 0);
+        while passed < providers {
             self.operators
                 .requests
                 .take_answered()
                 .iter()
                 .for_each(|cluster| self.dispatch.queue.resume(cluster));
-            // No other action starts while a probe of the provider is outstanding.
-            if self.provider.is_halted(self.ctx)
-                || self.provider.breaker.is_blocking(now)
-                || self.provider.breaker.is_probing()
-                || self.provider.calls.mutations() >= workers
-                || self.dispatch.resumes_at(self.ctx, self.operators, now).is_some()
-            {
+            if self.dispatch.resumes_at(self.ctx, self.operators, now).is_some() {
                 return;
             }
-            let requests = &self.operators.requests;
-            let is_busy = |kind, cluster: &ClusterId| {
-                let limit = if kind == ActionKind::Preempt { PREEMPTS_PER_CLUSTER } else { per_cluster };
-                requests.of(cluster).len() >= limit
+            let at = self.dispatch.queue.turn;
+            self.dispatch.queue.turn = (at + 1) % providers;
+            let Some(work) = self.next_action(now, at) else {
+                passed += 1;
+                continue;
             };
-            // An eighth of the workers is reserved for Reclaims and Deletes.
-            let releases_first = self.provider.calls.releases() < (workers / 8).max(1);
-            let Some(work) = self.dispatch.queue.next(releases_first, is_busy) else { return };
+            passed = 0;
             let id = work.action.machine.clone();
-            self.provider.breaker.begins(&id);
+            self.providers.all[at].breaker.begins(&id);
             self.start(now, work);
             let in_flight = self.inventory.get(&id).and_then(|record| record.in_flight.as_deref());
             debug_assert!(
@@ -84,9 +78,30 @@ impl Executor<'_> {
                 "a machine in transition has an in-flight operation"
             );
             if in_flight.is_none_or(|in_flight| matches!(in_flight.stage, Stage::Poll(_))) {
-                self.provider.breaker.ends(&id);
+                self.providers.all[at].breaker.ends(&id);
             }
         }
+    }
+
+    /// Takes the next action for a provider that has a free worker.
+    fn next_action(&mut self, now: UnixNanos, at: usize) -> Option<Work> {
+        let provider = &self.providers.all[at];
+        let (workers, per_cluster) = (provider.workers(self.ctx), self.ctx.config.waits_per_cluster());
+        // No other action starts while a probe of the provider is outstanding.
+        if provider.is_halted(self.ctx)
+            || provider.breaker.is_blocking(now)
+            || provider.breaker.is_probing()
+            || provider.calls.mutations() >= workers
+        {
+            return None;
+        }
+        let is_busy = |kind, cluster: &ClusterId| {
+            let limit = if kind == ActionKind::Preempt { PREEMPTS_PER_CLUSTER } else { per_cluster };
+            self.operators.requests.of(cluster).len() >= limit
+        };
+        // An eighth of the workers is reserved for Reclaims and Deletes.
+        let releases_first = provider.calls.releases() < (workers / 8).max(1);
+        self.dispatch.queue.of(at).next(releases_first, is_busy)
     }
 
     /// Starts one action, if its machine is still in the state that the engine saw.

@@ -19,7 +19,7 @@ use crate::control::state::config::{FENCED_COOLDOWN, FIRST_POLL_DELAY};
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{Operation, Stage, Unconfirmed, Work};
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Restrictions, Sessions, ShortfallTracker, Tombstones,
 };
 use crate::io::{Acknowledged, CallError, CallId, Output, Refused};
@@ -40,7 +40,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
             shortfalls: ShortfallTracker,
         }
@@ -79,10 +79,10 @@ impl OutcomeHandler<'_> {
         result: Result<Acknowledged, CallError>,
     ) {
         let work = self.inventory.finish_operation(id, now).and_then(|in_flight| in_flight.work);
-        self.provider.breaker.ends(id);
+        self.providers.of_mut(id).breaker.ends(id);
         match result {
             Ok(ack) => {
-                self.provider.fence.accepted();
+                self.providers.of_mut(id).fence.accepted();
                 self.record_outcome(
                     work.as_deref(),
                     "success",
@@ -107,11 +107,11 @@ impl OutcomeHandler<'_> {
     /// Tells the circuit breaker whether the call reached the provider.
     fn update_breaker(&mut self, now: UnixNanos, id: &MachineId, result: &Result<Acknowledged, CallError>) {
         let opened = match result {
-            Err(CallError::Ambiguous { .. }) => self.provider.breaker.unanswered(id, now),
-            Err(CallError::Denied(_)) => Some(self.provider.breaker.trip(now)),
+            Err(CallError::Ambiguous { .. }) => self.providers.of_mut(id).breaker.unanswered(id, now),
+            Err(CallError::Denied(_)) => Some(self.providers.of_mut(id).breaker.trip(now)),
             Ok(_) | Err(_) => {
-                if self.provider.breaker.answered() {
-                    info!("the provider answers again; lifecycle calls resume");
+                if self.providers.of_mut(id).breaker.answered() {
+                    info!("{} answers again; lifecycle calls resume", self.providers.of(id).title);
                     self.effects.needs_cycle = true;
                 }
                 None
@@ -119,6 +119,7 @@ impl OutcomeHandler<'_> {
         };
         if let Some(until) = opened {
             error!(
+                provider = %self.providers.of(id).name,
                 "provider circuit breaker is open: lifecycle calls are suspended until a probe succeeds. \
                  Check that the provider is reachable and accepts this shard's credentials"
             );
@@ -146,7 +147,7 @@ impl OutcomeHandler<'_> {
                 );
             }
         };
-        self.provider.fence.accepted();
+        self.providers.of_mut(id).fence.accepted();
         if operation == Operation::Create
             && let Some(record) = self.inventory.get(id)
         {
@@ -159,7 +160,7 @@ impl OutcomeHandler<'_> {
         let continues = machine.state == MachineState::Idle
             && operation == Operation::Create
             && self.ctx.settings.configure_delay.is_zero()
-            && !self.provider.is_halted(self.ctx)
+            && !self.providers.of(id).is_halted(self.ctx)
             && self.has_operator(work.as_deref());
         // Polling takes over. If the machine is already in its target state, `adopt` finishes the operation
         // at once.
@@ -288,15 +289,18 @@ impl OutcomeHandler<'_> {
         );
         let failures_in_a_row = self.inventory.get(id).map_or(0, |record| record.extra().failures_in_a_row);
         MachineUpdater!(self).cool_down(now, id, failures_in_a_row, now.after(FENCED_COOLDOWN));
-        if self.provider.fence.fenced(id) {
+        if self.providers.of_mut(id).fence.fenced(id) {
             error!(
-                "calls on three machines in a row were fenced: this shard executes no action until it is \
+                provider = %self.providers.of(id).name,
+                "calls on three machines in a row were fenced: this shard executes no action there until it is \
                  restarted{}",
                 self.ctx.fencing_hint()
             );
             self.ctx.metrics.self_fenced.set(1);
-            self.dispatch.queue.clear();
-            CallSender!(self).abandon_waiting(now, "fenced");
+            let at = self.providers.position(id);
+            self.dispatch.queue.of(at).clear();
+            self.effects.needs_cycle |= self.providers.are_several();
+            CallSender!(self).abandon_waiting(now, Some(at), "fenced");
             self.effects.outputs.push_back(Output::CheckEpoch);
         }
     }

@@ -9,7 +9,7 @@ use crate::control::machines::observe::Observer;
 use crate::control::state::config::FIRST_POLL_DELAY;
 use crate::control::state::inventory::operation::{Stage, Unconfirmed};
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Reconcile,
     Restrictions, Sessions, ShortfallTracker, Tombstones,
 };
 use crate::io::{CallError, CallId, Refused, Reported};
@@ -27,7 +27,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             reconcile: Reconcile,
             shortfalls: ShortfallTracker,
         }
@@ -43,7 +43,8 @@ impl PollHandler<'_> {
         id: &MachineId,
         result: Result<Reported, CallError>,
     ) {
-        self.provider.gets.done();
+        let at = self.providers.position(id);
+        self.providers.all[at].gets.done();
         let Some(capacity_type) = self.inventory.machine(id).map(|machine| machine.capacity_type) else {
             return;
         };
@@ -61,7 +62,7 @@ impl PollHandler<'_> {
         let gone = unknown && (poll.unknown || poll.unconfirmed == Some(Unconfirmed::NotFound));
         poll.get = None;
         poll.unknown = if result.is_ok() { false } else { poll.unknown || unknown };
-        let (durations, kind) = (&mut self.provider.durations, (state, capacity_type));
+        let (durations, kind) = (&mut self.providers.of_mut(id).durations, (state, capacity_type));
         let reported = result.as_ref().ok().and_then(|reported| reported.record.as_ref().ok());
         if is_own && reported.is_some_and(|machine| Some(machine.state) == state.target()) {
             durations.record(kind, elapsed, poll.pause);
@@ -72,10 +73,10 @@ impl PollHandler<'_> {
         let due = poll.due;
         match result {
             Ok(reported) => {
-                self.reconcile.removals.found(id);
+                self.reconcile.sources[at].removals.found(id);
                 self.apply_response(now, id, &reported);
             }
-            Err(_) if gone => self.reconcile.on_not_found(self.ctx, now, id),
+            Err(_) if gone => self.reconcile.sources[at].on_not_found(self.ctx, now, id),
             // Polling continues. The watchdog reports the machine if the errors persist.
             Err(_) => {}
         }
@@ -83,7 +84,7 @@ impl PollHandler<'_> {
             |in_flight| matches!(&in_flight.stage, Stage::Poll(poll) if poll.due == due && poll.get.is_none()),
         );
         if still_polled {
-            self.provider.gets.poll(due, id.clone());
+            self.providers.of_mut(id).gets.poll(due, id.clone());
         }
     }
 
@@ -95,7 +96,8 @@ impl PollHandler<'_> {
         generation: u64,
         result: Result<Reported, CallError>,
     ) {
-        self.provider.gets.done();
+        let at = self.providers.position(id);
+        self.providers.all[at].gets.done();
         let is_awaited =
             matches!(result, Ok(_) | Err(CallError::NotFound)) && self.ownership.stop_awaiting(id);
         if self
@@ -107,8 +109,8 @@ impl PollHandler<'_> {
         }
         match result {
             Ok(reported) => self.apply_response(now, id, &reported),
-            Err(CallError::NotFound) if self.reconcile.removals.absent.contains(id) => {
-                self.reconcile.on_not_found(self.ctx, now, id)
+            Err(CallError::NotFound) if self.reconcile.sources[at].removals.absent.contains(id) => {
+                self.reconcile.sources[at].on_not_found(self.ctx, now, id)
             }
             // The machine was just listed. If it is gone, the next List will lack it too.
             Err(error) => {

@@ -14,7 +14,7 @@ use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::operation::{Operation, Work};
 use crate::control::state::inventory::record::Release;
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Restrictions, Sessions, Tombstones,
 };
 use crate::io::Mutation;
@@ -31,7 +31,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
         }
     }

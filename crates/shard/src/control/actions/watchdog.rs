@@ -14,7 +14,7 @@ use crate::control::machines::update::MachineUpdater;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::{
-    BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Restrictions, Sessions, Tombstones,
 };
 use crate::io::Mutation;
@@ -35,7 +35,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
         }
     }
 }
@@ -80,7 +80,10 @@ impl Watchdog<'_> {
         self.effects.timers.set(next, Timer::Watchdog(id.clone()));
         let cluster = self.inventory.machine(id).and_then(|machine| machine.cluster.as_ref());
         let is_ours = cluster.is_none_or(|cluster| self.ownership.serves(cluster));
-        if is_polled && is_ours && !self.provider.is_halted(self.ctx) && self.provider.breaker.allows(id, now)
+        if is_polled
+            && is_ours
+            && !self.providers.of(id).is_halted(self.ctx)
+            && self.providers.of(id).breaker.allows(id, now)
         {
             self.reissue(now, id);
         }

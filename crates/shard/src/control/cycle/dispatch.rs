@@ -17,7 +17,7 @@ use crate::control::state::inventory::operation::Work;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::placement::proposals::ReclaimStep;
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Restrictions, Sessions,
 };
 use crate::ownership::Stage;
@@ -38,7 +38,7 @@ handler! {
             sessions: Sessions,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
         }
         writes { effects: Effects, dispatch: Dispatch }
     }
@@ -53,16 +53,10 @@ impl Dispatcher<'_> {
         // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
         let mut drains: Vec<&Action> = Vec::new();
         self.dispatch.suppressed = Default::default();
-        let halted = self.provider.breaker.is_blocking(now)
-            || self.provider.fence.is_latched()
-            || self.ctx.superseded.is_some()
-            || self.awaits_clusters(now);
-        for action in decisions
-            .actions
-            .iter()
-            .chain(&for_other_shards)
-            .filter(|action| !halted && Admission!(self).is_dispatchable(now, action))
-        {
+        let halted = self.ctx.superseded.is_some() || self.awaits_clusters(now);
+        for action in decisions.actions.iter().chain(&for_other_shards).filter(|action| {
+            !halted && self.reaches_provider(now, action) && Admission!(self).is_dispatchable(now, action)
+        }) {
             if self.placement.proposals.continues(action) {
                 drains.push(action)
             } else {
@@ -70,8 +64,9 @@ impl Dispatcher<'_> {
             }
         }
         self.order_proposals(now, &mut actions);
-        actions
-            .extend(releases.iter().filter(|action| !halted && Admission!(self).admits_release(now, action)));
+        actions.extend(releases.iter().filter(|action| {
+            !halted && self.reaches_provider(now, action) && Admission!(self).admits_release(now, action)
+        }));
         let inventory = self.inventory;
         let fraction = self.ctx.config.reclaim_cap_fraction;
         let capped = self
@@ -89,21 +84,30 @@ impl Dispatcher<'_> {
             self.dispatch.pacing.decided(0);
         }
 
-        self.dispatch
-            .queue
-            .replace(actions.iter().map(|action| Work::new((*action).clone(), self.ctx.cycle)));
+        self.dispatch.queue.replace(actions.iter().map(|action| {
+            (self.providers.position(&action.machine), Work::new((*action).clone(), self.ctx.cycle))
+        }));
         self.dispatch.posted = actions.into_iter().map(work_key).collect();
 
         let posted = &self.dispatch.posted;
         debug_assert_eq!(self.dispatch.queue.len(), posted.len(), "every posted action is queued");
         debug_assert!(limit == 0 || posted.len() <= limit, "the limit on actions per cycle holds");
-        debug_assert!(!halted || posted.is_empty(), "nothing is queued while the provider is blocked");
+        debug_assert!(!halted || posted.is_empty(), "nothing is queued while the shard is halted");
         debug_assert!(
             posted
                 .iter()
                 .all(|(id, ..)| self.inventory.get(id).is_some_and(|record| record.in_flight.is_none())),
             "actions are queued only for known machines without an in-flight operation"
         );
+    }
+
+    fn reaches_provider(&self, now: UnixNanos, action: &Action) -> bool {
+        let provider = self.providers.of(&action.machine);
+        // Reclaims that cannot finish would use up the cap of the other providers' machines.
+        let would_stall = action.kind == ActionKind::Reclaim
+            && self.providers.are_several()
+            && (provider.outage.is_some() || provider.is_avoided());
+        !provider.is_blocked(now) && !would_stall
     }
 
     /// See `Settings::reconnect_wait`.

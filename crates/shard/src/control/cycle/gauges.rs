@@ -12,10 +12,10 @@ use crate::control::state::demand::series::cluster_labels;
 use crate::control::state::inventory::gauges::BUCKETS;
 use crate::control::state::shortfalls::ProfileDeficit;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Dispatch, Effects, Inventory, Provider, Reconcile,
+    BufferedEngine, Context, CycleResults, Demand, Dispatch, Effects, Inventory, Providers, Reconcile,
     Restrictions, Sessions, ShortfallTracker,
 };
-use crate::convert::count;
+use crate::convert::{count, dollars};
 use crate::metrics::OTHER_CLUSTERS;
 
 pub(crate) const MINUTE: Duration = Duration::from_secs(60);
@@ -30,7 +30,7 @@ handler! {
             ctx: Context,
             engine: BufferedEngine,
             restrictions: Restrictions,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
             reconcile: Reconcile,
             results: CycleResults,
@@ -53,13 +53,18 @@ impl GaugePublisher<'_> {
 
         let metrics = &self.ctx.metrics;
         metrics.action_queue_depth.set(count(self.dispatch.queue.len()));
-        metrics.execute_inflight.set(count(self.provider.calls.mutations()));
+        metrics
+            .execute_inflight
+            .set(count(self.providers.all.iter().map(|provider| provider.calls.mutations()).sum::<usize>()));
         self.publish_failures();
-        metrics.provider_circuit_open.set(i64::from(self.provider.breaker.is_open()));
+        self.publish_providers(now);
+        metrics
+            .provider_circuit_open
+            .set(i64::from(self.providers.all.iter().any(|provider| provider.breaker.is_open())));
         metrics
             .cooled_down_machines
             .set(self.inventory.gauges().cooling() + count(self.restrictions.cooldowns.stock_out_count(now)));
-        if let Some(last) = self.reconcile.lists.last {
+        if let Some(last) = self.reconcile.last_list() {
             metrics.inventory_age_seconds.set(now.since(last).as_secs_f64());
         }
         let shortfalls = self.shortfalls.shortfalls().count();
@@ -120,6 +125,24 @@ impl GaugePublisher<'_> {
             .configured_clusters()
             .filter(|c| !self.demand.get(c).is_some_and(|d| d.has_reported));
         self.ctx.metrics.unreported_clusters.set(i64::try_from(unreported.count()).unwrap_or(i64::MAX));
+    }
+
+    fn publish_providers(&self, now: UnixNanos) {
+        let Some(metrics) = &self.ctx.provider_metrics else { return };
+        for (provider, source) in self.providers.all.iter().zip(&self.reconcile.sources) {
+            let (labels, totals) = (
+                [("provider", provider.name.to_string())],
+                self.inventory.gauges().of_provider(&provider.name),
+            );
+            let is_up = source.is_counted() && provider.problem(self.ctx, now).is_none();
+            metrics.provider_up.get_or_create(&labels).set(is_up.into());
+            metrics.provider_calls.get_or_create(&labels).set(count(provider.calls.mutations()));
+            metrics.provider_dollars_per_hour.get_or_create(&labels).set(dollars(totals.price));
+            for (state, machines) in totals.by_state {
+                let labels = [("provider", provider.name.to_string()), ("state", state.name().to_owned())];
+                metrics.provider_machines.get_or_create(&labels).set(machines);
+            }
+        }
     }
 
     fn publish_failures(&self) {

@@ -9,9 +9,11 @@ use bigfleet_proto::v1alpha1::{AvailableCapacityUpdate, ShardMessage};
 use bigfleet_types::{Fingerprint, NanoDollars, Profile, UnixNanos};
 
 use crate::control::handler::handler;
+use crate::control::state::inventory::record::offering_of;
 use crate::control::state::sent::hints::{CapacityHint, Matching};
 use crate::control::state::{Context, Demand, Effects, Inventory, Restrictions, SentCaches, Sessions};
 use crate::io::{Lane, Output};
+use crate::providers::NameSet;
 
 /// An unchanged hint is sent again after this time, because operators expire hints.
 const REFRESH: Duration = Duration::from_secs(300);
@@ -34,7 +36,7 @@ impl HintPublisher<'_> {
     /// Sends the changed hints that are due, for `all` clusters or only for those whose demand changed.
     pub(crate) fn send_hints(&mut self, now: UnixNanos, all: bool) {
         let mut hints = std::mem::take(&mut self.sent.hints);
-        let mut computed: BTreeMap<Fingerprint, CapacityHint> = BTreeMap::new();
+        let mut computed: BTreeMap<(Fingerprint, &NameSet), CapacityHint> = BTreeMap::new();
         let mut demanded: BTreeSet<Fingerprint> = BTreeSet::new();
         let mut frames = Vec::new();
         let none = BTreeMap::new();
@@ -45,7 +47,7 @@ impl HintPublisher<'_> {
             stale.iter().filter_map(|cluster| Some((cluster, self.sessions.of(cluster)?))).collect()
         };
         for (cluster, session) in clusters {
-            let demand = self.demand.get(cluster);
+            let (demand, providers) = (self.demand.get(cluster), self.sessions.providers_of(cluster));
             let profiles = demand.map_or(&none, |demand| &demand.rows.profiles);
             let sent = hints.sent.entry(cluster.clone()).or_default();
             sent.retain(|fingerprint, _| profiles.contains_key(fingerprint));
@@ -57,7 +59,9 @@ impl HintPublisher<'_> {
                     continue;
                 }
                 let matching = hints.matching.entry(fingerprint).or_default();
-                let hint = *computed.entry(fingerprint).or_insert_with(|| self.hint(now, profile, matching));
+                let hint = *computed
+                    .entry((fingerprint, providers))
+                    .or_insert_with(|| self.hint(now, profile, providers, matching));
                 if last.is_some_and(|(before, at)| !hint.differs_from(*before) && now.since(*at) < REFRESH) {
                     continue;
                 }
@@ -76,7 +80,13 @@ impl HintPublisher<'_> {
         }
     }
 
-    fn hint(&self, now: UnixNanos, profile: &Profile, matching: &mut Matching) -> CapacityHint {
+    fn hint(
+        &self,
+        now: UnixNanos,
+        profile: &Profile,
+        providers: &NameSet,
+        matching: &mut Matching,
+    ) -> CapacityHint {
         let capacity_counts = self.inventory.capacity_counts();
         for (number, class) in capacity_counts.from(matching.seen) {
             if bigfleet_engine::matches(profile, &class.sample) {
@@ -90,13 +100,13 @@ impl HintPublisher<'_> {
         let cheaper = |known: &mut Option<NanoDollars>, price: Option<&NanoDollars>| {
             *known = known.iter().chain(price).min().copied();
         };
-        for class in matching.classes.iter().filter_map(|number| capacity_counts.class(*number)) {
+        let classes = matching.classes.iter().filter_map(|number| capacity_counts.class(*number));
+        for class in classes.filter(|class| providers.contains(class.sample.provider())) {
             let slots = class.speculative.values().sum::<u32>();
             idle = idle.saturating_add(class.idle.values().sum());
             later = later.saturating_add(class.later);
             cheaper(&mut idle_cost, class.idle.keys().next());
-            let sample = &class.sample;
-            let key = (sample.instance_type.clone(), sample.zone.clone(), sample.capacity_type);
+            let key = offering_of(&class.sample);
             if self.restrictions.cooldowns.is_out_of_stock(&key, now)
                 || self.restrictions.failures.withholds(&key)
             {

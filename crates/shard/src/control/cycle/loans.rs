@@ -10,7 +10,7 @@ use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::inputs::lending::victim_rank;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Provider};
+use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Providers};
 use crate::ownership::{Stage, State};
 
 /// A victim is spared if its drain has not started within this time.
@@ -21,7 +21,7 @@ const REVIEW_GAP: Duration = Duration::from_secs(1);
 handler! {
     /// Reviews lent and borrowed machines before a decision.
     struct LoanReviewer {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, provider: Provider }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, providers: Providers }
         writes { ownership: Ownership }
     }
 }
@@ -60,7 +60,7 @@ impl LoanReviewer<'_> {
         {
             let since = self.ownership.loans.draining_since.get(transfer).copied().unwrap_or(now);
             draining_since.insert(transfer.clone(), since);
-            let is_over = now.since(since) >= DRAIN_START_TIMEOUT || self.provider.is_halted(self.ctx);
+            let is_over = now.since(since) >= DRAIN_START_TIMEOUT || self.providers.is_halted(self.ctx);
             let mut is_drained = true;
             for record in lending.machines.keys().filter_map(|id| self.inventory.get_by_str(id)) {
                 let may_start = record.state() == MachineState::Configured

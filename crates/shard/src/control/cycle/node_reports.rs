@@ -2,20 +2,20 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::placement::{NodeReport, NodeUsage};
+use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse};
 use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::warn;
 
 use crate::control::handler::handler;
 use crate::control::state::placement::reports::binding;
-use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Placement};
+use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Placement, Providers};
 use crate::metrics::NODE_USES;
 
 handler! {
     /// Sends changed node reports to the engine.
     struct NodeReportSync {
         reads { ctx: Context, inventory: Inventory }
-        writes { effects: Effects, engine: BufferedEngine, placement: Placement }
+        writes { effects: Effects, engine: BufferedEngine, placement: Placement, providers: Providers }
     }
 }
 
@@ -35,6 +35,11 @@ impl NodeReportSync<'_> {
                 Some(report) => self.placement.reports.applied.insert(cluster.clone(), report.clone()),
                 None => self.placement.reports.applied.remove(&cluster),
             };
+            if let (true, Some(before), Some(after)) = (self.providers.are_several(), &before, &applicable) {
+                for (id, usage) in after.nodes.iter().filter(|(id, _)| !before.nodes.contains_key(*id)) {
+                    self.providers.count_join(now, &cluster, id, usage.node_use != NodeUse::Failed);
+                }
+            }
             for node_use in NODE_USES {
                 let count = |report: &Option<Arc<NodeReport>>| -> i64 {
                     let nodes = report.iter().flat_map(|report| report.nodes.values());

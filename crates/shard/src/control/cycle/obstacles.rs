@@ -11,13 +11,14 @@ use bigfleet_engine::{Action, ActionKind, Decisions, Shortfall};
 use bigfleet_types::{Fingerprint, Machine, Need, NeedKey, Resources, UnixNanos, duration};
 
 use crate::cause::Cause;
+use crate::control::cycle::provider_faults::FaultFinder;
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::{InFlight, Poll, Stage, Unconfirmed};
 use crate::control::state::inventory::record::Record;
 use crate::control::state::obstacle::Obstacle;
 use crate::control::state::restrictions::failures::FailureScope;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Inventory, Operators, Ownership, Provider, Reconcile,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Operators, Ownership, Providers, Reconcile,
     Restrictions, Sessions,
 };
 use crate::io::Note;
@@ -48,7 +49,7 @@ handler! {
             ownership: Ownership,
             sessions: Sessions,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             demand: Demand,
             reconcile: Reconcile,
         }
@@ -75,10 +76,20 @@ impl ObstacleFinder<'_> {
         // A limit holds whatever the supply. Another rule is only the reason if no free machine is withheld.
         let (limits, rules): (Vec<_>, Vec<_>) =
             self.engine.decided().restraints().iter().partition(|(_, restraint)| is_limit(restraint));
-        let restrained = |(key, restraint): (&NeedKey, &Restraint)| {
-            (key.clone(), Obstacle::new(Cause::PolicyLimit, restraint.to_string(), now))
-        };
         let supply = self.unavailable_supply(now, &obstacles);
+        let finder = FaultFinder!(self);
+        let faults = finder.faults(now);
+        let restrained = |(key, restraint): (&NeedKey, &Restraint)| {
+            let of_provider = match restraint {
+                Restraint::Provider(name) => Some(finder.exclusion(now, &faults, key, name)),
+                Restraint::Uncounted => finder.uncounted(now, None),
+                _ => None,
+            };
+            (
+                key.clone(),
+                of_provider.unwrap_or_else(|| Obstacle::new(Cause::PolicyLimit, restraint.to_string(), now)),
+            )
+        };
         for (key, obstacle) in
             limits.into_iter().map(restrained).chain(supply).chain(rules.into_iter().map(restrained))
         {
@@ -93,7 +104,9 @@ impl ObstacleFinder<'_> {
                 obstacle.since = obstacle.since.min(before.since);
             }
         }
-        for cause in Cause::ALL {
+        for cause in
+            Cause::ALL.into_iter().chain(self.ctx.has_named_providers().then_some(Cause::ProviderNotUsed))
+        {
             let needs = obstacles.values().map(|obstacle| i64::from(obstacle.cause == cause)).sum();
             self.ctx.safety_metrics.obstructed_needs.get_or_create(&[("cause", cause.label())]).set(needs);
         }
@@ -110,7 +123,8 @@ impl ObstacleFinder<'_> {
 
     /// By Need, the capacity of the chosen and in-flight machines that an obstacle delays.
     fn delayed_capacity(&self, now: UnixNanos, decisions: &Decisions) -> BTreeMap<NeedKey, Delayed> {
-        let halted = self.provider.halted_by(self.ctx, now);
+        let halted =
+            Vec::from_iter(self.providers.all.iter().map(|provider| provider.halted_by(self.ctx, now)));
         let chosen = decisions.actions.iter().map(|action| (action, None));
         let started = self
             .inventory
@@ -118,21 +132,25 @@ impl ObstacleFinder<'_> {
             .filter_map(|(_, in_flight)| Some((&in_flight.work.as_ref()?.action, Some(in_flight))));
         let mut held: BTreeMap<NeedKey, Delayed> = BTreeMap::new();
         // The actions of a Need are consecutive and usually have no obstacle, so one check covers them all.
-        let mut unhindered: Option<&NeedKey> = None;
+        let mut unhindered: Option<(&NeedKey, usize)> = None;
         for (action, in_flight) in chosen.chain(started) {
             let (Some(key), Some(need)) = (&action.need_key, &action.need) else { continue };
-            if in_flight.is_none() && unhindered == Some(key) && self.restrictions.failures.is_empty() {
+            let provider = self.providers.position(&action.machine);
+            if in_flight.is_none()
+                && unhindered == Some((key, provider))
+                && self.restrictions.failures.is_empty()
+            {
                 continue;
             }
             let Some(record) = self.inventory.get(&action.machine) else { continue };
             let obstacle = match in_flight {
-                None => halted.clone().or_else(|| {
+                None => halted[provider].clone().or_else(|| {
                     self.operators.bootstrap_obstacle(self.ctx, self.sessions, now, &key.cluster)
                 }),
                 Some(in_flight) => self.operation_obstacle(record, in_flight),
             };
             let Some(obstacle) = obstacle.or_else(|| self.join_obstacle(now, action, key, record)) else {
-                unhindered = Some(key);
+                unhindered = Some((key, provider));
                 continue;
             };
             let new = || Delayed { obstacle, need: need.clone(), capacity: Resources::EMPTY };
@@ -153,7 +171,7 @@ impl ObstacleFinder<'_> {
         key: &NeedKey,
         record: &Record,
     ) -> Option<Obstacle> {
-        if let Some(reason) = self.operators.bootstraps.refusal(&key.cluster, key.fingerprint) {
+        if let Some(reason) = self.operators.bootstraps.refusal(key, &record.machine) {
             let message = format!("the operator refuses to bootstrap it: {reason}");
             return Some(Obstacle::new(Cause::BootstrapRefused, message, now));
         }
@@ -182,14 +200,16 @@ impl ObstacleFinder<'_> {
     /// Why an in-flight operation makes no progress.
     fn operation_obstacle(&self, record: &Record, in_flight: &InFlight) -> Option<Obstacle> {
         let (id, state, since) = (&record.machine.id, record.state(), record.state_since);
+        let at = self.providers.position(id);
+        let outage = &self.providers.all[at].outage;
         let (cause, message) = match &in_flight.stage {
             // The engine no longer counts on this machine.
             _ if record.extra().withheld => return None,
-            _ if self.provider.outage.is_some() => return self.provider.outage.clone(),
+            _ if outage.is_some() => return outage.clone(),
             Stage::Poll(Poll { unconfirmed: Some(Unconfirmed::NoAnswer), .. }) => {
                 (Cause::ProviderDown, format!("the provider did not answer a call for machine {id}"))
             }
-            _ if self.reconcile.removals.is_unknown(id) => {
+            _ if self.reconcile.sources[at].removals.is_unknown(id) => {
                 (Cause::ProviderDown, format!("the provider does not know machine {id}"))
             }
             _ if record.extra().stuck => (
@@ -227,7 +247,7 @@ impl ObstacleFinder<'_> {
                 let cluster = match scope {
                     FailureScope::Creates(_) => None,
                     FailureScope::JoinsOf(cluster, _) => Some(cluster.clone()),
-                    FailureScope::Joins(_) | FailureScope::Drains(_) => return None,
+                    FailureScope::Joins(..) | FailureScope::Drains(..) => return None,
                 };
                 Some((cluster, streak.machine.clone(), streak.obstacle(scope)))
             })
@@ -245,13 +265,15 @@ impl ObstacleFinder<'_> {
             let would_serve = |machine: &Machine| {
                 machine.capacity().covers(&verdict.need.min_unit)
                     && bigfleet_engine::matches(profile, machine)
+                    && self.sessions.providers_of(&verdict.key.cluster).contains(machine.provider())
             };
             let offering = offerings.iter().find(|(machine, _)| would_serve(machine));
             let lost = lost.iter().find(|(cluster, machine, _)| {
                 cluster.as_ref().is_none_or(|cluster| *cluster == verdict.key.cluster) && would_serve(machine)
             });
             let withheld = offering.map(|(_, obstacle)| obstacle).or(lost.map(|(.., obstacle)| obstacle));
-            let obstacle = withheld.or(no_domains.as_ref()).cloned().or_else(|| {
+            let uncounted = FaultFinder!(self).uncounted(now, Some(&verdict.key.cluster));
+            let obstacle = withheld.or(no_domains.as_ref()).cloned().or(uncounted).or_else(|| {
                 let limit = self.ctx.settings.silent_cluster_protection;
                 let protected = || self.restrictions.protection.obstacle(now, limit, profile, self.inventory);
                 by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()
@@ -264,7 +286,7 @@ impl ObstacleFinder<'_> {
 
 /// Whether the rule refuses machines wherever they come from.
 pub(crate) fn is_limit(restraint: &Restraint) -> bool {
-    matches!(restraint, Restraint::ClusterLimit { .. } | Restraint::FleetLimit { .. })
+    matches!(restraint, Restraint::ClusterLimit { .. } | Restraint::FleetLimit { .. } | Restraint::Uncounted)
 }
 
 /// The per-resource minimum of `amounts` and `limit`, for the resources in `limit`.

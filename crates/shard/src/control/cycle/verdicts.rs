@@ -13,7 +13,7 @@ use prost::Message as _;
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Effects, Inventory, Operators, Placement, Provider,
+    BufferedEngine, Context, CycleResults, Demand, Effects, Inventory, Operators, Placement, Providers,
     SentCaches, Sessions,
 };
 use crate::convert::count;
@@ -35,7 +35,7 @@ handler! {
             sessions: Sessions,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             demand: Demand,
         }
         writes { effects: Effects, results: CycleResults, sent: SentCaches }
@@ -116,7 +116,7 @@ impl VerdictPublisher<'_> {
     fn delay(&self, now: UnixNanos, cluster: &ClusterId, undelivered: &[&Machine]) -> Option<String> {
         let waits = undelivered.iter().any(|machine| machine.state != MachineState::Configuring);
         let obstacle = self
-            .provider
+            .providers
             .halted_by(self.ctx, now)
             .or_else(|| self.operators.bootstrap_obstacle(self.ctx, self.sessions, now, cluster));
         obstacle.filter(|_| waits).map(|obstacle| obstacle.message.to_string())
@@ -143,7 +143,11 @@ impl VerdictPublisher<'_> {
         for cluster in outdated.iter().chain(&updates.stale) {
             if let Some(known) = self.placement.reports.get(cluster).filter(|known| known.report.wants_prices)
                 && self.sessions.of(cluster) == Some(known.position.session)
-                && let Some(list) = prices.take_for(cluster)
+                && let Some(list) = prices.take_for(
+                    cluster,
+                    self.sessions.providers_of(cluster),
+                    self.inventory.capacity_counts(),
+                )
             {
                 self.effects.outputs.push_back(Output::Send {
                     session: known.position.session,
@@ -184,7 +188,10 @@ impl VerdictPublisher<'_> {
             if is_current {
                 continue;
             }
-            let labels = keys.iter().map(|key| self.placement.labels.values(key)).collect();
+            let labels = keys
+                .iter()
+                .map(|key| self.placement.labels.values(key, self.sessions.providers_of(cluster)))
+                .collect();
             let mut bytes = 0;
             let rows = rows.into_iter().take_while(|row| {
                 bytes += row.encoded_len();

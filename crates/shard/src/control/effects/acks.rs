@@ -23,12 +23,13 @@ impl AckSender<'_> {
     }
 
     /// Tells an operator that the replay of its machines is complete. The marker uses the replay's lane, so
-    /// it arrives last.
-    pub(crate) fn send_resync_marker(&mut self, session: SessionId) {
-        let message = self.acknowledgement("resync", 0, String::new());
+    /// it arrives last. While a provider is missing it is another, after which the operator forgets no machine.
+    pub(crate) fn send_resync_marker(&mut self, session: SessionId, is_complete: bool) {
+        let echo = if is_complete { "resync" } else { "resync_partial" };
+        let message = self.acknowledgement(echo, 0, String::new());
         self.effects.outputs.push_back(Output::Send {
             session,
-            lane: Lane::Coalescing("resync".to_owned()),
+            lane: Lane::Coalescing(echo.to_owned()),
             message,
         });
     }
@@ -41,6 +42,7 @@ impl AckSender<'_> {
             rollup_timestamp_unix_nanos: timestamp,
             reason,
             placement: echo == "hello",
+            providers: if echo == "hello" { self.ctx.provider_names.clone() } else { Vec::new() },
         };
         Box::new(ShardMessage { payload: Some(Payload::Ack(ack)) })
     }

@@ -26,7 +26,7 @@ impl OperatorSender<'_> {
         let Some(session) = self.sessions.of(cluster) else { return };
         let releasable = state == MachineState::Failed
             && machine.cluster.as_ref() == Some(cluster)
-            && self.inventory.releases_failed;
+            && self.inventory.releases_failed.contains(machine.provider());
         let update = wire::NodeStateUpdate { releasable, ..node_update(cluster, machine, state) };
         let lane = Lane::Coalescing(update.supersedes_key.clone());
         let message = Box::new(ShardMessage { payload: Some(Payload::NodeStateUpdate(update)) });

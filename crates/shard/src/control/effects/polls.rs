@@ -5,12 +5,12 @@ use bigfleet_types::{MachineId, UnixNanos};
 use crate::control::handler::handler;
 use crate::control::state::config::FIRST_POLL_DELAY;
 use crate::control::state::inventory::operation::{InFlight, Operation, Poll, Stage, Unconfirmed};
-use crate::control::state::{Inventory, Operators, Provider};
+use crate::control::state::{Inventory, Operators, Providers};
 
 handler! {
     /// Moves in-flight operations to their polling stage.
     struct PollScheduler {
-        writes { inventory: Inventory, operators: Operators, provider: Provider }
+        writes { inventory: Inventory, operators: Operators, providers: Providers }
     }
 }
 
@@ -21,7 +21,7 @@ impl PollScheduler<'_> {
         let poll = Poll { get: None, pause: FIRST_POLL_DELAY, due, unconfirmed, unknown: false };
         let before = std::mem::replace(&mut in_flight.stage, Stage::Poll(poll));
         self.operators.requests.cancel(&before);
-        self.provider.gets.poll(due, id.clone());
+        self.providers.of_mut(id).gets.poll(due, id.clone());
     }
 
     /// Starts polling a transition that this process did not start.
@@ -40,6 +40,6 @@ impl PollScheduler<'_> {
                 reissued: false,
             },
         );
-        self.provider.gets.poll(due, id.clone());
+        self.providers.of_mut(id).gets.poll(due, id.clone());
     }
 }

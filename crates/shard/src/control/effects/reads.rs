@@ -5,7 +5,8 @@ use bigfleet_types::UnixNanos;
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::provider::calls::Call;
-use crate::control::state::{Context, Effects, Inventory, Ownership, Provider, Reconcile};
+use crate::control::state::reconcile::Source;
+use crate::control::state::{Context, Effects, Inventory, Ownership, Providers, Reconcile};
 use crate::io::{Known, Output};
 
 handler! {
@@ -16,38 +17,47 @@ handler! {
             effects: Effects,
             inventory: Inventory,
             ownership: Ownership,
-            provider: Provider,
+            providers: Providers,
             reconcile: Reconcile,
         }
     }
 }
 
 impl ProviderReader<'_> {
-    /// Requests a List if one is due.
-    pub(crate) fn request_list(&mut self, now: UnixNanos) {
-        if self.ctx.stopping || self.reconcile.lists.at.is_none_or(|at| at > now) {
-            return;
+    /// Requests the Lists that are due.
+    pub(crate) fn request_lists(&mut self, now: UnixNanos) {
+        self.reconcile.start_deadline.get_or_insert(now.after(self.ctx.settings.provider_failover_after));
+        for (provider, Source { lists, removals }) in
+            self.providers.all.iter_mut().zip(&mut self.reconcile.sources)
+        {
+            if self.ctx.stopping || lists.at.is_none_or(|at| at > now) {
+                continue;
+            }
+            (lists.at, lists.asked) = (None, now);
+            let mut known = std::mem::take(&mut lists.known);
+            if std::mem::take(&mut lists.needs_whole) {
+                (*known, lists.awaits_whole) = (Known::default(), true);
+            }
+            let is_enough = now < lists.full_at
+                && !removals.needs_full_list()
+                && self.inventory.gauges().of_provider(&provider.name).machines > 0;
+            let is_delta = known.expect_delta(self.ctx.settings.incremental_reconcile && is_enough);
+            let call = provider.calls.open(Call::List { generation: self.inventory.generation(), is_delta });
+            provider.failover.sent(now, false);
+            self.effects.outputs.push_back(Output::List { call, known });
         }
-        self.reconcile.lists.at = None;
-        self.reconcile.lists.asked = now;
-        let mut known = std::mem::take(&mut self.reconcile.lists.known);
-        if self.ownership.take_whole_list() {
-            *known = Known::default();
-        }
-        let is_enough = now < self.reconcile.lists.full_at
-            && !self.reconcile.removals.needs_full_list()
-            && self.inventory.len() > 0;
-        let is_delta = known.expect_delta(self.ctx.settings.incremental_reconcile && is_enough);
-        let call = self.provider.calls.open(Call::List { generation: self.inventory.generation(), is_delta });
-        self.effects.outputs.push_back(Output::List { call, known });
     }
 
     /// Sends the Gets that are due.
     pub(crate) fn send_gets(&mut self, now: UnixNanos) {
-        if self.ctx.stopping {
-            return;
+        if !self.ctx.stopping {
+            (0..self.providers.all.len()).for_each(|at| self.send_gets_to(now, at));
         }
-        while let Some(next) = self.provider.gets.pop(now) {
+    }
+
+    fn send_gets_to(&mut self, now: UnixNanos, at: usize) {
+        let provider = &mut self.providers.all[at];
+        while let Some(next) = provider.gets.pop(now) {
             let (call, machine) = match next {
                 Ok((due, id)) => {
                     let Some(Stage::Poll(poll)) = self.inventory.in_flight_mut(&id).map(|f| &mut f.stage)
@@ -57,7 +67,7 @@ impl ProviderReader<'_> {
                     if poll.get.is_some() || poll.due != due {
                         continue;
                     }
-                    let call = self.provider.calls.open(Call::Poll(id.clone()));
+                    let call = provider.calls.open(Call::Poll(id.clone()));
                     poll.get = Some(call);
                     (call, id)
                 }
@@ -70,10 +80,11 @@ impl ProviderReader<'_> {
                         continue;
                     }
                     let generation = self.inventory.generation();
-                    (self.provider.calls.open(Call::Recheck { id: id.clone(), generation }), id)
+                    (provider.calls.open(Call::Recheck { id: id.clone(), generation }), id)
                 }
             };
-            self.provider.gets.begun();
+            provider.gets.begun();
+            provider.failover.sent(now, false);
             self.effects.outputs.push_back(Output::Get { call, machine });
         }
     }

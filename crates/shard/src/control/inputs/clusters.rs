@@ -11,8 +11,8 @@ use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::sessions::Position;
 use crate::control::state::{
-    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
-    Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
+    Providers, Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
 };
 use crate::convert::count;
 
@@ -30,7 +30,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
             demand: Demand,
             sent: SentCaches,
@@ -54,6 +54,7 @@ impl ClusterHandler<'_> {
             RollbackHandler!(self).abandon(now, &id, "no_session", "the cluster has moved to another shard");
         }
         self.sessions.gone.remove(cluster);
+        self.sessions.providers.remove(cluster);
         self.restrictions.protection.silent_since.remove(cluster);
         self.placement.reports.accept(cluster, None, Position::default());
         self.demand.forget(cluster, self.engine.flushed());
@@ -82,15 +83,21 @@ impl ClusterHandler<'_> {
     /// After a List: ends the refusals whose reason is gone.
     pub(crate) fn review_refusals(&mut self, now: UnixNanos, was_whole: bool) {
         let ownership = &mut *self.ownership;
-        if was_whole && !ownership.needs_whole_list {
+        let lists =
+            || self.reconcile.sources.iter().map(|source| &source.lists).filter(|lists| !lists.is_disabled);
+        if was_whole && !lists().any(|lists| lists.needs_whole || lists.awaits_whole) {
             ownership.arriving.clear();
         }
         // Nothing else removes an entry when the other shard releases its last machine of a cluster.
         if ownership.refused.keys().any(|cluster| ownership.state.was_moved_here(cluster.as_str()).is_none())
         {
-            ownership.bound_elsewhere.clear();
-            let foreign =
-                self.reconcile.lists.known.machines().filter(|machine| other_owner(machine).is_some());
+            // A provider's records are not available while its List is outstanding.
+            if lists().all(|lists| lists.at.is_some()) {
+                ownership.bound_elsewhere.clear();
+            }
+            let foreign = lists()
+                .flat_map(|lists| lists.known.machines())
+                .filter(|machine| other_owner(machine).is_some());
             foreign.for_each(|machine| ownership.skip(machine));
         }
         ownership.expire_refusals(now);

@@ -11,8 +11,8 @@ use crate::control::inputs::clusters::ClusterHandler;
 use crate::control::inputs::instructions::InstructionHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::state::{
-    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
-    Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
+    Providers, Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
 };
 use crate::ownership::{Owner, State};
 
@@ -32,7 +32,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             reconcile: Reconcile,
             restrictions: Restrictions,
             sessions: Sessions,

@@ -11,7 +11,7 @@ use tracing::info;
 
 use crate::control::handler::handler;
 use crate::control::inputs::lending::{Lender, Source};
-use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Provider};
+use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Providers};
 
 const MAX_REASON_BYTES: usize = 256;
 
@@ -21,7 +21,7 @@ type Rejection = (Outcome, String);
 handler! {
     /// Validates and executes coordinator instructions.
     struct InstructionHandler {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, provider: Provider }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, providers: Providers }
         writes { ownership: Ownership }
     }
 }
@@ -139,7 +139,7 @@ impl InstructionHandler<'_> {
         }
         let selector = selector.ok_or_else(|| invalid("selector: is missing"))?;
         let selector = Selector::try_from(selector).map_err(|error| invalid(format!("selector: {error}")))?;
-        if self.provider.is_halted(self.ctx) {
+        if self.providers.is_halted(self.ctx) {
             return Err((Outcome::Failed, "actuation paused".to_owned()));
         }
         if self.ctx.cycle == 0 {

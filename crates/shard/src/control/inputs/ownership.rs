@@ -13,7 +13,7 @@ use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::ownership::has_open_call;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Reconcile,
     Restrictions, Sessions, Tombstones,
 };
 use crate::ownership::{Error, Settings, State};
@@ -58,7 +58,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             reconcile: Reconcile,
         }
     }
@@ -73,6 +73,9 @@ impl OwnershipHandler<'_> {
         // A new shard and one that has lost its disk look the same.
         state.extension.recovering =
             settings.report_interval.is_some() && (stored.is_none() || state.extension.recovering);
+        if stored.is_none() && self.ctx.has_named_providers() {
+            state.extension.providers_in_use = Some(Default::default());
+        }
         let former: Vec<ShardId> = state.former_ids.iter().map(|id| ShardId::trusted(id.as_str())).collect();
         let own_ids = OwnIds::new(former.iter().chain(&settings.adopt_machines_of).chain([&settings.id]));
         let ownership = &mut *self.ownership;
@@ -137,14 +140,14 @@ impl OwnershipHandler<'_> {
         }
         self.ownership.arriving.extend(change.arriving.iter().cloned());
         if change.gains_domains || !change.arriving.is_empty() {
-            self.ownership.needs_whole_list = true;
+            self.reconcile.sources.iter_mut().for_each(|source| source.lists.needs_whole = true);
             self.reconcile.list_now(now);
         }
         let ownership = &mut *self.ownership;
         for id in &change.machines {
             if self.inventory.get(id).is_none() && !ownership.state.transfers.lent().contains(id.as_str()) {
                 ownership.awaited.insert(id.clone());
-                self.provider.gets.recheck(id.clone());
+                self.providers.recheck(id);
             }
         }
         for id in &affected {

@@ -17,7 +17,7 @@ use crate::control::machines::observe::Observer;
 use crate::control::state::config::SETTLED_FOR;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::{
-    BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Reconcile, Restrictions, Sessions, ShortfallTracker, Tombstones,
 };
 use crate::io::{CallError, Known, Listing, Refused, Reported};
@@ -35,7 +35,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             reconcile: Reconcile,
             shortfalls: ShortfallTracker,
         }
@@ -47,36 +47,42 @@ impl ListHandler<'_> {
     pub(crate) fn on_list_result(
         &mut self,
         now: UnixNanos,
+        at: usize,
         (generation, is_delta): (u64, bool),
         mut known: Box<Known>,
         result: Result<Listing, CallError>,
     ) {
+        let ready = self.reconcile.is_ready();
+        let lists = &mut self.reconcile.sources[at].lists;
         let Listing { whole, changed, gone, violations } = match result {
             Ok(listing) => listing,
             Err(error) => {
-                self.reconcile.lists.known = known;
-                self.reconcile.lists.failures = self.reconcile.lists.failures.saturating_add(1);
-                let pause = Duration::from_secs(1 << self.reconcile.lists.failures.min(4))
-                    .min(self.ctx.config.cycle_interval);
+                lists.known = known;
+                lists.failures = lists.failures.saturating_add(1);
+                let pause =
+                    Duration::from_secs(1 << lists.failures.min(4)).min(self.ctx.config.cycle_interval);
                 // The next List is a full one, because a provider that restarts may have lost its revisions.
-                (self.reconcile.lists.at, self.reconcile.lists.full_at) = (Some(now.after(pause)), now);
+                (lists.at, lists.full_at) = (Some(now.after(pause)), now);
                 warn!(
-                    %error, ready = self.reconcile.is_ready(),
+                    %error, ready,
+                    provider = %self.providers.all[at].name,
                     "the provider's List failed; keeping the last known inventory and retrying"
                 );
                 return;
             }
         };
-        self.reconcile.lists.failures = 0;
-        self.reconcile.lists.at =
-            Some(self.reconcile.lists.asked.after(self.ctx.config.cycle_interval).max(now));
+        lists.failures = 0;
+        lists.at = Some(lists.asked.after(self.ctx.config.cycle_interval).max(now));
         if !is_delta {
-            self.reconcile.lists.full_at =
-                self.reconcile.lists.asked.after(self.ctx.settings.full_reconcile_interval);
+            lists.full_at = lists.asked.after(self.ctx.settings.full_reconcile_interval);
         }
-        let first = self.reconcile.lists.last.replace(now).is_none();
+        lists.awaits_whole &= !whole;
+        let first = lists.last.replace(now).is_none();
 
-        self.set_releases_failed(known.releases_failed() && self.ctx.settings.release_failed_after.is_some());
+        self.set_releases_failed(
+            at,
+            known.releases_failed() && self.ctx.settings.release_failed_after.is_some(),
+        );
         self.ctx.count_violations(&violations);
         self.ctx
             .safety_metrics
@@ -85,12 +91,13 @@ impl ListHandler<'_> {
             .inc();
 
         if !is_delta {
-            self.reconcile.removals.has_record_without_id =
+            self.reconcile.sources[at].removals.has_record_without_id =
                 changed.iter().any(|reported| reported.id.is_none());
         }
-        let mut unverified = self.inventory.take_unverified();
+        let mut unverified = self.inventory.take_unverified(|id| self.providers.position(id) == at);
         if whole {
-            self.inventory.reserve(changed.len().saturating_sub(self.inventory.len()));
+            let held = self.inventory.gauges().of_provider(&self.providers.all[at].name).machines;
+            self.inventory.reserve(changed.len().saturating_sub(usize::try_from(held).unwrap_or(0)));
         }
         for Reported { id, record, violations } in changed {
             self.apply_record(now, generation, id.as_ref(), record.as_ref(), &violations);
@@ -106,28 +113,31 @@ impl ListHandler<'_> {
             }
         }
         if whole {
-            let held = self.inventory.iter().map(|(id, _)| id);
-            self.reconcile.removals.absent = held.filter(|id| !known.contains(id)).cloned().collect();
+            let held = self.inventory.iter().map(|(id, _)| id).filter(|id| self.providers.position(id) == at);
+            self.reconcile.sources[at].removals.absent =
+                held.filter(|id| !known.contains(id)).cloned().collect();
         } else {
-            self.reconcile.removals.absent.extend(gone.into_iter().chain(unverified));
+            self.reconcile.sources[at].removals.absent.extend(gone.into_iter().chain(unverified));
         }
-        if RemovalHandler!(self).remove_missing(now, generation, &known, is_delta) && !is_delta {
+        if RemovalHandler!(self).remove_missing(now, at, generation, &known, is_delta) && !is_delta {
             // If this List was incomplete, no delta would bring the machines back.
-            self.reconcile.lists.full_at = now;
+            self.reconcile.sources[at].lists.full_at = now;
         }
-        if is_delta && self.reconcile.removals.is_holding() {
-            self.reconcile.lists.at = Some(now);
+        if is_delta && self.reconcile.sources[at].removals.is_holding() {
+            self.reconcile.sources[at].lists.at = Some(now);
         }
-        self.reconcile.lists.known = known;
+        self.reconcile.sources[at].lists.known = known;
         self.review_ownership_after_list();
-        if self.ownership.needs_whole_list() {
-            self.reconcile.list_now(now);
+        if self.reconcile.sources[at].lists.needs_whole {
+            self.reconcile.sources[at].list_now(now);
         }
     }
 
     /// Operators report on a Failed machine only if it can be released, so they must learn of a change.
-    fn set_releases_failed(&mut self, releases: bool) {
-        if std::mem::replace(&mut self.inventory.releases_failed, releases) == releases {
+    fn set_releases_failed(&mut self, at: usize, releases: bool) {
+        let (able, name) = (&mut self.inventory.releases_failed, &self.providers.all[at].name);
+        let has_changed = if releases { able.insert(name.clone()) } else { able.remove(name) };
+        if !has_changed {
             return;
         }
         let machines: Vec<_> = self.inventory.unusable().map(|record| record.machine.clone()).collect();
@@ -158,7 +168,7 @@ impl ListHandler<'_> {
                 .is_none_or(|record| record.in_flight.is_none() && contradicts(record, theirs))
         {
             self.inventory.mark_unverified(id);
-            return self.provider.gets.recheck(id.clone());
+            return self.providers.recheck(id);
         }
         self.apply_record(now, generation, Some(id), Ok(theirs), &[]);
     }
@@ -183,18 +193,19 @@ impl ListHandler<'_> {
             if stale || (contradicts && settled) {
                 self.inventory.mark_unverified(id);
                 if contradicts {
-                    self.provider.gets.recheck(id.clone());
+                    self.providers.recheck(id);
                 }
                 return;
             }
         }
+        let source = |id| &self.reconcile.sources[self.providers.position(id)];
         // A removed machine that a lagging List restored would be counted beside its replacement.
-        if let Some(id) = id.filter(|id| self.reconcile.removals.is_denied(now, id)) {
+        if let Some(id) = id.filter(|id| source(id).removals.is_denied(now, id)) {
             return self.inventory.mark_unverified(id);
         }
-        if let Some(id) =
-            id.filter(|id| self.inventory.get(id).is_none() && self.ownership.list_may_predate(id))
-        {
+        // The List may be older than this shard's ownership of the machine.
+        let may_predate = |id| source(id).lists.needs_whole || self.ownership.awaits(id);
+        if let Some(id) = id.filter(|id| self.inventory.get(id).is_none() && may_predate(id)) {
             return self.inventory.mark_unverified(id);
         }
         self.ctx.count_violations(violations);
@@ -211,17 +222,17 @@ impl ListHandler<'_> {
     /// session, no machine and no demand.
     fn review_ownership_after_list(&mut self) {
         let ownership = &mut *self.ownership;
-        ownership.awaited.iter().for_each(|id| self.provider.gets.recheck(id.clone()));
+        ownership.awaited.iter().for_each(|id| self.providers.recheck(id));
         for id in ownership.state.transfers.lent() {
             if !ownership.loans.lent.contains_key(id)
-                && let Some(machine) = self.reconcile.lists.known.get(&MachineId::trusted(id.as_str()))
+                && let Some(machine) = self.reconcile.listed(&self.providers.routes, id)
             {
                 ownership.loans.lent.insert(id.clone(), machine.clone());
             }
         }
         let clusters = ownership.state.clusters.len();
         // A provider that is briefly empty at start-up must not erase the set of served clusters.
-        if self.inventory.len() > 0 {
+        if self.inventory.len() > 0 && self.reconcile.is_complete() {
             ownership.state.clusters.retain(|cluster| {
                 let cluster = ClusterId::trusted(cluster.as_str());
                 // The coordinator must know of demand that is still served, or it could not say that the cluster has moved.

@@ -2,7 +2,7 @@
 
 use bigfleet_proto::v1alpha1::OpenTransfer;
 use bigfleet_proto::v1alpha1::open_transfer::Role;
-use bigfleet_types::{ClusterId, MachineId, UnixNanos};
+use bigfleet_types::{ClusterId, UnixNanos};
 use tracing::info;
 
 use crate::control::handler::handler;
@@ -50,7 +50,7 @@ impl RecoveryHandler<'_> {
         }
         let mut stage = Stage::Lent;
         let lent = |id: &String| {
-            let machine = self.reconcile.lists.known.get(&MachineId::trusted(id.as_str()));
+            let machine = self.reconcile.listed(&self.ownership.routes, id);
             let domain = machine.and_then(|machine| state.assignment.domain_of(machine));
             // Without its domain, the loss of that domain would not recall the machine.
             if domain.is_none() {

@@ -9,7 +9,7 @@ use crate::control::handler::handler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::config::SETTLED_FOR;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Reconcile,
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Reconcile,
     Restrictions, Sessions, Tombstones,
 };
 use crate::io::Known;
@@ -26,7 +26,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             reconcile: Reconcile,
         }
     }
@@ -38,11 +38,12 @@ impl RemovalHandler<'_> {
     pub(crate) fn remove_missing(
         &mut self,
         now: UnixNanos,
+        at: usize,
         generation: u64,
         known: &Known,
         is_delta: bool,
     ) -> bool {
-        let (removals, inventory) = (&mut self.reconcile.removals, &*self.inventory);
+        let (removals, inventory) = (&mut self.reconcile.sources[at].removals, &*self.inventory);
         removals.denied.retain(|_, since| now.since(*since) < SETTLED_FOR);
         removals.absent.retain(|id| inventory.get(id).is_some() && !known.contains(id));
         removals.unknown.retain(|id, _| {
@@ -57,20 +58,22 @@ impl RemovalHandler<'_> {
                 missing.insert(id.clone());
             }
         }
-        let mut gone = removals.guard(missing, inventory.len(), is_delta);
+        let machines = inventory.gauges().of_provider(&self.providers.all[at].name).machines;
+        let mut gone = removals.guard(missing, usize::try_from(machines).unwrap_or(0), is_delta);
         // For a machine in transition, polling is fresher than a List.
         gone.retain(|id| {
             removals.is_unknown(id) || inventory.get(id).is_some_and(|record| record.in_flight.is_none())
         });
         if removals.has_record_without_id {
-            gone.extract_if(.., |id| !removals.is_unknown(id)).for_each(|id| self.provider.gets.recheck(id));
+            gone.extract_if(.., |id| !removals.is_unknown(id)).for_each(|id| self.providers.recheck(&id));
         }
-        let held = removals.held.as_ref().map_or(0, |held| held.missing.len());
+        let held = self.reconcile.sources.iter().filter_map(|source| source.removals.held.as_ref());
+        let held: usize = held.map(|held| held.missing.len()).sum();
         self.ctx.metrics.removals_quarantined.set(i64::try_from(held).unwrap_or(i64::MAX));
         for id in &gone {
             warn!(machine = %id, "the provider no longer has this machine; removed it from the inventory");
-            if self.reconcile.removals.unknown.remove(id).is_some() && known.contains(id) {
-                self.reconcile.removals.denied.insert(id.clone(), now);
+            if self.reconcile.sources[at].removals.unknown.remove(id).is_some() && known.contains(id) {
+                self.reconcile.sources[at].removals.denied.insert(id.clone(), now);
             }
             RollbackHandler!(self).remove(now, id);
         }

@@ -15,7 +15,7 @@ use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Provider,
+    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
 };
 use crate::io::{CloseReason, Output, SessionId};
@@ -34,7 +34,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
             sent: SentCaches,
         }
@@ -43,12 +43,19 @@ handler! {
 
 impl SessionHandler<'_> {
     /// Acknowledges a Hello and replays the state of all the cluster's machines.
-    pub(crate) fn on_opened(&mut self, now: UnixNanos, session: SessionId, cluster: &ClusterId) {
+    pub(crate) fn on_opened(
+        &mut self,
+        now: UnixNanos,
+        session: SessionId,
+        cluster: &ClusterId,
+        providers: Vec<String>,
+    ) {
         if let Some(refusal) = self.ownership.refusal(cluster) {
             return self.refuse(now, session, cluster, refusal);
         }
         // The move of a cluster is complete when the coordinator learns of this session.
         self.ownership.reporting.has_news |= self.ownership.has_adopted(cluster);
+        self.sessions.set_providers(cluster, providers);
         let before = self.sessions.install(now, session, cluster);
         let event = if before.is_some() { "replaced" } else { "installed" };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", event)]).inc();
@@ -77,7 +84,7 @@ impl SessionHandler<'_> {
         }
         // Before the first List the replay is incomplete, so the marker is sent after that List.
         if self.reconcile.is_ready() {
-            AckSender!(self).send_resync_marker(session);
+            AckSender!(self).send_resync_marker(session, self.reconcile.is_complete());
         }
         self.sent.hints.refresh(cluster);
         // Drains may have waited for this session.
@@ -145,6 +152,8 @@ impl SessionHandler<'_> {
     /// Tells every connected operator that its replay is complete. Call it after the first List.
     pub(crate) fn send_resync_markers(&mut self) {
         let sessions: Vec<SessionId> = self.sessions.clusters().map(|(_, session)| session).collect();
-        sessions.into_iter().for_each(|session| AckSender!(self).send_resync_marker(session));
+        sessions
+            .into_iter()
+            .for_each(|session| AckSender!(self).send_resync_marker(session, self.reconcile.is_complete()));
     }
 }

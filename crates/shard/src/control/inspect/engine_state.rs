@@ -5,7 +5,7 @@ use bigfleet_types::{Need, UnixNanos};
 
 use crate::control::handler::handler;
 use crate::control::machines::facts::FactsView;
-use crate::control::state::{Context, Demand, Inventory, Ownership, Placement, Restrictions};
+use crate::control::state::{Context, Demand, Inventory, Ownership, Placement, Providers, Restrictions};
 
 handler! {
     /// Reads everything that the engine was given.
@@ -17,6 +17,7 @@ handler! {
             restrictions: Restrictions,
             placement: Placement,
             demand: Demand,
+            providers: Providers,
         }
     }
 }
@@ -42,6 +43,7 @@ impl EngineStateView<'_> {
                 engine.apply_rows(cluster.clone(), rows, &[], at);
             }
         }
+        engine.set_provider_access(self.providers.access.clone());
         if let Some(usage) = self.inventory.usage() {
             engine.set_fleet_policy(self.ctx.fleet_policy.in_force.clone());
             engine.apply_usage(&mut usage.duplicate());

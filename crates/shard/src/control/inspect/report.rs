@@ -9,7 +9,7 @@ use crate::control::handler::handler;
 use crate::control::inspect::summary::SummaryView;
 use crate::control::state::ownership::reporting::Sent;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Provider, Reconcile, Sessions,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Providers, Reconcile, Sessions,
     ShortfallTracker,
 };
 use crate::convert::count;
@@ -32,7 +32,7 @@ handler! {
             inventory: Inventory,
             engine: BufferedEngine,
             sessions: Sessions,
-            provider: Provider,
+            providers: Providers,
             demand: Demand,
             reconcile: Reconcile,
             shortfalls: ShortfallTracker,
@@ -84,7 +84,11 @@ impl CoordinatorReporter<'_> {
             open_transfers: durable.transfers.to_wire(),
             coordinator_term: durable.coordinator_term,
             restricted: durable.assignment.restricted,
-            quota_usage: if ready { ownership.quotas.to_wire() } else { Vec::new() },
+            quota_usage: if ready {
+                ownership.quotas.to_wire(|at| self.reconcile.sources[at].is_counted())
+            } else {
+                Vec::new()
+            },
             held_assignment: reporting.wants_assignment.then(|| durable.assignment.to_wire()),
             recovering: durable.extension.recovering,
             has_unwritten_changes: ownership.version > *version,

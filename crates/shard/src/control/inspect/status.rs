@@ -7,13 +7,15 @@ use bigfleet_engine::ActionKind;
 use bigfleet_proto::v1alpha1::{
     self as wire, FleetTotals, GetStatusResponse, MachineCount, NeedObstacle, OpenBreaker,
 };
+use bigfleet_types::provider::DEFAULT;
 use bigfleet_types::{CapacityType, MachineState, NeedKey, UnixNanos};
 
 use crate::cause::Cause;
 use crate::control::handler::handler;
 use crate::control::state::obstacle::Obstacle;
+use crate::control::state::provider::Provider;
 use crate::control::state::{
-    Context, CycleResults, CycleSchedule, Demand, Dispatch, Inventory, Provider, Reconcile, Restrictions,
+    Context, CycleResults, CycleSchedule, Demand, Dispatch, Inventory, Providers, Reconcile, Restrictions,
     Sessions,
 };
 use crate::convert::{count, dollars};
@@ -33,8 +35,9 @@ pub(crate) struct Sample {
     pub(crate) cycles: Vec<Duration>,
 }
 
-fn breaker(obstacle: &Obstacle, now: UnixNanos) -> OpenBreaker {
+fn breaker(provider: &str, obstacle: &Obstacle, now: UnixNanos) -> OpenBreaker {
     OpenBreaker {
+        provider: if provider == DEFAULT { String::new() } else { provider.to_owned() },
         cause: obstacle.cause.label().to_owned(),
         message: obstacle.message.to_string(),
         // An obstacle without a known start, such as a pause, has `since == now` and is reported as 0.
@@ -50,7 +53,7 @@ handler! {
             inventory: Inventory,
             restrictions: Restrictions,
             sessions: Sessions,
-            provider: Provider,
+            providers: Providers,
             dispatch: Dispatch,
             demand: Demand,
             reconcile: Reconcile,
@@ -67,21 +70,22 @@ impl StatusView<'_> {
         let phase_seconds: BTreeMap<String, f64> =
             phases.map(|(name, took)| (name.to_owned(), took.as_secs_f64())).collect();
         GetStatusResponse {
-            listed_unix_nanos: self.reconcile.lists.last.unwrap_or_default().0,
+            listed_unix_nanos: self.reconcile.last_list().unwrap_or_default().0,
+            providers: self.provider_rows(now),
             cycle_interval_seconds: self.ctx.config.cycle_interval.as_secs_f64(),
             cycle_seconds: (!phase_seconds.is_empty()).then(|| phase_seconds.values().sum()),
             phase_seconds,
             paused: self.ctx.is_paused(),
             dry_run: self.ctx.config.dry_run,
             halted: self
-                .provider
+                .providers
                 .halted_by(self.ctx, now)
                 .map(|obstacle| obstacle.message.to_string())
                 .unwrap_or_default(),
             breakers: self
                 .open_breakers(now)
                 .take(BREAKERS)
-                .map(|obstacle| breaker(&obstacle, now))
+                .map(|(provider, obstacle)| breaker(provider, &obstacle, now))
                 .collect(),
             queued_actions: count(self.dispatch.queue.len()),
             operations_in_flight: count(self.inventory.in_flight().count()),
@@ -97,6 +101,29 @@ impl StatusView<'_> {
         }
     }
 
+    fn provider_rows(&self, now: UnixNanos) -> Vec<wire::ShardProvider> {
+        let all = self.providers.all.iter().zip(&self.reconcile.sources);
+        let rows = all.filter(|_| self.ctx.has_named_providers()).map(|(provider, source)| {
+            let totals = self.inventory.gauges().of_provider(&provider.name);
+            let problem = provider.problem(self.ctx, now).map(|obstacle| obstacle.message.to_string());
+            let unlisted =
+                (!source.is_counted()).then(|| format!("{} has not listed its machines yet", provider.title));
+            let lists = self.sessions.clusters().map(|(cluster, _)| self.sessions.providers_of(cluster));
+            wire::ShardProvider {
+                name: provider.name.to_string(),
+                address: provider.address.clone(),
+                listed_unix_nanos: source.lists.last.unwrap_or_default().0,
+                problem: problem.or(unlisted).unwrap_or_default(),
+                avoided: provider.is_avoided(),
+                machines: totals.machines,
+                bound_machines: totals.bound,
+                dollars_per_hour: dollars(totals.price),
+                clusters: count(lists.filter(|names| names.contains(&*provider.name)).count()),
+            }
+        });
+        rows.collect()
+    }
+
     /// The current totals, with the durations of the `cycles` since the previous sample.
     pub(crate) fn sample(&self, cycles: Vec<Duration>) -> Sample {
         let decided = |kind| (kind, self.ctx.metrics.actions.get_or_create(&[("kind", kind)]).get());
@@ -110,13 +137,33 @@ impl StatusView<'_> {
         }
     }
 
-    /// Every obstacle that blocks actions for more than one Need.
-    fn open_breakers(&self, now: UnixNanos) -> impl Iterator<Item = Obstacle> {
-        let streaks = self.restrictions.failures.open().map(|(scope, streak)| streak.obstacle(scope));
-        let stock_outs = self.restrictions.cooldowns.stock_outs(now).map(|(_, obstacle)| obstacle);
+    /// Every obstacle that blocks actions for more than one Need, with its provider.
+    fn open_breakers(&self, now: UnixNanos) -> impl Iterator<Item = (&str, Obstacle)> {
+        let streaks = self
+            .restrictions
+            .failures
+            .open()
+            .map(|(scope, streak)| (streak.machine.provider(), streak.obstacle(scope)));
+        let stock_outs = self
+            .restrictions
+            .cooldowns
+            .stock_outs(now)
+            .map(|(machine, obstacle)| (machine.provider(), obstacle));
         // A pause or a dry run must not hide that the provider is down.
-        let halted = self.provider.halted_by(self.ctx, now).filter(|one| one.cause != Cause::ProviderDown);
-        halted.into_iter().chain(self.provider.down(now)).chain(streaks).chain(stock_outs)
+        let halted = self.providers.halted_by(self.ctx, now).filter(|one| one.cause != Cause::ProviderDown);
+        let problem = move |provider: &Provider| {
+            if self.providers.are_several() { provider.problem(self.ctx, now) } else { provider.down(now) }
+        };
+        let joins = self.providers.missing_nodes(now).map(|(_, provider, obstacle)| (provider, obstacle));
+        let problems =
+            self.providers.all.iter().filter_map(move |provider| Some((&*provider.name, problem(provider)?)));
+        halted
+            .map(|obstacle| (DEFAULT, obstacle))
+            .into_iter()
+            .chain(problems)
+            .chain(joins)
+            .chain(streaks)
+            .chain(stock_outs)
     }
 
     /// Why a Need was not getting its machines at the last cycle.

@@ -3,20 +3,21 @@
 use std::collections::BTreeMap;
 
 use bigfleet_engine::Unserved;
-use bigfleet_engine::fleet_policy::{Bounds, Measure, Tally, is_elastic};
+use bigfleet_engine::fleet_policy::{Bounds, Measure, Restraint, Tally, is_elastic};
 use bigfleet_proto::v1alpha1::{self as wire, PoolCount, ShardSummary};
 use bigfleet_proto::validate::saturating_count;
-use bigfleet_types::{CapacityType, ClusterId, Fingerprint, MachineState, NeedKey, Resources};
+use bigfleet_types::{CapacityType, ClusterId, Fingerprint, MachineState, NeedKey, Resources, provider};
 use itertools::Itertools as _;
 
 use crate::cause::Cause;
 use crate::control::cycle::obstacles::is_limit;
 use crate::control::handler::handler;
-use crate::control::state::inventory::record::offering_of;
+use crate::control::state::inventory::record::{offering_of, provider_of};
 use crate::control::state::ownership::reporting::Escalation;
 use crate::control::state::shortfalls::ProfileDeficit;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Provider, Sessions, ShortfallTracker,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Providers, Sessions,
+    ShortfallTracker,
 };
 use crate::ownership::quota_region;
 
@@ -43,7 +44,7 @@ handler! {
             engine: BufferedEngine,
             ownership: Ownership,
             sessions: Sessions,
-            provider: Provider,
+            providers: Providers,
             demand: Demand,
             shortfalls: ShortfallTracker,
             results: CycleResults,
@@ -66,6 +67,7 @@ impl SummaryView<'_> {
                     zone: sample.zone.to_string(),
                     capacity_type: wire::CapacityType::from(sample.capacity_type).into(),
                     region: region.to_owned(),
+                    provider: provider_of(sample).as_deref().unwrap_or_default().to_owned(),
                     ..PoolCount::default()
                 };
                 (pool, sample.capacity())
@@ -90,6 +92,12 @@ impl SummaryView<'_> {
             allocatable: Some(allocatable.into()),
             ..pool
         };
+        let named = self.providers.all.iter().filter(|one| &*one.name != provider::DEFAULT);
+        let named = named.map(|one| wire::ProviderEntry {
+            name: one.name.to_string(),
+            address: one.address.clone(),
+            region: String::new(),
+        });
         let gauges = self.inventory.gauges();
         ShardSummary {
             total_machines: saturating_count(self.inventory.len()),
@@ -99,6 +107,7 @@ impl SummaryView<'_> {
             per_instance_type_counts: bounded(types),
             per_zone_counts: bounded(zones),
             provider_address: self.ownership.settings.provider_addr.clone(),
+            providers: named.collect(),
             pools: pools.take(MAX_ENTRIES).map(pool).collect(),
         }
     }
@@ -121,8 +130,9 @@ impl SummaryView<'_> {
         // A cluster that may not take every machine has entries of its own.
         let entries = self.shortfalls.report_by(|key, need| {
             let (rules, priority) = (policy.rules(&key.cluster), need.profile.priority());
-            let is_restricted =
-                rules.is_some_and(|rules| !rules.limits.is_empty() || rules.capacity_types.is_some());
+            let is_restricted = rules
+                .is_some_and(|rules| !rules.limits.is_empty() || rules.capacity_types.is_some())
+                || self.providers.access.clusters.contains_key(&key.cluster);
             let priority = rules.map_or(priority, |rules| rules.capped(priority));
             self.lacks_only_machines(key).then_some((priority, is_restricted.then_some(&key.cluster)))
         });
@@ -130,6 +140,9 @@ impl SummaryView<'_> {
         let escalation = |(priority, cluster, entry): (i32, Option<&ClusterId>, ProfileDeficit)| Escalation {
             unit: smallest.get(&entry.need.profile.fingerprint()).unwrap_or(&entry.need.min_unit).clone(),
             priority,
+            providers: cluster
+                .filter(|_| self.providers.are_several())
+                .map_or(Vec::new(), |cluster| self.usable_providers(cluster).map(str::to_owned).collect()),
             capacity_types: self.usable_capacity_types(cluster, &entry.deficit),
             max_machines: cluster.and_then(|cluster| {
                 Some(saturating_count(
@@ -172,23 +185,35 @@ impl SummaryView<'_> {
         )
     }
 
+    /// The providers whose machines could join the cluster now.
+    fn usable_providers(&self, cluster: &ClusterId) -> impl Iterator<Item = &str> {
+        let access = self.providers.access.clusters.get(cluster);
+        let working =
+            self.providers.all.iter().filter(|one| !one.is_halted(self.ctx) && one.outage.is_none());
+        working
+            .filter(move |one| {
+                access.is_none_or(|access| !access.excluded.contains(&(one.name.clone(), None)))
+            })
+            .map(|one| &*one.name)
+    }
+
     /// Whether a machine that arrived for the Need could join its cluster now.
     fn lacks_only_machines(&self, key: &NeedKey) -> bool {
-        !self.provider.is_halted(self.ctx)
-            && self.provider.outage.is_none()
+        self.usable_providers(&key.cluster).next().is_some()
             && !self.sessions.lacks_operator(self.ctx, &key.cluster)
             && !self.demand.is_replacement(key)
             && !self.engine.decided().restraints().get(key).is_some_and(is_limit)
             && self.results.obstacle(key).is_none_or(|obstacle| {
-                matches!(
-                    obstacle.cause,
-                    Cause::CreatesFailing
-                        | Cause::OutOfStock
-                        | Cause::SilentClusterProtected
-                        | Cause::QuotaExhausted
-                        | Cause::NoDomains
-                        | Cause::PolicyLimit
-                )
+                matches!(self.engine.decided().restraints().get(key), Some(Restraint::Provider(_)))
+                    || matches!(
+                        obstacle.cause,
+                        Cause::CreatesFailing
+                            | Cause::OutOfStock
+                            | Cause::SilentClusterProtected
+                            | Cause::QuotaExhausted
+                            | Cause::NoDomains
+                            | Cause::PolicyLimit
+                    )
             })
     }
 

@@ -39,8 +39,14 @@ impl OwnershipAccounting<'_> {
 
     /// Recomputes the usage of all slices. Call it when the slices change.
     pub(crate) fn recount_quotas(&mut self) {
-        let Ownership { state, quotas, metrics, .. } = &mut *self.ownership;
-        let usage = |slice: &Slice| Usage { slice: slice.clone(), held: 0, lent: 0, withheld: None };
+        let Ownership { state, quotas, metrics, routes, .. } = &mut *self.ownership;
+        let usage = |slice: &Slice| Usage {
+            slice: slice.clone(),
+            provider: routes.of_quota(&slice.provider),
+            held: 0,
+            lent: 0,
+            withheld: None,
+        };
         let slices = state.assignment.quotas.iter().map(usage).collect();
         *quotas = Quotas { slices, is_stale: true, ..Quotas::default() };
         metrics.quota_limit.clear();
@@ -58,28 +64,30 @@ impl OwnershipAccounting<'_> {
             return;
         }
         let region = self.inventory.get(id).and_then(|record| self.ownership.charge_of(&record.machine));
+        let provider = self.ownership.routes.of_machine(id.as_str());
         let quotas = &mut self.ownership.quotas;
         if quotas.charged.get(id).map(|region| &**region) == region {
             return;
         }
         if let Some(before) = quotas.charged.remove(id) {
-            quotas.covering(&before).for_each(|usage| usage.held -= 1);
+            quotas.covering(provider, &before).for_each(|usage| usage.held -= 1);
         }
         if let Some(region) = region {
             quotas.charged.insert(id.clone(), region.into());
-            quotas.covering(region).for_each(|usage| usage.held += 1);
+            quotas.covering(provider, region).for_each(|usage| usage.held += 1);
             self.effects.needs_cycle |=
-                quotas.covering(region).any(|usage| usage.room() == 0 && usage.withheld.is_none());
+                quotas.covering(provider, region).any(|usage| usage.room() == 0 && usage.withheld.is_none());
         }
     }
 
     pub(crate) fn count_lent_quota(&mut self) {
-        let Ownership { state, quotas, returning, .. } = &mut *self.ownership;
-        let lent = state.transfers.lendings().values().flat_map(|lending| lending.machines.values());
-        let regions = lent.filter_map(|machine| machine.quota_region.as_deref());
-        let regions = regions.chain(returning.values().map(String::as_str));
+        let Ownership { state, quotas, returning, routes, .. } = &mut *self.ownership;
+        let lent = state.transfers.lendings().values().flat_map(|lending| &lending.machines);
+        let regions = lent.filter_map(|(id, machine)| Some((id.as_str(), machine.quota_region.as_ref()?)));
+        let regions = regions.chain(returning.iter().map(|(id, region)| (id.as_str(), region)));
         for usage in &mut quotas.slices {
-            usage.lent = regions.clone().filter(|region| usage.slice.covers(region)).count();
+            usage.lent =
+                regions.clone().filter(|(id, region)| usage.covers(routes.of_machine(id), region)).count();
         }
     }
 

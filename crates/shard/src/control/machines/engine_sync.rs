@@ -59,15 +59,11 @@ impl EngineSync<'_> {
     }
 
     /// [`Self::refresh_where`] for the slots of one offering.
-    pub(crate) fn refresh_offering(
-        &mut self,
-        now: UnixNanos,
-        (instance_type, zone, capacity_type): &Offering,
-    ) {
-        self.refresh_where(now, |Record { machine, .. }| {
-            machine.state == MachineState::Speculative
-                && (&machine.instance_type, &machine.zone, machine.capacity_type)
-                    == (instance_type, zone, *capacity_type)
+    pub(crate) fn refresh_offering(&mut self, now: UnixNanos, offering: &Offering) {
+        self.refresh_where(now, |record| {
+            record.state() == MachineState::Speculative
+                && record.machine.instance_type == offering.0
+                && record.offering() == *offering
         });
     }
 }

@@ -51,7 +51,7 @@ impl FactsView<'_> {
     /// What the engine may do with a machine.
     fn eligibility(&self, now: UnixNanos, record: &Record) -> Eligibility {
         let capacity = record.machine.capacity_type;
-        let has = |operation| !self.restrictions.cooldowns.is_unsupported(operation, capacity);
+        let has = |operation| !self.restrictions.cooldowns.is_unsupported(operation, &record.machine);
         let cooling = record.is_cooling_down(now);
         // A host that cannot be deleted returns to the pool.
         let is_to_be_deleted = || {

@@ -11,7 +11,7 @@ use crate::control::handler::handler;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{InFlight, Operation};
-use crate::control::state::inventory::record::{Offering, Record};
+use crate::control::state::inventory::record::{Offering, Record, provider_of};
 use crate::control::state::obstacle::shortened;
 use crate::control::state::placement::proposals::Proposals;
 use crate::control::state::restrictions::failures::{FailureScope, subject};
@@ -96,7 +96,9 @@ impl FailureHandler<'_> {
         match (in_flight.operation, cluster.or(machine.cluster.as_ref())) {
             (Operation::Create, _) => vec![FailureScope::creates(machine)],
             (Operation::Configure, Some(cluster)) => FailureScope::joins(cluster, machine).into(),
-            (Operation::Drain, Some(cluster)) => vec![FailureScope::Drains(cluster.clone())],
+            (Operation::Drain, Some(cluster)) => {
+                vec![FailureScope::Drains(cluster.clone(), provider_of(machine))]
+            }
             _ => Vec::new(),
         }
     }
@@ -138,7 +140,8 @@ impl FailureHandler<'_> {
         let class = record.offering();
         if let Some(until) = self.restrictions.cooldowns.out_of_stock(&record.machine, now) {
             warn!(
-                instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(),
+                instance_type = %class.0, zone = %class.1,
+                provider = class.3.as_deref(), capacity_type = class.2.name(),
                 "offering is out of stock at the provider; using other offerings and retrying it with \
                  back-off"
             );
@@ -148,10 +151,9 @@ impl FailureHandler<'_> {
     }
 
     pub(crate) fn on_unsupported(&mut self, now: UnixNanos, id: &MachineId, operation: Operation) {
-        let Some(capacity) = self.inventory.get(id).map(|record| record.machine.capacity_type) else {
-            return;
-        };
-        if self.restrictions.cooldowns.mark_unsupported(operation, capacity) {
+        let Some(machine) = self.inventory.machine(id) else { return };
+        let capacity = machine.capacity_type;
+        if self.restrictions.cooldowns.mark_unsupported(operation, machine) {
             warn!(
                 operation = %operation.name(), capacity_type = capacity.name(),
                 "the provider does not implement this operation for this capacity type; it is not tried \
@@ -174,7 +176,8 @@ impl FailureHandler<'_> {
         }
         if self.restrictions.shapes.len() > known {
             warn!(
-                instance_type = %class.0, zone = %class.1, capacity_type = class.2.name(), %promised,
+                instance_type = %class.0, zone = %class.1,
+                provider = class.3.as_deref(), capacity_type = class.2.name(), %promised,
                 %delivered,
                 "a host has less capacity than the provider advertised; planning this offering with the \
                  smallest size seen. Correct its allocatable resources at the provider"

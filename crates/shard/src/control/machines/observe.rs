@@ -19,7 +19,7 @@ use crate::control::state::inventory::operation::{InFlight, Operation, Poll, Sta
 use crate::control::state::inventory::record::{Offering, Record, Release};
 use crate::control::state::restrictions::cooldowns::cooldown_after;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
     Sessions, ShortfallTracker, Tombstones,
 };
 use crate::io::Refused;
@@ -43,7 +43,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
             shortfalls: ShortfallTracker,
         }
     }
@@ -202,7 +202,7 @@ impl Observer<'_> {
     /// Finishes an operation and records whether it succeeded.
     fn finish(&mut self, now: UnixNanos, id: &MachineId, before: MachineState, node_had_failed: bool) {
         let Some(in_flight) = self.inventory.finish_operation(id, now) else { return };
-        self.provider.breaker.ends(id);
+        self.providers.of_mut(id).breaker.ends(id);
         self.effects.needs_cycle = true;
         let Some(record) = self.inventory.get(id) else { return };
         let (state, operation) = (record.state(), in_flight.operation);

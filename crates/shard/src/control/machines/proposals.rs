@@ -87,11 +87,11 @@ impl ProposalHandler<'_> {
         );
     }
 
-    /// Cancels every open proposal.
-    pub(crate) fn cancel_all(&mut self, detail: &str) {
+    /// Cancels the open proposals of some machines.
+    pub(crate) fn cancel_where(&mut self, is_affected: impl Fn(&MachineId) -> bool, detail: &str) {
         let open: Vec<_> =
             self.placement.proposals.iter().map(|(cluster, id, _)| (cluster.clone(), id.clone())).collect();
-        for (cluster, id) in open {
+        for (cluster, id) in open.into_iter().filter(|(_, id)| is_affected(id)) {
             self.cancel(&cluster, &id, ProposalEnd::Cancelled, detail);
         }
     }

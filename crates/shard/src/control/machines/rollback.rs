@@ -11,7 +11,7 @@ use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::ownership::has_open_call;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Provider, Restrictions,
+    BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
     Sessions, Tombstones,
 };
 
@@ -27,7 +27,7 @@ handler! {
             tombstones: Tombstones,
             placement: Placement,
             operators: Operators,
-            provider: Provider,
+            providers: Providers,
         }
     }
 }
@@ -43,7 +43,7 @@ impl RollbackHandler<'_> {
             OperatorSender!(self).send_drain_cancelled(id);
         }
         MachineUpdater!(self).roll_back_state(now, id);
-        self.provider.breaker.ends(id);
+        self.providers.of_mut(id).breaker.ends(id);
         self.effects.needs_cycle = true;
         if let Some(work) = &in_flight.work {
             ActionRecorder!(self).record_outcome(work, outcome, detail, &in_flight.operation_id);
@@ -54,7 +54,7 @@ impl RollbackHandler<'_> {
     pub(crate) fn undo(&mut self, now: UnixNanos, id: &MachineId) {
         self.inventory.finish_operation(id, now);
         MachineUpdater!(self).roll_back_state(now, id);
-        self.provider.breaker.ends(id);
+        self.providers.of_mut(id).breaker.ends(id);
         self.effects.needs_cycle = true;
     }
 
@@ -63,7 +63,7 @@ impl RollbackHandler<'_> {
         let Some(record) = self.inventory.remove(id) else { return };
         self.engine.flushed().apply(Event::Removed(id.clone()));
         OwnershipAccounting!(self).track_ownership(id);
-        self.provider.breaker.ends(id);
+        self.providers.of_mut(id).breaker.ends(id);
         if let Some(in_flight) = &record.in_flight {
             self.operators.requests.cancel(&in_flight.stage);
             if let (Some(work), false) =

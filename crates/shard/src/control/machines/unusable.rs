@@ -51,7 +51,10 @@ impl UnusableMachines<'_> {
         }
         let was_just_called =
             matches!(record.extra().release, Release::Called(at) if now.since(at) < CALL_AGAIN_AFTER);
-        if !self.inventory.releases_failed || now.since(record.state_since) < hold || was_just_called {
+        if !self.inventory.releases_failed.contains(record.machine.provider())
+            || now.since(record.state_since) < hold
+            || was_just_called
+        {
             return None;
         }
         match &record.machine.cluster {

@@ -10,7 +10,7 @@ use crate::control::state::fleet_policy::PolicyState;
 use crate::control::state::inventory::operation::InFlight;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::settings::Settings;
-use crate::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
+use crate::metrics::{Metrics, PlacementMetrics, ProviderMetrics, SafetyMetrics};
 
 /// The shortest pause after a refusal, so that a `reclaim_after` of zero does not repeat a proposal in every
 /// cycle.
@@ -32,6 +32,9 @@ pub(crate) struct Context {
     /// Set while the coordinator takes another process for this shard: the epoch to pass in a restart, or 0 to wait.
     pub(crate) superseded: Option<i64>,
     pub(crate) fleet_policy: PolicyState,
+    /// The names of all providers; empty if there is only the unnamed one.
+    pub(crate) provider_names: Vec<String>,
+    pub(crate) provider_metrics: Option<ProviderMetrics>,
 }
 
 impl Context {
@@ -47,12 +50,18 @@ impl Context {
             stopping: false,
             superseded: None,
             fleet_policy: PolicyState::default(),
+            provider_names: Vec::new(),
+            provider_metrics: None,
         }
     }
 
     /// Whether actuation is paused, by flag or by file.
     pub(crate) fn is_paused(&self) -> bool {
         self.config.actuation_paused || self.pause_file
+    }
+
+    pub(crate) fn has_named_providers(&self) -> bool {
+        !self.provider_names.is_empty()
     }
 
     /// A suffix for messages about fencing, for the case that concurrent calls are the cause.

@@ -29,8 +29,8 @@ pub(crate) struct Inventory {
     /// Machines whose record the next List must apply even if it equals that of the previous List.
     unverified: BTreeSet<MachineId>,
     generation: u64,
-    /// Whether the provider can release Failed machines, and the settings allow it.
-    pub(crate) releases_failed: bool,
+    /// The providers that can release Failed machines, if the settings allow it.
+    pub(crate) releases_failed: BTreeSet<Arc<str>>,
 }
 
 /// Derived from the records. Every change subtracts the old record and adds the new one, so they are never
@@ -162,8 +162,8 @@ impl Inventory {
     }
 
     /// Takes the machines whose record the current List must apply even if it is unchanged.
-    pub(crate) fn take_unverified(&mut self) -> BTreeSet<MachineId> {
-        std::mem::take(&mut self.unverified)
+    pub(crate) fn take_unverified(&mut self, is_covered: impl Fn(&MachineId) -> bool) -> BTreeSet<MachineId> {
+        self.unverified.extract_if(.., is_covered).collect()
     }
 
     /// Machines with an in-flight operation, by id.

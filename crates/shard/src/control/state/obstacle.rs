@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_types::UnixNanos;
 
 use crate::cause::Cause;
-use crate::control::state::inventory::record::Offering;
+use crate::control::state::inventory::record::{Named, Offering};
 
 /// The most characters quoted from a peer's message.
 const QUOTED_CHARS: usize = 400;
@@ -26,9 +26,14 @@ impl Obstacle {
     }
 }
 
-pub(crate) fn describe_offering((instance_type, zone, capacity_type): &Offering) -> String {
+pub(crate) fn describe_offering((instance_type, zone, capacity_type, provider): &Offering) -> String {
     let zone = if zone.is_empty() { String::new() } else { format!(" in {zone}") };
-    format!("{capacity_type} {instance_type}{zone}")
+    format!("{capacity_type} {instance_type}{zone}{}", at_provider(provider))
+}
+
+/// A suffix for messages.
+pub(crate) fn at_provider(provider: &Named) -> String {
+    provider.as_ref().map(|name| format!(" at provider {name}")).unwrap_or_default()
 }
 
 /// A peer's message on one line and of bounded length.

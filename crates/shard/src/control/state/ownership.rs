@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bigfleet_engine::Action;
 use bigfleet_proto::v1alpha1::ReportAck;
 use bigfleet_proto::validate::machine::{OwnIds, other_owner};
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos, provider};
 
 use self::loans::LoanTimers;
 use self::quotas::{Quotas, Usage};
@@ -22,6 +22,7 @@ use crate::control::state::inventory::record::Record;
 use crate::control::state::obstacle::Obstacle;
 use crate::metrics::OwnershipMetrics;
 use crate::ownership::{Settings, State, quota_region};
+use crate::providers::Routes;
 
 /// The ownership state of one process.
 #[derive(Debug)]
@@ -43,8 +44,8 @@ pub(crate) struct Ownership {
     /// Machines that came back from a loan and are not in the inventory yet, with the region whose quota they
     /// use.
     pub(crate) returning: BTreeMap<MachineId, String>,
-    /// Domains were gained. Their machines are admitted from a whole List that has not been requested yet.
-    pub(crate) needs_whole_list: bool,
+    /// A copy of the routes of `Providers`.
+    pub(crate) routes: Routes,
     /// For clusters with machines that another shard bound: that shard.
     pub(crate) bound_elsewhere: BTreeMap<ClusterId, Arc<str>>,
     /// Clusters that were moved here and whose machines the next whole List brings.
@@ -75,7 +76,7 @@ impl Default for Ownership {
             departing: BTreeSet::new(),
             awaited: BTreeSet::new(),
             returning: BTreeMap::new(),
-            needs_whole_list: false,
+            routes: Routes::default(),
             bound_elsewhere: BTreeMap::new(),
             arriving: BTreeSet::new(),
             absent: BTreeSet::new(),
@@ -109,6 +110,13 @@ impl Ownership {
         self.own_ids.is_none() || self.state.clusters.contains(cluster.as_str()) || self.has_adopted(cluster)
     }
 
+    /// The providers that may have bound machines, according to the stored state.
+    pub(crate) fn providers_in_use(&self) -> BTreeSet<String> {
+        let unnamed =
+            || BTreeSet::from_iter((!self.state.clusters.is_empty()).then(|| provider::DEFAULT.to_owned()));
+        self.state.extension.providers_in_use.clone().unwrap_or_else(unnamed)
+    }
+
     pub(crate) fn coordinator_term(&self) -> i64 {
         self.state.coordinator_term
     }
@@ -120,20 +128,6 @@ impl Ownership {
     /// A Get of the machine was answered. Returns whether it was awaited.
     pub(crate) fn stop_awaiting(&mut self, id: &MachineId) -> bool {
         self.awaited.remove(id)
-    }
-
-    /// Whether a List may be older than this shard's ownership of the machine.
-    pub(crate) fn list_may_predate(&self, id: &MachineId) -> bool {
-        self.needs_whole_list || self.awaits(id)
-    }
-
-    pub(crate) fn needs_whole_list(&self) -> bool {
-        self.needs_whole_list
-    }
-
-    /// A List is being requested. Returns whether it has to be read whole.
-    pub(crate) fn take_whole_list(&mut self) -> bool {
-        std::mem::take(&mut self.needs_whole_list)
     }
 
     /// Notes a machine that is not admitted to the inventory.
@@ -170,7 +164,9 @@ impl Ownership {
     fn slices_of<'a>(&'a self, machine: &'a Machine) -> impl Iterator<Item = (usize, &'a Usage)> + Clone {
         let is_borrowed = || self.state.transfers.borrowed().contains_key(machine.id.as_str());
         let covers = move |usage: &Usage| {
-            quota_region(machine).is_some_and(|region| usage.slice.covers(region)) && !is_borrowed()
+            quota_region(machine)
+                .is_some_and(|region| usage.covers(self.routes.of_machine(machine.id.as_str()), region))
+                && !is_borrowed()
         };
         self.quotas.slices.iter().enumerate().filter(move |(_, usage)| covers(usage))
     }

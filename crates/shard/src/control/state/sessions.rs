@@ -1,12 +1,14 @@
 //! The operator sessions.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::{ClusterId, UnixNanos, provider};
 
 use crate::control::state::context::Context;
 use crate::control::state::ownership::clusters::Refusal;
 use crate::io::SessionId;
+use crate::providers::NameSet;
 
 /// A position in an operator's stream. Roll-ups take longer through the shell than answers, so the order of
 /// arrival at the core does not show what the operator knew when it sent one.
@@ -24,6 +26,9 @@ impl Default for Position {
     }
 }
 
+static ONLY_UNNAMED: LazyLock<NameSet> =
+    LazyLock::new(|| NameSet::new([provider::DEFAULT.to_owned()].into()));
+
 /// The connected operators.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
@@ -35,9 +40,24 @@ pub(crate) struct Sessions {
     pub(crate) gone: BTreeMap<ClusterId, (UnixNanos, bool)>,
     /// Why a session was refused, until the shell takes it.
     pub(crate) refusals: BTreeMap<SessionId, Refusal>,
+    /// The providers in each cluster's last Hello. They outlast the session, as its demand does.
+    pub(crate) providers: BTreeMap<ClusterId, NameSet>,
+    /// Whether `providers` has changed since the last cycle.
+    pub(crate) providers_changed: bool,
 }
 
 impl Sessions {
+    pub(crate) fn set_providers(&mut self, cluster: &ClusterId, names: Vec<String>) {
+        let names =
+            if names.is_empty() { ONLY_UNNAMED.clone() } else { NameSet::new(names.into_iter().collect()) };
+        self.providers_changed |= self.providers.insert(cluster.clone(), names.clone()) != Some(names);
+    }
+
+    /// The providers whose machines can join the cluster.
+    pub(crate) fn providers_of(&self, cluster: &ClusterId) -> &NameSet {
+        self.providers.get(cluster).unwrap_or(&ONLY_UNNAMED)
+    }
+
     pub(crate) fn of(&self, cluster: &ClusterId) -> Option<SessionId> {
         self.by_cluster.get(cluster).map(|(session, _)| *session)
     }

@@ -28,6 +28,9 @@ pub struct Settings {
     /// How long after the first List no action starts while a cluster of the stored state has not reported.
     /// Otherwise the first cluster to reconnect takes the Idle machines of the others, and is then preempted.
     pub reconnect_wait: Duration,
+    /// With several providers: how long one may leave calls unanswered before demand goes to the others, how long it
+    /// must then answer again, and how long the start waits for it.
+    pub provider_failover_after: Duration,
     /// Overrides [`Config::stuck`](crate::control::Config::stuck) by capacity type and transitional state. A
     /// default entry is ignored if the general limit for its state is not the default.
     pub stuck_after_by_type: BTreeMap<(CapacityType, MachineState), Duration>,
@@ -44,6 +47,7 @@ impl Default for Settings {
             release_failed_after: Some(Duration::from_secs(120)),
             configure_delay: Duration::ZERO,
             reconnect_wait: Duration::ZERO,
+            provider_failover_after: Duration::from_secs(60),
             stuck_after_by_type: [
                 (MachineState::Creating, 6),
                 (MachineState::Configuring, 1),

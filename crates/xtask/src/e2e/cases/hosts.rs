@@ -21,9 +21,9 @@ use super::fields::node_of;
 use super::terminating::Terminating;
 
 /// The provider's boot command. It appends its call to the cluster's journal, and at Drain waits for the shutdown.
-/// In a failed zone a Configure hangs until the provider ends it or exits.
+/// In a failed zone a Configure hangs until the provider ends it or exits. Its argument is a prefix for the id.
 pub(super) const BOOT_SCRIPT: &str = r#"set -e
-id="$BIGFLEET_MACHINE_ID"
+id="$1$BIGFLEET_MACHINE_ID"
 case "$BIGFLEET_OPERATION" in
   Configure) blob=$(cat); echo "$BIGFLEET_CLUSTER" >"$id.host" ;;
   Drain) blob=null ;;

@@ -23,10 +23,11 @@ pub(super) struct Scenario {
     pub(super) run: fn(&Setup<'_>) -> Result<String>,
 }
 
-pub(super) const ALL: [Scenario; 3] = [
+pub(super) const ALL: [Scenario; 4] = [
     Scenario { name: "two-clusters", run: two_clusters },
     Scenario { name: "old-rights", run: old_rights },
     Scenario { name: "switch-to-pod-demand", run: super::switch::run },
+    Scenario { name: "burst", run: super::burst::run },
 ];
 
 /// Indexes of the two clusters.

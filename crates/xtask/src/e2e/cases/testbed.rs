@@ -118,7 +118,7 @@ impl Testbed {
     /// Starts the provider, the shard, and each cluster's operator and any pod controller. Each of `flags` is a
     /// program followed by more flags for it.
     pub(super) fn start(&mut self, flags: &[Vec<String>]) -> Result<()> {
-        let (provider, shard) = (self.provider.clone(), self.shard.clone());
+        let provider = self.provider.clone();
         let hosts =
             ["--boot-command", "sh boot.sh", "--archetypes", "machines.json", "--state", "provider-state"];
         self.launch(
@@ -126,8 +126,14 @@ impl Testbed {
             &[&["provider", "fakecloud", "--addr", &provider], &hosts[..]].concat(),
             flags,
         )?;
+        self.start_on(&["--provider-addr", &provider], flags)
+    }
+
+    /// [`Self::start`] without the provider. `providers` are the shard's flags for those that the caller has launched.
+    pub(super) fn start_on(&mut self, providers: &[&str], flags: &[Vec<String>]) -> Result<()> {
+        let shard = self.shard.clone();
         let files = ["--data-dir", "shard-data", "--audit-log", "audit.jsonl"];
-        let args = [&["shard", "--listen", &shard, "--provider-addr", &provider], &files[..]].concat();
+        let args = [&["shard", "--listen", &shard], providers, &files[..]].concat();
         self.launch("shard", &args, flags)?;
         // Without leader election: on a busy machine a program could lose its Lease, and would then have to exit.
         for at in 0..self.clusters.len() {

@@ -83,6 +83,8 @@ pub(super) fn check() -> Result<()> {
     }
     // Only a shard with a standby exports it, and `shard_options::take_over` reads it there.
     expressions.remove("bigfleet_shard_leader");
+    // Only a shard with named providers exports it, and the TLS tests read it there.
+    expressions.remove("bigfleet_shard_provider_up");
     let mut empty = Vec::new();
     for expression in &expressions {
         if query(expression)?.is_empty() {

@@ -1,4 +1,4 @@
-//! The chart values for the fleet policy and for standby shards.
+//! The chart values for named providers, the fleet policy and standby shards.
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
@@ -26,6 +26,22 @@ fn pod<'a>(objects: &'a [Value], set: &str) -> Result<&'a Value> {
 
 fn lists(list: &Value, item: &Value) -> Result<()> {
     ensure(list.as_array().is_some_and(|items| items.contains(item)), || format!("{list} lacks {item}"))
+}
+
+pub(super) fn check_providers(it: &mut Installation) -> Result<()> {
+    let values = r#"--set-json=shard.providers={"a":{"addr":"a:1","executeConcurrency":8},"b":{"addr":"b:2","plaintext":true}}"#;
+    for chart in [SERVERS, STACK] {
+        let objects = render(it, &[chart, IMAGE, values])?;
+        let args = &pod(&objects, SHARDS)?["spec"]["containers"][0]["args"];
+        for flag in ["=a=a:1", "=b=b:2", "-option=a.execute-concurrency=8", "-option=b.plaintext=true"] {
+            lists(args, &json!(format!("--provider{flag}")))?;
+        }
+        let is_absent = |flag| !args.to_string().contains(flag);
+        ensure(is_absent("--provider-addr") && is_absent("--require-tls"), || {
+            format!("{chart} has a flag too many: {args}")
+        })?;
+    }
+    Ok(())
 }
 
 pub(super) fn check_policy(it: &mut Installation) -> Result<()> {

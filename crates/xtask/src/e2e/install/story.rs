@@ -33,6 +33,7 @@ pub(super) const STEPS: &[Step] = &[
     ("every workload of every chart has the common values", rendering::check_common_values),
     ("an upgrade from the last release keeps names, selectors and arguments", rendering::check_upgrade),
     ("the policy's values become the shards' policy file", shard_options::check_policy),
+    ("named providers become flags", shard_options::check_providers),
     ("a shard and its standby share an id and a Service", shard_options::check_standby),
     ("alerts pass their rule tests and have runbooks", monitoring::test_rules),
     ("the expired token is deleted and refused", token_expires),

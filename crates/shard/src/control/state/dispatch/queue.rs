@@ -14,9 +14,44 @@ pub(crate) fn work_key(action: &Action) -> WorkKey {
     (action.machine.clone(), action.kind, action.cluster.clone())
 }
 
-/// The action queue.
+/// The action queue. Each provider has its own part, so that none waits for another.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
+    by_provider: Vec<ProviderQueue>,
+    /// The provider whose action starts next.
+    pub(crate) turn: usize,
+}
+
+impl Queue {
+    /// Replaces all actions by those of a cycle, in its order. Each comes with the position of its provider.
+    pub(crate) fn replace(&mut self, works: impl Iterator<Item = (usize, Work)>) {
+        self.clear();
+        for (provider, work) in works {
+            self.of(provider).push(work);
+        }
+    }
+
+    pub(crate) fn of(&mut self, provider: usize) -> &mut ProviderQueue {
+        self.by_provider.resize_with(self.by_provider.len().max(provider + 1), ProviderQueue::default);
+        &mut self.by_provider[provider]
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.by_provider.iter_mut().for_each(ProviderQueue::clear);
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.by_provider.iter().map(ProviderQueue::len).sum()
+    }
+
+    /// Makes the cluster's parked actions eligible again, after its operator has answered a request.
+    pub(crate) fn resume(&mut self, cluster: &ClusterId) {
+        self.by_provider.iter_mut().for_each(|queue| queue.resume(cluster));
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ProviderQueue {
     preempts: KindQueue,
     acquisitions: KindQueue,
     releases: KindQueue,
@@ -68,19 +103,15 @@ impl KindQueue {
     }
 }
 
-impl Queue {
-    /// Replaces all actions by those of a cycle, in its order.
-    pub(crate) fn replace(&mut self, works: impl Iterator<Item = Work>) {
-        self.clear();
-        for work in works {
-            let queue = match work.kind() {
-                ActionKind::Preempt => &mut self.preempts,
-                ActionKind::Bootstrap | ActionKind::Provision => &mut self.acquisitions,
-                ActionKind::Reclaim | ActionKind::Delete => &mut self.releases,
-            };
-            queue.waiting.push_back(work);
-            queue.len += 1;
-        }
+impl ProviderQueue {
+    fn push(&mut self, work: Work) {
+        let queue = match work.kind() {
+            ActionKind::Preempt => &mut self.preempts,
+            ActionKind::Bootstrap | ActionKind::Provision => &mut self.acquisitions,
+            ActionKind::Reclaim | ActionKind::Delete => &mut self.releases,
+        };
+        queue.waiting.push_back(work);
+        queue.len += 1;
     }
 
     pub(crate) fn clear(&mut self) {
@@ -91,8 +122,7 @@ impl Queue {
         self.preempts.len + self.acquisitions.len + self.releases.len
     }
 
-    /// Makes the cluster's parked actions eligible again, after its operator has answered a request.
-    pub(crate) fn resume(&mut self, cluster: &ClusterId) {
+    fn resume(&mut self, cluster: &ClusterId) {
         [&mut self.preempts, &mut self.acquisitions, &mut self.releases]
             .into_iter()
             .for_each(|queue| queue.resume(cluster));

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_types::{CapacityType, ClusterId, MachineState, PenaltyBucket, StampedPenalty};
+use bigfleet_types::{CapacityType, ClusterId, MachineState, PenaltyBucket, StampedPenalty, provider};
 
-use crate::control::state::inventory::record::Record;
+use crate::control::state::inventory::record::{Named, Record, provider_of};
 use crate::convert::dollars;
 use crate::metrics::Metrics;
 use crate::published::Bills;
@@ -43,6 +43,17 @@ pub(crate) const BUCKETS: [&str; 28] = [
 
 type GaugeKey = (MachineState, CapacityType, usize);
 
+/// Counts and sums over the records of one provider.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ProviderTotals {
+    pub(crate) machines: i64,
+    pub(crate) by_state: BTreeMap<MachineState, i64>,
+    /// Those with a cluster.
+    pub(crate) bound: i64,
+    /// Of the billed ones, in nano-dollars an hour.
+    pub(crate) price: i128,
+}
+
 /// Counts and sums over all records.
 #[derive(Debug, Default)]
 pub(crate) struct InventoryGauges {
@@ -50,6 +61,7 @@ pub(crate) struct InventoryGauges {
     pub(crate) price: BTreeMap<(MachineState, CapacityType), i128>,
     /// The number and the price of the billed machines, by cluster.
     billed: BTreeMap<Option<ClusterId>, (i64, i128)>,
+    providers: BTreeMap<Named, ProviderTotals>,
     risk: BTreeMap<CapacityType, i128>,
     failed: BTreeMap<&'static str, i64>,
     stuck: BTreeMap<&'static str, i64>,
@@ -77,7 +89,12 @@ impl InventoryGauges {
         // Until the provider accepts a Create, the machine is still only a slot there.
         let priced_as = if record.is_billed() { state } else { MachineState::Speculative };
         *self.price.entry((priced_as, capacity)).or_default() += weight * i128::from(machine.price.nano());
+        let totals = self.providers.entry(provider_of(machine)).or_default();
+        totals.machines += sign;
+        *totals.by_state.entry(state).or_default() += sign;
+        totals.bound += sign * i64::from(machine.cluster.is_some());
         if record.is_billed() {
+            totals.price += weight * i128::from(machine.price.nano());
             let (machines, price) = self.billed.entry(machine.cluster.clone()).or_default();
             *machines += sign;
             *price += weight * i128::from(machine.price.nano());
@@ -110,6 +127,10 @@ impl InventoryGauges {
             self.awaiting_repair += sign;
         }
         self.changed = true;
+    }
+
+    pub(crate) fn of_provider(&self, name: &str) -> ProviderTotals {
+        self.providers.get(&(name != provider::DEFAULT).then(|| name.into())).cloned().unwrap_or_default()
     }
 
     pub(crate) fn bills(&self) -> Bills {

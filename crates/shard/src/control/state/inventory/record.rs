@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bigfleet_engine::fleet_policy::Usage;
 use bigfleet_engine::{Handle, Purpose};
-use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos};
+use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos, keys};
 
 use crate::control::state::inventory::operation::InFlight;
 
@@ -51,7 +51,7 @@ pub(crate) struct Extra {
     pub(crate) cooldown_until: Option<UnixNanos>,
     /// In one transition for longer than its limit.
     pub(crate) stuck: bool,
-    /// Stuck for so long that the engine is not to count on it.
+    /// Stuck for so long, or at a provider that is down, so that the engine is not to count on it.
     pub(crate) withheld: bool,
     /// Draining or Idle after its node was reported FAILED: not to be acquired until it is deleted or
     /// repaired.
@@ -75,11 +75,18 @@ pub(crate) enum Release {
 
 static NO_EXTRA: LazyLock<Extra> = LazyLock::new(Extra::default);
 
-/// An offering, whose machines run out together: (instance type, zone, capacity type).
-pub(crate) type Offering = (Arc<str>, Arc<str>, CapacityType);
+/// The name of a provider; `None` for the unnamed one.
+pub(crate) type Named = Option<Arc<str>>;
+
+/// An offering, whose machines run out together: (instance type, zone, capacity type, provider).
+pub(crate) type Offering = (Arc<str>, Arc<str>, CapacityType, Named);
+
+pub(crate) fn provider_of(machine: &Machine) -> Named {
+    machine.labels.get(keys::PROVIDER).cloned()
+}
 
 pub(crate) fn offering_of(machine: &Machine) -> Offering {
-    (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type)
+    (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type, provider_of(machine))
 }
 
 impl Record {

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{ClusterId, Fingerprint, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, Machine, NeedKey, UnixNanos};
 
 use crate::control::state::backoff::Backoff;
+use crate::control::state::inventory::record::{Named, provider_of};
 use crate::control::state::obstacle::shortened;
 
 pub(crate) const SILENT_LIMIT: u32 = 3;
@@ -30,7 +31,14 @@ struct Refusal {
 #[derive(Debug, Default)]
 pub(crate) struct Bootstraps {
     silent: BTreeMap<ClusterId, Silence>,
-    refused: BTreeMap<(ClusterId, Fingerprint), Refusal>,
+    refused: BTreeMap<Subject, Refusal>,
+}
+
+/// What a refusal applies to. A template may fail for one provider only.
+pub(crate) type Subject = (ClusterId, Fingerprint, Named);
+
+fn subject(need: &NeedKey, machine: &Machine) -> Subject {
+    (need.cluster.clone(), need.fingerprint, provider_of(machine))
 }
 
 impl Bootstraps {
@@ -52,12 +60,12 @@ impl Bootstraps {
 
     pub(crate) fn refuse(
         &mut self,
-        cluster: &ClusterId,
-        fingerprint: Fingerprint,
+        need: &NeedKey,
+        machine: &Machine,
         now: UnixNanos,
         reason: &str,
     ) -> UnixNanos {
-        let key = (cluster.clone(), fingerprint);
+        let key = subject(need, machine);
         // An old refusal does not lengthen the back-off.
         let before = self.refused.get(&key).map(|refusal| refusal.pause);
         let before = before.filter(|before| now.since(before.until) < LONGEST_REFUSAL);
@@ -74,17 +82,17 @@ impl Bootstraps {
     pub(crate) fn demanded<V>(&mut self, cluster: &ClusterId, asked: &BTreeMap<Fingerprint, V>) {
         if !self.refused.is_empty() {
             self.refused
-                .retain(|(known, fingerprint), _| known != cluster || asked.contains_key(fingerprint));
+                .retain(|(known, fingerprint, _), _| known != cluster || asked.contains_key(fingerprint));
         }
     }
 
     /// Why the operator refused to bootstrap the profile when it was last asked. Known until it accepts.
-    pub(crate) fn refusal(&self, cluster: &ClusterId, fingerprint: Fingerprint) -> Option<&Arc<str>> {
-        self.refused.get(&(cluster.clone(), fingerprint)).map(|refusal| &refusal.reason)
+    pub(crate) fn refusal(&self, need: &NeedKey, machine: &Machine) -> Option<&Arc<str>> {
+        self.refused.get(&subject(need, machine)).map(|refusal| &refusal.reason)
     }
 
-    pub(crate) fn accepted(&mut self, cluster: &ClusterId, fingerprint: Fingerprint) {
-        self.refused.remove(&(cluster.clone(), fingerprint));
+    pub(crate) fn accepted(&mut self, need: &NeedKey, machine: &Machine) {
+        self.refused.remove(&subject(need, machine));
     }
 
     /// Whether the cluster's operator has left several requests in a row unanswered.
@@ -98,14 +106,21 @@ impl Bootstraps {
         pause.is_some_and(|pause| pause.until > now)
     }
 
+    /// The refusals that are backed off now, with their reasons.
+    pub(crate) fn refusals(&self, now: UnixNanos) -> impl Iterator<Item = (&Subject, &str)> {
+        let paused = self.refused.iter().filter(move |(_, refusal)| refusal.pause.until > now);
+        paused.map(|(subject, refusal)| (subject, &*refusal.reason))
+    }
+
     /// Whether the profile is backed off after a refusal.
-    pub(crate) fn is_refused(&self, cluster: &ClusterId, fingerprint: Fingerprint, now: UnixNanos) -> bool {
-        self.refused.get(&(cluster.clone(), fingerprint)).is_some_and(|refusal| refusal.pause.until > now)
+    pub(crate) fn is_refused(&self, need: &NeedKey, machine: &Machine, now: UnixNanos) -> bool {
+        self.refused.get(&subject(need, machine)).is_some_and(|refusal| refusal.pause.until > now)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use bigfleet_types::{Group, MachineId, MachineState};
 
     use super::*;
 
@@ -114,17 +129,21 @@ mod tests {
         let at = |s: u64| UnixNanos(0).after(Duration::from_secs(s));
         let a = ClusterId::parse("a").unwrap();
         let profile = Fingerprint::parse("00112233445566778899aabbccddeeff").unwrap();
+        let key = NeedKey { cluster: a.clone(), fingerprint: profile, group: Group::NONE };
+        let machine = Machine::new(MachineId::trusted("m"), MachineState::Idle);
         let mut bootstraps = Bootstraps::default();
-        assert_eq!(bootstraps.refuse(&a, profile, at(0), "no"), at(60));
-        assert_eq!(bootstraps.refuse(&a, profile, at(1), "no"), at(60), "one burst counts once");
-        assert_eq!(bootstraps.refuse(&a, profile, at(61), "no"), at(181));
-        assert!(bootstraps.is_refused(&a, profile, at(180)) && !bootstraps.is_refused(&a, profile, at(181)));
-        assert!(bootstraps.refusal(&a, profile).is_some(), "on record until it is accepted");
-        assert_eq!(bootstraps.refuse(&a, profile, at(181 + 600), "no"), at(181 + 660), "long ago");
+        assert_eq!(bootstraps.refuse(&key, &machine, at(0), "no"), at(60));
+        assert_eq!(bootstraps.refuse(&key, &machine, at(1), "no"), at(60), "one burst counts once");
+        assert_eq!(bootstraps.refuse(&key, &machine, at(61), "no"), at(181));
+        assert!(
+            bootstraps.is_refused(&key, &machine, at(180)) && !bootstraps.is_refused(&key, &machine, at(181))
+        );
+        assert!(bootstraps.refusal(&key, &machine).is_some(), "on record until it is accepted");
+        assert_eq!(bootstraps.refuse(&key, &machine, at(181 + 600), "no"), at(181 + 660), "long ago");
         let nothing = BTreeMap::<Fingerprint, ()>::new();
         bootstraps.demanded(&ClusterId::parse("b").unwrap(), &nothing);
-        assert!(bootstraps.refusal(&a, profile).is_some());
+        assert!(bootstraps.refusal(&key, &machine).is_some());
         bootstraps.demanded(&a, &nothing);
-        assert!(bootstraps.refusal(&a, profile).is_none());
+        assert!(bootstraps.refusal(&key, &machine).is_none());
     }
 }

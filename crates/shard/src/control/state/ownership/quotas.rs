@@ -14,6 +14,8 @@ use crate::ownership::Slice;
 #[derive(Debug)]
 pub(crate) struct Usage {
     pub(crate) slice: Slice,
+    /// The position of the provider that it limits.
+    pub(crate) provider: Option<usize>,
     /// Machines in the inventory that count against it.
     pub(crate) held: usize,
     /// A lent machine counts against its lender, so that a loan never adds to what the fleet may buy.
@@ -23,6 +25,10 @@ pub(crate) struct Usage {
 }
 
 impl Usage {
+    pub(crate) fn covers(&self, provider: Option<usize>, region: &str) -> bool {
+        self.provider == provider && self.slice.covers(region)
+    }
+
     pub(crate) fn room(&self) -> usize {
         usize::try_from(self.slice.limit).unwrap_or(0).saturating_sub(self.held + self.lent)
     }
@@ -56,16 +62,21 @@ pub(crate) struct Quotas {
 }
 
 impl Quotas {
-    pub(crate) fn covering<'a>(&'a mut self, region: &'a str) -> impl Iterator<Item = &'a mut Usage> {
-        self.slices.iter_mut().filter(move |usage| usage.slice.covers(region))
+    pub(crate) fn covering<'a>(
+        &'a mut self,
+        provider: Option<usize>,
+        region: &'a str,
+    ) -> impl Iterator<Item = &'a mut Usage> {
+        self.slices.iter_mut().filter(move |usage| usage.covers(provider, region))
     }
 
-    pub(crate) fn to_wire(&self) -> Vec<QuotaUsage> {
+    /// Leaves out the slices of providers whose machines are not counted yet.
+    pub(crate) fn to_wire(&self, is_counted: impl Fn(usize) -> bool) -> Vec<QuotaUsage> {
         let usage = |usage: &Usage| QuotaUsage {
             slice: Some(usage.slice.to_wire()),
             used: saturating_count(usage.held + usage.lent),
         };
-        self.slices.iter().map(usage).collect()
+        self.slices.iter().filter(|usage| usage.provider.is_none_or(&is_counted)).map(usage).collect()
     }
 
     /// How many more machines each slice allows, for `Ownership::reserve_quota`.

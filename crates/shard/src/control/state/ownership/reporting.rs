@@ -48,6 +48,8 @@ pub(crate) struct Escalation {
     pub(crate) priority: i32,
     pub(crate) capacity_types: Option<Vec<CapacityType>>,
     pub(crate) max_machines: Option<i32>,
+    /// Empty for all providers.
+    pub(crate) providers: Vec<String>,
 }
 
 impl Reporting {
@@ -62,7 +64,7 @@ impl Reporting {
     }
 
     pub(crate) fn shortfall(&self, escalation: &Escalation) -> wire::Shortfall {
-        let Escalation { entry, unit, priority, capacity_types, max_machines } = escalation;
+        let Escalation { entry, unit, priority, capacity_types, max_machines, providers } = escalation;
         let profile = &entry.need.profile;
         // Without a unit the coordinator orders no drain. A selector cannot express a spread.
         let may_drain =
@@ -80,6 +82,7 @@ impl Reporting {
             interruption_penalty_bucket: wire::PenaltyBucket::from(profile.interruption()).into(),
             min_unit: may_drain.then(|| unit.into()),
             max_machines: *max_machines,
+            providers: providers.clone(),
         }
     }
 }

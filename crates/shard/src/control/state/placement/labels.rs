@@ -5,19 +5,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::LabelValues;
-use bigfleet_types::{Machine, MachineState};
+use bigfleet_types::{Machine, MachineState, provider};
+use itertools::Itertools as _;
 
 use crate::control::state::inventory::Inventory;
+use crate::control::state::inventory::record::{Named, provider_of};
+use crate::providers::NameSet;
 
-/// For each tracked key, how many machines that are not Failed have each value.
+/// For each tracked key, how many machines that are not Failed have each value, by provider.
 #[derive(Debug, Default)]
 pub(crate) struct LabelIndex {
-    keys: BTreeMap<Arc<str>, BTreeMap<String, usize>>,
+    keys: BTreeMap<Arc<str>, Counts>,
     version: u64,
 }
 
-fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<&'a str> {
-    machine.filter(|machine| machine.state != MachineState::Failed)?.attribute(key)
+type Counts = BTreeMap<Named, BTreeMap<String, usize>>;
+
+fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<(Named, &'a str)> {
+    let machine = machine.filter(|machine| machine.state != MachineState::Failed)?;
+    Some((provider_of(machine), machine.attribute(key)?))
 }
 
 impl LabelIndex {
@@ -52,15 +58,18 @@ impl LabelIndex {
         }
     }
 
-    /// The values of a tracked key, sorted.
-    pub(crate) fn values(&self, key: &str) -> LabelValues {
-        let values = self.keys.get(key).into_iter().flat_map(BTreeMap::keys);
+    /// The values of a tracked key at some providers, sorted.
+    pub(crate) fn values(&self, key: &str, providers: &NameSet) -> LabelValues {
+        let all = self.keys.get(key).into_iter().flatten();
+        let used = all.filter(|(name, _)| providers.contains(name.as_deref().unwrap_or(provider::DEFAULT)));
+        let values = used.map(|(_, counts)| counts.keys()).kmerge().dedup();
         crate::frames::label_values(key, values.map(String::as_str))
     }
 }
 
 /// Returns whether the value is new.
-fn add(counts: &mut BTreeMap<String, usize>, value: &str) -> bool {
+fn add(counts: &mut Counts, (provider, value): (Named, &str)) -> bool {
+    let counts = counts.entry(provider).or_default();
     match counts.get_mut(value) {
         Some(count) => {
             *count += 1;
@@ -71,7 +80,8 @@ fn add(counts: &mut BTreeMap<String, usize>, value: &str) -> bool {
 }
 
 /// Returns whether the value is gone.
-fn subtract(counts: &mut BTreeMap<String, usize>, value: &str) -> bool {
+fn subtract(counts: &mut Counts, (provider, value): (Named, &str)) -> bool {
+    let counts = counts.entry(provider).or_default();
     let Some(count) = counts.get_mut(value) else { return false };
     *count -= 1;
     *count == 0 && counts.remove(value).is_some()

@@ -31,9 +31,10 @@ pub(crate) struct ReadyCall {
 }
 
 /// The outstanding calls, and the lifecycle calls that wait for a worker.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Calls {
-    last: u64,
+    next: u64,
+    step: u64,
     open: BTreeMap<CallId, Call>,
     pub(crate) ready: VecDeque<ReadyCall>,
     mutations: usize,
@@ -41,9 +42,20 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
+    /// The calls of the provider at `position`. Their ids are `providers` apart, so that each tells its provider.
+    pub(crate) fn new(position: usize, providers: usize) -> Self {
+        let (open, ready, mutations, releases) = Default::default();
+        Self { next: position as u64 + 1, step: providers as u64, open, ready, mutations, releases }
+    }
+
+    /// The position of the provider that a call goes to.
+    pub(crate) fn provider_of(&self, call: CallId) -> usize {
+        usize::try_from(call.0.saturating_sub(1) % self.step).unwrap_or(0)
+    }
+
     pub(crate) fn reserve(&mut self) -> CallId {
-        self.last += 1;
-        CallId(self.last)
+        self.next += self.step;
+        CallId(self.next - self.step)
     }
 
     pub(crate) fn open(&mut self, call: Call) -> CallId {

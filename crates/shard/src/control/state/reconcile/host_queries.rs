@@ -28,9 +28,16 @@ impl HostQueries {
         }
     }
 
-    /// Removes all questions: session, machine and node name.
-    pub(crate) fn take(&mut self) -> impl Iterator<Item = (SessionId, MachineId, String)> + use<> {
-        let sessions = std::mem::take(&mut self.0).into_iter();
-        sessions.flat_map(|(session, open)| open.into_iter().map(move |(id, node)| (session, id, node)))
+    /// Removes the questions about some machines: session, machine and node name.
+    pub(crate) fn take(
+        &mut self,
+        is_taken: impl Fn(&MachineId) -> bool,
+    ) -> Vec<(SessionId, MachineId, String)> {
+        let mut taken = Vec::new();
+        self.0.retain(|session, open| {
+            taken.extend(open.extract_if(.., |(id, _)| is_taken(id)).map(|(id, node)| (*session, id, node)));
+            !open.is_empty()
+        });
+        taken
     }
 }

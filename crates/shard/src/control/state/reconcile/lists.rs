@@ -17,6 +17,12 @@ pub(crate) struct Lists {
     /// When a List was last requested ahead of schedule.
     pub(crate) early: UnixNanos,
     pub(crate) failures: u32,
+    /// Domains or clusters were gained. Their machines are admitted from a whole List that has not been requested yet.
+    pub(crate) needs_whole: bool,
+    /// That List has been requested and not applied.
+    pub(crate) awaits_whole: bool,
+    /// The provider is not listed again, and has no machine in the inventory.
+    pub(crate) is_disabled: bool,
     /// Caches the records of the last List, so that the next one can be applied as a difference. It is lent
     /// to the shell during a call, and cleared when the shard gains a domain.
     pub(crate) known: Box<Known>,
@@ -32,6 +38,9 @@ impl Default for Lists {
             full_at: long_ago,
             early: long_ago,
             failures: 0,
+            needs_whole: false,
+            awaits_whole: false,
+            is_disabled: false,
             known: Box::default(),
         }
     }

@@ -9,7 +9,7 @@ use bigfleet_types::{CapacityType, Machine, UnixNanos};
 use crate::cause::Cause;
 use crate::control::state::backoff::Backoff;
 use crate::control::state::inventory::operation::Operation;
-use crate::control::state::inventory::record::{Offering, offering_of};
+use crate::control::state::inventory::record::{Named, Offering, offering_of, provider_of};
 use crate::control::state::obstacle::{Obstacle, describe_offering};
 
 /// The cooldown of a machine after this many consecutive failed operations.
@@ -36,7 +36,7 @@ struct StockOut {
 #[derive(Debug, Default)]
 pub(crate) struct Cooldowns {
     stock_outs: BTreeMap<Offering, StockOut>,
-    unsupported: BTreeSet<(u8, CapacityType)>,
+    unsupported: BTreeSet<(u8, CapacityType, Named)>,
 }
 
 impl Cooldowns {
@@ -78,14 +78,15 @@ impl Cooldowns {
         self.stock_outs.values().filter(|out| out.pause.until > now).count()
     }
 
-    /// Records that the provider does not support the operation for this capacity type. Returns whether that
+    /// Records that a machine's provider does not support the operation for its capacity type. Returns whether that
     /// is new.
-    pub(crate) fn mark_unsupported(&mut self, operation: Operation, capacity: CapacityType) -> bool {
-        self.unsupported.insert((operation as u8, capacity))
+    pub(crate) fn mark_unsupported(&mut self, operation: Operation, machine: &Machine) -> bool {
+        self.unsupported.insert((operation as u8, machine.capacity_type, provider_of(machine)))
     }
 
-    pub(crate) fn is_unsupported(&self, operation: Operation, capacity: CapacityType) -> bool {
-        self.unsupported.contains(&(operation as u8, capacity))
+    pub(crate) fn is_unsupported(&self, operation: Operation, machine: &Machine) -> bool {
+        !self.unsupported.is_empty()
+            && self.unsupported.contains(&(operation as u8, machine.capacity_type, provider_of(machine)))
     }
 }
 

@@ -13,8 +13,8 @@ use bigfleet_types::{ClusterId, Machine, MachineId, UnixNanos};
 
 use crate::cause::Cause;
 use crate::control::state::backoff::Backoff;
-use crate::control::state::inventory::record::{Offering, offering_of};
-use crate::control::state::obstacle::{Obstacle, describe_offering};
+use crate::control::state::inventory::record::{Named, Offering, offering_of, provider_of};
+use crate::control::state::obstacle::{Obstacle, at_provider, describe_offering};
 
 /// Failures in a row that open a breaker.
 pub(crate) const THRESHOLD: u32 = 3;
@@ -22,17 +22,17 @@ pub(crate) const THRESHOLD: u32 = 3;
 /// A streak below the threshold is forgotten after this time.
 const MEMORY: Duration = Duration::from_hours(1);
 
-/// The set of operations whose failures are counted together.
+/// The set of operations whose failures are counted together. Each is within one provider.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FailureScope {
     /// Creates of an offering. Its slots are withheld from the engine, which falls back to others.
     Creates(Offering),
     /// Joins of a cluster. Nothing is bought, bound or preempted for it.
-    Joins(ClusterId),
+    Joins(ClusterId, Named),
     /// Joins of one offering in a cluster, so that a broken image does not take all of the cluster's probes.
     JoinsOf(ClusterId, Offering),
     /// Drains of a cluster's machines. Nothing is reclaimed or preempted from it.
-    Drains(ClusterId),
+    Drains(ClusterId, Named),
 }
 
 impl FailureScope {
@@ -41,7 +41,10 @@ impl FailureScope {
     }
 
     pub(crate) fn joins(cluster: &ClusterId, machine: &Machine) -> [Self; 2] {
-        [Self::JoinsOf(cluster.clone(), offering_of(machine)), Self::Joins(cluster.clone())]
+        [
+            Self::JoinsOf(cluster.clone(), offering_of(machine)),
+            Self::Joins(cluster.clone(), provider_of(machine)),
+        ]
     }
 
     /// The scopes whose breakers must admit an action on `machine`.
@@ -49,7 +52,11 @@ impl FailureScope {
         let joins = action.need_key.as_ref().map(|key| Self::joins(&key.cluster, machine));
         let creates = (action.kind == ActionKind::Provision).then(|| Self::creates(machine));
         let drains = matches!(action.kind, ActionKind::Reclaim | ActionKind::Preempt);
-        let drains = action.cluster.as_ref().filter(|_| drains).map(|cluster| Self::Drains(cluster.clone()));
+        let drains = action
+            .cluster
+            .as_ref()
+            .filter(|_| drains)
+            .map(|cluster| Self::Drains(cluster.clone(), provider_of(machine)));
         joins.into_iter().flatten().chain(creates).chain(drains)
     }
 
@@ -58,23 +65,23 @@ impl FailureScope {
     fn pauses(&self) -> (Duration, Duration) {
         match self {
             Self::Creates(_) => (Duration::from_secs(30), Duration::from_mins(30)),
-            Self::Joins(_) => (Duration::from_secs(15), Duration::from_mins(5)),
+            Self::Joins(..) => (Duration::from_secs(15), Duration::from_mins(5)),
             Self::JoinsOf(..) => (Duration::from_secs(30), Duration::from_mins(10)),
-            Self::Drains(_) => (Duration::from_mins(5), Duration::from_mins(60)),
+            Self::Drains(..) => (Duration::from_mins(5), Duration::from_mins(60)),
         }
     }
 
     pub(crate) fn cause(&self) -> Cause {
         match self {
             Self::Creates(_) => Cause::CreatesFailing,
-            Self::Joins(_) | Self::JoinsOf(..) => Cause::JoinsFailing,
-            Self::Drains(_) => Cause::DrainsFailing,
+            Self::Joins(..) | Self::JoinsOf(..) => Cause::JoinsFailing,
+            Self::Drains(..) => Cause::DrainsFailing,
         }
     }
 
     /// The number of failed hosts at which probing stops, given `--max-failed-hosts`.
     pub(crate) fn host_limit(&self, setting: usize) -> usize {
-        if matches!(self, Self::Joins(_)) { setting.saturating_mul(2) } else { setting }
+        if matches!(self, Self::Joins(..)) { setting.saturating_mul(2) } else { setting }
     }
 }
 
@@ -239,8 +246,12 @@ impl Failures {
 pub(crate) fn subject(scope: &FailureScope) -> String {
     match scope {
         FailureScope::Creates(class) => format!("creates of {}", describe_offering(class)),
-        FailureScope::Joins(cluster) => format!("joins to cluster {cluster}"),
-        FailureScope::Drains(cluster) => format!("drains in cluster {cluster}"),
+        FailureScope::Joins(cluster, provider) => {
+            format!("joins to cluster {cluster}{}", at_provider(provider))
+        }
+        FailureScope::Drains(cluster, provider) => {
+            format!("drains in cluster {cluster}{}", at_provider(provider))
+        }
         FailureScope::JoinsOf(cluster, class) => {
             format!("joins of {} to cluster {cluster}", describe_offering(class))
         }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bigfleet_types::{Machine, MachineState, Resources};
 
-use crate::control::state::inventory::record::Offering;
+use crate::control::state::inventory::record::{Offering, offering_of};
 
 /// The smallest host observed for each over-advertised offering. Kept until a restart.
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ impl Shapes {
         if !has_no_host_yet(machine) || self.smallest.is_empty() {
             return None;
         }
-        self.smallest.get(&(machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type))
+        self.smallest.get(&offering_of(machine))
     }
 
     /// The machine as the engine must see it, with its corrected capacity.
@@ -93,7 +93,7 @@ mod tests {
         let cpu = |milli| Resources::from_amounts([(ResourceName::new("cpu"), milli)]);
         let machine =
             |state| Machine { resources: cpu(8000), ..Machine::new(MachineId::trusted("m"), state) };
-        let class: Offering = ("".into(), "".into(), machine(MachineState::Idle).capacity_type);
+        let class: Offering = offering_of(&machine(MachineState::Idle));
         let mut shapes = Shapes::default();
         for delivered in [7000, 0] {
             assert!(shapes.delivered(class.clone(), &cpu(8000), &cpu(delivered)));

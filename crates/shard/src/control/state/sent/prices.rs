@@ -7,6 +7,7 @@ use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
 use bigfleet_types::{ClusterId, UnixNanos};
 
 use crate::control::state::inventory::capacity_counts::CapacityCounts;
+use crate::providers::NameSet;
 
 const REFRESH: Duration = Duration::from_secs(300);
 /// An empty list is looked at sooner, because a new shard gets its machines after its first cycles.
@@ -15,7 +16,8 @@ const MAX_OFFERINGS: usize = 1024;
 
 #[derive(Debug, Default)]
 pub(crate) struct SentPrices {
-    list: PriceList,
+    /// By the providers that a cluster uses.
+    lists: BTreeMap<NameSet, PriceList>,
     next_refresh: UnixNanos,
     /// The clusters whose session has the current list.
     receivers: BTreeSet<ClusterId>,
@@ -27,20 +29,30 @@ impl SentPrices {
         if now < self.next_refresh {
             return BTreeSet::new();
         }
-        let list = cheapest_available(counts);
-        self.next_refresh = now.after(if list.offerings.is_empty() { REFRESH_EMPTY } else { REFRESH });
-        if list == self.list {
+        let current = |providers: &NameSet| (providers.clone(), cheapest_available(counts, providers));
+        let lists = BTreeMap::from_iter(self.lists.keys().map(current));
+        let is_empty = lists.is_empty() || lists.values().any(|list| list.offerings.is_empty());
+        self.next_refresh = now.after(if is_empty { REFRESH_EMPTY } else { REFRESH });
+        if lists == self.lists {
             return BTreeSet::new();
         }
-        self.list = list;
+        self.lists.clear();
         std::mem::take(&mut self.receivers)
     }
 
     /// The list, unless the cluster has been sent it.
-    pub(crate) fn take_for(&mut self, cluster: &ClusterId) -> Option<PriceList> {
+    pub(crate) fn take_for(
+        &mut self,
+        cluster: &ClusterId,
+        providers: &NameSet,
+        counts: &CapacityCounts,
+    ) -> Option<PriceList> {
         (!self.receivers.contains(cluster)).then(|| {
             self.receivers.insert(cluster.clone());
-            self.list.clone()
+            self.lists
+                .entry(providers.clone())
+                .or_insert_with(|| cheapest_available(counts, providers))
+                .clone()
         })
     }
 
@@ -49,14 +61,15 @@ impl SentPrices {
     }
 }
 
-fn cheapest_available(counts: &CapacityCounts) -> PriceList {
+fn cheapest_available(counts: &CapacityCounts, providers: &NameSet) -> PriceList {
     let mut cheapest = BTreeMap::new();
-    for (_, class) in counts.from(0) {
+    for (_, class) in counts.from(0).filter(|(_, class)| providers.contains(class.sample.provider())) {
         let prices = class.idle.keys().take(1).chain(class.speculative.keys().take(1));
         let Some(price) = prices.min() else { continue };
         let machine = &class.sample;
-        let known =
-            cheapest.entry((&machine.instance_type, machine.capacity_type)).or_insert((price, machine));
+        let known = cheapest
+            .entry((&machine.instance_type, machine.capacity_type, machine.provider()))
+            .or_insert((price, machine));
         if price < known.0 {
             *known = (price, machine);
         }
