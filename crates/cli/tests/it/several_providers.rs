@@ -130,7 +130,7 @@ fn a_shard_with_bound_machines_gains_a_provider_without_an_action_and_loses_it_o
     );
     assert!(shard.ctl(2, "machines --provider-name=clod").contains("default, cloud"));
     assert!(shard.ctl(0, "status").contains("1 of 3 machines bound, $1.00 an hour"));
-    assert!(shard.ctl(0, "cost --by=provider --output=csv").contains("provider,cloud,1,1"));
+    assert!(shard.ctl(0, "cost --by=provider --output=csv").contains(r#""provider","cloud",1,1"#));
     assert_eq!(
         metric(shard.metrics, "bigfleet_shard_provider_dollars_per_hour{provider=\"default\"}"),
         Some(4.0)

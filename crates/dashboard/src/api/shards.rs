@@ -139,7 +139,7 @@ impl Shard {
             epoch: status.map(|status| status.epoch),
             started_at: status.and_then(|status| time(status.started_unix_nanos)),
             config_digest: status.map(|status| status.config_digest.clone()),
-            provider_address: status.map(|status| bigfleet_inspect::providers::addresses(status)),
+            provider_address: status.map(bigfleet_inspect::providers::addresses),
             listed_at: status.and_then(|status| time(status.listed_unix_nanos)),
             cycle: freshness.map(|freshness| freshness.cycle),
             cycle_at: freshness.and_then(|freshness| time(freshness.computed_at_unix_nanos)),

@@ -276,6 +276,10 @@ impl InstanceTypes {
         )
     }
 
+    pub(crate) fn has_named_provider(&self) -> bool {
+        self.types.values().any(|facts| facts.declared_labels.contains_key(keys::PROVIDER_TYPE))
+    }
+
     /// Whether a new node lacks a CSI driver or DRA devices that its type has had, or that its provider declares.
     pub(crate) fn awaits_drivers(&self, cluster: &Cluster, sample: &Sample<'_>) -> bool {
         let (facts, name) = (

@@ -116,9 +116,9 @@ impl<'a> RequirementBuilder<'a> {
 
     /// Whether a machine has shown that its type lacks a pod's devices. That purchase is not repeated, so it is no failure.
     pub(crate) fn rules_out(self, machine: Option<&Machine>, spec: &PodSpec) -> bool {
-        let facts = machine
-            .filter(|_| spec.resource_claims)
-            .and_then(|machine| self.types.types.get(machine.label(type_key(&machine.labels))?));
+        let facts = machine.filter(|_| spec.resource_claims).and_then(|machine| {
+            self.types.types.get(machine.label(keys::PROVIDER_TYPE).or(machine.label(keys::INSTANCE_TYPE))?)
+        });
         facts.is_some_and(|facts| {
             DeviceNeeds::of(self.cluster, spec, &[])
                 .is_ok_and(|needs| needs.rejects(&self.cluster.devices, facts))

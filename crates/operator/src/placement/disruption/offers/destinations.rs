@@ -65,6 +65,16 @@ impl Offers {
                 && !(as_due && context.due.reason(&other.name).is_some())
                 && !(is_waiting && context.is_unused(other))
         };
+        // A destination is kept, so a cloud's node as the destination would outlast the owned nodes that have room.
+        let is_owned = |other: &NodeState| {
+            let price = context.machines.of_node(&other.name).and_then(|(_, machine)| machine.price());
+            price.is_some_and(|price| price.nano() == 0) && stays(other)
+        };
+        if context.types.has_named_provider()
+            && let Ok(owned) = move_pods(simulation, context, node, strategy, is_owned)
+        {
+            return Ok(owned);
+        }
         let mut result = move_pods(simulation, context, node, strategy, stays);
         if result.is_ok() || is_waiting {
             return result;
