@@ -103,10 +103,11 @@ kinds! {
 }
 
 type Task = BoxFuture<'static, ()>;
+type Follow = fn(&Arc<Inner>, &Progress, &Sink) -> Task;
 
 struct Feature {
     name: &'static str,
-    kinds: &'static [fn(&Arc<Inner>, &Progress, &Sink) -> Task],
+    kinds: &'static [Follow],
     /// Tells placement whether the watches are current. Without it, the last objects stay in force.
     is_watched: Option<fn(bool) -> Observation>,
     remedy: &'static str,
