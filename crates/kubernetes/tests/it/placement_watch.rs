@@ -55,6 +55,8 @@ async fn until_verdict(observations: &mut Receiver<Observation>) -> Vec<String> 
     while !all.last().is_some_and(|last: &String| last == "synced" || last.starts_with("forbidden")) {
         all.push(next(observations).await);
     }
+    // Optional features come on in any order.
+    all.retain(|word| !word.ends_with("Watched(true)"));
     all
 }
 
@@ -124,7 +126,6 @@ async fn every_object_and_the_saved_state_come_before_synced() {
     let mut expected: Vec<&str> = kinds.iter().map(|(_, word)| *word).collect();
     expected.extend(["node n1", "pod operator (self)", "state learned", "request r of Some(\"p\")"]);
     expected.extend(["Input(Listing)", "requests synced", "synced", "scale rs 1", "scale ss 1"]);
-    expected.extend(["AttachLimitsWatched(true)", "DevicesWatched(true)"]);
     seen.sort_unstable();
     expected.sort_unstable();
     assert_eq!(seen, expected);
@@ -194,10 +195,7 @@ async fn missing_rights_are_named_and_placement_starts_once_they_are_granted() {
     assert_eq!(fake.calls("list", "pods").len(), 1, "pods are checked, but not listed in vain");
 
     fake.forget_answers();
-    assert_eq!(
-        until_verdict(&mut observations).await,
-        ["pod p", "AttachLimitsWatched(true)", "DevicesWatched(true)", "synced"]
-    );
+    assert_eq!(until_verdict(&mut observations).await, ["pod p", "synced"]);
     assert!(shell.readiness.is_ready());
 }
 
@@ -233,10 +231,7 @@ async fn a_saved_state_that_cannot_be_read_does_not_stop_placement() {
     let fake = Fake::default();
     forbid(&fake, "GET", "configmaps", usize::MAX);
     let (_shell, mut observations) = start(&fake).await;
-    assert_eq!(
-        until_verdict(&mut observations).await,
-        ["Input(Listing)", "requests synced", "AttachLimitsWatched(true)", "DevicesWatched(true)", "synced"]
-    );
+    assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", "synced"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -305,6 +300,7 @@ async fn a_missing_api_or_permission_turns_off_only_its_feature_until_it_appears
     put(&fake, "namespaces/a/capacitybuffers/spare", json!({ "spec": { "replicas": 1 } }), false);
     put(&fake, "namespaces/a/capacitybuffers/bad", json!({ "spec": { "replicas": "x" } }), false);
     put(&fake, "namespaces/a/provisioningrequests/job", json!({}), false);
+    put(&fake, "csinodes/n", json!({}), false);
     forbid(&fake, "list", "resourceslices", 1000);
     fake.answer("list", "provisioningrequests", 404, status(404, "NotFound", "no such kind"), 1000);
     fake.script("list", "capacitybuffers", Answer::Throttle(5), 2);
@@ -314,7 +310,7 @@ async fn a_missing_api_or_permission_turns_off_only_its_feature_until_it_appears
     let mut observations = shell.shell.observations();
 
     let seen = until_verdict(&mut observations).await.join("\n");
-    for expected in ["DevicesWatched(false)", "AttachLimitsWatched(true)", "Reservation(\"spare\", Some"] {
+    for expected in ["DevicesWatched(false)", "AttachLimits(\"n\", Some", "Reservation(\"spare\", Some"] {
         assert!(seen.contains(expected), "{seen}");
     }
     assert!(seen.ends_with("synced") && seen.matches("Reservation(").count() == 1, "{seen}");
