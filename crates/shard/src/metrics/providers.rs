@@ -2,10 +2,12 @@
 
 use std::sync::atomic::AtomicU64;
 
-use bigfleet_net::metrics::{OwnedLabels, gauges, register};
+use bigfleet_net::metrics::{OwnedLabels, gauges};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+
+use crate::metrics::float_owned;
 
 /// The handles; clones share them. Names in the registry are `bigfleet_shard_` and the field's name.
 #[derive(Debug, Clone)]
@@ -33,11 +35,10 @@ impl ProviderMetrics {
                 "provider_machines",
                 "With named providers: machines by provider and state",
             ),
-            provider_dollars_per_hour: register(
+            provider_dollars_per_hour: float_owned(
                 r,
                 "provider_dollars_per_hour",
                 "With named providers: the price of a provider's billed machines",
-                Family::default(),
             ),
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::{ClusterId, UnixNanos, provider};
 
 use crate::control::state::inventory::capacity_counts::CapacityCounts;
 use crate::providers::NameSet;
@@ -12,6 +12,8 @@ use crate::providers::NameSet;
 const REFRESH: Duration = Duration::from_secs(300);
 /// An empty list is looked at sooner, because a new shard gets its machines after its first cycles.
 const REFRESH_EMPTY: Duration = Duration::from_secs(10);
+/// How often a shard with named providers looks for free machines, for which operators give up a cloud's nodes.
+const CHECK_OWNED: Duration = Duration::from_secs(10);
 const MAX_OFFERINGS: usize = 1024;
 
 #[derive(Debug, Default)]
@@ -19,6 +21,7 @@ pub(crate) struct SentPrices {
     /// By the providers that a cluster uses.
     lists: BTreeMap<NameSet, PriceList>,
     next_refresh: UnixNanos,
+    next_owned_check: UnixNanos,
     /// The clusters whose session has the current list.
     receivers: BTreeSet<ClusterId>,
 }
@@ -26,7 +29,7 @@ pub(crate) struct SentPrices {
 impl SentPrices {
     /// Rebuilds the list if that is due. Returns the clusters that now have an outdated one.
     pub(crate) fn refresh(&mut self, now: UnixNanos, counts: &CapacityCounts) -> BTreeSet<ClusterId> {
-        if now < self.next_refresh {
+        if now < self.next_refresh && !self.has_owned_changed(now, counts) {
             return BTreeSet::new();
         }
         let current = |providers: &NameSet| (providers.clone(), cheapest_available(counts, providers));
@@ -38,6 +41,19 @@ impl SentPrices {
         }
         self.lists.clear();
         std::mem::take(&mut self.receivers)
+    }
+
+    fn has_owned_changed(&mut self, now: UnixNanos, counts: &CapacityCounts) -> bool {
+        if now < self.next_owned_check {
+            return false;
+        }
+        self.next_owned_check = now.after(CHECK_OWNED);
+        let is_free = |offering: &&PricedOffering| offering.price_per_hour <= 0.0;
+        counts.from(0).any(|(_, class)| class.sample.provider() != provider::DEFAULT)
+            && self.lists.iter().any(|(providers, sent)| {
+                let current = cheapest_available(counts, providers);
+                current.offerings.iter().filter(is_free).ne(sent.offerings.iter().filter(is_free))
+            })
     }
 
     /// The list, unless the cluster has been sent it.
