@@ -101,7 +101,7 @@ fn floats<const N: usize>(r: &mut Registry, name: &str, help: &str) -> Family<La
     register(r, name, help, Family::default())
 }
 
-pub(super) fn float_owned<const N: usize>(
+fn float_owned<const N: usize>(
     r: &mut Registry,
     name: &str,
     help: &str,

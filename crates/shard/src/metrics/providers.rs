@@ -7,7 +7,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::metrics::float_owned;
+use super::float_owned;
 
 /// The handles; clones share them. Names in the registry are `bigfleet_shard_` and the field's name.
 #[derive(Debug, Clone)]
