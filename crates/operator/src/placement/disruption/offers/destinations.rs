@@ -66,14 +66,19 @@ impl Offers {
                 && !(is_waiting && context.is_unused(other))
         };
         // A destination is kept, so a cloud's node as the destination would outlast the owned nodes that have room.
-        let is_owned = |other: &NodeState| {
-            let price = context.machines.of_node(&other.name).and_then(|(_, machine)| machine.price());
-            price.is_some_and(|price| price.nano() == 0) && stays(other)
-        };
-        if context.types.has_named_provider()
-            && let Ok(owned) = move_pods(simulation, context, node, strategy, is_owned)
-        {
-            return Ok(owned);
+        if context.types.has_named_provider() {
+            let price = |name: &str| Some(context.machines.of_node(name)?.1.price()?.nano());
+            // Nor may an owned node take the room that the next paid one needs.
+            if !as_due
+                && price(&node.name) == Some(0)
+                && self.budgets.causes.keys().any(|name| price(name) > Some(0))
+            {
+                return Err(Blocked::Other("nodes that cost money are removed first".to_owned()));
+            }
+            let is_owned = |other: &NodeState| price(&other.name) == Some(0) && stays(other);
+            if let Ok(owned) = move_pods(simulation, context, node, strategy, is_owned) {
+                return Ok(owned);
+            }
         }
         let mut result = move_pods(simulation, context, node, strategy, stays);
         if result.is_ok() || is_waiting {
