@@ -63,7 +63,10 @@ impl Leader {
             });
         let has_assignments = match peer {
             Some(peer) => !peer.recovering,
-            None => state.shard(&report.shard_id).is_some_and(|shard| shard.confirmed > 0),
+            // An earlier leader may have sent a set whose confirmation was not committed, or is not in the backup.
+            None => state.shard(&report.shard_id).is_some_and(|shard| {
+                shard.confirmed > 0 || shard.registered_at < self.started.0 || state.is_held()
+            }),
         };
         has_assignments && self.silence(peer, now) < self.patience(interval)
     }

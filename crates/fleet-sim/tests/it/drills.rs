@@ -85,6 +85,20 @@ fn a_recovery_under_a_new_leader_waits_for_the_records_of_other_shards() {
 }
 
 #[test]
+fn a_loan_counts_against_the_quota_after_both_shards_have_lost_their_disks() {
+    let losses = [0, 1].map(|shard| (60, LoseDisk { shard, seconds: 1 }));
+    let mut drill = drill(&[(0, Scale { shard: 0, pods: 5 }), (70, Scale { shard: 1, pods: 2 })], &losses);
+    (drill.scenario.elastic, drill.scenario.racks, drill.scenario.slices) = (true, vec![3, 4], vec![3, 3]);
+    assert_eq!(counts(&passes(&drill), ["creates"]), [6]);
+    passes(&Drill::random(1162));
+}
+
+#[test]
+fn a_twin_waits_after_a_restore_from_before_the_first_assignment() {
+    passes(&Drill::random(1299));
+}
+
+#[test]
 fn a_shard_at_its_share_borrows_no_slots() {
     passes(&Drill::random(541));
 }

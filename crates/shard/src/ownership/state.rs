@@ -64,6 +64,10 @@ pub(crate) struct Extension {
     /// The providers at which the shard has bound machines. `None` for a shard without named providers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) providers_in_use: Option<BTreeSet<String>>,
+    /// The quota region of each machine of this shard's domains that another shard had bound, without a known loan,
+    /// when this one recovered. Both may have lost the record of that loan.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) presumed_lent: BTreeMap<String, String>,
 }
 
 impl Extension {

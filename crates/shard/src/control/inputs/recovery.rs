@@ -2,7 +2,8 @@
 
 use bigfleet_proto::v1alpha1::OpenTransfer;
 use bigfleet_proto::v1alpha1::open_transfer::Role;
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_proto::validate::machine::other_owner;
+use bigfleet_types::{ClusterId, Machine, MachineId, UnixNanos};
 use tracing::info;
 
 use crate::control::handler::handler;
@@ -20,12 +21,17 @@ handler! {
 impl RecoveryHandler<'_> {
     /// Call it after a List. If it edits the ownership state, it returns the previous state.
     pub(crate) fn finish_recovery(&mut self, now: UnixNanos) -> Option<State> {
-        let answer = self.ownership.recovery.take()?;
+        let Some(answer) = self.ownership.recovery.take() else { return self.end_presumed_loans() };
         let (before, set) = (self.ownership.state.clone(), answer.assignment.as_ref()?);
         let state = &mut self.ownership.state;
         state.assign(state.assignment.replaced_by(set));
         state.extension.recovering = false;
         answer.restored_transfers.iter().for_each(|transfer| self.restore(transfer));
+        let state = &mut self.ownership.state;
+        let presumed = self.reconcile.lists.known.machines().filter(|machine| may_be_lent(state, machine));
+        state.extension.presumed_lent = presumed
+            .filter_map(|machine| Some((machine.id.to_string(), quota_region(machine)?.to_owned())))
+            .collect();
         // Their machines count against the quota before their operators are back.
         let served = answer.cluster_owners.iter().filter(|owner| owner.generation == 0);
         for cluster in served.filter_map(|owner| ClusterId::parse(&owner.cluster_id).ok()) {
@@ -39,6 +45,18 @@ impl RecoveryHandler<'_> {
             transfers = answer.restored_transfers.len(),
             "received the first assignment from the coordinator"
         );
+        Some(before)
+    }
+
+    /// Stops counting the machines that the other shard has released. Returns the previous state if there are any.
+    fn end_presumed_loans(&mut self) -> Option<State> {
+        let (known, state) = (&self.reconcile.lists.known, &mut self.ownership.state);
+        let is_lent = |state: &State, id: &str| {
+            known.get(&MachineId::trusted(id)).is_some_and(|machine| may_be_lent(state, machine))
+        };
+        state.extension.presumed_lent.keys().find(|id| !is_lent(state, id))?;
+        let before = state.clone();
+        state.extension.presumed_lent.retain(|id, _| is_lent(&before, id));
         Some(before)
     }
 
@@ -63,4 +81,12 @@ impl RecoveryHandler<'_> {
         let machines = machine_ids.iter().map(lent).collect();
         state.transfers.lend(id, Lending { to: peer.clone(), stage, machines });
     }
+}
+
+/// Whether another shard has bound a machine of this shard's domains, and neither a loan nor a move explains that.
+fn may_be_lent(state: &State, machine: &Machine) -> bool {
+    other_owner(machine).is_some()
+        && state.assignment.covers(machine)
+        && !state.transfers.lent().contains(machine.id.as_str())
+        && machine.cluster.as_ref().is_some_and(|cluster| state.was_moved_here(cluster.as_str()).is_none())
 }

@@ -85,6 +85,8 @@ impl OwnershipAccounting<'_> {
         let lent = state.transfers.lendings().values().flat_map(|lending| &lending.machines);
         let regions = lent.filter_map(|(id, machine)| Some((id.as_str(), machine.quota_region.as_ref()?)));
         let regions = regions.chain(returning.iter().map(|(id, region)| (id.as_str(), region)));
+        let presumed = state.extension.presumed_lent.iter();
+        let regions = regions.chain(presumed.map(|(id, region)| (id.as_str(), region)));
         for usage in &mut quotas.slices {
             usage.lent =
                 regions.clone().filter(|(id, region)| usage.covers(routes.of_machine(id), region)).count();
