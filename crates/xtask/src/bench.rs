@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 
+use crate::releases::{self, RELEASES};
 use crate::workspace::{self, cargo};
 
 /// What to measure.
@@ -32,7 +33,7 @@ pub(crate) enum Bench {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
-    /// The cost and the evictions of whole simulated days, with and without merging.
+    /// The cost and the evictions of whole simulated days, beside those of the last release. Fails unless they are lower.
     #[command(disable_help_flag = true)]
     Day {
         /// Passed to the simulator; `--help` lists them.
@@ -123,11 +124,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Fleet { flags } => return load("bigfleet-load", flags),
         Bench::Coordinator { flags } => return load("bigfleet-load-coordinator", flags),
         Bench::Dashboard { flags } => return load("bigfleet-load-dashboard", flags),
-        Bench::Day { flags } => {
-            let simulator =
-                ["run", "--quiet", "--release", "--locked", "-p", "bigfleet-cluster-sim", "--", "day"];
-            return workspace::run(cargo(simulator).args(flags));
-        }
+        Bench::Day { flags } => return day(flags),
         Bench::Provider(_) => build_executable()?,
         _ => {}
     }
@@ -177,6 +174,27 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Instructions { update } => {
             command.arg("instructions").args(update.then_some("--update"));
         }
+    }
+    workspace::run(&mut command)
+}
+
+/// Runs the `day` program, and as its baseline the same source compiled in the last release.
+fn day(flags: &[String]) -> Result<()> {
+    const SOURCE: &str = "crates/cluster-sim/src/bin/day.rs";
+    let program = |verb| {
+        cargo([verb, "--quiet", "--release", "--locked", "-p", "bigfleet-cluster-sim", "--bin", "day"])
+    };
+    let mut command = program("run");
+    command.arg("--").args(flags).current_dir(std::env::current_dir()?);
+    if !flags
+        .iter()
+        .any(|flag| matches!(flag.split('=').next(), Some("--baseline" | "--json" | "--help" | "-h")))
+    {
+        let [.., last] = RELEASES;
+        let root = releases::check_out(last)?;
+        std::fs::copy(workspace::root().join(SOURCE), root.join(SOURCE))?;
+        workspace::run(program("build").current_dir(&root).env("CARGO_TARGET_DIR", root.join("target")))?;
+        command.arg("--baseline").arg(root.join("target/release/day"));
     }
     workspace::run(&mut command)
 }

@@ -14,6 +14,7 @@ mod kill9;
 mod licenses;
 mod mutants;
 mod properties;
+mod releases;
 mod schema;
 mod semver;
 mod sim;
@@ -54,7 +55,7 @@ enum Command {
     /// Compares the public Rust API with that of each release (needs cargo-semver-checks).
     Semver {
         /// The releases to compare with.
-        #[arg(default_values = semver::RELEASES, value_parser = semver::RELEASES)]
+        #[arg(default_values = releases::RELEASES, value_parser = releases::RELEASES)]
         releases: Vec<String>,
     },
     /// Checks licences, banned crates and sources of all dependencies (needs cargo-deny).

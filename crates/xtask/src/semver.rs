@@ -7,10 +7,9 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::releases::check_out;
 use crate::workspace::{self, cargo};
 
-/// The commits that count as released.
-pub(crate) const RELEASES: [&str; 2] = ["83f6eb6", "7a96b45"];
 const INSTALL: &str = "cargo install --locked cargo-semver-checks --version 0.51.0";
 /// The options that cargo-semver-checks itself gives rustdoc.
 const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow";
@@ -25,14 +24,11 @@ const MOVED_FILE: &str = "previously in file crates/decide/src/json.rs:";
 pub(crate) fn run(releases: &[String]) -> Result<()> {
     workspace::output(Command::new("cargo-semver-checks").arg("--version"))
         .with_context(|| format!("cargo-semver-checks is needed; install it with `{INSTALL}`"))?;
-    let metadata = cargo_metadata::MetadataCommand::new().current_dir(workspace::root()).no_deps().exec();
-    let folder =
-        metadata.context("cargo metadata failed")?.target_directory.into_std_path_buf().join("semver");
     // Separate target folders, because cargo cannot distinguish two checkouts of one workspace.
-    let new = document(&workspace::root(), &folder.join("current"))?;
+    let new = document(&workspace::root(), &workspace::target()?.join("semver"))?;
     let mut total = 0;
     for release in releases {
-        let root = check_out(release, &folder.join(release))?;
+        let root = check_out(release)?;
         println!("== {release}");
         total += count_breaks(&document(&root, &root.join("target"))?, &new)?;
     }
@@ -59,19 +55,6 @@ fn count_breaks(old: &Path, new: &Path) -> Result<usize> {
         total += found.len();
     }
     Ok(total)
-}
-
-/// Unpacks the release into `folder`, unless it is there.
-fn check_out(release: &str, folder: &Path) -> Result<PathBuf> {
-    if !folder.join("Cargo.toml").exists() {
-        let archive = tempfile::NamedTempFile::new()?;
-        let mut git = Command::new("git");
-        git.current_dir(workspace::root()).args(["archive", release, "--output"]).arg(archive.path());
-        workspace::run(&mut git).context("the clone lacks the release; run `git fetch --unshallow`")?;
-        let unpacked = tar::Archive::new(archive.reopen()?).unpack(folder);
-        unpacked.with_context(|| format!("cannot unpack the release into {}", folder.display()))?;
-    }
-    Ok(folder.to_owned())
 }
 
 /// Writes the JSON of every library of the workspace at `root`, and returns its folder.

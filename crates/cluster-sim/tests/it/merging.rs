@@ -91,10 +91,12 @@ fn nodes_stay_for_an_hour_when_the_new_machine_cannot_take_their_pods() {
 }
 
 #[test]
-fn the_day_benchmark_bills_at_least_the_lower_bound_with_and_without_merging() {
-    let mut day = std::process::Command::new(env!("CARGO_BIN_EXE_cluster-sim"));
-    let output = day.args(["day", "--pods=30", "--hours=2", "--seeds=1"]).output().unwrap();
-    assert!(output.status.success(), "{output:?}");
+fn the_day_benchmark_bills_at_least_the_lower_bound_and_fails_without_a_saving() {
+    let day = env!("CARGO_BIN_EXE_day");
+    let flags = ["--pods=30", "--hours=2", "--seeds=1", "--baseline", day];
+    let output = std::process::Command::new(day).args(flags).output().unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && error.contains("the baseline is as cheap"), "{output:?}");
     let table = String::from_utf8(output.stdout).unwrap();
     let cost = |row: &str| row.split('|').nth(3).unwrap().trim().parse::<f64>().unwrap();
     let costs: Vec<f64> = table.lines().skip(2).map(cost).collect();

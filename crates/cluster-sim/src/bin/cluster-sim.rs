@@ -1,6 +1,4 @@
-//! Runs the closed-loop property on many seeds, generates and plays case files, and measures whole days.
-
-mod day;
+//! Runs the closed-loop property on many seeds, and generates and plays case files.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -30,19 +28,6 @@ enum Command {
         #[arg(long, requires = "seed")]
         shrink: bool,
     },
-    /// Measure the cost and the evictions of whole days, with and without merging.
-    Day {
-        /// The numbers of pods at noon.
-        #[arg(long, value_delimiter = ',', default_value = "100,1000,5000",
-              value_parser = clap::value_parser!(u32).range(1..=100_000))]
-        pods: Vec<u32>,
-        /// The length of a day.
-        #[arg(long, default_value_t = 24, value_parser = clap::value_parser!(u32).range(1..=24))]
-        hours: u32,
-        /// How many days to play for each.
-        #[arg(long, default_value_t = 20)]
-        seeds: u32,
-    },
     /// Write generated case files, named mix-SEED.yaml.
     Mixes {
         /// The directory to write to.
@@ -68,7 +53,6 @@ fn main() -> Result<ExitCode> {
             .inspect_err(|text| println!("{text}"))
             .is_ok(),
         Command::Pods { seeds, first, .. } => check_seeds(first, seeds)?,
-        Command::Day { pods, hours, seeds } => day::compare(&pods, hours, seeds).map(|()| true)?,
         Command::Mixes { directory, count } => write_mixes(&directory, count).map(|()| true)?,
         Command::Play { file, seed } => {
             let text = bigfleet_input::read_text(&file, bigfleet_input::Limits::SETTINGS)
