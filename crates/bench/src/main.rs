@@ -78,6 +78,9 @@ enum Run {
         /// How often each size is measured.
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
         runs: u32,
+        /// Instead, compare the idle CPU time of the larger cluster with that of this `bigfleet-bench`.
+        #[arg(long)]
+        baseline: Option<PathBuf>,
     },
     /// One size for `operator`, in a process of its own.
     #[command(hide = true)]
@@ -178,7 +181,10 @@ fn main() -> ExitCode {
         Run::Compare { baseline, runs } => {
             this().and_then(|this| baseline::compare(&baseline, &this, runs)).and_then(print_figures)
         }
-        Run::Operator { pods, runs } => {
+        Run::Operator { pods, runs, baseline: Some(baseline) } => this()
+            .and_then(|this| operator::compare_idle(&this, &baseline, pods, runs))
+            .and_then(print_figures),
+        Run::Operator { pods, runs, baseline: None } => {
             this().and_then(|this| operator::compare(&this, pods, runs)).and_then(print_figures)
         }
         Run::OperatorOf { pods } => operator::measure(pods)

@@ -79,6 +79,26 @@ pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
     Ok(figures)
 }
 
+/// Compares the CPU time of an idle minute at ten times `pods` with that of another build, alternately, `runs` times.
+///
+/// # Errors
+/// A measurement fails.
+pub fn compare_idle(program: &Path, baseline: &Path, pods: u32, runs: u32) -> Result<Figures> {
+    let pods = pods.saturating_mul(FACTOR).to_string();
+    let idle = |program| json_of(program, &["operator-of", &pods]).map(|usage: Usage| usage.idle_ms);
+    let pairs = (0..runs).map(|_| Ok([idle(program)?, idle(baseline)?])).collect::<Result<Vec<_>>>()?;
+    let [own, other] = [0, 1].map(|at| median(pairs.iter().map(|pair| pair[at])));
+    let mut figures = Figures::default();
+    figures.heading(format!("The operator at {pods} pods, against the baseline"));
+    figures.at_most(
+        "CPU for an idle minute",
+        own / other,
+        2.0,
+        &format!("{} against {} ms", digits(own), digits(other)),
+    );
+    Ok(figures)
+}
+
 /// Measures one cluster in this process.
 ///
 /// # Errors
@@ -133,6 +153,7 @@ impl Run {
             objects.clear();
         }
         took += timed(|| self.driver.connect((0..self.nodes).map(cluster::machine)))?;
+        self.driver.frame(Payload::PriceList(cluster::prices()));
         ensure!(self.driver.core.counters().rollups > 0, "the operator sends no roll-up after its start");
         Ok(took)
     }

@@ -57,7 +57,11 @@ pub(crate) enum Bench {
         baseline: PathBuf,
     },
     /// The operator's memory and CPU time at 25,000 and 250,000 pods. Fails when a limit is missed.
-    Operator,
+    Operator {
+        /// Instead, compare the idle CPU time at 250,000 pods with that of another build's `bigfleet-bench`.
+        #[arg(long)]
+        baseline: Option<PathBuf>,
+    },
     /// Every workload of `engine`, as a detailed report; with --write in `target/bench/report.md`.
     All(All),
     /// Writes `target/bench/report.md` again from the numbers of the last `all --write`.
@@ -129,7 +133,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         _ => {}
     }
     let mut command = cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-bench", "--"]);
-    if !matches!(bench, Bench::Instructions { .. } | Bench::Operator) {
+    if !matches!(bench, Bench::Instructions { .. } | Bench::Operator { .. }) {
         // As `docs/configuration.md` describes for large shards.
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
@@ -159,8 +163,11 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Compare { baseline } => {
             command.args(["compare", "--baseline"]).arg(std::path::absolute(baseline)?);
         }
-        Bench::Operator => {
+        Bench::Operator { baseline } => {
             command.arg("operator");
+            if let Some(baseline) = baseline {
+                command.arg("--baseline").arg(std::path::absolute(baseline)?);
+            }
         }
         Bench::All(all) => {
             command.arg("all").args(all.write.then_some("--write")).args(all.with_5m.then_some("--with-5m"));

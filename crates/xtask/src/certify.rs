@@ -51,12 +51,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     let chosen = |name: &str| options.providers.is_empty() || options.providers.iter().any(|n| n == name);
     workspace::run(&mut cargo(["build", "--package", "bigfleet", "--locked"]))?;
-    let metadata = cargo_metadata::MetadataCommand::new()
-        .current_dir(workspace::root())
-        .no_deps()
-        .exec()
-        .context("cargo metadata failed")?;
-    let target = metadata.target_directory.into_std_path_buf();
+    let target = workspace::target()?;
     let bigfleet = target.join("debug/bigfleet");
     let folder = tempfile::tempdir().context("cannot make a folder for the run")?;
     let reports = target.join(if options.tls { "certify-tls" } else { "certify" });

@@ -205,13 +205,7 @@ pub(crate) fn build() -> Result<()> {
 }
 
 pub(crate) fn built(name: &str) -> Result<PathBuf> {
-    let metadata = cargo_metadata::MetadataCommand::new()
-        .current_dir(workspace::root())
-        .other_options(["--locked".to_owned()])
-        .no_deps()
-        .exec()
-        .context("cargo metadata failed")?;
-    let program = metadata.target_directory.join("debug").join(name).into_std_path_buf();
+    let program = workspace::target()?.join("debug").join(name);
     if !program.is_file() {
         bail!("cargo built no {}", program.display());
     }

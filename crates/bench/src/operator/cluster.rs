@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use bigfleet_kubernetes::{crd, observe};
 use bigfleet_operator::placement::Observation;
-use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate};
+use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate, PriceList, PricedOffering};
 use bigfleet_types::keys;
 use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet};
 use k8s_openapi::api::core::v1::{Node, Pod};
@@ -165,6 +165,25 @@ pub(super) fn machine(number: u32) -> NodeStateUpdate {
         price_per_hour: 0.768,
         ..NodeStateUpdate::default()
     }
+}
+
+/// 300 instance types, whose price per core is at least that of the cluster's own. A merge saves too little on any.
+pub(super) fn prices() -> PriceList {
+    let offering = |number: u32| {
+        let (cores, family) = (2 << (number % 6), number / 6);
+        PricedOffering {
+            instance_type: format!("f{family}-{cores}"),
+            capacity_type: "on-demand".to_owned(),
+            resources: [
+                ("cpu".to_owned(), cores.to_string()),
+                ("memory".to_owned(), format!("{}Gi", 4 * cores)),
+            ]
+            .into(),
+            price_per_hour: f64::from(cores) * (0.048 + 0.0005 * f64::from(family)),
+            ..PricedOffering::default()
+        }
+    };
+    PriceList { offerings: (0..300).map(offering).collect() }
 }
 
 fn machine_labels(number: u32) -> BTreeMap<String, String> {
