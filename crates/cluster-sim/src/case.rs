@@ -99,6 +99,10 @@ impl Case {
                 world.fail_zone(zone);
                 Ok(())
             }
+            ("interrupt", "") => {
+                world.announce_interruption(world.nodes(0).first().context("there is no Node")?);
+                Ok(())
+            }
             ("restart", arguments) => restart(world, arguments),
             ("kubectl", command) => {
                 let first = world.nodes(0).into_iter().next().unwrap_or_default();

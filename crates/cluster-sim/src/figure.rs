@@ -24,7 +24,7 @@ use crate::world::World;
 /// | `cordoned` | cordoned Nodes, again without those left behind |
 /// | `upcoming` | UpcomingNodes |
 /// | `joins` | kubelet registrations |
-/// | `creates` | Create calls, in the whole fleet |
+/// | `creates`, `deletes` | Create and Delete calls, in the whole fleet |
 /// | `evictions` | accepted evictions |
 /// | `killed` | pods that still ran when their host was stopped |
 /// | `grace_cut` | pods that got less than their termination grace period |
@@ -90,6 +90,7 @@ impl World {
             ("upcoming", self.sites[cluster].stored.upcoming.len()),
             ("joins", count(|event| matches!(event, Event::Joined { .. }))),
             ("creates", count(|event| matches!(event, Event::Called { call: Call::Create, .. }))),
+            ("deletes", count(|event| matches!(event, Event::Called { call: Call::Delete, .. }))),
             ("evictions", count(|event| matches!(event, Event::Evicted { .. }))),
             ("killed", count(|event| matches!(event, Event::Killed { .. }))),
             ("grace_cut", cut.collect::<BTreeSet<_>>().len()),

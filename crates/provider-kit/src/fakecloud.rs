@@ -39,6 +39,7 @@ mod history;
 mod instances;
 mod knobs;
 mod market;
+mod notices;
 mod options;
 mod public;
 mod receipts;
@@ -82,6 +83,7 @@ pub struct FakeCloud {
     ready: Option<BootCommand>,
     async_stock_outs: Vec<String>,
     receipts: Option<receipts::Receipts>,
+    notices: Option<PathBuf>,
     public_boot_time: Option<std::time::Duration>,
     store: Box<dyn Store>,
 }
@@ -115,6 +117,7 @@ impl FakeCloud {
             ready: None,
             async_stock_outs: Vec::new(),
             receipts: None,
+            notices: None,
             public_boot_time: None,
             store: Box::new(MemStore),
         })
@@ -149,6 +152,14 @@ impl FakeCloud {
     #[must_use]
     pub fn receipts(mut self, folder: impl Into<PathBuf>) -> Self {
         self.receipts = Some(receipts::Receipts(folder.into()));
+        self
+    }
+
+    /// Whenever `file` exists, announces a spot interruption for each machine id in it, and removes it. The hosts are
+    /// not taken. A simulated spot market overwrites the announcement.
+    #[must_use]
+    pub fn spot_notices(mut self, file: impl Into<PathBuf>) -> Self {
+        self.notices = Some(file.into());
         self
     }
 
@@ -198,6 +209,9 @@ impl FakeCloud {
             tokio::spawn(
                 kit.stop_token().run_until_cancelled_owned(receipts.keep_swept(kit.provider().clone())),
             );
+        }
+        if let Some(file) = self.notices {
+            tokio::spawn(kit.stop_token().run_until_cancelled_owned(notices::follow(control.clone(), file)));
         }
         background::start(&self.options, &control, kit.stop_token());
         Ok(Handle { kit, control })

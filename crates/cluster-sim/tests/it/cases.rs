@@ -54,6 +54,8 @@ cases! {
     dra_claim
     dra_devices
     drift
+    drift_past_blocked_node
+    drift_to_unusable_nodes
     expiry
     fragmentation
     gang_grows
@@ -75,14 +77,17 @@ cases! {
     replicas_on_one_node
     requestless
     resized_in_place
+    restart_during_replacement
     rollout_surge
     small_nodes_merge
+    spot_interruption
     startup_taint
     stuck_terminating
     taint_removed
     tainted_pool
     tolerates_everything
     unbound_claim
+    unhealthy_condition
     unready_under_budget
     workflow_step
     zonal_volume

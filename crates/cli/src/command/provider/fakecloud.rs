@@ -78,6 +78,8 @@ settings! {
         "spot-market-swing" => spot_market_swing: Fraction = "0.5",
         /// Factor by which spot interruptions are more frequent than in real time
         "spot-market-speed" => spot_market_speed: Number = "1",
+        /// File of machine ids; whenever it exists, their spot interruption is announced and the file is removed
+        "spot-notices" => spot_notices: Optional<FilePath> = "",
         /// Probability, from 0 to 1, that a machine class is out of stock during one --stock-out-period
         "stock-out-chance" => stock_out_chance: Fraction = "0",
         /// Length of each period for --stock-out-chance
@@ -182,6 +184,9 @@ fn run(flags: &Flags) -> Outcome {
     let mut cloud = FakeCloud::new(options(flags)?).map_err(|error| Failure::Usage(error.to_string()))?;
     if let Some(command) = &flags.ready_command {
         cloud = cloud.ready_command(command.clone());
+    }
+    if let Some(file) = &flags.spot_notices {
+        cloud = cloud.spot_notices(file);
     }
     if flags.like_public_providers {
         cloud = cloud.like_public_providers(flags.boot_time);

@@ -17,6 +17,8 @@ pub(super) struct Figure {
     pub(super) machines: usize,
     /// How often a machine was configured for the cluster.
     pub(super) joins: usize,
+    /// Hosts that were deleted, in the whole fleet.
+    pub(super) deletes: usize,
     /// Evictions that the API server accepted from BigFleet.
     pub(super) evictions: usize,
     /// Pods that still ran when their host was shut down.
@@ -37,18 +39,19 @@ pub(super) struct Figure {
 }
 
 /// The numbers that only grow.
-const COUNTERS: [&str; 5] = ["creates", "joins", "evictions", "killed", "grace_cut"];
+const COUNTERS: [&str; 6] = ["creates", "deletes", "joins", "evictions", "killed", "grace_cut"];
 /// The number that only falls.
 const FEWEST_READY: &str = "fewest_ready";
 
 impl Figure {
-    fn values(&self) -> [(&'static str, Option<usize>); 14] {
+    fn values(&self) -> [(&'static str, Option<usize>); 15] {
         [
             ("running", Some(self.running)),
             ("pending", Some(self.pending)),
             ("untold", Some(self.untold)),
             ("machines", Some(self.machines)),
             ("joins", Some(self.joins)),
+            ("deletes", Some(self.deletes)),
             ("evictions", Some(self.evictions)),
             ("killed", Some(self.killed)),
             ("grace_cut", Some(self.grace_cut)),

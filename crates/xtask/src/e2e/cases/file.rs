@@ -55,6 +55,8 @@ pub(super) enum Step {
     Track(String),
     /// The kubelets in this zone die, and its new hosts never finish booting.
     Outage(String),
+    /// The provider announces that it will take back the host of the first Node.
+    Interrupt,
     /// Kill a program and start it again. Any flags replace those of the header.
     Restart(String, Vec<String>),
 }
@@ -142,13 +144,14 @@ impl Step {
             ["reach", test] => Self::Reach(test.parse()?),
             ["track", app] => Self::Track(app.to_owned()),
             ["outage", zone] => Self::Outage(zone.to_owned()),
+            ["interrupt"] => Self::Interrupt,
             ["restart", program, ..] if PROGRAMS.contains(&program) => {
                 Self::Restart(program.to_owned(), words[2..].to_vec())
             }
             ["restart", ..] => bail!("`restart` must be followed by one of {}", PROGRAMS.join(", ")),
             _ => bail!(
                 "a step is `start`, `apply STAGE`, `running N`, `settle S`, `wait S`, `until TEST S`, `reach TEST`, \
-                 `track APP`, `outage ZONE`, `restart PROGRAM [FLAG ...]` or `kubectl ...`"
+                 `track APP`, `outage ZONE`, `interrupt`, `restart PROGRAM [FLAG ...]` or `kubectl ...`"
             ),
         })
     }

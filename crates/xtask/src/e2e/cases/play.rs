@@ -11,6 +11,8 @@ use super::setup::Setup;
 use super::testbed::{OPERATOR_RIGHTS, Testbed};
 use crate::workspace;
 
+const NOTICES: &str = "spot-notices";
+
 /// Runs the case, and returns its final figures if all expectations hold.
 pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
     Testbed::new(setup, &["e2e"], &case.fleet, OPERATOR_RIGHTS)?.run(|bed| {
@@ -41,7 +43,15 @@ pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
 fn take(step: &Step, case: &Case, bed: &mut Testbed) -> Result<()> {
     let cluster = &bed.clusters[0];
     match step {
-        Step::Start => bed.start(&case.flags),
+        Step::Start => {
+            let notices = ["provider", "--spot-notices", NOTICES].map(str::to_owned).to_vec();
+            let notices = case.steps.contains(&Step::Interrupt).then_some(notices);
+            bed.start(&Vec::from_iter(case.flags.iter().cloned().chain(notices)))
+        }
+        Step::Interrupt => {
+            let first = cluster.nodes.iter().map(name).min().context("there is no Node")?;
+            Ok(std::fs::write(bed.folder.join(NOTICES), first.trim_start_matches("node-"))?)
+        }
         Step::Apply(stage) => {
             let (file, selector) = (case.path.to_string_lossy(), format!("stage={stage}"));
             cluster.kubectl().run(&["apply", "--validate=false", "-f", &file, "-l", &selector]).map(drop)

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::Write as _;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -56,6 +57,8 @@ pub(super) struct Testbed {
     /// One for each cluster.
     hosts: Vec<Hosts>,
     launcher: Launcher,
+    /// The working directory of the programs.
+    pub(super) folder: PathBuf,
     speed: u32,
     pod_demand: bool,
     /// More arguments of every operator, which a restart keeps.
@@ -96,6 +99,7 @@ impl Testbed {
             clusters,
             hosts: ids.iter().map(|_| Hosts::new(folder, classes, setup.speed)).collect(),
             launcher,
+            folder: folder.to_owned(),
             speed: setup.speed,
             pod_demand: setup.pod_demand,
             operator_args: Vec::new(),
@@ -309,6 +313,7 @@ impl Testbed {
             untold: cluster.untold()?,
             machines: hosts.count(),
             joins: hosts.joins,
+            deletes: self.deletes(),
             evictions: cluster.evictions()?,
             killed: hosts.killed,
             grace_cut: hosts.terminating.grace_cut(),
@@ -319,6 +324,13 @@ impl Testbed {
             failed: cluster.requests_with("Failed")?,
             fewest_ready: cluster.fewest_ready(),
         })
+    }
+
+    /// How many hosts the shard has deleted.
+    fn deletes(&self) -> usize {
+        let log = std::fs::read_to_string(self.folder.join("audit.jsonl")).unwrap_or_default();
+        let records = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        records.filter(|record| record["kind"] == "Delete" && record["outcome"] == "success").count()
     }
 
     /// Fails if RBAC denied any of BigFleet's requests.

@@ -33,7 +33,7 @@ pub(super) struct Catalogue {
     /// The machines' ids are this and a number of three digits.
     pub(super) prefix: &'static str,
     pub(super) slots: usize,
-    /// A spot host is deleted after one idle minute, and an on-demand host after ten. No flag shortens that.
+    /// A spot host is deleted after one idle minute, and an on-demand host after ten.
     pub(super) capacity_type: &'static str,
     pub(super) labels: Value,
     pub(super) declared_memory: &'static str,

@@ -5,6 +5,7 @@ mod failures;
 mod first_node;
 mod life;
 mod moving;
+mod rollout;
 
 use anyhow::Result;
 
@@ -28,6 +29,7 @@ pub(super) const ALL: &[Scene] = &[
     scene("rejoin-late", life::rejoin_late, "a host rejoins after Drain has stopped its kubelet"),
     scene("join", life::join, "a host joins, with labels that its kubelet may not set"),
     scene("prestop", life::prestop, "a consolidated pod ends gracefully before the provider's Drain"),
+    scene("rollout", rollout::kubelet_flag, "a new kubelet flag replaces every node under a running service"),
     scene("new-host", life::new_host, "a slot's next host has another name"),
     scene("slash", life::slash, "a machine with / in its id is linked and given back"),
     scene("small", life::small, "a host has less memory than its provider declares"),

@@ -7,6 +7,7 @@ use crate::e2e::fleet::{CONTROLLER, NAMESPACE, OPERATOR};
 use crate::e2e::install::charts::Helm;
 use crate::e2e::nodes::backend::Catalogue;
 use crate::e2e::plane::free_ports;
+use crate::e2e::program;
 
 const PROVIDER: &str = "127.0.0.1:9000";
 const SHARD: &str = "127.0.0.1:7780";
@@ -85,6 +86,25 @@ impl Lab {
         // This file also creates the namespace.
         let controller_rights = std::fs::read_to_string(self.shared("deploy/rbac/pod-controller.yaml"))?;
         kubectl.apply(&format!("{controller_rights}\n{rights}"))?;
+        std::fs::copy(chart.join("files/bootstrap/kubeadm.tmpl"), self.folder.join(format!("{id}.tmpl")))?;
+        self.start_operator(index, operator_flags)
+    }
+
+    /// Edits the bootstrap template of the only cluster, and restarts its operator with these flags.
+    pub(in crate::e2e::nodes) fn change_template(
+        &mut self,
+        edit: impl FnOnce(&str) -> String,
+        operator_flags: &[&str],
+    ) -> Result<()> {
+        let file = self.folder.join(format!("{}.tmpl", self.a().id));
+        std::fs::write(&file, edit(&std::fs::read_to_string(&file)?))?;
+        self.programs.pop().into_iter().try_for_each(program::stop)?;
+        self.start_operator(0, operator_flags)
+    }
+
+    fn start_operator(&mut self, index: usize, operator_flags: &[&str]) -> Result<()> {
+        let cluster = &self.clusters[index];
+        let id = cluster.id;
         let kubeconfig = |account| {
             let file = cluster.plane.service_account(account, NAMESPACE)?;
             anyhow::Ok(format!("--kubeconfig={}", file.display()))
@@ -102,7 +122,7 @@ impl Lab {
             )?;
             &[]
         };
-        let template = format!("--bootstrap-template-file={path}/files/bootstrap/kubeadm.tmpl");
+        let template = format!("--bootstrap-template-file={id}.tmpl");
         let group = "--bootstrap-token-groups=system:bootstrappers:kubeadm:default-node-token";
         let args = ["operator", "--leader-elect=false", "--cluster-id", id, "--shard-addr", SHARD, &operator];
         let joining = [&template, "--mint-bootstrap-tokens", group];
