@@ -21,17 +21,14 @@ handler! {
 impl RecoveryHandler<'_> {
     /// Call it after a List. If it edits the ownership state, it returns the previous state.
     pub(crate) fn finish_recovery(&mut self, now: UnixNanos) -> Option<State> {
-        let Some(answer) = self.ownership.recovery.take() else { return self.end_presumed_loans() };
+        let Some(answer) = self.ownership.recovery.take() else { return self.update_presumed_loans() };
         let (before, set) = (self.ownership.state.clone(), answer.assignment.as_ref()?);
         let state = &mut self.ownership.state;
         state.assign(state.assignment.replaced_by(set));
         state.extension.recovering = false;
         answer.restored_transfers.iter().for_each(|transfer| self.restore(transfer));
-        let state = &mut self.ownership.state;
-        let presumed = self.reconcile.lists.known.machines().filter(|machine| may_be_lent(state, machine));
-        state.extension.presumed_lent = presumed
-            .filter_map(|machine| Some((machine.id.to_string(), quota_region(machine)?.to_owned())))
-            .collect();
+        self.ownership.unchecked_for_loans = (0..self.reconcile.sources.len()).collect();
+        self.update_presumed_loans();
         // Their machines count against the quota before their operators are back.
         let served = answer.cluster_owners.iter().filter(|owner| owner.generation == 0);
         for cluster in served.filter_map(|owner| ClusterId::parse(&owner.cluster_id).ok()) {
@@ -48,16 +45,35 @@ impl RecoveryHandler<'_> {
         Some(before)
     }
 
-    /// Stops counting the machines that the other shard has released. Returns the previous state if there are any.
-    fn end_presumed_loans(&mut self) -> Option<State> {
-        let (known, state) = (&self.reconcile.lists.known, &mut self.ownership.state);
-        let is_lent = |state: &State, id: &str| {
-            known.get(&MachineId::trusted(id)).is_some_and(|machine| may_be_lent(state, machine))
-        };
-        state.extension.presumed_lent.keys().find(|id| !is_lent(state, id))?;
-        let before = state.clone();
-        state.extension.presumed_lent.retain(|id, _| is_lent(&before, id));
-        Some(before)
+    /// Finds presumed loans in each provider's first List after a recovery, and ends those whose machines the other
+    /// shard has released. Returns the previous state if it changed.
+    fn update_presumed_loans(&mut self) -> Option<State> {
+        let Ownership { state, routes, unchecked_for_loans, .. } = &mut *self.ownership;
+        let mut presumed = state.extension.presumed_lent.clone();
+        for (at, source) in self.reconcile.sources.iter().enumerate() {
+            let lists = &source.lists;
+            if lists.at.is_none() || lists.last.is_none() || lists.failures > 0 || lists.needs_whole {
+                continue;
+            }
+            if unchecked_for_loans.remove(&at) {
+                let lent = lists.known.machines().filter(|machine| may_be_lent(state, machine));
+                presumed.extend(
+                    lent.filter_map(|machine| {
+                        Some((machine.id.to_string(), quota_region(machine)?.to_owned()))
+                    }),
+                );
+            }
+            presumed.retain(|id, _| {
+                routes.of_machine(id) != Some(at)
+                    || lists
+                        .known
+                        .get(&MachineId::trusted(id.as_str()))
+                        .is_some_and(|machine| may_be_lent(state, machine))
+            });
+        }
+        let before = (presumed != state.extension.presumed_lent).then(|| state.clone());
+        state.extension.presumed_lent = presumed;
+        before
     }
 
     fn restore(&mut self, transfer: &OpenTransfer) {

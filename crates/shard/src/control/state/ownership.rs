@@ -56,6 +56,8 @@ pub(crate) struct Ownership {
     pub(crate) refused: BTreeMap<ClusterId, UnixNanos>,
     /// The answer that ends a recovery. It is applied after a List, which describes the machines that it names.
     pub(crate) recovery: Option<ReportAck>,
+    /// The providers whose machines have not been searched for presumed loans since the recovery.
+    pub(crate) unchecked_for_loans: BTreeSet<usize>,
     pub(crate) quotas: Quotas,
     pub(crate) loans: LoanTimers,
     pub(crate) reporting: Reporting,
@@ -82,6 +84,7 @@ impl Default for Ownership {
             absent: BTreeSet::new(),
             refused: BTreeMap::new(),
             recovery: None,
+            unchecked_for_loans: BTreeSet::new(),
             quotas: Quotas::default(),
             loans: LoanTimers::default(),
             reporting: Reporting::default(),
