@@ -239,9 +239,11 @@ impl Placement {
                 let (setbacks, pacing) = self.disruption.memory();
                 (*setbacks, pacing.backoffs) = (saved.setbacks.clone(), saved.backoffs.clone());
                 self.due.revisions.clone_from(&saved.revisions);
-                if saved.is_outdated(&self.config.bootstrap_fingerprint) {
+                if saved.is_outdated(&self.config.bootstrap_fingerprint)
+                    || saved.revisions.ends_with_other(&self.config.revision())
+                {
                     tracing::info!(
-                        "the bootstrap template or its taints have changed; instance types are learned again"
+                        "the bootstrap template, taints or revision have changed; instance types are learned again"
                     );
                     self.types.forget_bootstrap_facts(now);
                 } else {

@@ -231,8 +231,9 @@ impl Monitor {
             Event::Called { call: Call::Drain, machine } => {
                 let node =
                     world.provider.slots.get(machine.as_str()).and_then(Slot::node).unwrap_or_default();
-                memory.unused_machines +=
-                    usize::from(memory.joined.get(&node).is_some_and(|(_, used)| !used));
+                // A new node that the user has made due cannot replace another.
+                let is_unused = memory.joined.get(&node).is_some_and(|(_, used)| !used);
+                memory.unused_machines += usize::from(is_unused && !self.renewals.maybe_due.contains(&node));
             }
             _ => {}
         }

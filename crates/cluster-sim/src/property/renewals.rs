@@ -61,6 +61,8 @@ impl Renewals {
                     nodes.remove(&node);
                 }
             }
+            // A host keeps its name when it joins again, with the present bootstrap data.
+            Event::Joined { node } => drop(self.due.remove(node)),
             Event::Uncordoned { node } => drop(self.emptying.remove(node)),
             Event::Told { object, message, .. }
                 if self.is_enabled && message.contains("is being replaced") =>

@@ -43,6 +43,16 @@ fn an_evicted_pod_is_kept_off_the_replacement_of_another_node() {
 }
 
 #[test]
+fn a_new_host_is_not_linked_to_the_previous_hosts_node_after_a_restart() {
+    property::check(257, Mode::Placement).unwrap();
+}
+
+#[test]
+fn no_machine_is_bought_for_a_merge_that_depends_on_the_order_of_its_nodes() {
+    property::check(73, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

@@ -164,16 +164,28 @@ impl Core {
 
     /// Handles a machine that is coming to the cluster. If it has a new host, the old host's Node is deleted.
     pub(super) fn on_rebinding(&mut self, now: UnixNanos, id: &MachineId, state: MachineState, host: &str) {
-        if self.leftovers.released.is_empty() {
+        let is_new_host = state == MachineState::Creating;
+        if self.leftovers.released.is_empty() && !is_new_host {
             return;
         }
-        let Some(released) = self.leftovers.released.remove(&node_labels::of_machine(id.as_str())) else {
-            return;
+        let label = node_labels::of_machine(id.as_str());
+        let previous = match self.leftovers.released.remove(&label) {
+            Some(released) => {
+                let is_other_host = !host.is_empty() && !released.host.is_empty() && host != released.host;
+                Some(released.node)
+                    .filter(|node| (is_new_host || is_other_host) && self.leftovers.contains(node))
+            }
+            // An earlier process of the operator may have seen the release.
+            None if is_new_host => (self.nodes.cordoned())
+                .find(|node| {
+                    machine_label(node).as_ref() == Some(&label) && !node_labels::is_control_plane(node)
+                })
+                .map(|node| node.name.clone()),
+            None => None,
         };
-        let is_other_host = !host.is_empty() && !released.host.is_empty() && host != released.host;
-        if (state == MachineState::Creating || is_other_host) && self.leftovers.contains(&released.node) {
-            self.leftovers.add(&released.node, Some(id)).host_stopped = true;
-            self.replace_node(now, id, &released.node);
+        if let Some(node) = previous {
+            self.leftovers.add(&node, Some(id)).host_stopped = true;
+            self.replace_node(now, id, &node);
         }
     }
 

@@ -82,7 +82,7 @@ impl Nodes {
     ///
     /// The rules are tried in order: the machine-id label; the node name that the shard reported; a provider
     /// ID that ends in the host reference; a name equal to the machine ID; the last segment of a libvirt or
-    /// Proxmox reference.
+    /// Proxmox reference. A Node that is not Ready gives way to a Ready one that alone has the host reference.
     pub(super) fn resolve(
         &self,
         machine: &MachineId,
@@ -119,6 +119,13 @@ impl Nodes {
             by_last.into_iter().filter(unclaimed).collect(),
         ];
         levels.iter_mut().for_each(|names| names.retain(|name| !is_excluded(name)));
+        // The Node of a slot's previous host has the label, which the Node of its present host may lack.
+        let is_ready = |name: &&String| node(name).is_some_and(|node| node.ready);
+        if levels[2].iter().chain(&levels[4]).any(is_ready) {
+            levels[..2].iter_mut().for_each(|names| {
+                names.retain(|name| is_ready(name) || ending_in(host).any(|own| own == *name))
+            });
+        }
         let Some(mut names) = levels.into_iter().find(|names| !names.is_empty()) else {
             return Resolution::None;
         };

@@ -100,17 +100,16 @@ impl ReplacementRequest {
         load: &Load<'a>,
         number: usize,
     ) -> Option<Self> {
-        let pods: Vec<&PodState> = load.pods.iter().map(|(pod, _)| *pod).collect();
         let mut conditions = Conditions::new();
         for replicas in load.pods.chunk_by(|a, b| a.0.template.id == b.0.template.id) {
             let (pod, node) = replicas[0];
-            for condition in pod_conditions(simulation, builder, node, pod, &pods)? {
+            for condition in pod_conditions(simulation, builder, node, pod, load)? {
                 if !conditions.contains(&condition) {
                     conditions.push(condition);
                 }
             }
         }
-        let priority = pods.iter().map(|pod| pod.pod.spec.priority).max()?;
+        let priority = load.pods.iter().map(|(pod, _)| pod.pod.spec.priority).max()?;
         let row = Row {
             overhead: builder.types.overhead(builder.cluster, fixed_labels(&conditions)),
             profile: profile(builder.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
@@ -126,13 +125,13 @@ impl ReplacementRequest {
     }
 }
 
-/// What one pod requires of the new machine, to which all `neighbours` move in their order.
+/// What one pod requires of the new machine, to which the whole load moves.
 fn pod_conditions<'a>(
     simulation: &Simulation<'a>,
     builder: RequirementBuilder<'a>,
     node: &NodeState,
     pod: &'a PodState,
-    neighbours: &[&PodState],
+    load: &Load<'a>,
 ) -> Option<Conditions> {
     let spec = &pod.pod.spec;
     let search = Search::new(simulation, &pod.template, Resources::EMPTY).ok()?;
@@ -144,9 +143,11 @@ fn pod_conditions<'a>(
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
     conditions.extend(exclusion_conditions(&search.topology));
-    let mut earlier = neighbours.iter().take_while(|other| other.template.id != pod.template.id);
-    // An anchor that moves first meets the affinity wherever the new machine is.
+    let neighbours = || load.pods.iter().map(|(pod, _)| *pod);
+    let mut earlier = neighbours().take_while(|other| other.template.id != pod.template.id);
+    // An anchor that moves first meets the affinity wherever the new machine is. Several nodes are emptied in any order.
     if search.topology.self_affine
+        || load.nodes.len() > 1
         || !earlier.any(|other| is_anchor(simulation.cluster, spec, &other.pod.spec))
     {
         conditions.extend(affinity_conditions(&search.topology).ok()?);
@@ -155,7 +156,7 @@ fn pod_conditions<'a>(
         let counts = |other: &PodSpec| {
             other.namespace == spec.namespace && selects(spread.constraint.selector.as_ref(), &other.labels)
         };
-        let pods = neighbours.iter().filter(|other| counts(&other.pod.spec)).count();
+        let pods = neighbours().filter(|other| counts(&other.pod.spec)).count();
         conditions.extend(spread_conditions(spread, u32::try_from(pods).ok()?)?);
     }
     Some(conditions)

@@ -27,6 +27,11 @@ impl Revisions {
         self.0.len() > 1
     }
 
+    /// Whether another hash than this one was last in force.
+    pub(crate) fn ends_with_other(&self, hash: &str) -> bool {
+        self.0.last().is_some_and(|last| last.hash != hash)
+    }
+
     /// Records the hash that is in force from now on. Returns whether it differs from the last.
     pub(crate) fn record(&mut self, now: UnixNanos, hash: String) -> bool {
         let last = self.0.last();
