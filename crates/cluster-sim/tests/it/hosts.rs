@@ -265,3 +265,12 @@ fn a_node_leaves_the_load_balancers_with_its_cordon_and_returns_without_it() {
     sim.next(60, |event| matches!(event, Event::Uncordoned { .. }));
     assert_eq!(excluded(&sim.world), 0);
 }
+
+#[test]
+fn a_host_whose_pod_left_while_it_booted_is_not_held_for_ten_minutes() {
+    let mut sim = real(Settings::default(), |_| {});
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    sim.next(30, |event| matches!(event, Event::Called { call: Call::Create, .. }));
+    sim.kubectl("scale deployment web --replicas=0");
+    sim.reach(200, "deletes==1 creates==1 joins==0");
+}

@@ -167,7 +167,7 @@ impl Executor<'_> {
         if machine.state != MachineState::Speculative {
             return ActionRecorder!(self).record_outcome(&work, "transition_error", "stale_state", "");
         }
-        let key = key.clone();
+        let (key, is_for_pods) = (key.clone(), self.placement.reports.get(&key.cluster).is_some());
         self.inventory.start_operation(now, &machine.id, Operation::Create, work);
         let promised = machine.capacity().clone();
         MachineUpdater!(self).change(now, &machine.id, |record| {
@@ -177,6 +177,7 @@ impl Executor<'_> {
             record.machine = Arc::new(machine);
             record.extra_mut().created_for = Some(key);
             record.extra_mut().unaccepted = true;
+            record.extra_mut().is_for_pods = is_for_pods;
             record.advertised = promised;
         });
         CallSender!(self).call(now, &machine.id, Mutation::Create, Duration::MAX);

@@ -130,7 +130,7 @@ impl Scanned<'_> {
     /// For an Idle or Speculative machine.
     fn of_free(&self, standing: &Standing) -> (Disposition, Option<UnixNanos>) {
         let (record, machine) = (self.record, self.machine());
-        let hold = self.scanner.ctx.config.policy.idle_hold(machine.capacity_type);
+        let hold = self.scanner.ctx.idle_hold(record);
         let hold = hold.filter(|_| machine.state == MachineState::Idle && standing.eligibility.releasable);
         if record.is_cooling_down(self.now) {
             (Disposition::CoolingDown, record.extra().cooldown_until)

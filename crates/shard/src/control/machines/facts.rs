@@ -34,17 +34,13 @@ impl FactsView<'_> {
         }
     }
 
-    /// The start of an Idle machine's hold. A machine that is retired or whose node failed is backdated, so that
-    /// its hold ends at once.
+    /// The start of an Idle machine's hold. The engine knows only the full hold, so a shorter one is backdated.
     fn idle_since(&self, record: &Record) -> Option<UnixNanos> {
         let since = record.idle_since()?;
-        let hold = self
-            .ctx
-            .config
-            .policy
-            .idle_hold(record.machine.capacity_type)
-            .filter(|_| record.extra().node_failed || record.extra().retired);
-        let skipped = hold.map_or(0, |hold| i64::try_from(hold.as_nanos()).unwrap_or(i64::MAX));
+        let holds =
+            self.ctx.config.policy.idle_hold(record.machine.capacity_type).zip(self.ctx.idle_hold(record));
+        let skipped = holds
+            .map_or(0, |(full, own)| i64::try_from(full.saturating_sub(own).as_nanos()).unwrap_or(i64::MAX));
         Some(UnixNanos(since.0.saturating_sub(skipped)))
     }
 

@@ -74,7 +74,7 @@ impl MachineUpdater<'_> {
             self.effects.timers.set(record.state_since.after(timeout), Timer::Watchdog(id.clone()));
         }
         if let (true, Some(since)) = (moved, record.idle_since())
-            && let Some(hold) = self.ctx.config.policy.idle_hold(machine.capacity_type)
+            && let Some(hold) = self.ctx.idle_hold(record)
         {
             self.effects.timers.set(since.after(hold), Timer::Wake);
         }

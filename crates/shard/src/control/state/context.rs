@@ -77,6 +77,20 @@ impl Context {
         usize::try_from(self.config.execute_concurrency.max(1)).unwrap_or(usize::MAX)
     }
 
+    /// How long an Idle machine is kept for new demand; `None` if it is never deleted.
+    pub(crate) fn idle_hold(&self, record: &Record) -> Option<Duration> {
+        /// For a booted host that its pods no longer needed. It outlasts a restart of their operator.
+        const UNNEEDED: Duration = Duration::from_secs(60);
+        let (hold, extra) = (self.config.policy.idle_hold(record.machine.capacity_type)?, record.extra());
+        Some(if extra.node_failed || extra.retired {
+            Duration::ZERO
+        } else if extra.is_for_pods && extra.failures_in_a_row == 0 {
+            hold.min(self.settings.configure_delay.saturating_add(UNNEEDED))
+        } else {
+            hold
+        })
+    }
+
     /// How long the machine may stay in its transition.
     pub(crate) fn transition_timeout(&self, record: &Record) -> Duration {
         let state = record.state();

@@ -41,6 +41,8 @@ pub(crate) struct Extra {
     pub(crate) unaccepted: bool,
     /// Idle machines: the cluster that it was created for.
     pub(crate) meant_for: Option<ClusterId>,
+    /// Creating, or Idle since: it was bought for pending pods, which need it within seconds or not at all.
+    pub(crate) is_for_pods: bool,
     /// Draining machines: why.
     pub(crate) purpose: Purpose,
     /// Failed machines: the previous state.
@@ -187,6 +189,7 @@ impl Record {
             let key = extra.created_for.take();
             let is_created = state == MachineState::Idle;
             extra.meant_for = key.map(|key| key.cluster).filter(|_| is_created);
+            extra.is_for_pods &= extra.meant_for.is_some();
         }
         if state != MachineState::Draining {
             extra.purpose = Purpose::None;
