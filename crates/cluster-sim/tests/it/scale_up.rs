@@ -215,3 +215,17 @@ fn nothing_is_bought_for_a_pod_that_waits_for_a_terminating_pod_in_its_zone() {
     sim.wait(300);
     sim.expect("running==3 pending==0 creates==2");
 }
+
+#[test]
+fn a_new_bootstrap_revision_drops_the_learned_taints() {
+    let mut sim = Sim::stopped(Settings::default());
+    let flags = "--node-taints=dedicated=batch:NoSchedule";
+    sim.world.set_flags("operator", flags).unwrap();
+    sim.world.start_all();
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    sim.wait(600);
+    sim.expect("joins==1");
+    sim.world.set_flags("operator", &format!("{flags} --bootstrap-revision=2")).unwrap();
+    sim.restart(Process::Operator(0));
+    sim.reach(240, "joins==2");
+}

@@ -1,9 +1,12 @@
-//! Chooses machines for pods by cost alone. It works on kinds of machines and counts, never on single
+//! Chooses machines for pods by cost. It works on kinds of machines and counts, never on single
 //! machines or pods.
 //!
 //! A pod's *value* is its lowest cost on any kind filled with its shape alone. Each step fills every kind,
 //! the most valuable shapes first, and takes the kind with the most value per cost. Values do not depend on
 //! availability, so the same machines are chosen again from any inventory that contains them.
+//!
+//! The scheduler does not follow a plan. It spreads small pods over all nodes, which leaves a gap on each that is
+//! too small for a large pod. So for pods of mixed sizes a second plan charges each machine for such a gap.
 
 use std::cmp::Reverse;
 
@@ -11,6 +14,11 @@ use smallvec::SmallVec;
 
 use super::cost::Cost;
 use crate::model::resource_vector::ResourceVector;
+
+/// The charge for a machine's gap, in differences between the highest and the lowest value of a pod.
+const GAP: f64 = 1.5;
+/// How much more than the cheapest plan one with fewer machines may cost, in percent.
+const MAX_PREMIUM: u128 = 10;
 
 /// Numbers of pods, by shape.
 pub(super) type Pods = SmallVec<[u64; 4]>;
@@ -108,6 +116,8 @@ pub(super) struct Catalog {
     /// By shape. Only IEEE addition, multiplication and division in a fixed order touch them, so results are
     /// reproducible.
     values: Vec<f64>,
+    /// The charge for a machine's gap, in half nano-dollars per hour.
+    gap: u128,
     /// The shapes, the most valuable first.
     pub(super) order: Vec<usize>,
 }
@@ -125,7 +135,15 @@ impl Catalog {
         let values: Vec<f64> = (0..shapes.len()).map(value).collect();
         let mut order: Vec<usize> = (0..shapes.len()).collect();
         order.sort_by_key(|shape| Reverse((rounded(values[*shape]), &shapes[*shape].request)));
-        Self { id, shapes, kinds, alone, values, order }
+        let served = || values.iter().copied().filter(|value| *value > 0.0);
+        let highest = served().fold(0.0, f64::max);
+        #[expect(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "not negative, and a fraction is negligible"
+        )]
+        let gap = (GAP * (highest - served().fold(highest, f64::min))) as u128;
+        Self { id, shapes, kinds, alone, values, gap, order }
     }
 
     /// Whether a machine of a kind holds one pod of a shape.
@@ -138,7 +156,7 @@ impl Catalog {
         pods.iter().zip(&self.alone[kind]).any(|(pods, alone)| *pods > 0 && *alone > 0)
     }
 
-    /// The cheapest plan found within an inventory of machines by kind. Planning again on exactly its
+    /// The best plan found within an inventory of machines by kind. Planning again on exactly its
     /// machines gives the same plan.
     pub(super) fn plan(&self, inventory: &[u64], pods: &[u64]) -> Plan {
         let mut plan = self.search(inventory, pods);
@@ -171,9 +189,15 @@ impl Catalog {
     fn search(&self, inventory: &[u64], pods: &[u64]) -> Plan {
         let available: Vec<usize> =
             (0..inventory.len()).filter(|kind| inventory[*kind] > 0 && self.holds_any(*kind, pods)).collect();
-        let plan = self.improved(&self.order, &available, inventory, pods);
+        let plan = self.improved(&self.order, &available, inventory, pods, 0);
         if !available.iter().any(|kind| self.holds_any(*kind, &plan.left)) {
-            return plan;
+            if self.gap == 0 || available.len() < 2 {
+                return plan;
+            }
+            let compact = self.improved(&self.order, &available, inventory, pods, self.gap);
+            let is_better = compact.left == plan.left
+                && self.cost(&compact, 0).is_compact_alternative(self.cost(&plan, 0), MAX_PREMIUM);
+            return if is_better { compact } else { plan };
         }
         // Pods with a choice of machines may have taken the only ones that hold the others.
         let mut order = self.order.clone();
@@ -181,15 +205,23 @@ impl Catalog {
         if order == self.order {
             return plan;
         }
-        let other = self.improved(&order, &available, inventory, pods);
+        let other = self.improved(&order, &available, inventory, pods, 0);
         let is_better = other.left.iter().zip(&plan.left).all(|(other, first)| other <= first);
         if is_better && other.left != plan.left { other } else { plan }
     }
 
-    /// The greedy plan, or a cheaper one that shares its first steps and finishes on a single kind.
-    fn improved(&self, order: &[usize], available: &[usize], inventory: &[u64], pods: &[u64]) -> Plan {
+    /// The greedy plan, or a cheaper one that shares its first steps and finishes on a single kind. Each machine
+    /// costs `surcharge` more.
+    fn improved(
+        &self,
+        order: &[usize],
+        available: &[usize],
+        inventory: &[u64],
+        pods: &[u64],
+        surcharge: u128,
+    ) -> Plan {
         let (mut prefix, mut inventory) = (Plan::none(pods), inventory.to_vec());
-        while let Some((kind, pods)) = self.best_fill(order, available, &inventory, &prefix.left) {
+        while let Some((kind, pods)) = self.best_fill(order, available, &inventory, &prefix.left, surcharge) {
             // The last of equal machines is a step of its own, so that it can be merged with the remainder.
             let machines = (prefix.repeats(&pods) - 1).clamp(1, inventory[kind]);
             inventory[kind] -= machines;
@@ -199,17 +231,17 @@ impl Catalog {
             (0..pods.len()).map(|shape| available.iter().any(|kind| self.holds(*kind, shape))).collect();
         let is_complete = prefix.left.iter().zip(&possible).all(|(left, possible)| *left == 0 || !possible);
         let (steps, mut best) = (prefix.batches.len(), prefix.clone());
-        let mut lowest = is_complete.then(|| self.cost(&best));
+        let mut lowest = is_complete.then(|| self.cost(&best, surcharge));
         while let Some(undone) = prefix.pop() {
             inventory[undone.kind] += undone.machines;
-            let (step, spent) = (prefix.batches.len(), self.cost(&prefix));
+            let (step, spent) = (prefix.batches.len(), self.cost(&prefix, surcharge));
             let rest: Pods =
                 prefix.left.iter().zip(&possible).map(|(left, is)| left * u64::from(*is)).collect();
             let (total, most) =
                 (self.total(&rest), if step == 0 || step + TAIL >= steps { u64::MAX } else { 1 });
             for kind in available.iter().copied().filter(|kind| inventory[*kind] > 0) {
-                let is_cheaper =
-                    |machines| lowest.is_none_or(|lowest| spent + self.kinds[kind].cost * machines < lowest);
+                let cost = self.kinds[kind].cost.with_surcharge(surcharge);
+                let is_cheaper = |machines| lowest.is_none_or(|lowest| spent + cost * machines < lowest);
                 let is_allowed =
                     |machines: u64| machines <= inventory[kind].min(most) && is_cheaper(machines);
                 if !self.fewest(kind, &rest, &total).is_some_and(is_allowed) {
@@ -218,7 +250,7 @@ impl Catalog {
                 let finish = self.on_one_kind(order, kind, &rest);
                 let machines = finish.iter().fold(0u64, |sum, batch| sum.saturating_add(batch.machines));
                 if is_allowed(machines) {
-                    lowest = Some(spent + self.kinds[kind].cost * machines);
+                    lowest = Some(spent + cost * machines);
                     best = prefix.clone();
                     finish.into_iter().for_each(|batch| best.push(batch));
                 }
@@ -233,11 +265,12 @@ impl Catalog {
         available: &[usize],
         inventory: &[u64],
         left: &[u64],
+        surcharge: u128,
     ) -> Option<(usize, Pods)> {
         let useful =
             available.iter().copied().filter(|kind| inventory[*kind] > 0 && self.holds_any(*kind, left));
         useful.map(|kind| (kind, self.fill(order, kind, left))).min_by_key(|(kind, pods)| {
-            let cost = self.kinds[*kind].cost;
+            let cost = self.kinds[*kind].cost.with_surcharge(surcharge);
             let value: f64 = pods.iter().zip(&self.values).map(|(pods, value)| *pods as f64 * value).sum();
             (cost.is_infinite(), rounded(cost.weight() / value), cost.unrequested(), Reverse(rounded(value)))
         })
@@ -274,8 +307,11 @@ impl Catalog {
         Some(total.positive().map(by_dimension).fold(fewest, u64::max))
     }
 
-    fn cost(&self, plan: &Plan) -> Cost {
-        plan.batches.iter().map(|batch| self.kinds[batch.kind].cost * batch.machines).sum()
+    fn cost(&self, plan: &Plan, surcharge: u128) -> Cost {
+        plan.batches
+            .iter()
+            .map(|batch| self.kinds[batch.kind].cost.with_surcharge(surcharge) * batch.machines)
+            .sum()
     }
 }
 

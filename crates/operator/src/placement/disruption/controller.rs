@@ -316,12 +316,14 @@ impl DisruptionController {
     }
 }
 
-/// Lowest reclamation penalty first, then the most expensive, then the least used.
+/// Lowest reclamation penalty first, then the highest saving for each eviction, then the least used.
 fn in_order(context: DisruptionContext<'_>, mut nodes: Vec<&NodeState>) -> VecDeque<Arc<str>> {
     nodes.sort_by_cached_key(|node| {
         let penalties = context.penalties(node);
         let used = (node.used.get("cpu"), node.used.get("memory"));
-        (penalties.reclamation, Reverse(context.cost(&node.name, penalties.interruption)), used)
+        let pods = i64::try_from(context.cluster.workload_pods(node).count()).unwrap_or(i64::MAX).max(1);
+        let saving = context.cost(&node.name, penalties.interruption).map(|cost| cost.nano() / pods);
+        (penalties.reclamation, Reverse(saving), used)
     });
     nodes.into_iter().map(|node| node.name.clone()).collect()
 }

@@ -159,8 +159,8 @@ fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
         one.operator == Operator::NotIn && matches!(&*one.key, keys::INSTANCE_TYPE | keys::PROVIDER_TYPE)
     };
     let relearn = if profile.requirements().iter().any(excludes_types) {
-        " If new nodes no longer have those taints or labels, delete the ConfigMap bigfleet-operator-state and \
-         restart the operator."
+        " If new nodes no longer have those taints or labels, change --bootstrap-revision, or delete the ConfigMap \
+         bigfleet-operator-state and restart the operator."
     } else {
         ""
     };
