@@ -76,7 +76,7 @@ pub fn run(name: &str, only_prepare: bool) -> Result<()> {
 /// to print.
 ///
 /// # Errors
-/// valgrind is missing, a bench has no committed number, or a number grew by more than 3 %.
+/// valgrind is missing, a bench has no recorded number, or a number grew by more than 3 %.
 pub fn check(file: &Path, update: bool) -> Result<String> {
     let mut counts = Vec::new();
     for name in NAMES {
@@ -85,7 +85,7 @@ pub fn check(file: &Path, update: bool) -> Result<String> {
     }
     if update {
         let mut text = String::from(
-            "# Instructions of small benches under callgrind. `cargo xtask bench instructions --update` writes this file.\n",
+            "# Instructions of small benches under callgrind. `bigfleet-bench instructions --update` writes this file.\n",
         );
         for (name, count) in &counts {
             let _ = writeln!(text, "{name} {count}");
@@ -93,11 +93,16 @@ pub fn check(file: &Path, update: bool) -> Result<String> {
         fs::write(file, &text).with_context(|| format!("cannot write {}", file.display()))?;
         return Ok(text);
     }
-    let text = fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let text = fs::read_to_string(file).with_context(|| {
+        format!(
+            "cannot read {}; record it with --update, or run `cargo xtask bench instructions`",
+            file.display()
+        )
+    })?;
     compare(&parse(&text)?, &counts)
 }
 
-/// Parses the committed counts.
+/// Parses the recorded counts.
 ///
 /// # Errors
 /// A line is neither a comment nor a name followed by a number.
@@ -112,15 +117,15 @@ pub fn parse(text: &str) -> Result<Vec<(String, u64)>> {
         .collect()
 }
 
-/// Compares counts with the committed ones and returns a table of the changes.
+/// Compares counts with the recorded ones and returns a table of the changes.
 ///
 /// # Errors
-/// A count grew by more than 3 % or has no committed number. The error names each such benchmark.
-pub fn compare(committed: &[(String, u64)], counted: &[(String, u64)]) -> Result<String> {
+/// A count grew by more than 3 % or has no recorded number. The error names each such benchmark.
+pub fn compare(recorded: &[(String, u64)], counted: &[(String, u64)]) -> Result<String> {
     let (mut table, mut wrong) = (String::new(), Vec::new());
     for (name, count) in counted {
-        let Some((_, before)) = committed.iter().find(|(known, _)| known == name) else {
-            wrong.push(format!("{name} has no committed number"));
+        let Some((_, before)) = recorded.iter().find(|(known, _)| known == name) else {
+            wrong.push(format!("{name} has no recorded number"));
             continue;
         };
         let grown = count.saturating_sub(*before);
@@ -135,10 +140,7 @@ pub fn compare(committed: &[(String, u64)], counted: &[(String, u64)]) -> Result
     if wrong.is_empty() {
         return Ok(table);
     }
-    bail!(
-        "{table}{}; make it as fast as it was, or accept it with `cargo xtask bench instructions --update` and say why in the commit",
-        wrong.join("; ")
-    )
+    bail!("{table}{}; make it as fast as it was, or say in the commit why it is slower", wrong.join("; "))
 }
 
 /// Runs this program under callgrind and returns its instruction count.

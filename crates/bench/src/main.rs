@@ -92,10 +92,10 @@ enum Run {
     All(All),
     /// Regenerates the report from the last results.
     Page(Files),
-    /// Counts the instructions of small benches and compares them with committed numbers (needs valgrind).
+    /// Counts the instructions of small benches and compares them with recorded ones (needs valgrind).
     Instructions {
-        /// The committed numbers.
-        #[arg(long, default_value = "crates/bench/instructions.txt")]
+        /// The counts that another build recorded on this machine.
+        #[arg(long, default_value = "target/instructions.txt")]
         file: PathBuf,
         /// Record the current counts as the new reference.
         #[arg(long)]

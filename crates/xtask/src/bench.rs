@@ -1,13 +1,16 @@
-//! `cargo xtask bench`: measures BigFleet with release builds. The measuring itself is in `bigfleet-bench`, so that
+//! `cargo xtask bench`: measures BigFleet with the shipped profile. The measuring itself is in `bigfleet-bench`, so that
 //! this crate stays light.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
 
-use crate::releases::{self, RELEASES};
+use crate::releases;
 use crate::workspace::{self, cargo};
+
+const PROFILE: &str = "dist";
 
 /// What to measure.
 #[derive(Debug, Subcommand)]
@@ -52,7 +55,7 @@ pub(crate) enum Bench {
     /// Ingest and decisions, with and without units and node reports, compared with another build. Fails when a limit
     /// is missed.
     Compare {
-        /// The `bigfleet-bench` executable of the other build, with the release profile.
+        /// The `bigfleet-bench` executable of the other build, with the `dist` profile.
         #[arg(long)]
         baseline: PathBuf,
     },
@@ -66,11 +69,12 @@ pub(crate) enum Bench {
     All(All),
     /// Writes `target/bench/report.md` again from the numbers of the last `all --write`.
     Page,
-    /// Counts the instructions of four small benches and fails when one grew by more than 3 % (needs valgrind).
+    /// Counts the instructions of four small benches and fails when one takes over 3 % more than in the last release
+    /// (needs valgrind).
     Instructions {
-        /// Record the current counts as the new reference.
+        /// Compare with this `bigfleet-bench` instead; build it with the `dist` profile.
         #[arg(long)]
-        update: bool,
+        baseline: Option<PathBuf>,
     },
 }
 
@@ -132,7 +136,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Provider(_) => build_executable()?,
         _ => {}
     }
-    let mut command = cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-bench", "--"]);
+    let mut command = program("bigfleet-bench", "bigfleet-bench");
     if !matches!(bench, Bench::Instructions { .. } | Bench::Operator { .. }) {
         // As `docs/configuration.md` describes for large shards.
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
@@ -178,30 +182,41 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Page => {
             command.arg("page");
         }
-        Bench::Instructions { update } => {
-            command.arg("instructions").args(update.then_some("--update"));
+        Bench::Instructions { baseline } => {
+            let baseline = match baseline {
+                Some(path) => std::path::absolute(path)?,
+                None => releases::build_last("bigfleet-bench", "bigfleet-bench", PROFILE)?,
+            };
+            return compare_instructions(&mut Command::new(baseline), &mut command);
         }
     }
     workspace::run(&mut command)
 }
 
+/// The command that builds and runs a program. Further arguments go to the program.
+fn program(package: &str, bin: &str) -> Command {
+    cargo(["run", "--quiet", "--profile", PROFILE, "--locked", "-p", package, "--bin", bin, "--"])
+}
+
+/// Counts depend on the compiler, the C library and the processor, so those of the baseline are taken in the same run.
+fn compare_instructions(baseline: &mut Command, current: &mut Command) -> Result<()> {
+    let counts = tempfile::NamedTempFile::new()?;
+    workspace::output(baseline.args(["instructions", "--file"]).arg(counts.path()).arg("--update"))?;
+    workspace::run(current.args(["instructions", "--file"]).arg(counts.path()))
+}
+
 /// Runs the `day` program, and as its baseline the same source compiled in the last release.
 fn day(flags: &[String]) -> Result<()> {
     const SOURCE: &str = "crates/cluster-sim/src/bin/day.rs";
-    let program = |verb| {
-        cargo([verb, "--quiet", "--release", "--locked", "-p", "bigfleet-cluster-sim", "--bin", "day"])
-    };
-    let mut command = program("run");
-    command.arg("--").args(flags).current_dir(std::env::current_dir()?);
+    let mut command = program("bigfleet-cluster-sim", "day");
+    command.args(flags).current_dir(std::env::current_dir()?);
     if !flags
         .iter()
         .any(|flag| matches!(flag.split('=').next(), Some("--baseline" | "--json" | "--help" | "-h")))
     {
-        let [.., last] = RELEASES;
-        let root = releases::check_out(last)?;
+        let root = releases::check_out(releases::LAST)?;
         std::fs::copy(workspace::root().join(SOURCE), root.join(SOURCE))?;
-        workspace::run(program("build").current_dir(&root).env("CARGO_TARGET_DIR", root.join("target")))?;
-        command.arg("--baseline").arg(root.join("target/release/day"));
+        command.arg("--baseline").arg(releases::build_last("bigfleet-cluster-sim", "day", PROFILE)?);
     }
     workspace::run(&mut command)
 }
@@ -211,7 +226,8 @@ fn build_executable() -> Result<()> {
     workspace::run(&mut cargo([
         "build",
         "--quiet",
-        "--release",
+        "--profile",
+        PROFILE,
         "--locked",
         "-p",
         "bigfleet",
@@ -220,15 +236,33 @@ fn build_executable() -> Result<()> {
     ]))
 }
 
-/// Runs `program` of `bigfleet-load`.
-fn load(program: &str, flags: &[String]) -> Result<()> {
+/// Runs the program `bin` of `bigfleet-load`.
+fn load(bin: &str, flags: &[String]) -> Result<()> {
     let needs_no_build =
         |flag: &String| matches!(flag.split('=').next(), Some("--exe" | "--no-run" | "--help" | "-h"));
     if !flags.iter().any(needs_no_build) {
         build_executable()?;
     }
-    let mut command =
-        cargo(["run", "--quiet", "--release", "--locked", "-p", "bigfleet-load", "--bin", program, "--"]);
+    let mut command = program("bigfleet-load", bin);
     // Paths in the flags are relative to the user's working directory.
     workspace::run(command.args(flags).current_dir(std::env::current_dir()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn instructions_are_compared_with_counts_of_the_same_run() {
+        let compare = |baseline: &str| {
+            let (mut old, mut new) = (Command::new("sh"), Command::new("sh"));
+            compare_instructions(
+                old.args(["-c", baseline]),
+                new.args(["-c", r#"test $# = 2 && grep -q 7 "$2""#]),
+            )
+        };
+        compare(r#"test $3 = --update && echo 7 > "$2""#).unwrap();
+        assert!(compare("true").is_err(), "the counts of the earlier run were used");
+        assert!(compare(r#"echo 7 > "$2"; false"#).is_err());
+    }
 }

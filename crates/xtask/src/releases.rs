@@ -10,6 +10,20 @@ use crate::workspace;
 /// The commits that count as released.
 pub(crate) const RELEASES: [&str; 2] = ["83f6eb6", "7a96b45"];
 
+/// The latest of them.
+pub(crate) const LAST: &str = RELEASES[RELEASES.len() - 1];
+
+/// Builds the program `bin` of the last release with a cargo profile, and returns its path.
+pub(crate) fn build_last(package: &str, bin: &str, profile: &str) -> Result<PathBuf> {
+    let root = check_out(LAST)?;
+    // A separate target folder, because cargo cannot distinguish two checkouts of one workspace.
+    let target = root.join("target");
+    let mut build =
+        workspace::cargo(["build", "--locked", "--profile", profile, "-p", package, "--bin", bin]);
+    workspace::run(build.current_dir(&root).env("CARGO_TARGET_DIR", &target))?;
+    Ok(target.join(if profile == "dev" { "debug" } else { profile }).join(bin))
+}
+
 /// Unpacks the release in the target folder, unless it is there, and returns its root.
 pub(crate) fn check_out(release: &str) -> Result<PathBuf> {
     let folder = workspace::target()?.join("releases").join(release);

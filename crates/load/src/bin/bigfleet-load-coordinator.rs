@@ -14,7 +14,7 @@ use clap::{Parser, ValueEnum, value_parser};
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench coordinator", bin_name = "cargo xtask bench coordinator")]
 struct Args {
-    /// The `bigfleet` executable to measure [default: a release build of this tree]
+    /// The `bigfleet` executable to measure [default: a `dist` build of this tree]
     #[arg(long, value_name = "PATH")]
     exe: Option<PathBuf>,
     /// Only these stages

@@ -22,7 +22,7 @@ const MAX_VIEWER_RATIO: f64 = 1.1;
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench dashboard", bin_name = "cargo xtask bench dashboard")]
 struct Args {
-    /// The `bigfleet` executable to measure [default: a release build of this tree]
+    /// The `bigfleet` executable to measure [default: a `dist` build of this tree]
     #[arg(long, value_name = "PATH")]
     exe: Option<PathBuf>,
     /// Refreshes of two seconds in each of the four windows: one viewer, fifty, fifty, one
