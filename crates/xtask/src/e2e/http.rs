@@ -20,6 +20,17 @@ pub(super) fn get(address: &str, path: &str) -> Result<String> {
     send(address, "GET", path, "")?.with_context(|| format!("GET http://{address}{path}: not found"))
 }
 
+/// Sends a GET with a bearer token and returns the body of a successful response.
+pub(super) fn get_with_token(url: &str, token: &str) -> Result<String> {
+    let request = AGENT.get(url).header("authorization", format!("Bearer {token}"));
+    let mut response = request.call().with_context(|| format!("GET {url}"))?;
+    let (status, body) = (response.status(), response.body_mut().read_to_string()?);
+    if !status.is_success() {
+        bail!("GET {url}: {status} {body}");
+    }
+    Ok(body)
+}
+
 /// Sends JSON in a POST and returns the body of a successful response.
 pub(super) fn post(address: &str, path: &str, json: &str) -> Result<String> {
     send(address, "POST", path, json)?.with_context(|| format!("POST http://{address}{path}: not found"))
@@ -77,7 +88,7 @@ mod tests {
     use std::io::{BufRead as _, BufReader, Read as _, Write as _};
     use std::net::TcpListener;
 
-    use super::{get, send, sum};
+    use super::{get, get_with_token, send, sum};
 
     #[test]
     fn too_many_requests_is_retried() {
@@ -118,5 +129,25 @@ mod tests {
         assert_eq!(sum(page, "a_total", &["k=\"2\""]).unwrap(), Some(3.0));
         assert_eq!(sum(page, "a", &[]).unwrap(), None);
         assert!(sum("a x\n", "a", &[]).is_err());
+    }
+
+    #[test]
+    fn an_error_page_is_not_taken_for_the_page() {
+        let statuses = ["200 OK", "401 Unauthorized", "404 Not Found", "503 Service Unavailable"];
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        std::thread::spawn(move || {
+            for (status, stream) in statuses.into_iter().zip(listener.incoming()) {
+                let stream = stream.unwrap();
+                let head =
+                    BufReader::new(&stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty());
+                let head: String = head.collect();
+                write!(&stream, "HTTP/1.0 {status}\r\n\r\n{head}").unwrap();
+            }
+        });
+        assert!(get_with_token(&url, "abc").unwrap().contains("Bearer abc"));
+        for status in &statuses[1..] {
+            assert!(get_with_token(&url, "abc").unwrap_err().to_string().contains(status));
+        }
     }
 }

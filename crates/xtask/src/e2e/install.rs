@@ -139,12 +139,10 @@ impl Installation {
     }
 }
 
-/// Requests a path of the dashboard's API.
+/// Requests a path of the dashboard's API. Any status but success is an error.
 fn read_dashboard(token: &str, path: &str) -> Result<serde_json::Value> {
-    let mut curl = Command::new("curl");
-    curl.args(["-sS", "--noproxy", "*", "--oauth2-bearer", token])
-        .arg(format!("http://127.0.0.1:{DASHBOARD_PORT}/api/v1/{path}"));
-    Ok(serde_json::from_str(&workspace::output(&mut curl)?)?)
+    let url = format!("http://127.0.0.1:{DASHBOARD_PORT}/api/v1/{path}");
+    Ok(serde_json::from_str(&super::http::get_with_token(&url, token)?)?)
 }
 
 fn run_steps(kubebox: &Kubebox, folder: &Path) -> Result<()> {

@@ -211,8 +211,9 @@ fn web_dashboard(it: &mut Installation) -> Result<()> {
         let totals = read_dashboard(DASHBOARD_TOKEN, "fleet/overview")?;
         ensure(totals["machinesByState"]["Configured"] == 1, || totals.to_string())
     })?;
-    let refusal = read_dashboard("wrong", "fleet/overview")?;
-    ensure(refusal["code"] == "unauthorized", || "a wrong token was accepted".to_owned())
+    let refusal = read_dashboard("wrong", "fleet/overview");
+    let is_refused = refusal.as_ref().is_err_and(|error| error.to_string().contains("401 Unauthorized"));
+    ensure(is_refused, || format!("a wrong token got {refusal:?}"))
 }
 
 fn secrets_are_protected(it: &mut Installation) -> Result<()> {
