@@ -54,10 +54,10 @@ fn mutants() -> Command {
     command
 }
 
-/// Tests `sample` mutants, chosen by `seed`.
+/// Tests `sample` mutants, chosen by `seed`, and all that are listed as equivalent.
 ///
-/// Fails if cargo-mutants is missing, if a mutant survives that `mutants/equivalent.txt` does not list, or if a test
-/// kills one that it lists.
+/// Fails if cargo-mutants is missing, if a mutant survives that `mutants/equivalent.txt` does not list, if one that it
+/// lists is killed or does not exist, or if no mutant was tested.
 pub(crate) fn run(sample: usize, seed: u64) -> Result<()> {
     let list = mutants().args(["--list", "--json"]).output().context("cannot start cargo")?;
     if !list.status.success() {
@@ -66,10 +66,9 @@ pub(crate) fn run(sample: usize, seed: u64) -> Result<()> {
     }
     let all = list::read(&String::from_utf8_lossy(&list.stdout))?;
     let known = Known::read()?;
-    for name in known.stale(&all) {
-        println!("equivalent.txt names a mutant that no longer exists: {name}");
-    }
-    let chosen = choose(&all, sample, seed);
+    let mut chosen = choose(&all, sample, seed);
+    chosen.retain(|mutant| !known.explains(&mutant.name));
+    chosen.extend(known.find_in(&all)?);
     println!("{} of {} mutants, seed {seed}", chosen.len(), all.len());
     let (woven, alone): (Vec<&Mutant>, Vec<&Mutant>) =
         chosen.into_iter().partition(|mutant| mutant.function.is_some());
@@ -149,6 +148,9 @@ impl Report {
                 self.survived.len()
             );
         }
+        if self.killed + self.timed_out == 0 {
+            bail!("no mutant that changes a result was tested; raise --sample");
+        }
         Ok(())
     }
 }
@@ -180,5 +182,18 @@ mod tests {
         assert_eq!((first.len(), &first), (200, &again));
         assert_ne!(first, other);
         assert_eq!(choose(&all, 1000, 1).len(), 300);
+    }
+
+    #[test]
+    fn a_run_fails_if_it_kills_nothing_or_a_listed_mutant() {
+        let known = Known::parse("# why\nlisted").unwrap();
+        let finish = |name: &str, outcome| {
+            let mut report = Report::default();
+            report.add(&Mutant { name: name.into(), ..Mutant::default() }, &outcome, &known);
+            report.finish().map_err(|error| error.to_string())
+        };
+        finish("other", Outcome::Killed("test".into())).unwrap();
+        assert!(finish("listed", Outcome::Killed("test".into())).unwrap_err().contains("remove them"));
+        assert!(finish("listed", Outcome::Survived).unwrap_err().contains("--sample"));
     }
 }
