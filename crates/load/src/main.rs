@@ -19,7 +19,7 @@ use clap::{Parser, ValueEnum};
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench fleet", bin_name = "cargo xtask bench fleet")]
 struct Args {
-    /// The `bigfleet` executable to measure [default: a release build of this tree]
+    /// The `bigfleet` executable to measure [default: a `dist` build of this tree]
     #[arg(long, value_name = "PATH")]
     exe: Option<PathBuf>,
     /// An older `bigfleet` executable, measured in the same run without node reports
@@ -204,6 +204,12 @@ async fn run(args: &Args) -> Result<()> {
     }
     ensure!(failures.is_empty(), "failed: {}", failures.join("; "));
     ensure!(misses.is_empty(), "missed: {}", misses.join("; "));
+    let has_compared = args.stage.iter().any(|stage| matches!(stage, Stage::Policy | Stage::Providers))
+        && setups.iter().any(|(variant, _)| *variant != Variant::Baseline);
+    ensure!(
+        has_compared || !measurements.is_empty(),
+        "nothing was measured; check --stage, --variant and --results"
+    );
     Ok(())
 }
 
@@ -211,4 +217,16 @@ async fn run(args: &Args) -> Result<()> {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     run_benchmark("fleet", Box::pin(run(&Args::parse()))).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_selection_that_measures_nothing_fails() {
+        let args = Args::parse_from(["fleet", "--stage=policy", "--variant=baseline", "--baseline=/bin/sh"]);
+        let error = Box::pin(run(&args)).await.unwrap_err().to_string();
+        assert!(error.contains("nothing was measured"), "{error}");
+    }
 }

@@ -65,7 +65,7 @@ enum Command {
     /// Kills the shard and the provider at random points while demand changes, then compares the fleet with the demand.
     Kill9 {
         /// The number of kills.
-        #[arg(long, default_value_t = 50)]
+        #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
         points: u32,
         /// Repeats the choices of the run that printed this seed.
         #[arg(long)]
@@ -79,8 +79,8 @@ enum Command {
     /// Applies mutations to the engine's phases and reports those that no test detects (needs cargo-mutants).
     Mutants {
         /// The number of mutations.
-        #[arg(long, default_value_t = 200)]
-        sample: usize,
+        #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..))]
+        sample: u32,
         /// Seeds the selection of mutations.
         #[arg(long, default_value_t = 1)]
         seed: u64,
@@ -88,7 +88,7 @@ enum Command {
     /// Checks the invariants of decisions on many random fleets; `cargo xtask test` uses 256 for each.
     Properties {
         /// The number of cases for each property.
-        #[arg(long, default_value_t = 100_000)]
+        #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
         cases: u32,
         /// The crates to check; all by default.
         #[arg(long = "package")]
@@ -98,7 +98,7 @@ enum Command {
     Fuzz(fuzz::Options),
     /// Runs the simulator on many generated fleets, and a long soak.
     Sim(sim::Options),
-    /// Measures BigFleet on this machine, with release builds.
+    /// Measures BigFleet on this machine, with the shipped profile.
     #[command(subcommand)]
     Bench(bench::Bench),
     /// Starts a local Kubernetes control plane, BigFleet and a simulated cloud, on which your own Deployments get
@@ -152,7 +152,7 @@ fn main() -> ExitCode {
         Command::Traces => traces::run(),
         Command::Kill9 { points, seed, provider } => kill9::run(points, seed, provider),
         Command::Certify(options) => certify::run(&options),
-        Command::Mutants { sample, seed } => mutants::run(sample, seed),
+        Command::Mutants { sample, seed } => mutants::run(sample as usize, seed),
         Command::Properties { cases, packages } => properties::run(cases, &packages),
         Command::Fuzz(options) => fuzz::run(&options),
         Command::Sim(options) => sim::run(&options),
@@ -173,6 +173,30 @@ fn main() -> ExitCode {
         Err(error) => {
             eprintln!("xtask: {error:#}");
             ExitCode::FAILURE
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_count_of_zero_is_refused_because_it_would_test_nothing() {
+        for line in [
+            "kill9 --points",
+            "mutants --sample",
+            "properties --cases",
+            "sim --seeds",
+            "sim --soak",
+            "sim --cycles",
+            "sim pods --seeds",
+            "sim fleet --seeds",
+            "e2e-cases --jobs",
+            "e2e-nodes --jobs",
+        ] {
+            let parses = |count| Args::try_parse_from(format!("xtask {line} {count}").split(' ')).is_ok();
+            assert!(parses(1) && !parses(0), "{line}");
         }
     }
 }

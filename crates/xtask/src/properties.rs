@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 
-use crate::workspace::{self, cargo};
+use crate::test_selection::{self, Match};
+use crate::workspace;
 
 /// Name filters that select the property tests.
 pub(crate) const TESTS: [&str; 6] = [
@@ -23,8 +24,8 @@ const CRATES: [&str; 5] =
 pub(crate) fn run(cases: u32, only: &[String]) -> Result<()> {
     let all: Vec<String> = CRATES.iter().map(ToString::to_string).collect();
     for name in if only.is_empty() { &all } else { only } {
-        let mut test = cargo(["test", "--package", name, "--locked", "--release", "--test", "it", "--"]);
-        test.args(TESTS).env("PROPTEST_CASES", cases.to_string());
+        let mut test = test_selection::command(&["--package", name, "--release"], &TESTS, Match::Any)?;
+        test.env("PROPTEST_CASES", cases.to_string());
         // Some strategies reject inputs that lack what the property is about, so the limit must scale with
         // `cases`.
         test.env("PROPTEST_MAX_LOCAL_REJECTS", cases.saturating_mul(16).max(65_536).to_string());

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::test_selection;
+use crate::test_selection::{self, Match};
 use crate::workspace::{self, cargo};
 
 /// The tests that take their size from the environment.
@@ -21,16 +21,16 @@ pub(crate) struct Options {
     #[command(subcommand)]
     other: Option<Other>,
     /// How many random fleets to generate.
-    #[arg(long, default_value_t = 10_000)]
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
     /// The first seed. A failure prints its seed.
     #[arg(long, default_value_t = 0)]
     first: u64,
     /// Cycles of the soak; above 10000 with 50 clusters instead of 30.
-    #[arg(long, default_value_t = 10_000)]
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
     soak: u32,
     /// Cycles of the 5,000-machine run.
-    #[arg(long, default_value_t = 300)]
+    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..))]
     cycles: u32,
 }
 
@@ -39,7 +39,7 @@ enum Other {
     /// Check the placement guarantees on random scenarios in simulated Kubernetes clusters.
     Pods {
         /// How many seeds to run.
-        #[arg(long, default_value_t = 10_000)]
+        #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
         /// The first seed.
         #[arg(long, default_value_t = 0)]
@@ -54,7 +54,7 @@ enum Other {
     /// Check ownership, quotas and rebalancing on random scenarios with several shards and the coordinator.
     Fleet {
         /// How many seeds to run.
-        #[arg(long, default_value_t = 10_000)]
+        #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
         seeds: u64,
         /// The first seed.
         #[arg(long, default_value_t = 0)]
@@ -90,8 +90,9 @@ impl Other {
                 command = test_selection::command(
                     &["-p", "bigfleet-coordinator", "--release"],
                     &["cores::market"],
+                    Match::EachIgnored,
                 )?;
-                command.args(["--ignored", "--nocapture"]);
+                command.arg("--nocapture");
             }
         }
         Ok(command)
@@ -103,7 +104,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if let Some(other) = &options.other {
         return workspace::run(&mut other.command()?);
     }
-    let mut test = test_selection::command(&["-p", "bigfleet-sim", "--release"], &TESTS)?;
+    let mut test = test_selection::command(&["-p", "bigfleet-sim", "--release"], &TESTS, Match::Each)?;
     test.arg("--nocapture");
     test.env("BIGFLEET_SIM_SEEDS", options.seeds.to_string());
     test.env("BIGFLEET_SIM_FIRST", options.first.to_string());

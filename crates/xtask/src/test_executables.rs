@@ -3,7 +3,7 @@
 //! `cargo test` runs them one after another. Several of them mostly wait for timers of real processes, so the cores
 //! would be idle for much of the run.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 
@@ -85,11 +85,16 @@ impl Executable {
             command.output().map_err(|error| format!("cannot start the tests of {name}: {error}"))?;
         let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         println!("-- finished {name}{out}{err}");
-        if output.status.success() {
-            Ok(())
-        } else {
-            Err(format!("the tests of {name} failed ({})", output.status))
+        if !output.status.success() {
+            return Err(format!("the tests of {name} failed ({})", output.status));
         }
+        // A library or a program need not have unit tests.
+        let is_suite = Path::new(name).starts_with(self.folder.join("tests"));
+        let summary = out.lines().rev().find_map(|line| line.strip_prefix("test result: ok. "));
+        if is_suite && summary.is_none_or(|summary| summary.starts_with("0 passed")) {
+            return Err(format!("{name} ran no test"));
+        }
+        Ok(())
     }
 }
 
@@ -123,5 +128,11 @@ mod tests {
         assert_eq!(named, [true, false, true, true], "{error}");
         run_all(&all[1..2]).unwrap();
         assert!(run_all(&[]).is_err());
+    }
+
+    #[test]
+    fn an_integration_suite_that_runs_no_test_fails() {
+        executable("/src/lib.rs", "true").run().unwrap();
+        assert!(executable("/tests/it/main.rs", "true").run().unwrap_err().contains("ran no test"));
     }
 }

@@ -1,4 +1,4 @@
-//! Selects integration tests by name. A test executable passes when a filter matches nothing, so filters are checked.
+//! Selects integration tests by name. A test executable passes when it runs nothing, so selections are checked.
 
 use std::process::{Command, Stdio};
 
@@ -6,25 +6,43 @@ use anyhow::{Result, bail};
 
 use crate::workspace::{self, cargo};
 
+/// Which tests the filters must match.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Match {
+    /// Each filter matches a test without `#[ignore]`.
+    Each,
+    /// At least one filter does.
+    Any,
+    /// Each filter matches a test with `#[ignore]`, and only such tests run.
+    EachIgnored,
+}
+
 /// Builds the `it` tests that `cargo_args` select, and returns the command that runs those whose name contains one of
 /// `filters`. Further arguments go to the test executables.
 ///
 /// # Errors
-/// The tests do not build, or a filter matches no test.
-pub(crate) fn command(cargo_args: &[&str], filters: &[&str]) -> Result<Command> {
-    let selection = || {
+/// The tests do not build, or the filters do not match as `required`.
+pub(crate) fn command(cargo_args: &[&str], filters: &[&str], required: Match) -> Result<Command> {
+    let selection = |ignored: bool| {
         let mut test = cargo(["test", "--locked", "--test", "it"]);
-        test.args(cargo_args).arg("--").args(filters);
+        test.args(cargo_args).arg("--").args(filters).args(ignored.then_some("--ignored"));
         test
     };
-    check(&workspace::output(selection().arg("--list").stderr(Stdio::inherit()))?, filters)?;
-    Ok(selection())
+    let list = |ignored| workspace::output(selection(ignored).arg("--list").stderr(Stdio::inherit()));
+    check(&list(false)?, &list(true)?, filters, required)?;
+    Ok(selection(required == Match::EachIgnored))
 }
 
-fn check(listing: &str, filters: &[&str]) -> Result<()> {
-    let names = Vec::from_iter(listing.lines().filter_map(|line| line.strip_suffix(": test")));
-    if let Some(filter) = filters.iter().find(|filter| !names.iter().any(|name| name.contains(**filter))) {
-        bail!("no test name contains {filter:?}; if the test was renamed, update the filter in crates/xtask");
+/// `all` and `ignored` are the output of `--list`, without and with `--ignored`.
+fn check(all: &str, ignored: &str, filters: &[&str], required: Match) -> Result<()> {
+    let runs = |line: &&str| ignored.lines().any(|other| other == *line) == (required == Match::EachIgnored);
+    let names = Vec::from_iter(all.lines().filter(runs).filter_map(|line| line.strip_suffix(": test")));
+    let unmatched =
+        Vec::from_iter(filters.iter().filter(|filter| !names.iter().any(|name| name.contains(**filter))));
+    if names.is_empty() || (required != Match::Any && !unmatched.is_empty()) {
+        bail!(
+            "no test would run for {unmatched:?}; if a test's name or #[ignore] has changed, update crates/xtask"
+        );
     }
     Ok(())
 }
@@ -33,12 +51,24 @@ fn check(listing: &str, filters: &[&str]) -> Result<()> {
 mod tests {
     use super::*;
 
+    const ONE: &str = "loop_soak::a_day: test\n\n1 test, 0 benchmarks\n";
+    const NONE: &str = "0 tests, 0 benchmarks\n";
+
     #[test]
     fn a_filter_that_matches_no_test_is_an_error() {
-        let listing = "loop_soak::a_day: test\n\n1 test, 0 benchmarks\n";
-        check(listing, &["loop_soak::"]).unwrap();
-        let error = check(listing, &["loop_soak::", "loop_scale::"]).unwrap_err();
+        let filters = ["loop_soak::", "loop_scale::"];
+        let error = check(ONE, NONE, &filters, Match::Each).unwrap_err();
         assert!(error.to_string().contains("loop_scale::"), "{error}");
-        assert!(check("0 tests, 0 benchmarks\n", &["test"]).is_err());
+        check(ONE, NONE, &filters, Match::Any).unwrap();
+        assert!(check(NONE, NONE, &["test"], Match::Any).is_err());
+    }
+
+    #[test]
+    fn a_test_that_would_be_skipped_does_not_count() {
+        let passes = |ignored| {
+            [Match::Each, Match::Any, Match::EachIgnored]
+                .map(|required| check(ONE, ignored, &["loop_soak::"], required).is_ok())
+        };
+        assert_eq!([passes(NONE), passes(ONE)], [[true, true, false], [false, false, true]]);
     }
 }

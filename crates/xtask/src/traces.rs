@@ -2,7 +2,8 @@
 
 use anyhow::Result;
 
-use crate::{test_selection, workspace};
+use crate::test_selection::{self, Match};
+use crate::workspace;
 
 /// The tests that compare traces with files. They rewrite the files when `BIGFLEET_UPDATE_TRACES` is set.
 const TESTS: [&str; 5] = [
@@ -15,7 +16,7 @@ const TESTS: [&str; 5] = [
 
 /// Rewrites every trace, then compares all of them with what was written.
 pub(crate) fn run() -> Result<()> {
-    let mut test = test_selection::command(&["--workspace"], &TESTS)?;
+    let mut test = test_selection::command(&["--workspace"], &TESTS, Match::Each)?;
     workspace::run(test.env("BIGFLEET_UPDATE_TRACES", "1"))?;
     workspace::run(test.env_remove("BIGFLEET_UPDATE_TRACES"))
 }
