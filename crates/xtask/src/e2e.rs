@@ -18,6 +18,7 @@ mod plane;
 mod process;
 mod program;
 mod suite;
+pub(crate) mod upgrade;
 mod watch;
 mod world;
 

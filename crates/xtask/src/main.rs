@@ -121,6 +121,8 @@ enum Command {
     /// Takes hosts with a real kubelet and containerd, in namespaces, through the life of a machine (needs root, Go, Debian
     /// and cgroup v1).
     E2eNodes(e2e::nodes::Options),
+    /// Upgrades a fleet of the last release one program at a time and rolls it back, on two real control planes (needs Go).
+    E2eUpgrade(e2e::upgrade::Options),
     /// Lints the dashboard's pages, checks that their committed build is current, and tests them in a browser (needs Node.js
     /// and Chromium).
     Dashboard(dashboard::Options),
@@ -164,6 +166,7 @@ fn main() -> ExitCode {
         Command::E2eInstall(options) => e2e::install::run(&options),
         Command::E2eNodes(options) => e2e::nodes::run(&options),
         Command::E2eNodesBackend { folder } => e2e::nodes::backend::run(&folder),
+        Command::E2eUpgrade(options) => e2e::upgrade::run(&options),
         Command::Dashboard(options) => dashboard::run(&options),
         Command::Dist(options) => dist::run(&options),
         Command::E2eBoot { folder } => e2e::boot::run(&folder),

@@ -86,11 +86,8 @@ impl Fleet {
     /// # Errors
     /// The API server refuses, or a file cannot be written.
     pub(super) fn prepare(plane: &Plane, executable: &Path, folder: &Path, reaper: &Reaper) -> Result<Self> {
-        plane.admin().apply(JOIN)?;
+        admit_hosts(plane, folder)?;
         std::fs::write(folder.join(CATALOGUE), serde_json::to_string_pretty(&catalogue())?)?;
-        let token = plane.admin().run(&["create", "token", "host", "-n", NAMESPACE, "--duration", "24h"])?;
-        let kubeconfig = plane.kubeconfig_of("host", token.trim(), "default")?;
-        std::fs::write(folder.join("bootstrap.tmpl"), template(&kubeconfig))?;
         let [provider, shard, a, b, c] = free_ports()?.map(|port: u16| format!("127.0.0.1:{port}"));
         Ok(Self {
             folder: folder.to_owned(),
@@ -239,6 +236,15 @@ impl Fleet {
         let args = [&["--output", "json"], args].concat();
         Ok(serde_json::from_str(&self.launcher.ctl(&self.shard_addr, &self.provider_addr, &args)?)?)
     }
+}
+
+/// Creates the hosts' ServiceAccount, and writes `bootstrap.tmpl` with its token into `folder`.
+pub(super) fn admit_hosts(plane: &Plane, folder: &Path) -> Result<()> {
+    plane.admin().apply(JOIN)?;
+    let token = plane.admin().run(&["create", "token", "host", "-n", NAMESPACE, "--duration", "24h"])?;
+    let kubeconfig = plane.kubeconfig_of("host", token.trim(), "default")?;
+    std::fs::write(folder.join("bootstrap.tmpl"), template(&kubeconfig))?;
+    Ok(())
 }
 
 /// A bootstrap template that gives a host all it needs, as JSON.
