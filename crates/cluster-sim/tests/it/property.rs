@@ -53,6 +53,16 @@ fn no_machine_is_bought_for_a_merge_that_depends_on_the_order_of_its_nodes() {
 }
 
 #[test]
+fn two_nodes_of_a_spread_workload_do_not_cancel_each_others_replacement() {
+    property::check(803, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_due_node_does_not_take_the_new_machine_of_another() {
+    property::check(671, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

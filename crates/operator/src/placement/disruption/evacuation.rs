@@ -90,6 +90,10 @@ pub(crate) struct Evacuation {
     started: UnixNanos,
 }
 
+pub(super) fn is_spread(pod: &PodState) -> bool {
+    !pod.pod.spec.spread.is_empty()
+}
+
 impl Evacuation {
     pub(super) fn new(now: UnixNanos, machine: MachineId, reason: Reason) -> Self {
         let (workloads, permitted) = Default::default();
@@ -166,7 +170,16 @@ impl Evacuation {
             let may_lack_anchor = !self.workloads.is_empty()
                 && now < self.settles()
                 && running().any(|pod| is_follower(cluster, &pod.pod.spec));
-            return if may_lack_anchor { Step::Wait } else { Step::Cancel(reason) };
+            // Nor does a replica that is on its way from another node count for the spread.
+            let may_lack_replica = running().any(|pod| {
+                is_spread(pod)
+                    && !self.workloads.contains_key(pod.workload())
+                    && rounds.is_open(pod.workload())
+            });
+            if may_lack_replica {
+                self.waited = now;
+            }
+            return if may_lack_anchor || may_lack_replica { Step::Wait } else { Step::Cancel(reason) };
         }
         // A pod that was pending before the evacuation is not a replacement, and may never fit anywhere.
         let is_replacement =

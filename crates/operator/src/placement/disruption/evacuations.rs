@@ -7,7 +7,7 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::context::DisruptionContext;
-use super::evacuation::{Command, DrainState, Evacuation, Room, Step};
+use super::evacuation::{Command, DrainState, Evacuation, Room, Step, is_spread};
 use super::offers::Offers;
 use super::pacing::Verdict;
 use super::protection;
@@ -92,6 +92,8 @@ impl Evacuations {
         );
         self.judge_emptied(context, offers, &overdue);
         let (mut commands, mut cancelled) = (Vec::new(), Vec::new());
+        let mut later: BTreeSet<&str> =
+            simulation.vacated.iter().copied().filter(|node| self.has(node)).collect();
         // Once a node is reported drained the shard may call Drain at any moment, so it can no longer be
         // cancelled.
         for (name, evacuation) in self.by_node.iter_mut().filter(|(_, evacuation)| !evacuation.finished) {
@@ -99,12 +101,13 @@ impl Evacuations {
                 cancelled.push((name.clone(), "the node was deleted".to_owned()));
                 continue;
             };
+            later.remove(&**name);
             let harm = overdue.iter().find(|(workload, _)| evacuation.workloads.contains_key(workload));
             let harm = harm.map(|(_, harm)| *harm);
             let step = match reason_to_cancel(context, offers, node, evacuation, harm) {
                 Some(reason) => Step::Cancel(reason),
                 None => {
-                    let room = find_room(simulation, context, offers, node, evacuation.reason);
+                    let room = find_room(simulation, context, offers, node, evacuation.reason, &later);
                     evacuation.step(context, node, outcomes, room, &mut self.rounds)
                 }
             };
@@ -186,14 +189,23 @@ fn reason_to_cancel(
         .or_else(|| harm.map(|harm| format!("the replacement of an evicted pod {}", harm.describe())))
 }
 
+/// `later` are the nodes that are being emptied and whose pods have not been placed yet.
 fn find_room<'a>(
     simulation: &mut Simulation<'a>,
     context: DisruptionContext<'a>,
     offers: &mut Offers,
     node: &'a NodeState,
     reason: Reason,
+    later: &BTreeSet<&'a str>,
 ) -> Room {
-    match offers.relocate(simulation, context, node, reason) {
+    let mut result = offers.relocate(simulation, context, node, reason);
+    // A workload moves from one node at a time, so its pods on the others still count for its spread.
+    if result.is_err() && !later.is_empty() && context.cluster.workload_pods(node).any(is_spread) {
+        simulation.vacated.retain(|node| !later.contains(node));
+        result = offers.relocate(simulation, context, node, reason);
+        simulation.vacated.extend(later);
+    }
+    match result {
         Ok(destinations) => {
             let mut nodes = destinations.iter().filter_map(|name| context.cluster.nodes.get(name));
             let is_free = nodes.all(|node| simulation.has_room(node, &context.cluster.releasing(node)));

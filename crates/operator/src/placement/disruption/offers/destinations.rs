@@ -60,8 +60,16 @@ impl Offers {
     ) -> Result<BTreeSet<Arc<str>>, Blocked> {
         // A due node that has to wait must not get a new machine under another reason.
         let is_waiting = !as_due && context.due.reason(&node.name).is_some();
+        let target = self.target_of(&node.name).map(|target| &target.node);
+        // Taking the machine of another node would leave its own unused, and make the other ask again.
+        let is_for_another = |other: &NodeState| {
+            target.is_some_and(|own| *own != other.name)
+                && self.is_target(&other.name)
+                && context.is_unused(other)
+        };
         let stays = |other: &NodeState| {
             self.stays(context, other)
+                && !is_for_another(other)
                 && !(as_due && context.due.reason(&other.name).is_some())
                 && !(is_waiting && context.is_unused(other))
         };
@@ -87,7 +95,6 @@ impl Offers {
         // The fullest node may fit an anchor but not the pods that have affinity to it.
         let has_followers =
             || context.cluster.workload_pods(node).any(|pod| is_follower(context.cluster, &pod.pod.spec));
-        let target = self.target_of(&node.name).map(|target| &target.node);
         for unused in target.into_iter().chain(self.unused_nodes(context, node, as_due)) {
             let accepts = |other: &NodeState| other.name == *unused || stays(other);
             result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
