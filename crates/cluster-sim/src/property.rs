@@ -29,8 +29,9 @@ use crate::world::{Process, World};
 const QUIET: Duration = seconds(690);
 /// How long to observe after the final restarts: longer than a replacement or a reclaim takes to begin.
 const AFTER_RESTARTS: Duration = seconds(200);
-/// How long settling may take, including the hour for which a cancelled scale-down is not repeated.
-const SETTLE_LIMIT: Duration = seconds(4 * 3600);
+/// How long settling may take, including the hour for which a cancelled scale-down is not repeated. Replacing every
+/// node moves a StatefulSet pod by pod, each with a grace period of up to 15 minutes.
+const SETTLE_LIMIT: Duration = seconds(12 * 3600);
 
 /// The share of all settled nodes' cost, in percent, that may go to nodes whose pods fit elsewhere only with luck.
 const MAX_EXCUSED_PERCENT: usize = 2;

@@ -36,6 +36,10 @@ struct Memory {
     empty_since: BTreeMap<String, UnixNanos>,
     /// By node: when it registered, and whether a pod has been bound to it since.
     joined: BTreeMap<String, (UnixNanos, bool)>,
+    /// By machine: when it was last configured.
+    configured: BTreeMap<String, UnixNanos>,
+    /// The nodes that were cordoned to give way to a cheaper one.
+    merged: BTreeSet<String>,
     /// By pod: when it was bound.
     bound: BTreeMap<String, UnixNanos>,
     /// By [`successor_key`]: when scale-down last evicted such a pod.
@@ -205,6 +209,9 @@ impl Monitor {
             Event::Joined { node } => {
                 memory.joined.insert(node.clone(), (now, cluster.pods_on(node).any(Pod::is_workload)));
             }
+            Event::Told { object, message, .. } if message.contains("being replaced (cheaper") => {
+                memory.merged.insert(object.trim_start_matches("Node/").to_owned());
+            }
             Event::Unschedulable { pod } => {
                 memory.unschedulable += 1;
                 match eviction_behind(memory, pod) {
@@ -231,9 +238,23 @@ impl Monitor {
             Event::Called { call: Call::Drain, machine } => {
                 let node =
                     world.provider.slots.get(machine.as_str()).and_then(Slot::node).unwrap_or_default();
-                // A new node that the user has made due cannot replace another.
-                let is_unused = memory.joined.get(&node).is_some_and(|(_, used)| !used);
-                memory.unused_machines += usize::from(is_unused && !self.renewals.maybe_due.contains(&node));
+                // The user may have made a new node due, or changed the pods that it was for. After a drift, taints
+                // are learned again.
+                let maybe_due = &self.renewals.maybe_due;
+                let is_overtaken =
+                    memory.configured.get(machine).is_some_and(|at| *at < memory.changed.after(seconds(10)));
+                let is_tainted = world
+                    .provider
+                    .slots
+                    .get(machine.as_str())
+                    .is_some_and(|slot| slot.class.name == "dedicated");
+                let is_excused =
+                    maybe_due.contains(&node) || (!maybe_due.is_empty() && (is_overtaken || is_tainted));
+                memory.unused_machines +=
+                    usize::from(!is_excused && memory.joined.get(&node).is_some_and(|(_, used)| !used));
+            }
+            Event::Called { call: Call::Configure, machine } => {
+                drop(memory.configured.insert(machine.clone(), now))
             }
             _ => {}
         }
@@ -346,11 +367,11 @@ impl Monitor {
         memory.evicted.extend(successor_key(pod).map(|owner| (owner.to_owned(), world.now)));
         let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
         // An empty node at half the price or less may be the replacement that this eviction makes use of. One for a due
-        // node may have to wait for it.
+        // node or a merge may cost more, and have to wait.
         let skipped = memory.empty_since.iter().find(|(empty, since)| {
             world.now.since((**since).max(self.down_until)) > EMPTY_LIMIT && 2.0 * price(empty) > price(node)
         });
-        match skipped.filter(|_| self.renewals.maybe_due.is_empty()) {
+        match skipped.filter(|_| self.renewals.maybe_due.is_empty() && !memory.merged.contains(node)) {
             Some((empty, _)) => {
                 violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted while {empty} is empty"))
             }

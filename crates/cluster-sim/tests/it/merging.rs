@@ -32,13 +32,13 @@ fn four_nodes_merge_and_the_event_names_the_saving() {
     assert_eq!(sim.count(|event| matches!(event, Event::Unschedulable { .. })), 4);
 }
 
-/// The limit is 15/16 of $0.40, less a quarter of four evictions at $0.02: $0.355.
+/// The limit is 15/16 of $0.40, less a quarter of four evictions at $0.07: $0.305.
 #[test]
 fn a_merge_must_pay_for_its_evictions() {
     let penalised = |number| separate(number).annotation("bigfleet.lucy.sh/reclamation-penalty", "1");
     let sims = [
-        (small_nodes(0.35, "{}", separate), "cents==35"),
-        (small_nodes(0.36, "{}", separate), "creates==4"),
+        (small_nodes(0.3, "{}", separate), "cents==30"),
+        (small_nodes(0.31, "{}", separate), "creates==4"),
         (small_nodes(0.36, "evictionCost: 0", separate), "cents==36"),
         (small_nodes(0.28, "evictionCost: 0.1", separate), "creates==4"),
         (small_nodes(0.28, "{}", penalised), "creates==4"),
@@ -101,4 +101,17 @@ fn the_day_benchmark_bills_at_least_the_lower_bound_and_fails_without_a_saving()
     let cost = |row: &str| row.split('|').nth(3).unwrap().trim().parse::<f64>().unwrap();
     let costs: Vec<f64> = table.lines().skip(2).map(cost).collect();
     assert!(costs.len() == 2 && costs.iter().all(|cost| (1.0..2.0).contains(cost)), "{table}");
+}
+
+#[test]
+fn a_node_no_longer_reports_a_request_that_was_refused() {
+    let mut sim = Sim::on(&classes(0.28));
+    let workload = Workload::deployment("web", 1, "1")
+        .spec("nodeSelector", serde_json::json!({"node.kubernetes.io/instance-type": "large"}));
+    sim.run(&workload, 1);
+    sim.wait(300);
+    let timeline = sim.world.timeline();
+    assert!(timeline.contains("has been requested"));
+    let report = timeline.lines().rfind(|line| line.contains("node report:")).unwrap();
+    assert!(report.contains("fits on no other node"), "{report}");
 }

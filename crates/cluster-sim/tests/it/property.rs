@@ -63,6 +63,16 @@ fn a_due_node_does_not_take_the_new_machine_of_another() {
 }
 
 #[test]
+fn a_refused_merge_does_not_hide_a_smaller_one() {
+    property::check(401, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_node_that_joined_just_before_the_shard_stopped_can_drift() {
+    property::check(1052, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

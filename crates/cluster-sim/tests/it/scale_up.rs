@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_cluster_sim::{Call, Event, MachineClass, Workload, schedule_workloads};
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Settings, Workload, schedule_workloads};
 use serde_json::json;
 
 use crate::harness::{HOSTNAME, Sim, ZONE};

@@ -30,14 +30,6 @@ impl Cost {
         if self.finite == 0 { self } else { Self { finite: self.finite.saturating_add(surcharge), ..self } }
     }
 
-    /// Whether it is for fewer machines than `other`, at most `percent` dearer, and otherwise no worse.
-    pub(super) fn is_compact_alternative(self, other: Self, percent: u128) -> bool {
-        self.machines < other.machines
-            && self.infinite <= other.infinite
-            && self.unrequested <= other.unrequested
-            && self.finite.saturating_mul(100) <= other.finite.saturating_mul(100 + percent)
-    }
-
     pub(super) fn is_infinite(self) -> bool {
         self.infinite > 0
     }

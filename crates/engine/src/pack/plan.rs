@@ -6,7 +6,7 @@
 //! availability, so the same machines are chosen again from any inventory that contains them.
 //!
 //! The scheduler does not follow a plan. It spreads small pods over all nodes, which leaves a gap on each that is
-//! too small for a large pod. So for pods of mixed sizes a second plan charges each machine for such a gap.
+//! too small for a large pod. So for pods of mixed sizes each machine is also charged for such a gap.
 
 use std::cmp::Reverse;
 
@@ -16,9 +16,7 @@ use super::cost::Cost;
 use crate::model::resource_vector::ResourceVector;
 
 /// The charge for a machine's gap, in differences between the highest and the lowest value of a pod.
-const GAP: f64 = 1.5;
-/// How much more than the cheapest plan one with fewer machines may cost, in percent.
-const MAX_PREMIUM: u128 = 10;
+const GAP: f64 = 1.0;
 
 /// Numbers of pods, by shape.
 pub(super) type Pods = SmallVec<[u64; 4]>;
@@ -146,6 +144,11 @@ impl Catalog {
         Self { id, shapes, kinds, alone, values, gap, order }
     }
 
+    /// What a plan counts for one machine of a kind.
+    pub(super) fn charge(&self, kind: usize) -> Cost {
+        self.kinds[kind].cost.with_surcharge(self.gap)
+    }
+
     /// Whether a machine of a kind holds one pod of a shape.
     pub(super) fn holds(&self, kind: usize, shape: usize) -> bool {
         self.alone[kind][shape] > 0
@@ -156,7 +159,7 @@ impl Catalog {
         pods.iter().zip(&self.alone[kind]).any(|(pods, alone)| *pods > 0 && *alone > 0)
     }
 
-    /// The best plan found within an inventory of machines by kind. Planning again on exactly its
+    /// The cheapest plan found within an inventory of machines by kind. Planning again on exactly its
     /// machines gives the same plan.
     pub(super) fn plan(&self, inventory: &[u64], pods: &[u64]) -> Plan {
         let mut plan = self.search(inventory, pods);
@@ -189,15 +192,9 @@ impl Catalog {
     fn search(&self, inventory: &[u64], pods: &[u64]) -> Plan {
         let available: Vec<usize> =
             (0..inventory.len()).filter(|kind| inventory[*kind] > 0 && self.holds_any(*kind, pods)).collect();
-        let plan = self.improved(&self.order, &available, inventory, pods, 0);
+        let plan = self.improved(&self.order, &available, inventory, pods);
         if !available.iter().any(|kind| self.holds_any(*kind, &plan.left)) {
-            if self.gap == 0 || available.len() < 2 {
-                return plan;
-            }
-            let compact = self.improved(&self.order, &available, inventory, pods, self.gap);
-            let is_better = compact.left == plan.left
-                && self.cost(&compact, 0).is_compact_alternative(self.cost(&plan, 0), MAX_PREMIUM);
-            return if is_better { compact } else { plan };
+            return plan;
         }
         // Pods with a choice of machines may have taken the only ones that hold the others.
         let mut order = self.order.clone();
@@ -205,23 +202,15 @@ impl Catalog {
         if order == self.order {
             return plan;
         }
-        let other = self.improved(&order, &available, inventory, pods, 0);
+        let other = self.improved(&order, &available, inventory, pods);
         let is_better = other.left.iter().zip(&plan.left).all(|(other, first)| other <= first);
         if is_better && other.left != plan.left { other } else { plan }
     }
 
-    /// The greedy plan, or a cheaper one that shares its first steps and finishes on a single kind. Each machine
-    /// costs `surcharge` more.
-    fn improved(
-        &self,
-        order: &[usize],
-        available: &[usize],
-        inventory: &[u64],
-        pods: &[u64],
-        surcharge: u128,
-    ) -> Plan {
+    /// The greedy plan, or a cheaper one that shares its first steps and finishes on a single kind.
+    fn improved(&self, order: &[usize], available: &[usize], inventory: &[u64], pods: &[u64]) -> Plan {
         let (mut prefix, mut inventory) = (Plan::none(pods), inventory.to_vec());
-        while let Some((kind, pods)) = self.best_fill(order, available, &inventory, &prefix.left, surcharge) {
+        while let Some((kind, pods)) = self.best_fill(order, available, &inventory, &prefix.left) {
             // The last of equal machines is a step of its own, so that it can be merged with the remainder.
             let machines = (prefix.repeats(&pods) - 1).clamp(1, inventory[kind]);
             inventory[kind] -= machines;
@@ -231,17 +220,17 @@ impl Catalog {
             (0..pods.len()).map(|shape| available.iter().any(|kind| self.holds(*kind, shape))).collect();
         let is_complete = prefix.left.iter().zip(&possible).all(|(left, possible)| *left == 0 || !possible);
         let (steps, mut best) = (prefix.batches.len(), prefix.clone());
-        let mut lowest = is_complete.then(|| self.cost(&best, surcharge));
+        let mut lowest = is_complete.then(|| self.cost(&best));
         while let Some(undone) = prefix.pop() {
             inventory[undone.kind] += undone.machines;
-            let (step, spent) = (prefix.batches.len(), self.cost(&prefix, surcharge));
+            let (step, spent) = (prefix.batches.len(), self.cost(&prefix));
             let rest: Pods =
                 prefix.left.iter().zip(&possible).map(|(left, is)| left * u64::from(*is)).collect();
             let (total, most) =
                 (self.total(&rest), if step == 0 || step + TAIL >= steps { u64::MAX } else { 1 });
             for kind in available.iter().copied().filter(|kind| inventory[*kind] > 0) {
-                let cost = self.kinds[kind].cost.with_surcharge(surcharge);
-                let is_cheaper = |machines| lowest.is_none_or(|lowest| spent + cost * machines < lowest);
+                let is_cheaper =
+                    |machines| lowest.is_none_or(|lowest| spent + self.charge(kind) * machines < lowest);
                 let is_allowed =
                     |machines: u64| machines <= inventory[kind].min(most) && is_cheaper(machines);
                 if !self.fewest(kind, &rest, &total).is_some_and(is_allowed) {
@@ -250,7 +239,7 @@ impl Catalog {
                 let finish = self.on_one_kind(order, kind, &rest);
                 let machines = finish.iter().fold(0u64, |sum, batch| sum.saturating_add(batch.machines));
                 if is_allowed(machines) {
-                    lowest = Some(spent + cost * machines);
+                    lowest = Some(spent + self.charge(kind) * machines);
                     best = prefix.clone();
                     finish.into_iter().for_each(|batch| best.push(batch));
                 }
@@ -265,12 +254,11 @@ impl Catalog {
         available: &[usize],
         inventory: &[u64],
         left: &[u64],
-        surcharge: u128,
     ) -> Option<(usize, Pods)> {
         let useful =
             available.iter().copied().filter(|kind| inventory[*kind] > 0 && self.holds_any(*kind, left));
         useful.map(|kind| (kind, self.fill(order, kind, left))).min_by_key(|(kind, pods)| {
-            let cost = self.kinds[*kind].cost.with_surcharge(surcharge);
+            let cost = self.charge(*kind);
             let value: f64 = pods.iter().zip(&self.values).map(|(pods, value)| *pods as f64 * value).sum();
             (cost.is_infinite(), rounded(cost.weight() / value), cost.unrequested(), Reverse(rounded(value)))
         })
@@ -307,11 +295,8 @@ impl Catalog {
         Some(total.positive().map(by_dimension).fold(fewest, u64::max))
     }
 
-    fn cost(&self, plan: &Plan, surcharge: u128) -> Cost {
-        plan.batches
-            .iter()
-            .map(|batch| self.kinds[batch.kind].cost.with_surcharge(surcharge) * batch.machines)
-            .sum()
+    fn cost(&self, plan: &Plan) -> Cost {
+        plan.batches.iter().map(|batch| self.charge(batch.kind) * batch.machines).sum()
     }
 }
 

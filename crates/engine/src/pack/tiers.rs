@@ -109,7 +109,7 @@ pub(super) fn rank(catalog: &Catalog, inventory: &Inventory, plan: &Plan) -> (u1
             let taken = used.min(inventory.get(kind).copied().unwrap_or(0));
             used -= taken;
             if tier != Tier::Joining as usize {
-                costs[TIERS - 1 - tier] = costs[TIERS - 1 - tier] + catalog.kinds[kind].cost * taken;
+                costs[TIERS - 1 - tier] = costs[TIERS - 1 - tier] + catalog.charge(kind) * taken;
             }
         }
     }

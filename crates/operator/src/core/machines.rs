@@ -213,7 +213,10 @@ impl Core {
             (Some(wanted), _) => Write::PutUpcomingNode(Box::new(wanted)),
             (None, Some(_)) => Write::DeleteUpcomingNode { machine: id.clone() },
         };
-        let may_wait = matches!(&write, Write::PutUpcomingNode(object) if object.phase != Phase::Failed);
+        // Only the stored object tells a later process which bootstrap data the machine joined with.
+        let is_unrecorded =
+            |phase| phase == Phase::Ready && machine.node.is_some() && machine.stored.is_none();
+        let may_wait = matches!(&write, Write::PutUpcomingNode(object) if object.phase != Phase::Failed && !is_unrecorded(object.phase));
         let at = if may_wait && self.has_pod_demand() { now.after(DEBOUNCE) } else { now };
         self.writes.want(at, Key::Machine(id.clone()), write);
         true

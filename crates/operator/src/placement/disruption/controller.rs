@@ -166,7 +166,9 @@ impl DisruptionController {
     ) -> Vec<Arc<str>> {
         let simulation = &mut simulation;
         self.commands.extend(self.interruptions.update(context, progress.announced));
+        let requested = Vec::from_iter(self.replacement.requests().flat_map(|one| &one.nodes).cloned());
         let ended = self.replacement.follow(context, &self.offers, builder.supply, progress.settled);
+        self.offers.changed.extend(requested.into_iter().filter(|node| !self.replacement.has_request(node)));
         if ended.iter().any(|ended| matches!(ended, Ended::Withdrawn)) {
             self.invalidate();
         }

@@ -165,21 +165,16 @@ impl Evacuation {
         if let Some(step) = self.await_rollout(context) {
             return step;
         }
-        if let Room::Lacking(reason) = room {
+        // A replica that is on its way from another node does not count for the spread yet.
+        let awaits_replica = matches!(room, Room::Lacking(_))
+            && counts.0 == counts.1
+            && running().any(|pod| is_spread(pod) && rounds.is_open(pod.workload()));
+        if !awaits_replica && let Room::Lacking(reason) = room {
             // Until an evicted pod is recreated, the pods with affinity to it fit nowhere.
             let may_lack_anchor = !self.workloads.is_empty()
                 && now < self.settles()
                 && running().any(|pod| is_follower(cluster, &pod.pod.spec));
-            // Nor does a replica that is on its way from another node count for the spread.
-            let may_lack_replica = running().any(|pod| {
-                is_spread(pod)
-                    && !self.workloads.contains_key(pod.workload())
-                    && rounds.is_open(pod.workload())
-            });
-            if may_lack_replica {
-                self.waited = now;
-            }
-            return if may_lack_anchor || may_lack_replica { Step::Wait } else { Step::Cancel(reason) };
+            return if may_lack_anchor { Step::Wait } else { Step::Cancel(reason) };
         }
         // A pod that was pending before the evacuation is not a replacement, and may never fit anywhere.
         let is_replacement =
@@ -187,6 +182,10 @@ impl Evacuation {
         let replacements = || outcomes.iter().filter(|(pod, _)| is_replacement(pod));
         if let Some((pod, _)) = replacements().find(|(_, outcome)| !matches!(outcome, Outcome::Assigned(_))) {
             return Step::Cancel(format!("pod {} found no room on another node", pod.display()));
+        }
+        if awaits_replica {
+            self.waited = now;
+            return Step::Wait;
         }
         let unbound =
             replacements().next().map(|(pod, _)| format!("pod {} was not scheduled", pod.display()));

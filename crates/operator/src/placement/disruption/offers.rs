@@ -110,12 +110,15 @@ impl Offers {
             return None;
         }
         let protected = context.cluster.node(name).and_then(|(_, node)| protection::of_node(node));
-        protected.map(|why| ("protection", why)).or_else(|| match self.reasons.get(name)? {
-            Blocked::NoRoom(pod) => Some((
-                "capacity",
-                format!("pod {pod} fits on no other node, and no one machine can take its pods"),
-            )),
-            blocked => Some((blocked.kind(), blocked.reason())),
+        let has_pods = context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node));
+        protected.map(|why| ("protection", why)).or_else(|| {
+            match self.reasons.get(name).filter(|_| has_pods)? {
+                Blocked::NoRoom(pod) => Some((
+                    "capacity",
+                    format!("pod {pod} fits on no other node, and no one machine can take its pods"),
+                )),
+                blocked => Some((blocked.kind(), blocked.reason())),
+            }
         })
     }
 

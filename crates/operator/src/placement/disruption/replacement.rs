@@ -63,8 +63,9 @@ pub(super) struct Replacement {
     open: Vec<Open>,
     /// The cached refusals, oldest first.
     refusals: VecDeque<Refusal>,
-    /// When each node was part of a merge that got no machine. Other nodes are tried meanwhile.
-    unmerged: ByNode<UnixNanos>,
+    /// When each node was part of a merge that got no machine, and of how many nodes. Smaller sets and other nodes are
+    /// tried meanwhile.
+    unmerged: ByNode<(UnixNanos, usize)>,
     /// The label keys whose values in the fleet may be all that a request lacked.
     pub(super) label_keys: BTreeSet<String>,
 }
@@ -118,7 +119,7 @@ impl Replacement {
             }
             let nodes = request.nodes.iter().cloned();
             if request.purpose == Purpose::Merge {
-                self.unmerged.extend(nodes.map(|node| (node, context.now)));
+                self.unmerged.extend(nodes.map(|node| (node, (context.now, request.nodes.len()))));
             } else {
                 self.refusals.push_back(Refusal { nodes: nodes.collect(), request, at: context.now });
             }
@@ -136,8 +137,9 @@ impl Replacement {
             && offers.budgets.admit(context, "", Reason::Cheaper).is_ok()
     }
 
-    pub(super) fn may_merge(&self, node: &str) -> bool {
-        !self.unmerged.contains_key(node)
+    /// Whether a node may be part of a merge of this many nodes.
+    pub(super) fn may_merge(&self, node: &str, nodes: usize) -> bool {
+        self.unmerged.get(node).is_none_or(|(_, refused)| nodes < *refused)
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -152,7 +154,7 @@ impl Replacement {
     pub(super) fn expire(&mut self, now: UnixNanos) {
         self.refusals.drain(..self.refusals.len().saturating_sub(MAX_REMEMBERED));
         self.refusals.retain(|refusal| now.since(refusal.at) < UNAVAILABLE_FOR);
-        self.unmerged.retain(|_, at| now.since(*at) < UNAVAILABLE_FOR);
+        self.unmerged.retain(|_, (at, _)| now.since(*at) < UNAVAILABLE_FOR);
     }
 
     /// Requests a machine for a load, unless none can be had. Returns whether it did.
@@ -167,7 +169,7 @@ impl Replacement {
         let Some(request) = self.build(simulation, builder, load) else {
             self.label_keys.extend(load.needed_keys().cloned());
             if load.purpose == Purpose::Merge {
-                self.unmerged.extend(names().map(|name| (name.clone(), builder.now)));
+                self.unmerged.extend(names().map(|name| (name.clone(), (builder.now, load.nodes.len()))));
             }
             return false;
         };

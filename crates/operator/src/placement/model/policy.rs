@@ -10,7 +10,7 @@ use super::window::Window;
 
 const FORMAT: &str = "bigfleet.disruption/v1";
 const MAX_ENTRIES: usize = 50;
-const DEFAULT_EVICTION_COST: i64 = 20_000_000;
+const DEFAULT_EVICTION_COST: i64 = 70_000_000;
 const DEFAULT_PERCENT: usize = 10;
 
 /// The contents of a disruption file. The default is what applies without one.

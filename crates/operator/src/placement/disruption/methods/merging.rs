@@ -53,12 +53,17 @@ impl Method for Merging {
             return;
         }
         let mut nodes = planner.stable(&candidates);
-        nodes.retain(|node| planner.replacement.may_merge(&node.name));
+        nodes.retain(|node| planner.replacement.may_merge(&node.name, 1));
         let pool = most_wasteful(context, prices, nodes);
         let price = |set: &Set<'_, '_>| {
             prices
                 .cheapest(&set.load.add(&set.overhead), set.penalty, set.capacity_type)
                 .filter(|_| set.fits_slots())
+                .filter(|_| {
+                    set.members
+                        .iter()
+                        .all(|one| planner.replacement.may_merge(&one.node.name, set.members.len()))
+                })
         };
         let Some((nodes, limit)) = best_set(context, &pool, price) else { return };
         let load = Load::of(context, nodes, Purpose::Merge, limit);
