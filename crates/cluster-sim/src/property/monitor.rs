@@ -254,7 +254,7 @@ impl Monitor {
                     usize::from(!is_excused && memory.joined.get(&node).is_some_and(|(_, used)| !used));
             }
             Event::Called { call: Call::Configure, machine } => {
-                drop(memory.configured.insert(machine.clone(), now))
+                memory.configured.insert(machine.clone(), now);
             }
             _ => {}
         }

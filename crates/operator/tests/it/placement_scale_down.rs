@@ -16,7 +16,7 @@ fn underused() -> Rig {
     (1..=2).for_each(|number| rig.add_machine(number));
     rig.add_pod("large", &spec("large", "2"), Some("n-1"));
     ["small-1", "small-2"].iter().for_each(|name| rig.add_pod(name, &spec("small", "500m"), Some("n-1")));
-    rig.add_pod("stays", &spec("stays", "4"), Some("n-2"));
+    (1..=4).for_each(|at| rig.add_pod(&format!("stays-{at}"), &spec("stays", "1"), Some("n-2")));
     rig.seconds(10);
     assert_eq!(rig.uses(), [Use::Movable, Use::Busy]);
     rig

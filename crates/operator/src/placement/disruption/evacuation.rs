@@ -77,6 +77,8 @@ pub(crate) struct Evacuation {
     pub(crate) state: DrainState,
     /// Whether the node may be reported as drained.
     pub(crate) finished: bool,
+    /// Whether the node had already been drained for an interruption.
+    pub(super) follows_interruption: bool,
     /// When the first eviction of each workload was permitted.
     pub(super) workloads: BTreeMap<Uid, UnixNanos>,
     pub(super) permitted: BTreeSet<Uid>,
@@ -103,6 +105,7 @@ impl Evacuation {
             restarted: None,
             state: DrainState::Cordoning,
             finished: false,
+            follows_interruption: false,
             workloads,
             permitted,
             counts: (0, 0),

@@ -49,8 +49,14 @@ impl Evacuations {
         self.by_node.get(node).is_some_and(|one| !one.finished) || self.emptied.contains_key(node)
     }
 
-    pub(super) fn begin(&mut self, now: UnixNanos, node: Arc<str>, machine: MachineId, reason: Reason) {
-        self.by_node.entry(node).or_insert_with(|| Evacuation::new(now, machine, reason));
+    pub(super) fn begin(
+        &mut self,
+        now: UnixNanos,
+        node: Arc<str>,
+        machine: MachineId,
+        reason: Reason,
+    ) -> &mut Evacuation {
+        self.by_node.entry(node).or_insert_with(|| Evacuation::new(now, machine, reason))
     }
 
     /// The workloads whose pending pods replace evicted ones.

@@ -79,8 +79,10 @@ impl DisruptionController {
             Health::Unready(_) | Health::NeverJoined(_) => return release(node, false),
         };
         if let Some(evacuation) = self.evacuations.by_node.get(&node.name) {
+            // Going back from Drained would make the shard cancel, and pods would return to the interrupted host.
+            let was_drained = evacuation.follows_interruption && !context.cluster.has_workload(node);
             return Some(match context.due.reason(&node.name) {
-                _ if !evacuation.finished => Disposition::Movable,
+                _ if !evacuation.finished && !was_drained => Disposition::Movable,
                 Some(Reason::Unhealthy) => Disposition::Failed("its node is unhealthy".to_owned()),
                 _ => Disposition::Drained,
             });
@@ -138,7 +140,9 @@ impl DisruptionController {
                     self.offers.budgets.causes.insert(node.clone(), cause);
                 }
                 self.offers.movable.remove(&node);
-                self.evacuations.begin(context.now, node.clone(), id.clone(), cause.reason);
+                let evacuation = self.evacuations.begin(context.now, node.clone(), id.clone(), cause.reason);
+                evacuation.follows_interruption |=
+                    context.cluster.node(&node).is_some_and(|(_, node)| is_interrupted(context.now, node));
                 nodes.push(node.clone());
                 accepted.push((node, id, cause.describe()));
             }

@@ -68,10 +68,10 @@ impl Offers {
                 && context.is_unused(other)
         };
         let stays = |other: &NodeState| {
-            self.stays(context, other)
-                && !is_for_another(other)
-                && !(as_due && context.due.reason(&other.name).is_some())
-                && !(is_waiting && context.is_unused(other))
+            let is_excluded = is_for_another(other)
+                || (as_due && context.due.reason(&other.name).is_some())
+                || (is_waiting && context.is_unused(other));
+            self.stays(context, other) && !is_excluded
         };
         // A destination is kept, so a cloud's node as the destination would outlast the owned nodes that have room.
         if context.types.has_named_provider() {
