@@ -138,8 +138,9 @@ fn a_recovery_that_forgets_loans_is_caught() {
     let actions = [(0, Scale { shard: 0, pods: 5 }), (70, Scale { shard: 1, pods: 2 })];
     let mut drill = drill(&actions, &[(60, LoseDisk { shard: 1, seconds: 1 })]);
     (drill.scenario.elastic, drill.scenario.racks, drill.scenario.slices) = (true, vec![3, 4], vec![3, 3]);
-    let outcome = catches(Defect::ForgetLoans, Rule::QuotaIsConserved, &drill);
-    assert_ne!(counts(&outcome, ["restored loans"]), [0]);
+    assert_ne!(counts(&passes(&drill), ["restored loans"]), [0]);
+    // A lender counts the bound machines of a forgotten loan by itself, so its quota does not show the defect.
+    catches(Defect::ForgetLoans, Rule::SingleOwner, &Drill::random(107));
 }
 
 #[test]
