@@ -223,9 +223,10 @@ fn a_new_bootstrap_revision_drops_the_learned_taints() {
     sim.world.set_flags("operator", flags).unwrap();
     sim.world.start_all();
     sim.apply(&Workload::deployment("web", 1, "1"));
-    sim.wait(600);
-    sim.expect("joins==1");
+    // The second node shows that the first one's taint was no accident.
+    sim.wait(1800);
+    sim.expect("joins==2");
     sim.world.set_flags("operator", &format!("{flags} --bootstrap-revision=2")).unwrap();
     sim.restart(Process::Operator(0));
-    sim.reach(240, "joins==2");
+    sim.reach(240, "joins==3");
 }
