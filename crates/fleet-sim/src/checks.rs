@@ -24,6 +24,8 @@ use crate::scenario::{index_of, shard_id};
 const DEMAND_LAG: Duration = Duration::from_secs(150);
 /// How old the policy may be: a reload, a freeze that is shorter than the lease, and a slow call.
 const POLICY_LAG: Duration = Duration::from_secs(35);
+/// From a Configure until other shards have listed it and their earlier calls have arrived.
+const LIST_LAG: Duration = Duration::from_secs(8);
 
 /// A guarantee of the fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -139,7 +141,9 @@ impl Checks {
 
     /// An operator is given another shard's address. Without machines, that shard takes its cluster for a new one.
     pub(crate) fn repoint(&mut self, world: &World, cluster: usize) {
-        self.clusters[cluster].may_seem_new |= machines_of(world, cluster).next().is_none();
+        let (now, is_empty) = (world.now(), machines_of(world, cluster).next().is_none());
+        let cluster = &mut self.clusters[cluster];
+        cluster.may_seem_new |= is_empty || now.since(cluster.first_bound) < LIST_LAG;
     }
 
     /// The highest of a limit's recent values.
@@ -157,13 +161,15 @@ impl Checks {
         (0..self.shards).filter(&mut has).map(shard_id).collect()
     }
 
-    /// No two shards may have a machine as an unbound one, or in one cluster. A shard that is recovering, refused or
-    /// frozen uses none.
+    /// No two shards may have a machine as an unbound one, or in a cluster that both serve. A shard that is recovering,
+    /// refused or frozen uses none.
     pub(crate) fn inventories(&self, world: &mut World, links: &[Link]) -> Result<(), Violation> {
         let mut held = Vec::new();
         for (index, Link { status, .. }) in links.iter().enumerate().take(self.shards) {
             if !status.is_recovering && status.refused_since.is_none() && !status.is_frozen {
-                let machines = world.shard(index).into_iter().flat_map(|control| control.machines());
+                let Some(control) = world.shard(index) else { continue };
+                let machines =
+                    control.machines().filter(|one| one.cluster.iter().all(|id| control.serves(id)));
                 held.extend(machines.map(|machine| (machine.id.clone(), cluster_of(machine))));
             }
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use bigfleet_cluster_sim::{Rng, Timers, World};
 use bigfleet_decide::policy::PolicyFile;
+use bigfleet_proto::v1alpha1::open_transfer::Role;
 use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
 use bigfleet_shard::control::{self, Config, Control};
 use bigfleet_shard::metrics::Metrics;
@@ -17,7 +18,7 @@ use prometheus_client::registry::Registry;
 
 use crate::coordinator::{Coordinator, EMPTY_GROUP};
 use crate::drill::{Defect, Drill};
-use crate::scenario::{Bug, shard_id};
+use crate::scenario::{Bug, index_of, shard_id};
 
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 const REPORT_GAP: Duration = Duration::from_secs(1);
@@ -55,6 +56,10 @@ pub(crate) struct Status {
     /// It has been sent a set.
     pub(crate) has_set: bool,
     pub(crate) is_frozen: bool,
+    /// How many machines it has lent.
+    pub(crate) lent: usize,
+    /// The clusters of whose moves it has a record.
+    pub(crate) moved_clusters: Vec<usize>,
 }
 
 pub(crate) struct Link {
@@ -295,6 +300,10 @@ impl Link {
         if self.next_report <= now || (self.earliest_report <= now && control.is_coordinator_report_due()) {
             let report = self.report(now, control);
             self.status.is_recovering = report.recovering;
+            let lent = report.open_transfers.iter().filter(|transfer| transfer.role() == Role::Donor);
+            self.status.lent = lent.map(|transfer| transfer.machine_ids.len()).sum();
+            self.status.moved_clusters =
+                report.moved_clusters.iter().map(|one| index_of(&one.cluster_id)).collect();
             self.latest = (report.shard_epoch, report.cycle);
             self.next_report = now.after(REPORT_INTERVAL);
             (self.earliest_report, self.has_looked) = (now.after(REPORT_TIMEOUT), false);

@@ -233,9 +233,28 @@ impl<'a> Run<'a> {
             Rule::SteadyDemandIsQuiet
                 .require(status.refused_since.is_none(), || format!("s{shard} stays superseded"))?;
         }
+        self.repeat_forgotten_moves();
         let shards: Vec<_> =
             (0..self.drill.clusters).map(|at| self.settled_shard(at)).collect::<Result<_, _>>()?;
-        self.checks.at_rest(&mut self.world, &self.admin, &shards, slices.is_empty() || spare > 0)
+        self.checks.at_rest(
+            &mut self.world,
+            &self.admin,
+            &self.links,
+            &shards,
+            slices.is_empty() || spare > 0,
+        )
+    }
+
+    /// If every record of a move was lost with a disk, only the administrator knows of it. The logs ask for the command.
+    fn repeat_forgotten_moves(&mut self) {
+        for (cluster, shard) in self.admin.destinations.clone() {
+            let is_recorded = self.links.iter().any(|link| link.status.moved_clusters.contains(&cluster));
+            if !is_recorded && self.counts.contains_key("lost disks") && self.settled_shard(cluster).is_err()
+            {
+                self.count("repeated moves");
+                self.admin.move_cluster(self.world.now(), cluster, shard);
+            }
+        }
     }
 
     /// The shard of a cluster, on which the administrator, the coordinator and the operator must agree.

@@ -111,6 +111,7 @@ impl Leader {
         peer.clusters.update(&mut wire);
         peer.interval = Duration::from_millis(wire.report_interval_millis.unsigned_abs());
         (peer.recovering, peer.has_unwritten_changes) = (wire.recovering, wire.has_unwritten_changes);
+        peer.provisional = wire.recovering || wire.provisional;
         peer.registered_at = shard.registered_at;
         peer.position = (wire.shard_epoch, wire.cycle);
         peer.received_at = now;
@@ -224,7 +225,9 @@ impl Leader {
         }
         let has_lost_domains =
             |donor: &str| state.shard(donor).is_none_or(|donor| donor.confirmed < donor.forced_at);
-        seen.recalling = peer.listed(Role::Donor).any(|lent| lent.state() == TransferState::Recalled)
+        // This flag withholds the confirmation of the revision, which would release domains and quota.
+        seen.recalling = (peer.provisional && !peer.recovering)
+            || peer.listed(Role::Donor).any(|lent| lent.state() == TransferState::Recalled)
             || peer
                 .listed(Role::Recipient)
                 .any(|t| !t.machine_ids.is_empty() && has_lost_domains(&t.peer_shard_id));

@@ -142,7 +142,7 @@ impl fmt::Display for Event {
             Self::RecoveryWaits { shard, partner } => write!(
                 f,
                 "shard {shard} has lost its assignments and gets them back when shard {partner} has reported \
-                 their loans; if that shard is gone for good, run `bigfleet ctl remove-shard`"
+                 its loans and clusters; if that shard is gone for good, run `bigfleet ctl remove-shard`"
             ),
             Self::Drift { shard, differences } => write!(
                 f,

@@ -2,6 +2,7 @@
 //!
 //! A higher epoch normally wins at once, so that a restart or a takeover costs no time. A process with an empty disk
 //! may instead be a second one that was given the same id by mistake, so it waits until the first is silent.
+//! Silence is no proof, so it then stays provisional until an operator connects to it.
 
 use std::cmp::Ordering;
 use std::time::Duration;
@@ -12,11 +13,20 @@ use bigfleet_types::{ShardId, UnixNanos};
 
 use super::answer::Freshness;
 use super::event::Event;
-use super::memory::Leader;
+use super::memory::{Leader, Peer};
 use crate::state::State;
 
 /// A process counts as stopped after this many of its report intervals without a report.
 const MISSED_REPORTS: u32 = 3;
+
+impl Peer {
+    /// Whether nothing shows that this process is the real one, while the reporting one has operators or stored state.
+    fn yields_to(&self, report: &ShardReport) -> bool {
+        self.provisional
+            && self.clusters.has_no_session()
+            && (!report.cluster_ids.is_empty() || !(report.recovering || report.provisional))
+    }
+}
 
 impl Leader {
     /// The silence after which a process with this report interval counts as stopped.
@@ -38,7 +48,10 @@ impl Leader {
                 self.events.push(Event::Superseded { shard: id.clone(), shard_epoch, latest });
                 Freshness::Superseded
             }
-            (Ordering::Greater, _) if report.recovering && self.may_have_incumbent(state, now, report) => {
+            (Ordering::Greater, _)
+                if (report.recovering || report.provisional)
+                    && self.may_have_incumbent(state, now, report) =>
+            {
                 self.events.push(Event::Contested { shard: id.clone(), shard_epoch });
                 Freshness::Superseded
             }
@@ -62,7 +75,8 @@ impl Leader {
                 peer.interval
             });
         let has_assignments = match peer {
-            Some(peer) => !peer.recovering,
+            Some(peer) if peer.yields_to(report) => false,
+            Some(peer) => !peer.recovering || peer.was_restored,
             // An earlier leader may have sent a set whose confirmation was not committed, or is not in the backup.
             None => state.shard(&report.shard_id).is_some_and(|shard| {
                 shard.confirmed > 0 || shard.registered_at < self.started.0 || state.is_held()
@@ -82,7 +96,11 @@ impl Leader {
             && !report.cluster_ids.is_empty()
             && !report.recovering
             && now.since(peer.first_seen) >= patience;
-        if is_unused || self.silence(Some(peer), now) >= patience { peer.position.0 } else { 0 }
+        if is_unused || peer.yields_to(report) || self.silence(Some(peer), now) >= patience {
+            peer.position.0
+        } else {
+            0
+        }
     }
 
     /// Completes the answer to a recovering shard. Its set comes only together with its transfers, because it would
@@ -110,10 +128,16 @@ impl Leader {
             ack.assignment = None;
             return;
         }
-        match self.restored_transfers(state, id, peer.first_seen) {
+        // If one of its clusters is bound to a shard that has not reported, both might buy for that cluster.
+        let served = peer.clusters.connected.iter().chain(&peer.clusters.silent);
+        let rival = served.filter_map(|cluster| state.binding(cluster)).find(|owner| is_unheard(owner));
+        match rival.cloned().map_or_else(|| self.restored_transfers(state, id, peer.first_seen), Err) {
             Ok(transfers) => {
                 ack.restored_transfers = transfers;
                 ack.cluster_owners.extend(self.clusters_to_restore(state, id));
+                ack.replaces_process = had_state
+                    || state.shard(id.as_str()).is_some_and(|shard| shard.registered_at < self.started.0);
+                self.peers.entry(id.clone()).and_modify(|peer| peer.was_restored = true);
             }
             Err(partner) => {
                 ack.assignment = None;

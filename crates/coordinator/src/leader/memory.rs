@@ -54,6 +54,11 @@ pub(super) struct Peer {
     pub(super) interval: Duration,
     /// It started without stored assignments, and has not stored a set since.
     pub(super) recovering: bool,
+    /// It was sent a set while recovering, and may be using it.
+    pub(super) was_restored: bool,
+    /// It is recovering, or has recovered and had no operator yet. The shard's real process may be only cut off, so
+    /// nothing is taken from the shard on this one's word.
+    pub(super) provisional: bool,
     /// It had changes that the report does not show.
     pub(super) has_unwritten_changes: bool,
     pub(super) clusters: Clusters,
@@ -253,7 +258,7 @@ impl Leader {
             return Side::Removed;
         }
         // A shard that lost its disk lists no transfer until its side has been restored.
-        let Some(peer) = self.peer(state, shard).filter(|peer| peer.current && !peer.recovering) else {
+        let Some(peer) = self.peer(state, shard).filter(|peer| peer.current && !peer.provisional) else {
             return Side::Unknown;
         };
         match peer.transfers.get(id) {

@@ -29,7 +29,7 @@ fn rebind(state: &State, cluster: &str, to: &str) -> Vec<Command> {
 impl Peer {
     /// Whether its report shows every cluster that it claims. It has a revision only after its first List.
     fn lists_all_clusters(&self) -> bool {
-        self.current && self.revision != 0 && !self.has_unwritten_changes
+        self.current && self.revision != 0 && !self.has_unwritten_changes && !self.provisional
     }
 }
 
@@ -215,6 +215,7 @@ impl Leader {
         let provider = |id: &ShardId| state.shard(id.as_str()).map(|shard| &shard.provider_address);
         let passes = match peer.clusters.claim(id, cluster) {
             _ if bound == id => is_abandoned() && is_alone(),
+            _ if peer.provisional => false,
             _ if provider(bound)
                 .zip(provider(id))
                 .is_none_or(|(all, part)| !provider_list::includes(all, part)) =>

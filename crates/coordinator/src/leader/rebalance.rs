@@ -71,7 +71,7 @@ impl Leader {
             _ if state.is_held() => Some(Outcome::Held),
             _ if now.since(self.started) < self.config.grace => Some(Outcome::Grace),
             Some(peer) if !is_able(peer) => Some(Outcome::ShardUnable),
-            Some(peer) if peer.current => None,
+            Some(peer) if peer.current && !peer.provisional => None,
             _ => Some(Outcome::ShardNotLive),
         }
     }

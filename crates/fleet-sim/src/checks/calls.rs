@@ -5,7 +5,7 @@ use std::time::Duration;
 use bigfleet_cluster_sim::{Attempt, Call, World};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
-use super::{Checks, Rule, Violation, cluster_of, has_host, machines_of};
+use super::{Checks, LIST_LAG, Rule, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::scenario::{index_of, shard_id};
 
@@ -101,7 +101,8 @@ impl Checks {
         for (at, cluster) in self.clusters.iter().enumerate().filter(|(_, one)| one.shards.contains(&shard)) {
             let (pods, limit) =
                 (cluster.most_pods(world.now()), self.loosest(world.now(), |p| p.rules(at).limit));
-            let staying = self.staying(world, at);
+            let is_unlisted = cluster.may_seem_new && world.now().since(cluster.first_bound) < LIST_LAG;
+            let staying = if is_unlisted { 0 } else { self.staying(world, at) };
             missing += pods.saturating_sub(staying);
             allowed += pods.min(limit).saturating_sub(staying);
         }
@@ -120,6 +121,9 @@ impl Checks {
             format!("with {machine}, c{cluster} has {staying} machines for {pods} pods")
         })?;
         let all = machines_of(world, cluster).count();
+        if all == 1 {
+            self.clusters[cluster].first_bound = world.now();
+        }
         let limit = self.loosest(world.now(), |policy| policy.rules(cluster).limit);
         Rule::QuotaIsConserved.require(all <= limit, || {
             format!("with {machine}, c{cluster} has {all} machines and a limit of {limit}")

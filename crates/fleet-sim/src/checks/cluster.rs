@@ -61,8 +61,10 @@ pub(super) struct Cluster {
     /// The shard that last acted for it, and then those to which it was told to move since.
     pub(super) shards: Vec<usize>,
     pub(super) has_moved: bool,
-    /// Its operator was pointed at another shard while it had no machine.
+    /// Its operator was pointed at another shard while it had no machine which that shard had listed.
     pub(super) may_seem_new: bool,
+    /// When it last went from no machine to one.
+    pub(super) first_bound: UnixNanos,
 }
 
 impl Cluster {
@@ -76,6 +78,7 @@ impl Cluster {
             shards: vec![shard],
             has_moved: false,
             may_seem_new: false,
+            first_bound: UnixNanos(0),
         }
     }
 

@@ -5,6 +5,7 @@ use bigfleet_types::Machine;
 
 use super::{Checks, Rule, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
+use crate::link::Link;
 use crate::scenario::{index_of, shard_id};
 
 impl Checks {
@@ -13,21 +14,23 @@ impl Checks {
         &self,
         world: &mut World,
         admin: &Admin<'_>,
+        links: &[Link],
         shards: &[usize],
         spare_quota: bool,
     ) -> Result<(), Violation> {
         let machines: Vec<_> = world.provider_machines().cloned().collect();
-        let mut hosts = vec![0; self.shards];
+        // A lent machine counts against the shares of both shards.
+        let mut hosts: Vec<_> = links.iter().map(|link| link.status.lent).collect();
         for machine in &machines {
             let holders = self.holders(world, &machine.id, false);
             let owner = cluster_of(machine).map(|cluster| shard_id(shards[cluster]));
             let is_right = holders.len() == 1 && owner.iter().all(|owner| *owner == holders[0]);
             Rule::SingleOwner.require(is_right, || format!("at rest, {holders:?} have {}", machine.id))?;
-            hosts[index_of(&holders[0])] += u32::from(has_host(machine));
+            hosts[index_of(&holders[0])] += usize::from(has_host(machine));
         }
         let policy = &self.policy.latest;
         for (at, cluster) in self.clusters.iter().enumerate() {
-            let is_below_share = policy.share.is_none_or(|share| hosts[shards[at]] < share);
+            let is_below_share = policy.share.is_none_or(|share| hosts[shards[at]] < share as usize);
             let may_buy = spare_quota && is_below_share;
             let is_free = |machine: &&Machine| machine.cluster.is_none() && (has_host(machine) || may_buy);
             let victim = || self.victim(world, at).filter(|_| !admin.has_moved_domains && is_below_share);

@@ -109,6 +109,38 @@ fn a_cluster_at_its_limit_causes_no_early_reports() {
 }
 
 #[test]
+fn a_twin_of_a_silent_shard_gives_away_no_machine_domain_or_cluster() {
+    for seed in [5241, 9160, 9182] {
+        passes(&Drill::random(seed));
+    }
+}
+
+#[test]
+fn a_twin_does_not_replace_a_shard_that_was_just_sent_its_set() {
+    passes(&Drill::random(5033));
+}
+
+#[test]
+fn a_recovery_waits_for_the_shard_to_which_a_connected_cluster_is_bound() {
+    passes(&Drill::random(7182));
+}
+
+#[test]
+fn a_machine_whose_drain_ends_as_its_cluster_moves_keeps_an_owner() {
+    passes(&Drill::random(4514));
+}
+
+#[test]
+fn old_demand_is_dropped_when_another_shard_serves_the_cluster() {
+    passes(&Drill::random(2921));
+}
+
+#[test]
+fn a_machine_is_drained_for_another_shard_by_the_priority_of_its_present_pods() {
+    passes(&Drill::random(3584));
+}
+
+#[test]
 fn a_seed_gives_the_same_history_twice() {
     assert_eq!(passes(&Drill::random(1)).timeline, passes(&Drill::random(1)).timeline);
 }

@@ -278,6 +278,12 @@ impl Control {
         self.ctx.superseded.filter(|epoch| *epoch > 0)
     }
 
+    /// Whether the shard acts for this cluster. It leaves the machines of any other alone, even those in its inventory.
+    #[must_use]
+    pub fn serves(&self, cluster: &ClusterId) -> bool {
+        self.ownership.serves(cluster)
+    }
+
     /// Why the session of an [`crate::io::Output::Close`] was refused; `None` if it was closed for the reason given there.
     pub fn take_refusal(&mut self, session: SessionId) -> Option<Refusal> {
         self.sessions.refusals.remove(&session)

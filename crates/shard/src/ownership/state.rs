@@ -59,6 +59,9 @@ pub(crate) struct Owner {
 pub(crate) struct Extension {
     /// The shard started without stored state, and the coordinator has not sent its assignment yet.
     pub(crate) recovering: bool,
+    /// After a recovery, until an operator connects: when the shard stops being provisional anyway, in Unix nanoseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) provisional_until: Option<i64>,
     /// By cluster.
     pub(crate) moves: BTreeMap<String, Owner>,
     /// The providers at which the shard has bound machines. `None` for a shard without named providers.

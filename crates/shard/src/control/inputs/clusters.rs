@@ -80,8 +80,28 @@ impl ClusterHandler<'_> {
         }
     }
 
-    /// After a List: ends the refusals whose reason is gone.
+    /// Stops serving the clusters that have no machine here, and for which another shard has bound one since they
+    /// connected. Their demand would be met twice.
+    fn expel_clusters_served_elsewhere(&mut self, now: UnixNanos) {
+        let Ownership { state, bound_elsewhere, .. } = &*self.ownership;
+        let is_bound = |id| self.inventory.machine(id).is_some_and(|machine| machine.cluster.is_some());
+        let is_lost = |cluster: &&ClusterId| {
+            state.clusters.contains(cluster.as_str())
+                && state.was_moved_here(cluster.as_str()).is_none()
+                && !self.inventory.of(cluster).any(is_bound)
+        };
+        for cluster in bound_elsewhere.keys().filter(is_lost).cloned().collect::<Vec<_>>() {
+            self.ownership.state.clusters.remove(cluster.as_str());
+            self.ownership.version += 1;
+            self.expel(now, &cluster);
+        }
+    }
+
+    /// After a List: begins the refusals that it gives a reason for, and ends those whose reason is gone.
     pub(crate) fn review_refusals(&mut self, now: UnixNanos, was_whole: bool) {
+        if self.reconcile.is_complete() {
+            self.expel_clusters_served_elsewhere(now);
+        }
         let ownership = &mut *self.ownership;
         let lists =
             || self.reconcile.sources.iter().map(|source| &source.lists).filter(|lists| !lists.is_disabled);

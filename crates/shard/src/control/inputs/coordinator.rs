@@ -91,6 +91,8 @@ impl CoordinatorHandler<'_> {
         let before = self.ownership.state.clone();
         let state = &mut self.ownership.state;
         state.coordinator_term = answer.coordinator_term;
+        let has_operator = self.sessions.clusters().next().is_some();
+        state.extension.provisional_until.take_if(|until| has_operator || now.0 >= *until);
         record_moves(state, &answer.cluster_owners);
         match &answer.assignment {
             Some(_) if state.extension.recovering => {

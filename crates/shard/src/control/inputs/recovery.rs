@@ -1,5 +1,7 @@
 //! Rebuilds the stored state of a shard that started without any, from the coordinator's answer.
 
+use std::time::Duration;
+
 use bigfleet_proto::v1alpha1::OpenTransfer;
 use bigfleet_proto::v1alpha1::open_transfer::Role;
 use bigfleet_proto::validate::machine::other_owner;
@@ -9,6 +11,9 @@ use tracing::info;
 use crate::control::handler::handler;
 use crate::control::state::{Ownership, Reconcile};
 use crate::ownership::{Lending, LentMachine, Stage, State, quota_region};
+
+/// How long a recovered shard without operators waits for another process with its id to report.
+const PROVISIONAL_FOR: Duration = Duration::from_mins(5);
 
 handler! {
     /// Ends a recovery.
@@ -26,6 +31,7 @@ impl RecoveryHandler<'_> {
         let state = &mut self.ownership.state;
         state.assign(state.assignment.replaced_by(set));
         state.extension.recovering = false;
+        state.extension.provisional_until = answer.replaces_process.then(|| now.after(PROVISIONAL_FOR).0);
         answer.restored_transfers.iter().for_each(|transfer| self.restore(transfer));
         self.ownership.unchecked_for_loans = (0..self.reconcile.sources.len()).collect();
         self.update_presumed_loans();

@@ -9,8 +9,8 @@ use crate::control::handler::handler;
 use crate::control::inspect::summary::SummaryView;
 use crate::control::state::ownership::reporting::Sent;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Providers, Reconcile, Sessions,
-    ShortfallTracker,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Placement, Providers, Reconcile,
+    Sessions, ShortfallTracker,
 };
 use crate::convert::count;
 
@@ -31,6 +31,7 @@ handler! {
             ctx: Context,
             inventory: Inventory,
             engine: BufferedEngine,
+            placement: Placement,
             sessions: Sessions,
             providers: Providers,
             demand: Demand,
@@ -91,6 +92,7 @@ impl CoordinatorReporter<'_> {
             },
             held_assignment: reporting.wants_assignment.then(|| durable.assignment.to_wire()),
             recovering: durable.extension.recovering,
+            provisional: durable.extension.provisional_until.is_some() && clusters.is_empty(),
             has_unwritten_changes: ownership.version > *version,
             report_interval_millis: count(ownership.settings.report_interval.unwrap_or_default().as_millis()),
             // The shell adds the coordinator group, which it keeps in a file of its own.

@@ -6,7 +6,9 @@ use bigfleet_engine::Unserved;
 use bigfleet_engine::fleet_policy::{Bounds, Measure, Restraint, Tally, is_elastic};
 use bigfleet_proto::v1alpha1::{self as wire, PoolCount, ShardSummary};
 use bigfleet_proto::validate::saturating_count;
-use bigfleet_types::{CapacityType, ClusterId, Fingerprint, MachineState, NeedKey, Resources, provider};
+use bigfleet_types::{
+    CapacityType, ClusterId, Fingerprint, Machine, MachineState, NeedKey, Resources, provider,
+};
 use itertools::Itertools as _;
 
 use crate::cause::Cause;
@@ -16,7 +18,7 @@ use crate::control::state::inventory::record::{offering_of, provider_of};
 use crate::control::state::ownership::reporting::Escalation;
 use crate::control::state::shortfalls::ProfileDeficit;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Providers, Sessions,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Placement, Providers, Sessions,
     ShortfallTracker,
 };
 use crate::ownership::quota_region;
@@ -43,6 +45,7 @@ handler! {
             inventory: Inventory,
             engine: BufferedEngine,
             ownership: Ownership,
+            placement: Placement,
             sessions: Sessions,
             providers: Providers,
             demand: Demand,
@@ -53,7 +56,7 @@ handler! {
 }
 
 impl SummaryView<'_> {
-    /// Takes time proportional to the number of machine classes, not of machines.
+    /// Takes time proportional to the number of machine classes and of reported nodes.
     pub(crate) fn summary(&self) -> ShardSummary {
         let (mut types, mut zones, mut pools) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         for (_, class) in self.inventory.capacity_counts().from(0).filter(|(_, class)| class.members > 0) {
@@ -86,6 +89,14 @@ impl SummaryView<'_> {
                 pool.preemptible += saturating_count(class.configured.values().sum::<u32>());
             }
         }
+        let highest = pools.values().map(|(pool, _)| pool.lowest_priority).max().unwrap_or(0);
+        for (machine, priority) in self.demoted_machines(highest) {
+            if let Some((pool, _)) =
+                pools.get_mut(&(offering_of(machine), quota_region(machine).unwrap_or("")))
+            {
+                pool.lowest_priority = pool.lowest_priority.min(priority);
+            }
+        }
         let pools =
             pools.into_values().filter(|(pool, _)| pool.idle + pool.speculative + pool.preemptible > 0);
         let pool = |(pool, allocatable): (_, &Resources)| PoolCount {
@@ -110,6 +121,19 @@ impl SummaryView<'_> {
             providers: named.collect(),
             pools: pools.take(MAX_ENTRIES).map(pool).collect(),
         }
+    }
+
+    /// The machines whose pods now have a priority below both `limit` and the one that the machine was bound for.
+    fn demoted_machines(&self, limit: i32) -> impl Iterator<Item = (&Machine, i32)> {
+        self.placement.reports.applied.iter().flat_map(move |(cluster, report)| {
+            let rules = self.ctx.fleet_policy.rules(cluster);
+            let in_use = report.nodes.iter().filter(|(_, usage)| usage.priority > i32::MIN);
+            in_use.filter_map(move |(id, usage)| {
+                let priority = rules.map_or(usage.priority, |rules| rules.capped(usage.priority));
+                let machine = (priority < limit).then(|| self.inventory.machine(id))??;
+                (priority < machine.attribution.priority.unwrap_or(0)).then_some((machine, priority))
+            })
+        })
     }
 
     /// Implements `Control::is_coordinator_report_due`.

@@ -86,9 +86,16 @@ impl RollbackHandler<'_> {
         let inventory = &*self.inventory;
         let is_settled = |id: &MachineId| !inventory.get(id).is_some_and(has_open_call);
         for id in self.ownership.departing.extract_if(.., is_settled).collect::<Vec<_>>() {
-            if self.inventory.get(&id).is_some_and(|record| !self.ownership.owns(&record.machine)) {
-                self.disown(now, &id);
+            let Some(record) = self.inventory.get(&id).filter(|record| !self.ownership.owns(&record.machine))
+            else {
+                continue;
+            };
+            // Lists were ignored during the operation. If a drain has ended already, no later one would say so.
+            if record.in_flight.is_some() && self.ownership.owns_unbound(&record.machine) {
+                self.ownership.awaited.insert(id.clone());
+                self.providers.recheck(&id);
             }
+            self.disown(now, &id);
         }
     }
 }
