@@ -28,27 +28,27 @@ mod world;
 // Examples shared with the oracle: `decide` runs both and requires equal results.
 use against_oracle::decide;
 
-#[path = "../../../oracle/tests/it/decide_files.rs"]
+#[path = "../../../../tools/oracle/tests/it/decide_files.rs"]
 mod decide_files;
-#[path = "../../../oracle/tests/it/fleet.rs"]
+#[path = "../../../../tools/oracle/tests/it/fleet.rs"]
 mod fleet;
-#[path = "../../../oracle/tests/it/folding.rs"]
+#[path = "../../../../tools/oracle/tests/it/folding.rs"]
 mod folding;
-#[path = "../../../oracle/tests/it/gangs.rs"]
+#[path = "../../../../tools/oracle/tests/it/gangs.rs"]
 mod gangs;
-#[path = "../../../oracle/tests/it/looped.rs"]
+#[path = "../../../../tools/oracle/tests/it/looped.rs"]
 mod looped;
-#[path = "../../../oracle/tests/it/matching.rs"]
+#[path = "../../../../tools/oracle/tests/it/matching.rs"]
 mod matching;
-#[path = "../../../oracle/tests/it/phase2.rs"]
+#[path = "../../../../tools/oracle/tests/it/phase2.rs"]
 mod phase2;
-#[path = "../../../oracle/tests/it/phase1.rs"]
+#[path = "../../../../tools/oracle/tests/it/phase1.rs"]
 mod shared_phase1;
-#[path = "../../../oracle/tests/it/phase3.rs"]
+#[path = "../../../../tools/oracle/tests/it/phase3.rs"]
 mod shared_phase3;
-#[path = "../../../oracle/tests/it/verdicts.rs"]
+#[path = "../../../../tools/oracle/tests/it/verdicts.rs"]
 mod shared_verdicts;
-#[path = "../../../oracle/tests/it/single_rules.rs"]
+#[path = "../../../../tools/oracle/tests/it/single_rules.rs"]
 mod single_rules;
-#[path = "../../../oracle/tests/it/spread.rs"]
+#[path = "../../../../tools/oracle/tests/it/spread.rs"]
 mod spread;

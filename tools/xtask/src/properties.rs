@@ -42,7 +42,8 @@ mod tests {
     #[test]
     fn no_crate_is_forgotten() {
         let mut found: Vec<String> = Vec::new();
-        for entry in std::fs::read_dir(workspace::root().join("crates")).unwrap() {
+        let members = |group| std::fs::read_dir(workspace::root().join(group)).unwrap();
+        for entry in members("crates").chain(members("tools")) {
             let entry = entry.unwrap();
             let Ok(files) = std::fs::read_dir(entry.path().join("tests/it")) else { continue };
             let has = |file: std::fs::DirEntry| {

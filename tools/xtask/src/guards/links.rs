@@ -7,7 +7,7 @@ use anyhow::Result;
 use crate::workspace;
 
 /// The tests in these files mention pages that do not exist.
-const EXEMPT: [&str; 2] = ["crates/xtask/src/guards", "crates/xtask/src/book.rs"];
+const EXEMPT: [&str; 2] = ["tools/xtask/src/guards", "tools/xtask/src/book.rs"];
 
 pub(super) fn check() -> Result<Vec<String>> {
     let root = workspace::root();

@@ -23,10 +23,10 @@ pub(super) fn check() -> Result<Vec<String>> {
     let mut found = Vec::new();
     for file in workspace::files(&root)? {
         let parts: Vec<_> = file.iter().filter_map(|part| part.to_str()).collect();
-        if let ["crates", name, "src", "lib.rs" | "main.rs"] = parts[..] {
+        if let [group @ ("crates" | "tools"), name, "src", "lib.rs" | "main.rs"] = parts[..] {
             let layered = LAYERED.iter().find(|(folder, _)| *folder == name).map(|(_, module)| *module);
             let cycles = check_crate(&root.join(&file), layered).with_context(|| format!("crate {name}"))?;
-            found.extend(cycles.into_iter().map(|cycle| format!("crates/{name}: {cycle}")));
+            found.extend(cycles.into_iter().map(|cycle| format!("{group}/{name}: {cycle}")));
         }
     }
     Ok(found)

@@ -9,7 +9,7 @@ use crate::workspace;
 /// The maximum number of lines in a Rust file.
 const LINES: usize = 500;
 /// A directory that must stay small enough to read in one sitting, and its maximum total number of lines.
-const SMALL: (&str, usize) = ("crates/oracle/src", 1500);
+const SMALL: (&str, usize) = ("tools/oracle/src", 1500);
 /// File names that do not describe their content.
 const VAGUE: &[&str] = &["mod.rs", "utils.rs", "util.rs", "helpers.rs", "misc.rs"];
 

@@ -10,7 +10,7 @@ use crate::workspace;
 
 /// The clippy configurations, which must be identical.
 const LISTS: [&str; 2] = ["crates/types/clippy.toml", "crates/engine/clippy.toml"];
-const IMPURE: &str = "crates/xtask/fixtures/impure";
+const IMPURE: &str = "tools/xtask/fixtures/impure";
 const MARK: &str = "// refused";
 
 pub(super) fn check() -> Result<Vec<String>> {

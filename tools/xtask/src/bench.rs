@@ -207,7 +207,7 @@ fn compare_instructions(baseline: &mut Command, current: &mut Command) -> Result
 
 /// Runs the `day` program, and as its baseline the same source compiled in the last release.
 fn day(flags: &[String]) -> Result<()> {
-    const SOURCE: &str = "crates/cluster-sim/src/bin/day.rs";
+    const SOURCE: &str = "cluster-sim/src/bin/day.rs";
     let mut command = program("bigfleet-cluster-sim", "day");
     command.args(flags).current_dir(std::env::current_dir()?);
     if !flags
@@ -215,7 +215,7 @@ fn day(flags: &[String]) -> Result<()> {
         .any(|flag| matches!(flag.split('=').next(), Some("--baseline" | "--json" | "--help" | "-h")))
     {
         let root = releases::check_out(releases::LAST)?;
-        std::fs::copy(workspace::root().join(SOURCE), root.join(SOURCE))?;
+        std::fs::copy(workspace::root().join("tools").join(SOURCE), root.join("crates").join(SOURCE))?;
         command.arg("--baseline").arg(releases::build_last("bigfleet-cluster-sim", "day", PROFILE)?);
     }
     workspace::run(&mut command)

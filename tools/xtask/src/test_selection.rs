@@ -41,7 +41,7 @@ fn check(all: &str, ignored: &str, filters: &[&str], required: Match) -> Result<
         Vec::from_iter(filters.iter().filter(|filter| !names.iter().any(|name| name.contains(**filter))));
     if names.is_empty() || (required != Match::Any && !unmatched.is_empty()) {
         bail!(
-            "no test would run for {unmatched:?}; if a test's name or #[ignore] has changed, update crates/xtask"
+            "no test would run for {unmatched:?}; if a test's name or #[ignore] has changed, update tools/xtask"
         );
     }
     Ok(())

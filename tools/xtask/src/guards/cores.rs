@@ -83,11 +83,11 @@ mod tests {
     #[test]
     fn an_impure_core_is_found_line_by_line() {
         let root = workspace::root();
-        let core = "crates/xtask/fixtures/impure_core/src/core";
+        let core = "tools/xtask/fixtures/impure_core/src/core";
         let found = check_files(&root, &[core], &workspace::files(&root).unwrap()).unwrap();
         let mut wanted = Vec::new();
         for file in ["core.rs", "core/inside.rs"] {
-            let file = format!("crates/xtask/fixtures/impure_core/src/{file}");
+            let file = format!("tools/xtask/fixtures/impure_core/src/{file}");
             let text = std::fs::read_to_string(root.join(&file)).unwrap();
             let marked = (1..).zip(text.lines()).filter(|(_, line)| line.ends_with("// refused"));
             wanted.extend(marked.map(|(n, _): (usize, _)| format!("{file}:{n} ")));

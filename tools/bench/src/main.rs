@@ -118,7 +118,7 @@ struct Files {
     /// The results file, with one JSON object per line.
     #[arg(long, default_value = "target/bench/results.jsonl")]
     results: PathBuf,
-    /// The report; a new one starts as a copy of `crates/bench/report.md`.
+    /// The report; a new one starts as a copy of `tools/bench/report.md`.
     #[arg(long, default_value = "target/bench/report.md")]
     page: PathBuf,
 }
