@@ -104,6 +104,8 @@ pub(super) fn check_common_values(it: &mut Installation) -> Result<()> {
 /// With the present defaults, and with the released ones in their place, as under `--reuse-values`.
 pub(super) fn check_upgrade(it: &mut Installation) -> Result<()> {
     let text = std::fs::read_to_string(workspace::root().join("e2e/charts/released.yaml"))?;
+    // The default tag follows the chart's version.
+    let text = text.replace("bigfleet:v0.1.0", concat!("bigfleet:v", env!("CARGO_PKG_VERSION")));
     let released: serde_json::Map<String, Value> = serde_saphyr::from_str(&text)?;
     for (chart, released) in released {
         let copy = it.folder.join(format!("reused-{chart}"));
