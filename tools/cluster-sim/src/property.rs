@@ -275,6 +275,7 @@ impl Run {
             let due: Vec<String> = bound().filter(settled).filter_map(Slot::node).collect();
             self.monitor.renewals.maybe_due.extend(bound().filter_map(Slot::node));
             self.monitor.renewals.due.extend(due.into_iter().filter(|_| self.monitor.renewals.is_enabled));
+            self.monitor.reset_evictions(cluster);
             self.step(&Step::Restart(Process::Operator(cluster), 1))?;
         }
         Ok(())

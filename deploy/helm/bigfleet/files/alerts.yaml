@@ -112,7 +112,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Demand has been unmet for 60 cycles"
+          summary: "Demand has been unmet for 60 cycle intervals"
           runbook_url: docs/runbooks.md#bigfleetshortfallaged
       - alert: BigFleetPolicyLimitReached
         expr: >-

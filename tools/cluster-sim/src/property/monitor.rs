@@ -154,6 +154,11 @@ impl Monitor {
         Ok(())
     }
 
+    /// The user has asked for new nodes, so every pod may move again.
+    pub(super) fn reset_evictions(&mut self, cluster: usize) {
+        self.clusters[cluster].evictions = Evictions::default();
+    }
+
     fn look(&mut self, world: &World, at: usize) -> Result<(), Violation> {
         let (now, cluster, memory) = (world.now, &world.sites[at].cluster, &mut self.clusters[at]);
         let unbound =
