@@ -377,6 +377,15 @@ fn the_next_victim_replaces_one_of_several() {
     assert_eq!(victims(&fleet, demands), ["v00: v02 v03 v04", "v01: v02 v03 v04"]);
 }
 
+#[test]
+fn victims_of_different_classes_each_get_all_their_alternatives() {
+    let batch = gpu_need(0, 5);
+    let held = |count, zone| gpus(count, zone, |m| m.zone(zone).configured("batch").of(&batch.build()));
+    let fleet: Vec<M> = held(1, "a").into_iter().chain(held(4, "b")).collect();
+    let demands: &[(&str, &[N])] = &[("batch", &[batch]), ("train", &[gpu_need(1_000_000, 2)])];
+    assert_eq!(victims(&fleet, demands), ["a00: b01 b02 b03", "b00: b01 b02 b03"]);
+}
+
 /// The next victims of a gang are in its domain, as many as leave it complete.
 #[test]
 fn the_next_victim_replaces_one_of_a_gangs() {
