@@ -120,6 +120,8 @@ pub struct Core {
     overhead: Overhead,
     /// Whether machines must be matched to Nodes again.
     nodes_changed: bool,
+    /// The machines that are then matched again: all but those whose Node is Ready, alone has their label, and is unchanged.
+    to_resolve: BTreeSet<MachineId>,
     machines: BTreeMap<MachineId, Machine>,
     /// The machine of each node, by node name.
     owners: HashMap<String, MachineId>,
@@ -183,6 +185,7 @@ impl Core {
             nodes: Nodes::default(),
             overhead: Overhead::default(),
             nodes_changed: false,
+            to_resolve: BTreeSet::new(),
             machines: BTreeMap::new(),
             owners: HashMap::new(),
             leftovers: Leftovers::default(),
@@ -237,7 +240,7 @@ impl Core {
                     self.on_new_node(now, &node);
                 }
                 if self.nodes.put(node) {
-                    self.nodes_changed = true;
+                    self.invalidate_links(&name);
                     self.uncordoned.remove(&name);
                     self.leftovers.node_changed(&name);
                 }
@@ -265,7 +268,9 @@ impl Core {
     }
 
     fn on_node_gone(&mut self, name: &str) {
-        self.nodes_changed |= self.nodes.remove(name).is_some();
+        if self.nodes.remove(name).is_some() {
+            self.invalidate_links(name);
+        }
         self.with_placement(|placement| placement.node_gone(name));
         self.uncordoned.remove(name);
         self.forget_leftover(name);
@@ -291,7 +296,7 @@ impl Core {
         self.poll_placement(now);
         self.rollup_if_due(now);
         if std::mem::take(&mut self.nodes_changed) {
-            self.resolve_all(now);
+            self.update_links(now);
         }
         self.poll_drains(now);
         self.sync_proposals();

@@ -280,9 +280,12 @@ impl Placement {
         self.invalidate();
     }
 
-    /// Replaces the set of machines that are bound to the cluster.
-    pub(crate) fn sync_machines<'a>(&mut self, now: UnixNanos, views: impl Iterator<Item = MachineView<'a>>) {
-        self.machines.sync(now, &self.config, views);
+    /// Updates a machine. Without a `view`, it is not bound to the cluster.
+    pub(crate) fn sync_machine(&mut self, now: UnixNanos, id: &MachineId, view: Option<MachineView<'_>>) {
+        match view {
+            Some(view) => self.machines.put(now, &self.config, &view),
+            None => self.machines.forget(id),
+        }
         if !self.machines.changed.is_empty() {
             self.invalidate();
         }

@@ -202,7 +202,7 @@ impl Core {
     fn replace_node(&mut self, now: UnixNanos, id: &MachineId, node: &str) {
         if self.config.delete_node_on_release {
             self.leftovers.add(node, Some(id)).replaced_until = Some(now.after(REPLACE_WITHIN));
-            self.nodes_changed = true;
+            self.invalidate_links(node);
         }
     }
 
@@ -289,7 +289,7 @@ impl Core {
             return true;
         }
         if leftover.replaced_until.take_if(|until| *until <= now).is_some() {
-            self.nodes_changed = true;
+            self.invalidate_links(&node.name);
             self.writes.abandon(&Key::Node(node.name.clone()));
         }
         let is_replaced = leftover.replaced_until.is_some();
@@ -316,7 +316,7 @@ impl Core {
             Some(true) if !leftover.host_stopped && is_replaced => {
                 // The new kubelet takes the Node over, and ends its pods properly.
                 leftover.replaced_until = None;
-                self.nodes_changed = true;
+                self.invalidate_links(&node.name);
             }
             Some(true) if !leftover.host_stopped => self.await_host(now, node, leftover),
             Some(false) if !self.config.delete_node_on_release => leftover.due = None,

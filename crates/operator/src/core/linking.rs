@@ -46,8 +46,36 @@ impl Core {
             })
     }
 
+    /// Schedules a new match for the machines that a change of this Node may affect.
+    pub(super) fn invalidate_links(&mut self, name: &str) {
+        self.nodes_changed = true;
+        let label = self.nodes.get(name).and_then(|node| node_labels::machine_label(node));
+        let names = label.iter().flat_map(|label| self.nodes.labelled(label)).map(String::as_str);
+        self.to_resolve.extend(names.chain([name]).filter_map(|name| self.owners.get(name)).cloned());
+    }
+
+    /// Whether only a change of its own Node, or a second Node with its label, could change a machine's link.
+    fn has_stable_link(&self, id: &MachineId, machine: &Machine) -> bool {
+        machine.node.as_ref().is_some_and(|name| {
+            self.nodes.labelled(&node_labels::of_machine(id.as_str())).eq([name])
+                && self.nodes.get(name).is_some_and(|node| node.ready)
+                && self.owners.get(name) == Some(id)
+                && !self.leftovers.contains(name)
+        })
+    }
+
     /// Matches a machine to its Node again. Returns `true` if the match changed.
     pub(super) fn resolve(&mut self, id: &MachineId) -> bool {
+        let has_changed = self.link(id);
+        if self.machines.get(id).is_none_or(|machine| self.has_stable_link(id, machine)) {
+            self.to_resolve.remove(id);
+        } else {
+            self.to_resolve.insert(id.clone());
+        }
+        has_changed
+    }
+
+    fn link(&mut self, id: &MachineId) -> bool {
         let Some(machine) = self.machines.get(id) else { return false };
         let resolution = match self.candidate(id, machine) {
             Resolution::One(node) if self.is_contested(id, machine, &node) => Resolution::Ambiguous,
@@ -81,17 +109,16 @@ impl Core {
             self.owners.remove(&old);
         }
         machine.node.clone_from(&node);
-        self.machines_changed();
+        self.machine_changed(id);
         if let Some(node) = node {
             self.owners.insert(node, id.clone());
         }
         true
     }
 
-    /// Matches all machines to Nodes again after nodes changed.
-    pub(super) fn resolve_all(&mut self, now: UnixNanos) {
-        let ids: Vec<MachineId> = self.machines.keys().cloned().collect();
-        for id in ids {
+    /// Matches machines to Nodes again after nodes changed.
+    pub(super) fn update_links(&mut self, now: UnixNanos) {
+        for id in std::mem::take(&mut self.to_resolve) {
             if !self.resolve(&id) {
                 continue;
             }

@@ -120,7 +120,7 @@ impl Core {
         };
         let before = machine.frame.as_ref().map(|(frame, _)| frame.state);
         machine.frame = Some((frame, verdict));
-        self.machines_changed();
+        self.machine_changed(&id);
         self.resolve(&id);
         match (state, verdict) {
             (_, Verdict::Release) => self.release(now, &id, state),
@@ -218,6 +218,10 @@ impl Core {
             |phase| phase == Phase::Ready && machine.node.is_some() && machine.stored.is_none();
         let may_wait = matches!(&write, Write::PutUpcomingNode(object) if object.phase != Phase::Failed && !is_unrecorded(object.phase));
         let at = if may_wait && self.has_pod_demand() { now.after(DEBOUNCE) } else { now };
+        // Placement knows only machines with an object, and reads the phase of one without a frame.
+        if current.is_none() || machine.frame.is_none() {
+            self.machine_changed(id);
+        }
         self.writes.want(at, Key::Machine(id.clone()), write);
         true
     }
@@ -232,7 +236,8 @@ impl Core {
     }
 
     fn forget_machine(&mut self, id: &MachineId) {
-        self.machines_changed();
+        self.machine_gone(id);
+        self.to_resolve.remove(id);
         if let Some(node) = self.machines.remove(id).and_then(|machine| machine.node)
             && self.owners.get(&node) == Some(id)
         {
@@ -246,7 +251,7 @@ impl Core {
             return bump(&mut self.counters.frames_ignored, "upcoming_node_without_machine");
         };
         let confirmed = self.connected_time(now);
-        let machine = self.machines.entry(id).or_insert_with(|| Machine::new(confirmed));
+        let machine = self.machines.entry(id.clone()).or_insert_with(|| Machine::new(confirmed));
         if machine.provider_id.is_empty() {
             machine.provider_id.clone_from(&object.provider_id);
         }
@@ -254,7 +259,8 @@ impl Core {
             machine.node_name = object.node.clone().unwrap_or_default();
         }
         machine.stored = Some(object);
-        self.machines_changed();
+        self.machine_changed(&id);
+        self.to_resolve.insert(id);
         self.nodes_changed = true;
     }
 
@@ -273,8 +279,11 @@ impl Core {
     pub(super) fn on_resync(&mut self, now: UnixNanos, is_complete: bool) {
         let Some(session) = &mut self.session else { return };
         session.resynced = is_complete;
-        if std::mem::replace(&mut session.is_partial, !is_complete) == is_complete {
-            self.machines_changed();
+        session.is_partial = !is_complete;
+        // The end of the replay decides whether the machines that it omitted count.
+        let omitted = self.machines.iter().filter(|(_, machine)| machine.frame.is_none());
+        for id in omitted.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.machine_changed(&id);
         }
         self.cancel_superseded_drains();
         if is_complete {
@@ -325,7 +334,7 @@ impl Core {
         for id in stale {
             tracing::info!(machine = %id, "the shard no longer lists this machine for the cluster");
             self.forget_drain(&id);
-            self.machines_changed();
+            self.machine_changed(&id);
             self.writes.want(now, Key::Machine(id.clone()), Write::DeleteUpcomingNode { machine: id });
         }
     }

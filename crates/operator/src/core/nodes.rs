@@ -112,7 +112,7 @@ impl Nodes {
         };
         let by_last: BTreeSet<&String> = ending_in(last).chain(named(last)).filter(is_local).collect();
         let mut levels: [Vec<&String>; 5] = [
-            self.by_label.get(&label).into_iter().flatten().collect(),
+            self.labelled(&label).collect(),
             named(node_name).filter(unclaimed).collect(),
             ending_in(host).filter(unclaimed).collect(),
             named(id).filter(unclaimed).collect(),
@@ -140,9 +140,14 @@ impl Nodes {
         }
     }
 
+    /// The names of the nodes with this label.
+    pub(super) fn labelled(&self, label: &MachineLabel) -> impl Iterator<Item = &String> + use<'_> {
+        self.by_label.get(label).into_iter().flatten()
+    }
+
     /// Whether a Ready node other than `name` has this label.
     pub(super) fn has_other_ready(&self, label: &MachineLabel, name: &str) -> bool {
-        let mut others = self.by_label.get(label).into_iter().flatten().filter(|other| *other != name);
+        let mut others = self.labelled(label).filter(|other| *other != name);
         others.any(|other| self.by_name.get(other).is_some_and(|node| node.ready))
     }
 }

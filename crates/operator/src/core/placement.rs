@@ -30,8 +30,8 @@ pub(super) struct State {
     watches: Watches,
     /// Whether the last shard that answered does not support placement.
     plain_shard: bool,
-    /// Whether the model's machines must be read again.
-    machines_changed: bool,
+    /// The machines that the model must read again.
+    changed_machines: BTreeSet<MachineId>,
     /// Machines whose proposal was cancelled before the shard could have called Drain: safe to uncordon without it.
     pub(super) cancelled: BTreeSet<MachineId>,
 }
@@ -50,7 +50,7 @@ impl Core {
             model: Placement::new(config),
             watches: Watches::Listing,
             plain_shard: false,
-            machines_changed: true,
+            changed_machines: BTreeSet::new(),
             cancelled: BTreeSet::new(),
         });
     }
@@ -189,9 +189,20 @@ impl Core {
         }
     }
 
-    pub(super) fn machines_changed(&mut self) {
+    pub(super) fn machine_changed(&mut self, id: &MachineId) {
         if let Some(placement) = &mut self.placement {
-            placement.machines_changed = true;
+            placement.changed_machines.insert(id.clone());
+        }
+    }
+
+    /// Like [`Self::machine_changed`], but keeps no id while there are no plans that would take it.
+    pub(super) fn machine_gone(&mut self, id: &MachineId) {
+        match &mut self.placement {
+            Some(placement) if !placement.plans() => {
+                placement.changed_machines.remove(id);
+                placement.model.restart_machine(id);
+            }
+            _ => self.machine_changed(id),
         }
     }
 
@@ -234,10 +245,10 @@ impl Core {
         let placement =
             self.placement.as_ref().filter(|placement| placement.plans() && self.demand.synced)?;
         let next = placement.model.next_plan();
-        Some(if placement.machines_changed {
-            next.min(placement.model.earliest_plan().max(now))
-        } else {
+        Some(if placement.changed_machines.is_empty() {
             next
+        } else {
+            next.min(placement.model.earliest_plan().max(now))
         })
     }
 
@@ -249,11 +260,11 @@ impl Core {
             return;
         }
         if std::mem::take(&mut self.nodes_changed) {
-            self.resolve_all(now);
+            self.update_links(now);
         }
         let Some(mut placement) = self.placement.take() else { return };
-        if std::mem::take(&mut placement.machines_changed) {
-            placement.model.sync_machines(now, self.machine_views());
+        for id in std::mem::take(&mut placement.changed_machines) {
+            placement.model.sync_machine(now, &id, self.machine_view(&id));
         }
         let urgent = placement.model.plan(now);
         let commands = placement.model.drain_commands();
@@ -292,27 +303,26 @@ impl Core {
         }
     }
 
-    fn machine_views(&self) -> impl Iterator<Item = MachineView<'_>> {
-        self.machines.iter().filter_map(|(id, machine)| {
-            let object = self.upcoming(id)?;
-            let binding = match (&machine.frame, object.phase) {
-                (Some((frame, Verdict::Put(_))), _) => match frame.state {
-                    MachineState::Configuring => Binding::Configuring,
-                    MachineState::Configured => Binding::Configured,
-                    MachineState::Draining => Binding::Draining,
-                    MachineState::Failed if frame.releasable => Binding::Failed,
-                    _ => return None,
-                },
-                // The shard could not release it, so its node is left alone like one that is not BigFleet's.
-                (None, _) if self.session.as_ref().is_some_and(|session| session.is_partial) => return None,
-                // Use the stored object until the shard's replay arrives.
-                (None, Phase::Registered) => Binding::Configuring,
-                (None, Phase::Ready) => Binding::Configured,
-                (None, Phase::Draining | Phase::Drained) => Binding::Draining,
+    fn machine_view(&self, id: &MachineId) -> Option<MachineView<'_>> {
+        let (id, machine) = self.machines.get_key_value(id)?;
+        let object = self.upcoming(id)?;
+        let binding = match (&machine.frame, object.phase) {
+            (Some((frame, Verdict::Put(_))), _) => match frame.state {
+                MachineState::Configuring => Binding::Configuring,
+                MachineState::Configured => Binding::Configured,
+                MachineState::Draining => Binding::Draining,
+                MachineState::Failed if frame.releasable => Binding::Failed,
                 _ => return None,
-            };
-            let cost = machine.frame.as_ref().and_then(|(frame, _)| frame.cost);
-            Some(MachineView { id, binding, node: machine.node.as_deref(), object, cost })
-        })
+            },
+            // The shard could not release it, so its node is left alone like one that is not BigFleet's.
+            (None, _) if self.session.as_ref().is_some_and(|session| session.is_partial) => return None,
+            // Use the stored object until the shard's replay arrives.
+            (None, Phase::Registered) => Binding::Configuring,
+            (None, Phase::Ready) => Binding::Configured,
+            (None, Phase::Draining | Phase::Drained) => Binding::Draining,
+            _ => return None,
+        };
+        let cost = machine.frame.as_ref().and_then(|(frame, _)| frame.cost);
+        Some(MachineView { id, binding, node: machine.node.as_deref(), object, cost })
     }
 }

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{Resources, UnixNanos};
-use hashbrown::HashMap;
+use hashbrown::{DefaultHashBuilder, HashMap};
+use indexmap::IndexMap;
 
 use super::daemon_sets::DaemonSets;
 use super::device_objects::SliceDevice;
@@ -134,7 +135,8 @@ impl NodeState {
 /// Everything that the watches have delivered.
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
-    pub(crate) pods: HashMap<Uid, PodState>,
+    /// Stored densely: the empty slots of a hash table of such large values would double its size.
+    pub(crate) pods: IndexMap<Uid, PodState, DefaultHashBuilder>,
     pub(crate) templates: Templates,
     pub(crate) nodes: BTreeMap<Arc<str>, NodeState>,
     /// Schedulable nodes with a free `pods` slot, by their free amount of each of [`INDEXED`].
@@ -247,7 +249,7 @@ impl Cluster {
     }
 
     pub(crate) fn remove_pod(&mut self, now: UnixNanos, uid: &str) -> Option<PodState> {
-        let mut state = self.pods.remove(uid)?;
+        let mut state = self.pods.swap_remove(uid)?;
         self.workloads.count(&state.pod, false);
         self.pending.remove(uid);
         self.consumers.remove(uid);
@@ -272,7 +274,7 @@ impl Cluster {
             })
         };
         for uid in self.terminating.iter().filter(differs).cloned().collect::<Vec<_>>() {
-            if let Some(mut state) = self.pods.remove(&uid) {
+            if let Some(mut state) = self.pods.swap_remove(&uid) {
                 let occupies = state.should_occupy(now);
                 self.occupy(&mut state, occupies);
                 state.is_stuck = !state.is_leaving(now);

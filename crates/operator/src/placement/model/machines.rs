@@ -146,45 +146,33 @@ pub(crate) struct Machines {
 }
 
 impl Machines {
-    /// Replaces the set of bound machines.
-    pub(crate) fn sync<'a>(
-        &mut self,
-        now: UnixNanos,
-        config: &Config,
-        views: impl Iterator<Item = MachineView<'a>>,
-    ) {
-        let mut before = std::mem::take(&mut self.all);
-        for view in views {
-            let known = before.remove(view.id);
-            let is_new = known.is_none();
-            let mut machine = known.unwrap_or_else(|| newly_observed(now, config, &view));
-            if is_new || (machine.binding, machine.node.as_deref()) != (view.binding, view.node) {
-                self.unlink(view.id, &machine);
-                machine.binding = view.binding;
-                machine.node = view.node.map(Arc::from);
-                self.by_node.extend(machine.node.clone().map(|node| (node, view.id.clone())));
-            }
-            if machine.labels != view.object.labels || is_new {
-                machine.labels.clone_from(&view.object.labels);
-                machine.resources = parse(&view.object.resources).unwrap_or_default();
-            }
-            if view.binding != Binding::Configuring {
-                machine.configured_at.get_or_insert(now);
-            }
-            machine.failed_at = (view.binding == Binding::Failed).then(|| machine.failed_at.unwrap_or(now));
-            // The shard counts this failure and explains it, so it must not also count as a purchase that did not help.
-            if machine.failed_at.is_some() && machine.health == Health::Joining {
-                machine.health = Health::NeverJoined(now);
-            }
-            if view.cost.is_some_and(|cost| machine.update_cost(cost)) {
-                self.announced.push(view.id.clone());
-            }
-            self.all.insert(view.id.clone(), machine);
+    /// Adds or updates a bound machine.
+    pub(crate) fn put(&mut self, now: UnixNanos, config: &Config, view: &MachineView<'_>) {
+        let known = self.all.remove(view.id);
+        let is_new = known.is_none();
+        let mut machine = known.unwrap_or_else(|| newly_observed(now, config, view));
+        if is_new || (machine.binding, machine.node.as_deref()) != (view.binding, view.node) {
+            self.unlink(view.id, &machine);
+            machine.binding = view.binding;
+            machine.node = view.node.map(Arc::from);
+            self.by_node.extend(machine.node.clone().map(|node| (node, view.id.clone())));
         }
-        for (id, machine) in before {
-            self.unlink(&id, &machine);
-            self.unsettled.remove(&id);
+        if machine.labels != view.object.labels || is_new {
+            machine.labels.clone_from(&view.object.labels);
+            machine.resources = parse(&view.object.resources).unwrap_or_default();
         }
+        if view.binding != Binding::Configuring {
+            machine.configured_at.get_or_insert(now);
+        }
+        machine.failed_at = (view.binding == Binding::Failed).then(|| machine.failed_at.unwrap_or(now));
+        // The shard counts this failure and explains it, so it must not also count as a purchase that did not help.
+        if machine.failed_at.is_some() && machine.health == Health::Joining {
+            machine.health = Health::NeverJoined(now);
+        }
+        if view.cost.is_some_and(|cost| machine.update_cost(cost)) {
+            self.announced.push(view.id.clone());
+        }
+        self.all.insert(view.id.clone(), machine);
     }
 
     /// Forgets a machine whose binding has ended, so that its next one starts as joining.
