@@ -9,12 +9,12 @@ const POLICY_READER: &str = "crates/decide/src/input/fleet_policy.rs";
 
 /// A page, and the source code that reads or writes its format.
 const FORMATS: [(&str, &str); 6] = [
-    ("replacement.md", "crates/operator/src/placement/model/policy.rs"),
-    ("policy.md", POLICY_READER),
+    ("reference/disruption-file.md", "crates/operator/src/placement/model/policy.rs"),
+    ("reference/policy-file.md", POLICY_READER),
     ("reference/decide-file.md", "crates/decide/src/input"),
     ("reference/scenario-file.md", "crates/sim/src/scenario"),
     ("reference/inventory-file.md", "crates/provider-kit/src/baremetal"),
-    ("audit-log.md", "crates/shard/src/audit/line.rs"),
+    ("reference/audit-records.md", "crates/shard/src/audit/line.rs"),
 ];
 
 #[test]
