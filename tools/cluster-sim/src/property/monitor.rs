@@ -58,10 +58,12 @@ struct Memory {
     /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
     unschedulable: usize,
     unused_machines: usize,
+    /// The merges that were cancelled in this phase. Each leaves its new machine unused.
+    cancelled_merges: usize,
     /// The most pods that reservations have asked for in this phase.
     reserved_pods: usize,
-    /// Whether there was a reservation at the last observation, and when there last was one.
-    reserved: (bool, Option<UnixNanos>),
+    /// The reserved pods at the last observation, and when there last were any.
+    reserved: (usize, Option<UnixNanos>),
 }
 
 #[derive(Debug)]
@@ -144,8 +146,8 @@ impl Monitor {
         for (cluster, memory) in self.clusters.iter_mut().enumerate() {
             let (unused, pods) =
                 (std::mem::take(&mut memory.unused_machines), std::mem::take(&mut memory.unschedulable));
-            let pods = pods + std::mem::take(&mut memory.reserved_pods);
-            if unused > 2 * pods + 1 {
+            let pods = pods + std::mem::replace(&mut memory.reserved_pods, memory.reserved.0);
+            if unused > 2 * pods + 1 + std::mem::take(&mut memory.cancelled_merges) {
                 let message =
                     format!("c{cluster} released {unused} unused machines for {pods} Unschedulable pods");
                 return violated(Rule::PurchasesAreBounded, message);
@@ -168,8 +170,9 @@ impl Monitor {
 
         let reserved: i64 =
             Room::of_buffer(cluster).iter().chain(&Room::of_request(cluster)).map(|room| room.pods).sum();
-        memory.reserved_pods = memory.reserved_pods.max(usize::try_from(reserved).unwrap_or(0));
-        if std::mem::replace(&mut memory.reserved.0, reserved > 0) || reserved > 0 {
+        let reserved = usize::try_from(reserved).unwrap_or(0);
+        memory.reserved_pods = memory.reserved_pods.max(reserved);
+        if std::mem::replace(&mut memory.reserved.0, reserved) > 0 || reserved > 0 {
             memory.reserved.1 = Some(now);
             memory.empty_since.clear();
         }
@@ -217,6 +220,7 @@ impl Monitor {
             Event::Told { object, message, .. } if message.contains("being replaced (cheaper") => {
                 memory.merged.insert(object.trim_start_matches("Node/").to_owned());
             }
+            Event::Uncordoned { node } if memory.merged.contains(node) => memory.cancelled_merges += 1,
             Event::Unschedulable { pod } => {
                 memory.unschedulable += 1;
                 match eviction_behind(memory, pod) {

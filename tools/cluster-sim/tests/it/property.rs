@@ -73,6 +73,11 @@ fn a_node_that_joined_just_before_the_shard_stopped_can_drift() {
 }
 
 #[test]
+fn blocked_due_nodes_do_not_keep_a_recurring_job_on_an_empty_node() {
+    property::check(1961, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

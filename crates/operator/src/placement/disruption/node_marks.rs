@@ -69,11 +69,24 @@ impl NodeMarks {
             now < *until && cluster.node(name).is_some_and(|(_, node)| kept_until(node) < Some(*until))
         });
         let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
-        let is_candidate = |name: &Arc<str>| is_offered(name) || due.nodes.contains_key(name);
         let is_renewing = budgets.causes.values().any(|cause| cause.reason.is_due());
+        let had_job = |name: &Arc<str>| {
+            cluster
+                .nodes
+                .get(name)
+                .and_then(|node| node.jobs_changed)
+                .is_some_and(|at| now.since(at) < JOBS_RECUR)
+        };
+        // If blocked due nodes repelled a recurring Job too, it would keep returning to the empty node.
+        let jobs_need_room = !is_renewing && empty.iter().any(had_job);
+        let takes_jobs = |name: &Arc<str>| {
+            let mut pods = cluster.nodes.get(name).into_iter().flat_map(|node| cluster.workload_pods(node));
+            jobs_need_room && !pods.any(|pod| pod.template.runs_once())
+        };
+        let is_candidate =
+            |name: &Arc<str>| is_offered(name) || (due.nodes.contains_key(name) && !takes_jobs(name));
         let needs_taint = |name: &Arc<str>| {
-            let had_job = || cluster.nodes.get(name)?.jobs_changed.filter(|at| now.since(*at) < JOBS_RECUR);
-            (evicting && (is_renewing || is_offered(name))) || had_job().is_some()
+            ((evicting && (is_renewing || is_offered(name))) || had_job(name)) && is_candidate(name)
         };
         // A host that is reused may get its old Node back, and would be replaced again.
         let is_released = |name: &&Arc<str>| {
