@@ -60,6 +60,20 @@ struct Node {
 }
 
 /// An operator's view of its cluster.
+pub(crate) trait Model: Send + Sync {
+    /// Replaces the demand, unless the cluster makes its own.
+    fn set_needs(&mut self, _: Vec<Need>) {}
+    /// Whether the cluster has what it asks for.
+    fn is_satisfied(&self) -> bool;
+    /// Applies a machine's state, and returns whether a node joined.
+    fn observe(&mut self, update: NodeStateUpdate) -> Result<bool, String>;
+    /// Accepts a proposal to remove a node.
+    fn drain(&mut self, machine_id: &str);
+    /// The next roll-up. Like the real operator's, it has a node report only if that changed.
+    fn rollup(&mut self, timestamp_unix_nanos: i64) -> ClusterCapacityNeeds;
+}
+
+/// A cluster whose pods each fill a machine.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     id: String,
@@ -82,19 +96,19 @@ impl Cluster {
             report_changed: true,
         }
     }
+}
 
-    pub(crate) fn set_needs(&mut self, needs: Vec<Need>) {
+impl Model for Cluster {
+    fn set_needs(&mut self, needs: Vec<Need>) {
         self.needs = needs;
         self.report_changed = true;
     }
 
-    /// Whether the cluster has exactly the machines that it asks for.
-    pub(crate) fn is_satisfied(&self) -> bool {
+    fn is_satisfied(&self) -> bool {
         self.configured == wanted(&self.needs)
     }
 
-    /// Applies a machine's state, and returns whether a node joined.
-    pub(crate) fn observe(&mut self, update: NodeStateUpdate) -> Result<bool, String> {
+    fn observe(&mut self, update: NodeStateUpdate) -> Result<bool, String> {
         if update.state() != MachineState::Configured {
             if let Some(node) = self.nodes.remove(&update.machine_id) {
                 self.configured[node.instance_type] -= 1;
@@ -117,16 +131,14 @@ impl Cluster {
         Ok(true)
     }
 
-    /// Accepts a proposal to remove a node.
-    pub(crate) fn drain(&mut self, machine_id: &str) {
+    fn drain(&mut self, machine_id: &str) {
         if let Some(node) = self.nodes.get_mut(machine_id) {
             node.drained = true;
             self.report_changed = true;
         }
     }
 
-    /// The next roll-up. Like the real operator's, it has a node report only if that changed.
-    pub(crate) fn rollup(&mut self, timestamp_unix_nanos: i64) -> ClusterCapacityNeeds {
+    fn rollup(&mut self, timestamp_unix_nanos: i64) -> ClusterCapacityNeeds {
         // Pods run on the nodes of their type in the order of the Needs; the rest are pending.
         let mut pending: Vec<u32> = self.needs.iter().map(|need| need.machines).collect();
         let send_report = self.reports && std::mem::take(&mut self.report_changed);

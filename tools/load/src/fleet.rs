@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::codegen::http::uri::PathAndQuery;
 
-use crate::cluster::{Counts, Need, SEEDED_TYPE, TYPES, wanted};
+use crate::cluster::{Cluster, Counts, Need, SEEDED_TYPE, TYPES, wanted};
 use crate::operator::{self, Joins, Operator, Status};
 use crate::process::Server;
 
@@ -142,7 +142,7 @@ impl Fleet {
         joins: Option<Joins>,
     ) -> Result<Self> {
         let each = size.machines / size.sessions * bound_percent / 100;
-        let started = timeout(setup.limit, Self::start_processes(setup, size, each, names)).await;
+        let started = timeout(setup.limit, Self::start_processes(setup, size, each, names, &[])).await;
         let mut fleet =
             started.with_context(|| format!("the processes are not ready after {:?}", setup.limit))??;
         let needs: Vec<Need> = (0..INITIAL_NEEDS)
@@ -161,7 +161,8 @@ impl Fleet {
             options.channel.tls = fleet.certificates.client(&format!("cluster/{cluster}"))?;
             fleet.operators.push(Operator::start_with(
                 &fleet.shard.addr,
-                cluster,
+                cluster.clone(),
+                Box::new(Cluster::new(cluster, options.reports, needs.clone())),
                 needs.clone(),
                 &options,
                 phase,
@@ -176,7 +177,14 @@ impl Fleet {
         Ok(fleet)
     }
 
-    async fn start_processes(setup: &Setup, size: Size, each: u32, names: &[String]) -> Result<Self> {
+    /// Starts the providers, with `each` machines bound to every cluster, and the shard.
+    pub(crate) async fn start_processes(
+        setup: &Setup,
+        size: Size,
+        each: u32,
+        names: &[String],
+        provider_flags: &[String],
+    ) -> Result<Self> {
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
         let idle = size.machines - each * size.sessions;
         let certificates = Certificates::new(setup.tls, &folder.path().join("certs"))?;
@@ -190,7 +198,10 @@ impl Fleet {
                  --seed-cluster-total {}",
                 size.sessions
             );
-            let args: Vec<&str> = args.split(' ').chain(provider_tls.iter().map(String::as_str)).collect();
+            let args: Vec<&str> = args
+                .split(' ')
+                .chain(provider_tls.iter().chain(provider_flags).map(String::as_str))
+                .collect();
             let provider =
                 Server::start(&setup.exe, &args, folder.path().join(format!("provider-{part}.log"))).await?;
             flags.push(match names.get(providers.len()) {

@@ -8,6 +8,7 @@
 //! * [`process`]: a server process, its CPU time, memory and metrics.
 //! * [`fleet`]: a provider, a shard and their operators, and the check of the result.
 //! * [`stages`]: the workloads.
+//! * [`mixed`]: clusters with many sizes of pods, on many instance types.
 //! * [`policy`]: what a fleet policy adds to the CPU time of a ramp.
 //! * [`providers`]: the same for several providers, and what a frozen one does to the others.
 //! * [`results`] and [`table`]: measurements, and their comparison with the targets.
@@ -18,6 +19,7 @@ pub mod cluster;
 pub mod coordinator;
 pub mod dashboard;
 pub mod fleet;
+pub mod mixed;
 pub mod operator;
 pub mod policy;
 pub mod process;

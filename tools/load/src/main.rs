@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bigfleet_load::fleet::{Setup, Size};
+use bigfleet_load::mixed::Deployment;
 use bigfleet_load::operator;
 use bigfleet_load::policy::Comparison;
 use bigfleet_load::process::{built_executable, raise_open_file_limit, run_benchmark};
@@ -25,7 +26,7 @@ struct Args {
     /// An older `bigfleet` executable, measured in the same run without node reports
     #[arg(long, value_name = "PATH")]
     baseline: Option<PathBuf>,
-    /// Only these stages [default: all but policy and providers, or none with --soak]
+    /// Only these stages [default: backlog, ramp and steady, or none with --soak]
     #[arg(long, value_delimiter = ',')]
     stage: Vec<Stage>,
     /// Only these sizes: 5k, 50k or 500k machines, with a session for every 100. The backlog stage has its own size
@@ -72,6 +73,8 @@ enum Stage {
     Policy,
     /// The same ramp on one provider, on eight, and with one of those frozen. Not kept in --results
     Providers,
+    /// The clusters of the smallest selected size deploy 200 workloads each, on 300 instance types. Not kept in --results
+    Mixed,
 }
 
 fn size(text: &str) -> Result<Size, String> {
@@ -202,12 +205,18 @@ async fn run(args: &Args) -> Result<()> {
             misses.extend((!split.is_met()).then_some(name));
         }
     }
+    let clusters = args.size.iter().map(|size| size.sessions).min();
+    let mixed = clusters.zip(setups.first()).filter(|_| args.stage.contains(&Stage::Mixed));
+    if let Some((clusters, (_, setup))) = mixed {
+        let deployment = Deployment::run(setup, clusters, Duration::from_secs(args.window));
+        print!("{}", deployment.await.context("the mixed stage")?);
+    }
     ensure!(failures.is_empty(), "failed: {}", failures.join("; "));
     ensure!(misses.is_empty(), "missed: {}", misses.join("; "));
     let has_compared = args.stage.iter().any(|stage| matches!(stage, Stage::Policy | Stage::Providers))
         && setups.iter().any(|(variant, _)| *variant != Variant::Baseline);
     ensure!(
-        has_compared || !measurements.is_empty(),
+        has_compared || mixed.is_some() || !measurements.is_empty(),
         "nothing was measured; check --stage, --variant and --results"
     );
     Ok(())

@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
-use crate::cluster::{Cluster, Need};
+use crate::cluster::{Cluster, Model, Need};
 
 /// About the size of a kubeadm join script.
 static BLOB: [u8; 1024] = [b'#'; 1024];
@@ -77,13 +77,15 @@ impl Operator {
     /// interval, so that those of many operators arrive evenly.
     #[must_use]
     pub fn start(addr: &str, cluster: String, needs: Vec<Need>, options: &Options, phase: f64) -> Self {
-        Self::start_with(addr, cluster, needs, options, phase, (&[], None))
+        let model = Box::new(Cluster::new(cluster.clone(), options.reports, needs.clone()));
+        Self::start_with(addr, cluster, model, needs, options, phase, (&[], None))
     }
 
-    /// [`Self::start`] for a cluster that accepts named providers.
+    /// [`Self::start`] for any kind of cluster, which may accept named providers.
     pub(crate) fn start_with(
         addr: &str,
         cluster: String,
+        model: Box<dyn Model>,
         needs: Vec<Need>,
         options: &Options,
         phase: f64,
@@ -92,7 +94,7 @@ impl Operator {
         let (out, frames) = mpsc::unbounded_channel();
         let status = Arc::<Mutex<Status>>::default();
         let mut session = Session {
-            cluster: Cluster::new(cluster.clone(), options.reports, needs.clone()),
+            cluster: model,
             options: options.clone(),
             status: status.clone(),
             joins,
@@ -149,7 +151,7 @@ fn lock(status: &Mutex<Status>) -> MutexGuard<'_, Status> {
 
 struct Session {
     joins: Option<Joins>,
-    cluster: Cluster,
+    cluster: Box<dyn Model>,
     options: Options,
     status: Arc<Mutex<Status>>,
     out: mpsc::UnboundedSender<OperatorMessage>,

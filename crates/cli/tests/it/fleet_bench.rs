@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bigfleet_load::dashboard::Watched;
 use bigfleet_load::fleet::{Setup, Size};
+use bigfleet_load::mixed::Deployment;
 use bigfleet_load::operator;
 use bigfleet_load::policy::Comparison;
 use bigfleet_load::stages::{Ramp, soak, steady};
@@ -48,6 +49,12 @@ async fn the_policy_of_the_benchmark_applies_to_every_cluster_and_withholds_no_m
     let ramp = Ramp { size: SIZE, bound_percent: 50, binds: 40 };
     let printed = Comparison::run(&setup(false), ramp, 1).await.unwrap().to_string();
     assert!(printed.contains("ramp of 40") && printed.contains("at most 1.2"), "{printed}");
+}
+
+#[tokio::test]
+async fn every_pod_of_a_mixed_cluster_gets_a_node() {
+    let printed = Deployment::run(&setup(false), 1, Duration::from_millis(100)).await.unwrap().to_string();
+    assert!(printed.contains("999 pods got"), "{printed}");
 }
 
 #[tokio::test]
