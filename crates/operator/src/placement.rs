@@ -80,6 +80,7 @@ pub(crate) struct Placement {
     types: InstanceTypes,
     supply: Supply,
     pending: Pending,
+    vacancies: provisioning::vacancies::Vacancies,
     reservations: Reservations,
     reserver: Reserver,
     due: Due,

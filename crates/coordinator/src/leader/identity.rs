@@ -43,15 +43,14 @@ impl Leader {
     ) -> Freshness {
         let (shard_epoch, peer) = (report.shard_epoch, self.peer(state, id.as_str()));
         let (latest, last_cycle) = peer.map_or((i64::MIN, 0), |peer| peer.position);
+        let must_wait =
+            report.recovering || (report.provisional && peer.is_some_and(|peer| !peer.provisional));
         match (shard_epoch.cmp(&latest), report.cycle.cmp(&last_cycle)) {
             (Ordering::Less, _) => {
                 self.events.push(Event::Superseded { shard: id.clone(), shard_epoch, latest });
                 Freshness::Superseded
             }
-            (Ordering::Greater, _)
-                if (report.recovering || report.provisional)
-                    && self.may_have_incumbent(state, now, report) =>
-            {
+            (Ordering::Greater, _) if must_wait && self.may_have_incumbent(state, now, report) => {
                 self.events.push(Event::Contested { shard: id.clone(), shard_epoch });
                 Freshness::Superseded
             }

@@ -144,10 +144,12 @@ impl Placement {
             disruption.invalidate();
         }
 
+        let held = &self.reserver.held;
+        let mut expected = held.with_bookings(&pending.assigned);
+        self.vacancies.hold(now, cluster, machines, &pending.assigned, &mut expected);
         let (changed, announced) =
             (std::mem::take(&mut machines.changed), std::mem::take(&mut machines.announced));
-        let held = &self.reserver.held;
-        let (assigned, mass_failure) = (&held.with_bookings(&pending.assigned), self.outages.mass_failure);
+        let (assigned, mass_failure) = (&expected, self.outages.mass_failure);
         let context = DisruptionContext {
             now,
             config,

@@ -11,3 +11,4 @@ pub(super) mod pending;
 pub(super) mod scale_up;
 mod shapes;
 pub(super) mod unreported;
+pub(super) mod vacancies;

@@ -121,7 +121,7 @@ impl Checks {
             format!("with {machine}, c{cluster} has {staying} machines for {pods} pods")
         })?;
         let all = machines_of(world, cluster).count();
-        if all == 1 {
+        if machines_of(world, cluster).all(|one| one.state == MachineState::Configuring) {
             self.clusters[cluster].first_bound = world.now();
         }
         let limit = self.loosest(world.now(), |policy| policy.rules(cluster).limit);

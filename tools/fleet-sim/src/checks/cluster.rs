@@ -63,7 +63,7 @@ pub(super) struct Cluster {
     pub(super) has_moved: bool,
     /// Its operator was pointed at another shard while it had no machine which that shard had listed.
     pub(super) may_seem_new: bool,
-    /// When it last went from no machine to one.
+    /// When it last got a machine while none had joined.
     pub(super) first_bound: UnixNanos,
 }
 

@@ -141,6 +141,16 @@ fn a_machine_is_drained_for_another_shard_by_the_priority_of_its_present_pods() 
 }
 
 #[test]
+fn a_new_leader_prefers_a_provisional_shard_to_a_blank_twin() {
+    passes(&Drill::random(7457));
+}
+
+#[test]
+fn a_node_that_empties_while_pods_wait_is_not_preempted_by_a_lower_priority() {
+    passes(&Drill::random(3013));
+}
+
+#[test]
 fn a_seed_gives_the_same_history_twice() {
     assert_eq!(passes(&Drill::random(1)).timeline, passes(&Drill::random(1)).timeline);
 }
