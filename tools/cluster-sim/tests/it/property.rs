@@ -78,6 +78,26 @@ fn blocked_due_nodes_do_not_keep_a_recurring_job_on_an_empty_node() {
 }
 
 #[test]
+fn a_merge_waits_for_a_disruption_budget_instead_of_being_undone() {
+    property::check(3971, Mode::Placement).unwrap();
+}
+
+#[test]
+fn evicted_pods_are_kept_off_booked_nodes() {
+    property::check(3377, Mode::Placement).unwrap();
+}
+
+#[test]
+fn new_nodes_are_not_consolidated_while_a_rollout_fills_them() {
+    property::check(2903, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_due_node_whose_machine_is_coming_is_no_destination() {
+    property::check(2003, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

@@ -168,7 +168,10 @@ impl DisruptionController {
         self.commands.extend(self.interruptions.update(context, progress.announced));
         let requested = Vec::from_iter(self.replacement.requests().flat_map(|one| &one.nodes).cloned());
         let ended = self.replacement.follow(context, &self.offers, builder.supply, progress.settled);
-        self.offers.changed.extend(requested.into_iter().filter(|node| !self.replacement.has_request(node)));
+        self.offers
+            .changed
+            .extend(requested.iter().filter(|node| !self.replacement.has_request(node)).cloned());
+        self.offers.requested = requested;
         if ended.iter().any(|ended| matches!(ended, Ended::Withdrawn)) {
             self.invalidate();
         }
@@ -189,6 +192,9 @@ impl DisruptionController {
                 *self.results.entry("cancelled").or_default() += 1;
             }
             self.commands.push(command);
+        }
+        if self.offers.budgets.causes.values().any(|cause| cause.reason.is_due()) {
+            self.offers.last_renewal = Some(context.now);
         }
         self.release_budgets();
         if recheck {

@@ -16,7 +16,7 @@ use crate::placement::model::machines::Health;
 use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::simulation::Simulation;
 
-/// How long a machine waits for a due node that is blocked, for example while a PodDisruptionBudget is used up.
+/// How long a machine waits for a node that is blocked, for example while a PodDisruptionBudget is used up.
 const HOLD: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
@@ -94,6 +94,9 @@ impl Deliveries {
             });
             let is_moving = target.sources.iter().any(|node| offers.budgets.causes.contains_key(node));
             let is_short = target.sources.iter().any(|node| offers.lacks_room(node));
+            // A merge that is given up halfway would be undone, and then tried again.
+            let may_wait = reason.is_due()
+                || context.cluster.nodes.get(&target.node).is_some_and(|node| !context.is_unused(node));
             if is_moving {
                 target.progress = context.now;
             }
@@ -101,8 +104,7 @@ impl Deliveries {
                 if !reason.is_due() {
                     offers.budgets.pacing.record(context.now, reason, Verdict::Worked);
                 }
-            } else if is_moving || (reason.is_due() && !is_short && context.now.since(target.progress) < HOLD)
-            {
+            } else if is_moving || (may_wait && !is_short && context.now.since(target.progress) < HOLD) {
                 offers.targets.push(target);
                 continue;
             } else if is_short {

@@ -60,9 +60,9 @@ impl NodeMarks {
         evicting: bool,
     ) -> Vec<NodePatch> {
         let DisruptionContext { now, cluster, due, .. } = context;
-        // An evicted pod would prefer a node with nothing but headroom, and another would be bought for that.
-        let spare =
-            BTreeSet::from_iter(context.held.spare.iter().filter(|node| !offers.is_reserved(node)).cloned());
+        // An evicted pod would prefer a node with nothing but reserved room, and would then be moved again.
+        let held = context.held.spare.iter().chain(context.held.booked.keys().filter(|_| evicting));
+        let spare = BTreeSet::from_iter(held.filter(|node| !offers.is_reserved(node)).cloned());
         let Offers { movable, empty, finishing, awaiting, kept_until: keep, budgets, .. } = offers;
         let to_avoid = [&*movable, &*empty, &*finishing, &*awaiting, &spare];
         keep.retain(|name, until| {
@@ -77,8 +77,8 @@ impl NodeMarks {
                 .and_then(|node| node.jobs_changed)
                 .is_some_and(|at| now.since(at) < JOBS_RECUR)
         };
-        // If blocked due nodes repelled a recurring Job too, it would keep returning to the empty node.
-        let jobs_need_room = !is_renewing && empty.iter().any(had_job);
+        // If blocked due nodes repelled a recurring Job too, it would keep returning to the offered node.
+        let jobs_need_room = !is_renewing && empty.iter().chain(&*movable).any(had_job);
         let takes_jobs = |name: &Arc<str>| {
             let mut pods = cluster.nodes.get(name).into_iter().flat_map(|node| cluster.workload_pods(node));
             jobs_need_room && !pods.any(|pod| pod.template.runs_once())

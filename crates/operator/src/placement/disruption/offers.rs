@@ -25,6 +25,10 @@ use crate::placement::scheduling::simulation::Simulation;
 const MAX_OFFERED: usize = 200;
 /// How long a node is kept after its scale-down failed.
 const KEEP_AFTER_FAILURE: Duration = Duration::from_secs(3600);
+/// A rollout of nodes counts as stalled when it has had no node to remove for this long.
+const RENEWAL_PAUSE: Duration = Duration::from_secs(180);
+/// How long a new node is exempt from consolidation during a rollout, at most.
+const FILLS_WITHIN: Duration = Duration::from_secs(3600);
 
 /// The reason reported for a node that has not been checked or is not a candidate.
 const IN_USE: &str = "it has pods";
@@ -55,6 +59,10 @@ pub(super) struct Offers {
     pub(super) moves: Moves,
     pub(super) budgets: Budgets,
     pub(super) targets: Vec<Target>,
+    /// The nodes for which a machine had been requested when this plan began.
+    pub(super) requested: Vec<Arc<str>>,
+    /// When a due node was last offered or being emptied.
+    pub(super) last_renewal: Option<UnixNanos>,
     reserved: BTreeSet<Arc<str>>,
     /// The nodes that were reserved before the current scan.
     were_reserved: BTreeSet<Arc<str>>,
@@ -217,7 +225,7 @@ impl Offers {
         context: DisruptionContext<'a>,
         node: &'a NodeState,
     ) -> Result<(), Blocked> {
-        if self.is_reserved(&node.name) {
+        if self.is_reserved(&node.name) || self.is_target(&node.name) {
             return Err(Blocked::Other(RESERVED.to_owned()));
         }
         if self.is_full() {
@@ -228,8 +236,19 @@ impl Offers {
             Some(reason) => (self.budgets.admit(context, &node.name, reason))
                 .and_then(|()| self.offer_for(simulation, context, node, Some(reason)))
                 .or_else(|blocked| self.offer_for(simulation, context, node, None).map_err(|_| blocked)),
+            None if self.is_filling(context, node) => Err(Blocked::Other(
+                "it is new, and may get the pods of nodes that are due for replacement".to_owned(),
+            )),
             None => self.offer_for(simulation, context, node, None),
         }
+    }
+
+    /// Whether a rollout of nodes is still moving pods to this one. Removing it would move those pods twice.
+    fn is_filling(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+        let machine = || context.machines.of_node(&node.name);
+        self.last_renewal.is_some_and(|at| context.now.since(at) < RENEWAL_PAUSE)
+            && !context.due.nodes.is_empty()
+            && machine().is_some_and(|(_, machine)| context.now.since(machine.bound_at) < FILLS_WITHIN)
     }
 
     /// Offers a node because it is `due`, or else for its cost.

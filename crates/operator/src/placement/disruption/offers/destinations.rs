@@ -18,7 +18,11 @@ impl Offers {
     /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
     pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         (self.is_reserved(&node.name) || !(self.movable.contains(&node.name) || context.is_unused(node)))
-            && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))
+            && match context.due.reason(&node.name) {
+                None => true,
+                Some(Reason::Unhealthy | Reason::Requested) => false,
+                Some(_) => !self.requested.contains(&node.name) && self.target_of(&node.name).is_none(),
+            }
     }
 
     /// Places the pods of a node that is being emptied, and reserves and returns their destinations. If need be, any
