@@ -38,8 +38,10 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs rustfmt, Clippy, all tests and the guards; stops at the first step that fails.
+    /// Runs rustfmt, Clippy, the tests and the guards; stops at the first step that fails.
     Test,
+    /// Runs the suites that `test` leaves out: the simulators, the benchmarks and provider conformance.
+    TestSlow,
     /// Checks crate dependencies, module cycles, I/O in cores, file lengths and the docs.
     Guards,
     /// Builds the manual and checks its links (needs mdBook).
@@ -145,6 +147,7 @@ enum Command {
 fn main() -> ExitCode {
     let result = match Args::parse().command {
         Command::Test => test::run(),
+        Command::TestSlow => test_executables::run_slow(),
         Command::Guards => guards::run(),
         Command::Book => book::run(),
         Command::Charts => dist::charts::run(),

@@ -60,6 +60,7 @@ pub(crate) fn run() -> Result<()> {
     if !licenses::available() {
         println!("not run: licenses, because cargo-deny is missing ({})", licenses::INSTALL);
     }
+    println!("not run: the slow suites (cargo xtask test-slow)");
     println!("all steps passed");
     Ok(())
 }

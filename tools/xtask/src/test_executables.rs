@@ -14,6 +14,9 @@ use crate::workspace::{self, cargo};
 
 /// Each executable already runs one test for each core.
 const CONCURRENT: usize = 2;
+/// The packages whose integration tests take most of the time. The first computes and the second waits, so they start together.
+const SLOW: [&str; 5] =
+    ["tools/cluster-sim", "crates/conformance", "tools/fleet-sim", "crates/sim", "tools/bench"];
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Executable {
@@ -24,19 +27,40 @@ struct Executable {
     path: PathBuf,
 }
 
-/// Builds and runs everything that `cargo test --workspace` does.
+/// Builds and runs everything that `cargo test --workspace` does, except the slow suites.
 ///
 /// # Errors
 /// The build or a test fails.
 pub(crate) fn run() -> Result<()> {
+    run_all(&split(build()?).0)?;
+    workspace::run(&mut cargo(["test", "--workspace", "--locked", "--doc"]))
+}
+
+/// Runs what [`run`] leaves out.
+///
+/// # Errors
+/// The build or a test fails.
+pub(crate) fn run_slow() -> Result<()> {
+    run_all(&split(build()?).1)
+}
+
+/// The quick executables, and the slow ones in the order of [`SLOW`].
+fn split(all: Vec<Executable>) -> (Vec<Executable>, Vec<Executable>) {
+    let rank =
+        |one: &Executable| SLOW.iter().position(|folder| one.is_suite() && one.folder.ends_with(folder));
+    let (quick, mut slow): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| rank(one).is_none());
+    slow.sort_by_key(rank);
+    (quick, slow)
+}
+
+fn build() -> Result<Vec<Executable>> {
     let mut build = cargo(["test", "--workspace", "--locked", "--no-run"]);
     build.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
     let built = build.output().context("cannot start cargo")?;
     if !built.status.success() {
         bail!("the tests do not compile");
     }
-    run_all(&executables(&String::from_utf8_lossy(&built.stdout)))?;
-    workspace::run(&mut cargo(["test", "--workspace", "--locked", "--doc"]))
+    Ok(executables(&String::from_utf8_lossy(&built.stdout)))
 }
 
 /// The test executables in cargo's JSON messages, ordered by package.
@@ -75,6 +99,10 @@ fn run_all(executables: &[Executable]) -> Result<()> {
 }
 
 impl Executable {
+    fn is_suite(&self) -> bool {
+        Path::new(&self.name).starts_with(self.folder.join("tests"))
+    }
+
     /// Prints the output in one piece at the end, so that two executables do not interleave.
     fn run(&self) -> Result<(), String> {
         let name = &self.name;
@@ -89,9 +117,8 @@ impl Executable {
             return Err(format!("the tests of {name} failed ({})", output.status));
         }
         // A library or a program need not have unit tests.
-        let is_suite = Path::new(name).starts_with(self.folder.join("tests"));
         let summary = out.lines().rev().find_map(|line| line.strip_prefix("test result: ok. "));
-        if is_suite && summary.is_none_or(|summary| summary.starts_with("0 passed")) {
+        if self.is_suite() && summary.is_none_or(|summary| summary.starts_with("0 passed")) {
             return Err(format!("{name} ran no test"));
         }
         Ok(())
@@ -106,6 +133,17 @@ mod tests {
 
     fn executable(name: &str, path: &str) -> Executable {
         Executable { folder: "/".into(), name: name.to_owned(), path: path.into() }
+    }
+
+    #[test]
+    fn only_the_integration_tests_of_a_slow_package_are_left_out() {
+        let of = |folder: &str, file| Executable {
+            folder: folder.into(),
+            ..executable(&format!("{folder}/{file}"), "")
+        };
+        let quick = || vec![of("/crates/sim", "src/lib.rs"), of("/crates/shard", "tests/it.rs")];
+        let slow = || vec![of("/crates/sim", "tests/it.rs")];
+        assert_eq!(split(slow().into_iter().chain(quick()).collect()), (quick(), slow()));
     }
 
     #[test]
