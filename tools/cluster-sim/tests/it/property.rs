@@ -98,6 +98,11 @@ fn a_due_node_whose_machine_is_coming_is_no_destination() {
 }
 
 #[test]
+fn a_pod_with_a_volume_moves_before_others_of_its_size() {
+    property::check(4304, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

@@ -56,7 +56,9 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
         pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
     pods.sort_by_cached_key(|pod| {
         let follows = is_follower(cluster, &pod.pod.spec);
-        (pod.pod.operator_itself, follows, largest_first(pod), runs_anywhere(pod), by_size(pod))
+        // A volume usually leaves a pod the fewest destinations.
+        let freedom = (runs_anywhere(pod), pod.pod.spec.claims.is_empty());
+        (pod.pod.operator_itself, follows, largest_first(pod), freedom, by_size(pod))
     });
     pods
 }
