@@ -281,6 +281,10 @@ impl Placement {
         self.invalidate();
     }
 
+    pub(crate) fn replaces_drifted(&self) -> bool {
+        self.config.disruption.drift
+    }
+
     /// Updates a machine. Without a `view`, it is not bound to the cluster.
     pub(crate) fn sync_machine(&mut self, now: UnixNanos, id: &MachineId, view: Option<MachineView<'_>>) {
         match view {

@@ -18,6 +18,7 @@ use bigfleet_types::UnixNanos;
 use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
 use self::settled::Costs;
+use crate::Call;
 use crate::history::Event;
 use crate::provider::Slot;
 use crate::settings::{Mode, Settings};
@@ -188,14 +189,20 @@ impl Run {
         steps.iter().try_for_each(|step| self.step(step))?;
         self.settle()?;
         let settled = self.world.history().len();
+        // A merge that was refused while its machine was being deleted waits ten minutes, unless the operator restarts.
+        let mut deleted = self.monitor.deleted.clone();
+        deleted.retain(|_, at| self.world.now.since(*at) < QUIET);
+        let is_retry = |event: &Event| matches!(event, Event::Called { call: Call::Create, machine } if deleted.contains_key(machine));
         for process in self.world.processes() {
             self.step(&Step::Restart(process, 5))?;
             self.wait(seconds(20))?;
         }
         self.wait(AFTER_RESTARTS)?;
         match self.world.history()[settled..].iter().find(|entry| entry.event.is_action()) {
-            Some(entry) => violated(Rule::SteadyDemandIsQuiet, format!("after restarts alone: {entry}")),
-            None => Ok(()),
+            Some(entry) if !is_retry(&entry.event) => {
+                violated(Rule::SteadyDemandIsQuiet, format!("after restarts alone: {entry}"))
+            }
+            _ => Ok(()),
         }
     }
 

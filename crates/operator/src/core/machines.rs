@@ -214,8 +214,10 @@ impl Core {
             (None, Some(_)) => Write::DeleteUpcomingNode { machine: id.clone() },
         };
         // Only the stored object tells a later process which bootstrap data the machine joined with.
-        let is_unrecorded =
-            |phase| phase == Phase::Ready && machine.node.is_some() && machine.stored.is_none();
+        let is_unrecorded = |phase| {
+            machine.stored.is_none()
+                && (self.replaces_drifted() || (phase == Phase::Ready && machine.node.is_some()))
+        };
         let may_wait = matches!(&write, Write::PutUpcomingNode(object) if object.phase != Phase::Failed && !is_unrecorded(object.phase));
         let at = if may_wait && self.has_pod_demand() { now.after(DEBOUNCE) } else { now };
         // Placement knows only machines with an object, and reads the phase of one without a frame.

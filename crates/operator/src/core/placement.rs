@@ -86,6 +86,10 @@ impl Core {
         self.placement.as_ref().is_some_and(|placement| placement.model.has_pod_demand())
     }
 
+    pub(super) fn replaces_drifted(&self) -> bool {
+        self.placement.as_ref().is_some_and(|placement| placement.model.replaces_drifted())
+    }
+
     fn take_pod_demand(&mut self, now: UnixNanos) {
         let Some(placement) = &mut self.placement else { return };
         let (aggregate, mut grew) = (&mut self.demand.aggregate, false);

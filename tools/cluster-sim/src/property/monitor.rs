@@ -380,7 +380,9 @@ impl Monitor {
         let skipped = memory.empty_since.iter().find(|(empty, since)| {
             world.now.since((**since).max(self.down_until)) > EMPTY_LIMIT && 2.0 * price(empty) > price(node)
         });
-        match skipped.filter(|_| self.renewals.maybe_due.is_empty() && !memory.merged.contains(node)) {
+        let is_merging =
+            memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned));
+        match skipped.filter(|_| self.renewals.maybe_due.is_empty() && !is_merging) {
             Some((empty, _)) => {
                 violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted while {empty} is empty"))
             }

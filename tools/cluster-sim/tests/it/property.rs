@@ -103,6 +103,21 @@ fn a_pod_with_a_volume_moves_before_others_of_its_size() {
 }
 
 #[test]
+fn a_dead_node_does_not_mark_its_stateful_set_as_hanging() {
+    property::check(5437, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_retried_replacement_is_bought_in_a_zone_that_has_an_anchor() {
+    property::check(5459, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_node_that_joins_while_the_shard_is_down_can_drift() {
+    property::check(7016, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bigfleet_types::{Group, NanoDollars, Resources, keys};
 
 use super::context::DisruptionContext;
+use super::protection::kept_until;
 use super::relocation::pods_to_move;
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
@@ -145,9 +146,11 @@ fn pod_conditions<'a>(
     conditions.extend(exclusion_conditions(&search.topology));
     let neighbours = || load.pods.iter().map(|(pod, _)| *pod);
     let mut earlier = neighbours().take_while(|other| other.template.id != pod.template.id);
-    // An anchor that moves first meets the affinity wherever the new machine is. Several nodes are emptied in any order.
+    // An anchor that moves first meets the affinity wherever the new machine is. Several nodes are emptied in any order,
+    // and after a failure the anchor may go to any node.
     if search.topology.self_affine
         || load.nodes.len() > 1
+        || node.object.as_deref().and_then(kept_until).is_some()
         || !earlier.any(|other| is_anchor(simulation.cluster, spec, &other.pod.spec))
     {
         conditions.extend(affinity_conditions(&search.topology).ok()?);

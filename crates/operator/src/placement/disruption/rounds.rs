@@ -80,7 +80,17 @@ impl Rounds {
                     if now.since(round.active) < context.config.drain_stall_timeout.saturating_mul(timeouts) {
                         return true;
                     }
-                    let has_hung = pods().any(|pod| pod.is_stuck && pod.template.owner_is("StatefulSet"));
+                    // On a dead node every pod hangs, which says nothing about the workload.
+                    let has_kubelet = |pod: &&PodState| {
+                        pod.pod
+                            .node
+                            .as_ref()
+                            .and_then(|name| cluster.node(name))
+                            .is_some_and(|(_, node)| node.ready)
+                    };
+                    let has_hung = pods()
+                        .filter(has_kubelet)
+                        .any(|pod| pod.is_stuck && pod.template.owner_is("StatefulSet"));
                     let harm = if has_hung { Harm::Hung } else { harm };
                     setbacks.record(now, workload, harm);
                     self.proven.retain(|other| other != workload);
