@@ -118,6 +118,11 @@ fn a_node_that_joins_while_the_shard_is_down_can_drift() {
 }
 
 #[test]
+fn an_underused_node_does_not_take_the_new_machine_of_another() {
+    property::check(251, Mode::Placement).unwrap();
+}
+
+#[test]
 fn a_restart_finds_the_same_layout_of_headroom() {
     property::check(69, Mode::Placement).unwrap();
 }

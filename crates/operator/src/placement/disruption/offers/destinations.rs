@@ -67,7 +67,7 @@ impl Offers {
         let target = self.target_of(&node.name).map(|target| &target.node);
         // Taking the machine of another node would leave its own unused, and make the other ask again.
         let is_for_another = |other: &NodeState| {
-            target.is_some_and(|own| *own != other.name)
+            target.map_or(!as_due, |own| *own != other.name)
                 && self.is_target(&other.name)
                 && context.is_unused(other)
         };
