@@ -20,6 +20,7 @@ mod pods;
 mod preemption;
 mod scheduler;
 mod score;
+mod summary;
 mod volumes;
 mod workloads;
 
@@ -114,6 +115,7 @@ pub(crate) struct Cluster {
     pub(crate) changes: Vec<Change>,
     /// Events that are not in the history yet.
     pub(crate) events: Vec<Event>,
+    garbage: controllers::Garbage,
     timers: Timers<Timer>,
     controllers_at: Option<UnixNanos>,
     scheduler_at: Option<UnixNanos>,
@@ -149,6 +151,7 @@ impl Cluster {
             others: BTreeMap::new(),
             changes: Vec::new(),
             events: Vec::new(),
+            garbage: controllers::Garbage::default(),
             timers: Timers::default(),
             controllers_at: None,
             scheduler_at: None,
@@ -213,6 +216,7 @@ impl Cluster {
             None => self.admit(&mut request.metadata),
         }
         self.changed(Kind::Request, &name);
+        self.garbage.observe(&request.metadata);
         self.requests.entry(name).or_insert(request)
     }
 

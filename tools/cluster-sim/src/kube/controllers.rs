@@ -1,6 +1,6 @@
 //! The controller manager's pass, with the Deployment controller and the garbage collector.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, ReplicaSetSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
@@ -34,6 +34,31 @@ fn revision(deployment: &Deployment) -> String {
     format!("r{}", deployment.metadata.generation.unwrap_or(1))
 }
 
+/// The pods and CapacityRequests that the garbage collector has to check.
+#[derive(Debug, Default)]
+pub(super) struct Garbage {
+    /// The UIDs of the controllers at the last pass.
+    controllers: BTreeSet<String>,
+    /// By pod UID: the names of the objects that it owns.
+    dependents: BTreeMap<String, BTreeSet<String>>,
+    unchecked: BTreeSet<String>,
+}
+
+impl Garbage {
+    /// Records an object that is new or may have a new owner.
+    pub(super) fn observe(&mut self, meta: &ObjectMeta) {
+        let name = objects::name(meta).to_owned();
+        if let Some(pod) = objects::owner(meta).filter(|owner| owner.kind == "Pod") {
+            self.dependents.entry(pod.uid.clone()).or_default().insert(name.clone());
+        }
+        self.unchecked.insert(name);
+    }
+
+    pub(super) fn pod_removed(&mut self, uid: &str) {
+        self.unchecked.extend(self.dependents.remove(uid).unwrap_or_default());
+    }
+}
+
 impl Cluster {
     pub(super) fn run_controllers(&mut self) {
         self.control_nodes();
@@ -52,6 +77,11 @@ impl Cluster {
             .chain(self.daemon_sets.values().map(|one| &one.metadata))
             .chain(self.jobs.values().map(|one| &one.metadata));
         let owners: BTreeSet<&str> = owners.map(objects::uid).collect();
+        let mut names = std::mem::take(&mut self.garbage.unchecked);
+        if !self.garbage.controllers.iter().eq(owners.iter().copied()) {
+            self.garbage.controllers = owners.iter().map(|uid| (*uid).to_owned()).collect();
+            names.extend(self.pods.keys().chain(self.requests.keys()).cloned());
+        }
         let orphan = |meta: &ObjectMeta| {
             let owner = objects::owner(meta)?;
             let exists = match owner.kind.as_str() {
@@ -63,14 +93,10 @@ impl Cluster {
             (!exists).then(|| objects::name(meta).to_owned())
         };
         let sets: Vec<_> = self.replica_sets.values().filter_map(|set| orphan(&set.metadata)).collect();
-        let pods: Vec<_> = self
-            .pods
-            .values()
-            .filter(|pod| pod.deletion.is_none())
-            .map(Pod::meta)
-            .filter_map(orphan)
-            .collect();
-        let requests: Vec<_> = self.requests.values().filter_map(|one| orphan(&one.metadata)).collect();
+        let pods = names.iter().filter_map(|name| self.pods.get(name)).filter(|pod| pod.deletion.is_none());
+        let pods: Vec<_> = pods.map(Pod::meta).filter_map(orphan).collect();
+        let requests: Vec<_> =
+            names.iter().filter_map(|name| orphan(&self.requests.get(name)?.metadata)).collect();
         for name in sets {
             if let Some(set) = self.replica_sets.remove(&name) {
                 self.deleted(Kind::ReplicaSet, &set.metadata);

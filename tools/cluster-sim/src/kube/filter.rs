@@ -12,6 +12,7 @@ use super::matching::{
 };
 use super::nodes::UNSCHEDULABLE;
 use super::objects::{Node, Phase, Pod};
+use super::summary::Key;
 
 /// A node and the pods that use its capacity, including terminating ones.
 #[derive(Debug, Clone)]
@@ -62,9 +63,10 @@ struct Topology<'a> {
 impl<'a> View<'a> {
     pub(crate) fn of(cluster: &'a Cluster) -> Self {
         let mut nodes: Vec<_> = cluster.nodes.values().map(NodeView::empty).collect();
+        let positions: BTreeMap<Key, usize> =
+            cluster.nodes.keys().map(|name| Key::of(name)).zip(0..).collect();
         for pod in cluster.pods.values().filter(|pod| pod.phase != Phase::Succeeded) {
-            let at = pod.node().and_then(|name| nodes.binary_search_by(|one| one.node.name().cmp(name)).ok());
-            if let Some(at) = at {
+            if let Some(&at) = pod.summary.node.and_then(|node| positions.get(&node)) {
                 nodes[at].add(pod);
             }
         }
@@ -113,7 +115,8 @@ impl<'a> View<'a> {
         let (affinity, anti_affinity) = (affinity_terms(pod), anti_affinity_terms(pod));
         for NodeView { node, pods, .. } in &self.nodes {
             let domain = |key: &'a String| Some((key.as_str(), node.label(key)?));
-            for other in pods {
+            let has_terms = !(affinity.is_empty() && anti_affinity.is_empty());
+            for other in pods.iter().filter(|other| has_terms || other.summary.has_anti_affinity) {
                 let theirs = anti_affinity_terms(other).iter().filter(|term| term_matches(term, other, pod));
                 let ours = anti_affinity.iter().filter(|term| term_matches(term, pod, other));
                 for term in theirs.chain(ours) {

@@ -54,6 +54,8 @@ impl Cluster {
                 let pod = self.pods.get_mut(name).context("no such pod")?;
                 *pod.object = patched(&*pod.object, patch)?;
                 pod.requests = Amounts::requested_by(&pod.object);
+                pod.summarize();
+                self.garbage.observe(pod.meta());
                 self.changed(Kind::Pod, name);
                 self.retry_unschedulable();
             }

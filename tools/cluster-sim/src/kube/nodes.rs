@@ -1,5 +1,6 @@
 //! The node lifecycle: registration, readiness, condition taints and taint-based eviction.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
@@ -7,6 +8,7 @@ use k8s_openapi::api::core::v1::{self, NodeCondition, Taint};
 
 use super::matching::toleration_for;
 use super::objects::{self, ATTACH_LIMIT, GPU_MODEL, Node, Pod};
+use super::summary::Key;
 use super::{Cluster, Kind, Timer};
 use crate::history::Event;
 use crate::time::{api_time, earliest, from_api_time, seconds};
@@ -126,8 +128,15 @@ impl Cluster {
             self.changed(Kind::Node, &name);
         }
         let (mut unready, mut expired) = (Vec::new(), Vec::new());
+        let affects_pods =
+            |node: &&Node| !node.is_ready() || node.taints().iter().any(|taint| taint.effect == "NoExecute");
+        let nodes: BTreeMap<Key, &Node> =
+            self.nodes.values().filter(affects_pods).map(|node| (Key::of(node.name()), node)).collect();
+        if nodes.is_empty() {
+            return;
+        }
         for (name, pod) in &mut self.pods {
-            let Some(node) = pod.node().and_then(|node| self.nodes.get(node)) else { continue };
+            let Some(node) = pod.summary.node.and_then(|node| nodes.get(&node)) else { continue };
             if pod.ready && !node.is_ready() {
                 pod.set_ready(false, now);
                 unready.push(name.clone());

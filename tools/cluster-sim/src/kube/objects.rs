@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::{self, PodCondition, PodSpec, PodStatus, Taint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
 use super::amounts::Amounts;
+use super::summary::Summary;
 use crate::time::{api_time, seconds};
 
 pub(crate) type Labels = BTreeMap<String, String>;
@@ -57,6 +58,7 @@ pub(crate) enum Phase {
 #[derive(Debug, Clone)]
 pub(crate) struct Pod {
     pub(crate) object: Box<v1::Pod>,
+    pub(super) summary: Summary,
     pub(crate) requests: Amounts,
     pub(crate) phase: Phase,
     pub(crate) ready: bool,
@@ -83,7 +85,8 @@ pub(crate) struct Pod {
 
 impl Pod {
     pub(super) fn new(object: v1::Pod, now: UnixNanos, serial: u64) -> Self {
-        Self {
+        let mut pod = Self {
+            summary: Summary::default(),
             requests: Amounts::requested_by(&object),
             object: Box::new(object),
             phase: Phase::Pending,
@@ -99,7 +102,9 @@ impl Pod {
             attempts: 0,
             backoff_until: now,
             tried_generation: 0,
-        }
+        };
+        pod.summarize();
+        pod
     }
 
     pub(crate) fn meta(&self) -> &ObjectMeta {
@@ -135,7 +140,7 @@ impl Pod {
     }
 
     pub(crate) fn priority(&self) -> i32 {
-        self.spec().priority.unwrap_or(0)
+        self.summary.priority
     }
 
     pub(crate) fn grace(&self) -> Duration {

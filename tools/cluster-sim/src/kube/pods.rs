@@ -9,6 +9,7 @@ use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{self, ContainerStatus, Toleration};
 
 use super::objects::{Phase, Pod, annotation};
+use super::summary::Key;
 use super::{Cluster, Kind, Timer};
 use crate::history::Event;
 use crate::time::{api_time, seconds};
@@ -28,6 +29,7 @@ impl Cluster {
             self.timers.set(self.now.after(seconds(1)), Timer::SyncPod(name.clone()));
         }
         self.changed(Kind::Pod, &name);
+        self.garbage.observe(pod.meta());
         self.pods.insert(name, pod);
         self.wake_scheduler();
     }
@@ -66,6 +68,7 @@ impl Cluster {
         if let Some(job) = self.jobs.values_mut().find(is_owner).filter(|_| pod.phase == Phase::Succeeded) {
             *job.status.get_or_insert_default().succeeded.get_or_insert(0) += 1;
         }
+        self.garbage.pod_removed(pod.uid());
         self.deleted(Kind::Pod, pod.meta());
     }
 
@@ -124,7 +127,8 @@ impl Cluster {
     }
 
     pub(crate) fn pods_on<'a>(&'a self, node: &'a str) -> impl Iterator<Item = &'a Pod> {
-        self.pods.values().filter(move |pod| pod.node() == Some(node))
+        let node = Some(Key::of(node));
+        self.pods.values().filter(move |pod| pod.summary.node == node)
     }
 
     pub(super) fn pod_names_on(&self, node: &str) -> Vec<String> {

@@ -35,7 +35,7 @@ impl Cluster {
     /// The unbound pods that have not been tried since the last relevant change.
     fn queue(&self) -> impl Iterator<Item = &Pod> {
         self.pods.values().filter(|pod| {
-            pod.node().is_none()
+            pod.summary.node.is_none()
                 && pod.tried_generation != self.generation
                 && pod.spec().scheduling_gates.as_ref().is_none_or(Vec::is_empty)
         })
@@ -48,8 +48,9 @@ impl Cluster {
         }
         due.sort_by_key(|pod| (Reverse(pod.priority()), pod.backoff_until, pod.serial));
         let mut view = View::of(self);
+        let unbound = self.pods.values().filter(|pod| pod.summary.node.is_none());
         let mut nominated: Vec<(usize, &Pod)> =
-            self.pods.values().filter_map(|pod| Some((view.position(pod.nominated()?)?, pod))).collect();
+            unbound.filter_map(|pod| Some((view.position(pod.nominated()?)?, pod))).collect();
         // ReplicaSets of which a pod has just failed: until something changes, its replicas would fail too.
         let mut failed = BTreeSet::new();
         let mut outcomes = Vec::new();
@@ -83,6 +84,7 @@ impl Cluster {
     fn bind(&mut self, name: &str, node: String) {
         let Some(pod) = self.pods.get_mut(name) else { return };
         pod.object.spec.get_or_insert_default().node_name = Some(node.clone());
+        pod.summarize();
         pod.status_mut().nominated_node_name = None;
         pod.set_condition("PodScheduled", true, None, self.now);
         pod.unschedulable_since = None;

@@ -35,7 +35,7 @@ impl View<'_> {
         if !is_replica || pod.spec().topology_spread_constraints.is_some() {
             return crowding;
         }
-        let is_sibling = |other: &&&Pod| other.deletion.is_none() && other.owner_uid() == pod.owner_uid();
+        let is_sibling = |other: &&&Pod| other.deletion.is_none() && other.summary.owner == pod.summary.owner;
         let siblings: Vec<usize> =
             self.nodes.iter().map(|one| one.pods.iter().filter(is_sibling).count()).collect();
         for (key, max_skew) in DEFAULT_SPREAD {

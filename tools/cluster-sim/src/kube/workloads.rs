@@ -16,6 +16,7 @@ use super::matching::{node_affinity_holds, tolerates_node};
 use super::nodes::{NOT_READY, UNREACHABLE, UNSCHEDULABLE};
 use super::objects::{self, Node, Phase, Pod};
 use super::pods::tolerate;
+use super::summary::Key;
 use super::{Cluster, Kind};
 
 /// The writes of one pass.
@@ -40,11 +41,12 @@ fn from_template(kind: &str, owner: &ObjectMeta, suffix: &str, template: &PodTem
 
 impl Cluster {
     pub(super) fn control_workloads(&mut self) {
-        let mut owned: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
+        let mut owned: BTreeMap<Option<Key>, Vec<&Pod>> = BTreeMap::new();
         for pod in self.pods.values() {
-            owned.entry(pod.owner_uid().unwrap_or_default()).or_default().push(pod);
+            owned.entry(pod.summary.owner).or_default().push(pod);
         }
-        let pods_of = |meta: &ObjectMeta| owned.get(objects::uid(meta)).map_or(&[][..], Vec::as_slice);
+        let pods_of =
+            |meta: &ObjectMeta| owned.get(&Some(Key::of(objects::uid(meta)))).map_or(&[][..], Vec::as_slice);
         let mut plan = Plan::default();
         self.daemon_sets
             .values()
@@ -147,7 +149,8 @@ impl Plan {
         if active.len() > wanted {
             // Deletion order: unbound, not running, not ready, most replicas on the same node, newest.
             active.sort_by_cached_key(|pod| {
-                let neighbours = pods.iter().filter(|other| other.is_active() && other.node() == pod.node());
+                let neighbours =
+                    pods.iter().filter(|other| other.is_active() && other.summary.node == pod.summary.node);
                 (pod.node().is_some(), pod.phase, pod.ready, Reverse(neighbours.count()), Reverse(pod.serial))
             });
             self.delete.extend(active[..active.len() - wanted].iter().map(|pod| pod.name().to_owned()));
