@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::workspace::{self, cargo};
 
+const SEED: &str = "PROPTEST_RNG_SEED";
 /// Each executable already runs one test for each core.
 const CONCURRENT: usize = 2;
 /// The packages whose integration tests take most of the time. The first computes and the second waits, so they start together.
@@ -109,6 +110,8 @@ impl Executable {
         println!("-- started {name}");
         let mut command = Command::new(&self.path);
         command.current_dir(&self.folder).env("CARGO_MANIFEST_DIR", &self.folder);
+        // A commit must pass or fail in the same way on every run. Plain `cargo test` draws new cases.
+        command.env(SEED, std::env::var_os(SEED).unwrap_or_else(|| "1".into()));
         let output =
             command.output().map_err(|error| format!("cannot start the tests of {name}: {error}"))?;
         let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));

@@ -10,7 +10,7 @@ use bigfleet_proto::v1alpha1::{
 use bigfleet_proto::validate::machine::{Violation, acknowledged, record};
 use bigfleet_proto::validate::rollup::{Heading, Ingest};
 use bigfleet_proto::validate::shardread::Inspect;
-use bigfleet_proto::validate::{MAX_AMOUNT, rollup, session};
+use bigfleet_proto::validate::{MAX_AMOUNT, rollup, session, workloads};
 use bigfleet_types::{ClusterId, MachineState, Need};
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -125,6 +125,10 @@ fn try_rollup(message: &ClusterCapacityNeeds) {
 /// changes.
 fn try_rollup_bytes(session: &str, bytes: &[u8]) {
     let session = ClusterId::trusted(session.to_owned());
+    // As in the shard: a malformed workload report is dropped, and does not cost the cluster its roll-up.
+    let mut bytes = bytes.to_vec().into();
+    workloads::take(&mut bytes);
+    let bytes = &bytes[..];
     let slow = ClusterCapacityNeeds::decode(bytes)
         .map_err(|error| error.to_string())
         .and_then(|message| rollup::accept(&session, &message).map_err(|error| error.to_string()));
@@ -213,6 +217,26 @@ proptest! {
                 try_machine(&message);
             }
         }
+    }
+}
+
+/// Random damage rarely produces the two-byte key of an extension.
+pub(super) fn every_field_with_every_wire_type() -> impl Iterator<Item = Vec<u8>> {
+    let values: [(u64, &[u8]); 5] = [(0, &[1]), (1, &[0; 8]), (2, &[0]), (2, &[1, 0xff]), (5, &[0; 4])];
+    (1..=127).flat_map(move |field: u64| {
+        values.map(|(wire_type, value)| {
+            let mut bytes = Vec::new();
+            prost::encoding::encode_varint((field << 3) | wire_type, &mut bytes);
+            [&bytes, value].concat()
+        })
+    })
+}
+
+#[test]
+fn both_decoders_agree_on_any_wire_type_of_a_rollup_field() {
+    let heading = ClusterCapacityNeeds { cluster_id: "c1".to_owned(), ..Default::default() }.encode_to_vec();
+    for field in every_field_with_every_wire_type() {
+        try_rollup_bytes("c1", &[heading.clone(), field].concat());
     }
 }
 

@@ -278,3 +278,13 @@ fn an_unreadable_delta_is_followed_by_a_full_list() {
     known.read(&[0xff]).unwrap_err();
     assert!(!known.expect_delta(true));
 }
+
+#[test]
+fn both_decoders_agree_on_any_wire_type_of_a_list_or_machine_field() {
+    for field in super::arbitrary::every_field_with_every_wire_type() {
+        let record = [idle("m").encode_to_vec(), field.clone()].concat();
+        for bytes in [field, list_of(&[&record])] {
+            assert_eq!(first(&bytes), slowly(&bytes).and_then(|listing| sorted(Ok(listing))), "{bytes:?}");
+        }
+    }
+}
