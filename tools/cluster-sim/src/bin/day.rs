@@ -175,7 +175,9 @@ fn play(pods: u32, minutes: u32, seed: u64) -> Result<Day> {
     let (offers, mut rng) = (offers(), Rng::new(seed));
     let class = |offer: &Offer| {
         let (cpu, memory) = (format!("{}m", offer.cpu), format!("{}Mi", offer.memory));
-        MachineClass::new(&offer.name, (pods * 1000 / offer.cpu).max(16), &cpu, &memory, offer.price)
+        // More slots would stay unused, and slow down every List.
+        let slots = (pods * 1000 / offer.cpu).clamp(16, pods / 50 + 100);
+        MachineClass::new(&offer.name, slots, &cpu, &memory, offer.price)
     };
     let fleet = offers.iter().map(class).collect();
     let mut world =

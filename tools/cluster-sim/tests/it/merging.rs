@@ -50,6 +50,21 @@ fn a_merge_must_pay_for_its_evictions() {
     }
 }
 
+/// At half the cost of an eviction, the limit is $0.34.
+#[test]
+fn a_replica_of_a_large_workload_is_cheaper_to_evict() {
+    let [_, large] = classes(0.33);
+    let mut sim = Sim::on(&[MachineClass::new("small", 50, "2", "8Gi", 0.1), large]);
+    sim.apply(&Workload::deployment("web", 0, "1900m"));
+    for count in 1..=50 {
+        sim.expect("evictions==0");
+        sim.kubectl(&format!("scale deployment web --replicas={count}"));
+        sim.until(120, |world| world.running(0) == count);
+    }
+    sim.wait(600);
+    sim.expect("evictions>=4");
+}
+
 #[test]
 fn no_merge_gathers_all_replicas_or_pods_that_exclude_each_other() {
     let mut replicas = Sim::on(&classes(0.3));

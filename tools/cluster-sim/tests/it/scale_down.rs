@@ -276,3 +276,20 @@ fn a_scale_down_that_the_scheduler_defeats_is_not_repeated_every_hour() {
         sim.expect(&format!("running==5 machines==3 evictions=={attempts}"));
     }
 }
+
+#[test]
+fn a_growing_cluster_keeps_an_underused_node_until_the_growth_ends() {
+    let mut sim = Sim::on(&[MachineClass::new("small", 20, "2", "8Gi", 0.1)]);
+    sim.run(&Workload::deployment("old", 1, "1500m"), 1);
+    sim.run(&Workload::deployment("small", 1, "300m"), 2);
+    sim.apply(&Workload::deployment("web", 0, "1500m"));
+    for count in 1..=12 {
+        sim.kubectl(&format!("scale deployment web --replicas={count}"));
+        sim.wait(180);
+    }
+    sim.kubectl("delete deployment old");
+    sim.wait(240);
+    sim.expect("machines==13 evictions==0");
+    sim.wait(900);
+    sim.expect("machines==12 evictions==1");
+}

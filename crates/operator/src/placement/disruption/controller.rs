@@ -180,6 +180,9 @@ impl DisruptionController {
             self.offers.changed.extend(self.offers.empty.iter().cloned());
             self.invalidate();
         }
+        let requested =
+            || context.cluster.nodes.values().map(|node| node.used.get("cpu")).fold(0, i64::saturating_add);
+        self.offers.growth.record(context.now, requested);
         let scan = progress.tick && context.now >= self.next_scan();
         let is_delivered = ended.iter().any(|ended| matches!(ended, Ended::Delivered(..)));
         let recheck = scan || is_delivered || !self.proposals.is_empty();

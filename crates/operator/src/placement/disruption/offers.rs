@@ -11,6 +11,7 @@ use bigfleet_types::{NanoDollars, UnixNanos};
 
 use super::budgets::{Budgets, Cause};
 use super::context::DisruptionContext;
+use super::growth::Growth;
 use super::interruptions::is_interrupted;
 use super::moves::Moves;
 use super::protection;
@@ -57,6 +58,7 @@ pub(super) struct Offers {
     pub(super) awaiting: BTreeSet<Arc<str>>,
     pub(super) setbacks: Setbacks,
     pub(super) moves: Moves,
+    pub(super) growth: Growth,
     pub(super) budgets: Budgets,
     pub(super) targets: Vec<Target>,
     /// The nodes for which a machine had been requested when this plan began.

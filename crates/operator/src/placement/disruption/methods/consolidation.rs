@@ -1,6 +1,10 @@
 //! Offers nodes whose pods fit on the other nodes.
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
+use crate::placement::disruption::relocation::{Blocked, PlacementStrategy, move_pods};
+use crate::placement::model::cluster::NodeState;
+
+const GROWING: &str = "the cluster is growing, and would soon need it again";
 
 pub(super) struct Consolidation;
 
@@ -10,9 +14,23 @@ impl Method for Consolidation {
     }
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
+        let (context, mut expected) = (planner.context, planner.offers.growth.expected(planner.context.now));
         for candidate in candidates {
-            candidate.blocked =
-                planner.offers.offer(planner.simulation, planner.context, candidate.node).err();
+            let (node, offers) = (candidate.node, &mut *planner.offers);
+            let cpu = node.status.allocatable.get("cpu");
+            let stays = |other: &NodeState| offers.stays(context, other);
+            // Its pods stay placed in the simulation, so that only room beyond the growth is released.
+            let is_needed_soon = (1..=expected).contains(&cpu)
+                && candidate.due.is_none()
+                && !(offers.is_reserved(&node.name) || offers.is_target(&node.name))
+                && offers.target_of(&node.name).is_none()
+                && move_pods(planner.simulation, context, node, PlacementStrategy::Fullest, stays).is_ok();
+            candidate.blocked = if is_needed_soon {
+                expected -= cpu;
+                Some(Blocked::Other(GROWING.to_owned()))
+            } else {
+                offers.offer(planner.simulation, context, node).err()
+            };
         }
     }
 }

@@ -33,6 +33,8 @@ const PAYBACK_HOURS: i128 = 4;
 const OVERLAP_DIVISOR: i128 = 16;
 /// Spot prices rise and fall, and a merge for each rise would move pods back and forth.
 const PRICE_SETTLES: Duration = Duration::from_secs(3600);
+/// From this many replicas, an eviction takes at most 2 % of a workload and counts as half the `evictionCost`.
+const MANY_REPLICAS: u32 = 50;
 const HALF_DOLLAR: i128 = 500_000_000;
 
 pub(super) struct Merging;
@@ -133,10 +135,10 @@ impl<'a> Member<'a> {
             let penalties = cluster.requests.penalties(&pod.pod);
             let half_dollars =
                 penalties.interruption.half_dollars()? + penalties.reclamation.half_dollars()?;
-            Some(
-                i128::from(context.config.disruption.eviction_cost.nano())
-                    + i128::from(half_dollars) * HALF_DOLLAR,
-            )
+            let divisor =
+                if cluster.workloads.replicas(pod.workload()).live >= MANY_REPLICAS { 2 } else { 1 };
+            let base = context.config.disruption.eviction_cost.nano() / divisor;
+            Some(i128::from(base) + i128::from(half_dollars) * HALF_DOLLAR)
         };
         let taken = machine.resources.saturating_sub(&node.free).saturating_sub(&load);
         let overhead = taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()));

@@ -117,6 +117,9 @@ impl Offers {
         node: &NodeState,
         as_due: bool,
     ) -> Vec<&'a Arc<str>> {
+        if self.empty.is_empty() && self.were_reserved.is_empty() {
+            return Vec::new();
+        }
         let (cluster, penalty) = (context.cluster, context.penalties(node).interruption);
         let limit = match context.cost(&node.name, penalty) {
             _ if as_due => i64::MAX,
