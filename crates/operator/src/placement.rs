@@ -106,6 +106,7 @@ impl Placement {
         let Self { config, cluster, pod_demand, .. } = self;
         let changed = match observation {
             Observation::Request(request, Some(pod)) if !request.deleting => {
+                let pod = cluster.shared_uid(pod);
                 let changed = cluster.requests.put(&request.uid, &request, &pod);
                 if changed {
                     self.pending.unreported.request_seen(now, cluster.pods.get(&pod));

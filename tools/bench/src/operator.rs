@@ -73,8 +73,7 @@ pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
     row("memory", "MB", Some(12.0), |usage| usage.memory_mb);
     row("CPU for start-up", "ms", Some(12.0), |usage| usage.start_ms);
     row("CPU for one more pod", "ms", Some(2.0), |usage| usage.pod_ms);
-    // A new node changes the node report, which is always complete.
-    row("CPU for one more pod and its new node", "ms", None, |usage| usage.machine_ms);
+    row("CPU for one more pod and its new node", "ms", Some(2.0), |usage| usage.machine_ms);
     row("CPU for an idle minute", "ms", None, |usage| usage.idle_ms);
     Ok(figures)
 }

@@ -183,8 +183,15 @@ fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
 }
 
 impl Cluster {
+    /// The stored copy of a pod's UID, if there is one. Each event brings a copy, and each index would keep another.
+    pub(crate) fn shared_uid(&self, uid: Uid) -> Uid {
+        let known = self.pods.get(&uid).map(|known| &known.pod.uid);
+        known.or_else(|| self.requests.stored_owner(&uid)).cloned().unwrap_or(uid)
+    }
+
     /// Inserts or updates a pod. Returns `false` if it is unchanged.
     pub(crate) fn put_pod(&mut self, now: UnixNanos, mut pod: Pod) -> bool {
+        pod.uid = self.shared_uid(pod.uid);
         let mut is_told = false;
         if let Some(known) = self.pods.get_mut(&pod.uid) {
             // Readiness may change often, and affects no node's capacity.
@@ -448,6 +455,7 @@ impl Cluster {
     /// than the pod does.
     pub(crate) fn replacement_size(&self, pod: &PodState) -> Resources {
         let size = &pod.template.size;
-        self.controllers.get(pod.workload()).map_or_else(|| size.clone(), |requests| size.max(requests))
+        let larger = self.controllers.get(pod.workload()).filter(|requests| !size.covers(requests));
+        larger.map_or_else(|| size.clone(), |requests| size.max(requests))
     }
 }

@@ -1,7 +1,7 @@
 //! Maps pods to their `CapacityRequest`s and penalties.
 
 use bigfleet_types::{PenaltyBucket, Quantity};
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 
 use super::objects::Pod;
 use crate::io::{CapacityRequest, Uid};
@@ -48,8 +48,12 @@ impl Importance {
 /// The requests that pods own.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
-    by_pod: HashMap<Uid, (Uid, Penalties)>,
+    /// The pods whose demand is read from the pod itself. Such a request has the pod's UID.
+    direct: HashSet<Uid>,
+    by_pod: HashMap<Uid, Uid>,
     owners: HashMap<Uid, Uid>,
+    /// By pod, without those that have none. Most have none, and every scan asks for each pod.
+    penalties: HashMap<Uid, Penalties>,
 }
 
 impl Requests {
@@ -63,29 +67,43 @@ impl Requests {
             interruption: bucket(&request.interruption_penalty),
             reclamation: bucket(&request.reclamation_penalty),
         };
-        let entry = (uid.clone(), penalties);
-        self.owners.insert(uid.clone(), pod.clone());
-        self.by_pod.insert(pod.clone(), entry.clone()) != Some(entry)
+        let before = if penalties == Penalties::NONE {
+            self.penalties.remove(pod)
+        } else {
+            self.penalties.insert(pod.clone(), penalties)
+        };
+        let is_new = if uid == pod {
+            self.direct.insert(pod.clone())
+        } else {
+            self.owners.insert(uid.clone(), pod.clone());
+            self.by_pod.insert(pod.clone(), uid.clone()).as_ref() != Some(uid)
+        };
+        is_new || before.unwrap_or(Penalties::NONE) != penalties
     }
 
     /// Removes a request and returns the pod that owned it.
     pub(crate) fn remove(&mut self, request: &str) -> Option<Uid> {
-        let pod = self.owners.remove(request)?;
+        let pod = self.direct.take(request).or_else(|| self.owners.remove(request))?;
         // The pod may already have a newer request.
-        if self.by_pod.get(&pod).is_some_and(|(known, _)| &**known == request) {
+        if self.by_pod.get(&pod).is_none_or(|known| &**known == request) {
+            self.penalties.remove(&pod);
             self.by_pod.remove(&pod);
         }
         Some(pod)
     }
 
+    pub(super) fn stored_owner(&self, pod: &str) -> Option<&Uid> {
+        self.by_pod.get_key_value(pod).map(|(pod, _)| pod)
+    }
+
     /// The uids of all requests.
     pub(crate) fn uids(&self) -> impl Iterator<Item = &Uid> {
-        self.owners.keys()
+        self.owners.keys().chain(&self.direct)
     }
 
     /// The uid of a pod's request.
     pub(crate) fn of(&self, pod: &Pod) -> Option<&Uid> {
-        self.by_pod.get(&pod.uid).map(|(request, _)| request)
+        self.by_pod.get(&pod.uid).or_else(|| self.direct.get(&pod.uid))
     }
 
     /// A pod's penalties. Its annotations count too, so that a pinned pod is protected before it has a request.
@@ -94,6 +112,6 @@ impl Requests {
             interruption: pod.spec.interruption.unwrap_or(PenaltyBucket::ZERO),
             reclamation: pod.spec.reclamation.unwrap_or(PenaltyBucket::ZERO),
         };
-        self.by_pod.get(&pod.uid).map_or(annotated, |(_, penalties)| penalties.max(annotated))
+        self.penalties.get(&pod.uid).map_or(annotated, |penalties| penalties.max(annotated))
     }
 }
