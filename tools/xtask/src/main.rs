@@ -38,9 +38,11 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs rustfmt, Clippy, the tests and the guards; stops at the first step that fails.
+    /// Runs rustfmt, the tests and the guards; stops at the first step that fails.
     Test,
-    /// Runs the suites that `test` leaves out: the simulators, the benchmarks and provider conformance.
+    /// Runs Clippy on all code, with warnings as errors.
+    Lint,
+    /// Runs the suites that `test` leaves out: the simulators, the benchmarks, provider conformance and the failure drills.
     TestSlow,
     /// Checks crate dependencies, module cycles, I/O in cores, file lengths and the docs.
     Guards,
@@ -147,6 +149,7 @@ enum Command {
 fn main() -> ExitCode {
     let result = match Args::parse().command {
         Command::Test => test::run(),
+        Command::Lint => test::lint(),
         Command::TestSlow => test_executables::run_slow(),
         Command::Guards => guards::run(),
         Command::Book => book::run(),

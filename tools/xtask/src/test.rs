@@ -1,4 +1,4 @@
-//! `cargo xtask test`: the one command that says whether a change is good.
+//! `cargo xtask test`: the quick checks of a change.
 
 use std::time::{Duration, Instant};
 
@@ -14,17 +14,6 @@ type Step = (&'static str, fn() -> Result<()>);
 /// nothing is compiled twice.
 const STEPS: &[Step] = &[
     ("format", || workspace::run(&mut cargo(["fmt", "--all", "--check"]))),
-    ("clippy", || {
-        workspace::run(&mut cargo([
-            "clippy",
-            "--workspace",
-            "--all-targets",
-            "--locked",
-            "--",
-            "-D",
-            "warnings",
-        ]))
-    }),
     ("test", test_executables::run),
     ("guards", guards::run),
 ];
@@ -60,9 +49,14 @@ pub(crate) fn run() -> Result<()> {
     if !licenses::available() {
         println!("not run: licenses, because cargo-deny is missing ({})", licenses::INSTALL);
     }
-    println!("not run: the slow suites (cargo xtask test-slow)");
+    println!("not run: Clippy (cargo xtask lint) and the slow suites (cargo xtask test-slow)");
     println!("all steps passed");
     Ok(())
+}
+
+/// Clippy cannot reuse what the tests have compiled, so it is a command of its own.
+pub(crate) fn lint() -> Result<()> {
+    workspace::run(&mut cargo(["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"]))
 }
 
 fn summary(times: &[(&str, Duration)]) -> String {

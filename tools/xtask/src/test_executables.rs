@@ -18,14 +18,18 @@ const CONCURRENT: usize = 2;
 /// The packages whose integration tests take most of the time. The first computes and the second waits, so they start together.
 const SLOW: [&str; 5] =
     ["tools/cluster-sim", "crates/conformance", "tools/fleet-sim", "crates/sim", "tools/bench"];
+/// The slow tests of the executable, by part of their name.
+const SLOW_CLI: [&str; 6] =
+    ["_bench::", "kill9::", "conformance::", "drills::", "standby::", "fleet_processes::"];
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Executable {
     /// The package's folder, in which cargo would run the executable.
     folder: PathBuf,
     /// The target's root source file.
     name: String,
     path: PathBuf,
+    filters: Vec<String>,
 }
 
 /// Builds and runs everything that `cargo test --workspace` does, except the slow suites.
@@ -49,8 +53,12 @@ pub(crate) fn run_slow() -> Result<()> {
 fn split(all: Vec<Executable>) -> (Vec<Executable>, Vec<Executable>) {
     let rank =
         |one: &Executable| SLOW.iter().position(|folder| one.is_suite() && one.folder.ends_with(folder));
-    let (quick, mut slow): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| rank(one).is_none());
+    let (mut quick, mut slow): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| rank(one).is_none());
     slow.sort_by_key(rank);
+    if let Some(cli) = quick.iter_mut().find(|one| one.is_suite() && one.folder.ends_with("crates/cli")) {
+        slow.push(Executable { filters: SLOW_CLI.map(str::to_owned).into(), ..cli.clone() });
+        cli.filters = SLOW_CLI.map(|name| format!("--skip={name}")).into();
+    }
     (quick, slow)
 }
 
@@ -73,6 +81,7 @@ fn executables(messages: &str) -> Vec<Executable> {
             folder: PathBuf::from(message["manifest_path"].as_str()?).parent()?.to_owned(),
             name: message["target"]["src_path"].as_str()?.to_owned(),
             path: path.into(),
+            filters: Vec::new(),
         })
     };
     let mut found: Vec<_> = messages.lines().filter_map(parse).collect();
@@ -109,7 +118,7 @@ impl Executable {
         let name = &self.name;
         println!("-- started {name}");
         let mut command = Command::new(&self.path);
-        command.current_dir(&self.folder).env("CARGO_MANIFEST_DIR", &self.folder);
+        command.args(&self.filters).current_dir(&self.folder).env("CARGO_MANIFEST_DIR", &self.folder);
         // A commit must pass or fail in the same way on every run. Plain `cargo test` draws new cases.
         command.env(SEED, std::env::var_os(SEED).unwrap_or_else(|| "1".into()));
         let output =
@@ -135,7 +144,7 @@ mod tests {
     use super::*;
 
     fn executable(name: &str, path: &str) -> Executable {
-        Executable { folder: "/".into(), name: name.to_owned(), path: path.into() }
+        Executable { folder: "/".into(), name: name.to_owned(), path: path.into(), filters: Vec::new() }
     }
 
     #[test]
@@ -147,6 +156,16 @@ mod tests {
         let quick = || vec![of("/crates/sim", "src/lib.rs"), of("/crates/shard", "tests/it.rs")];
         let slow = || vec![of("/crates/sim", "tests/it.rs")];
         assert_eq!(split(slow().into_iter().chain(quick()).collect()), (quick(), slow()));
+    }
+
+    #[test]
+    fn the_slow_run_has_exactly_the_tests_that_the_quick_run_skips() {
+        let cli = Executable { folder: "/crates/cli".into(), ..executable("/crates/cli/tests/it.rs", "") };
+        let (quick, slow) = split(vec![cli]);
+        let skipped =
+            Vec::from_iter(quick[0].filters.iter().map(|flag| flag.strip_prefix("--skip=").unwrap()));
+        assert!(!skipped.is_empty());
+        assert_eq!(slow[0].filters, skipped);
     }
 
     #[test]
