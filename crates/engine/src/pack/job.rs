@@ -61,11 +61,17 @@ impl<'a> Job<'a> {
             offer.subtract(&overhead);
             Kind { cost: Cost::of(key), offer }
         };
-        let found: SmallVec<[Kind; 4]> = groups.classes.iter().map(|classes| kind(&classes[0])).collect();
-        let mut sorted = found.clone();
-        sorted.sort_unstable();
-        sorted.dedup();
-        let kinds = found.iter().map(|kind| sorted.partition_point(|other| other < kind)).collect();
+        let mut found: SmallVec<[(Kind, usize); 4]> =
+            groups.classes.iter().map(|classes| kind(&classes[0])).zip(0..).collect();
+        found.sort_unstable();
+        let mut sorted = SmallVec::<[Kind; 4]>::with_capacity(found.len());
+        let mut kinds = SmallVec::<[usize; 4]>::from_elem(0, found.len());
+        for (kind, group) in found {
+            if sorted.last() != Some(&kind) {
+                sorted.push(kind);
+            }
+            kinds[group] = sorted.len() - 1;
+        }
 
         let shape = |unit: &Unit| Shape {
             request: offers.request(&unit.resources),

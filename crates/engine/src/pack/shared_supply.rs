@@ -20,7 +20,7 @@ struct MergedPools {
     group: usize,
     tier: Tier,
     /// The first machines, some of which may have been taken since.
-    ready: Vec<Slot>,
+    ready: Arc<Vec<Slot>>,
     /// The next machine of each pool: its rank, the pool and its index there.
     heads: BinaryHeap<Reverse<(u32, PoolIx, usize)>>,
 }
@@ -84,7 +84,7 @@ impl SharedSupply {
             let merged = |group: usize, (tier, place)| {
                 let pools = groups.classes[group].iter().filter_map(|ix| pass.fleet.pools.find(*ix, place));
                 let heads = pools.filter_map(|pool| head(pool, pass.claims.cursor(pool))).collect();
-                MergedPools { group, tier, ready: Vec::new(), heads }
+                MergedPools { group, tier, ready: Arc::default(), heads }
             };
             let all = (0..groups.classes.len()).flat_map(|group| SHARED.map(|tier| merged(group, tier)));
             all.filter(|merged| !merged.heads.is_empty()).collect()
@@ -92,16 +92,18 @@ impl SharedSupply {
         let is_available = |slot: &Slot| !pass.is_claimed(*slot) && !availability.taken.has(*slot);
         let mut sources = Vec::with_capacity(merged_pools.len());
         for MergedPools { group, tier, ready, heads } in merged_pools {
-            ready.retain(is_available);
+            if !ready.iter().take(most.max(1)).all(is_available) {
+                Arc::make_mut(ready).retain(is_available);
+            }
             while ready.len() < most
                 && let Some(Reverse((_, pool, at))) = heads.pop()
             {
-                ready.extend(Some(pass.fleet.pools.get(pool).members()[at]).filter(is_available));
+                Arc::make_mut(ready)
+                    .extend(Some(pass.fleet.pools.get(pool).members()[at]).filter(is_available));
                 heads.extend(head(pool, at + 1));
             }
             if !ready.is_empty() {
-                let slots = ready[..most.min(ready.len())].to_vec();
-                sources.push(Source::new(groups.classes[*group][0], *tier, 1, slots.into()));
+                sources.push(Source::shared(groups.classes[*group][0], *tier, ready, most));
             }
         }
         sources

@@ -1,6 +1,7 @@
 //! Sources: lists of equal, available machines in id order, from which a packing takes its machines.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use super::tiers::Tier;
 use crate::base::hash::Map;
@@ -17,11 +18,18 @@ pub(super) struct Source<'s> {
     /// order of harm.
     pub(super) rank: usize,
     /// Some may have been taken in this pass.
-    slots: Cow<'s, [Slot]>,
+    slots: Slots<'s>,
     /// No slot before this one is available.
     next: usize,
     /// How many are available. For victims an upper bound.
     pub(super) free: u64,
+}
+
+#[derive(Debug, Clone)]
+enum Slots<'s> {
+    Whole(Cow<'s, [Slot]>),
+    /// The start of a list that many rows read, and its length.
+    Prefix(Arc<Vec<Slot>>, usize),
 }
 
 /// The state that tells which machines are no longer available.
@@ -34,7 +42,20 @@ pub(super) struct Availability<'g, 'a> {
 
 impl<'s> Source<'s> {
     pub(super) fn new(class: ClassIx, tier: Tier, rank: usize, slots: Cow<'s, [Slot]>) -> Self {
-        Self { class, tier, rank, next: 0, free: slots.len() as u64, slots }
+        Self { class, tier, rank, next: 0, free: slots.len() as u64, slots: Slots::Whole(slots) }
+    }
+
+    /// The first `most` of some machines that any row may take.
+    pub(super) fn shared(class: ClassIx, tier: Tier, slots: &Arc<Vec<Slot>>, most: usize) -> Self {
+        let length = most.min(slots.len());
+        Self {
+            class,
+            tier,
+            rank: 1,
+            next: 0,
+            free: length as u64,
+            slots: Slots::Prefix(slots.clone(), length),
+        }
     }
 
     /// The available machine with the smallest id.
@@ -43,8 +64,12 @@ impl<'s> Source<'s> {
         // a victim, to its own cluster.
         let is_pooled = !matches!(self.tier, Tier::Joining | Tier::Borrowed | Tier::Victim);
         let is_unavailable = |slot: &&Slot| is_pooled && pass.is_claimed(**slot) || taken.has(**slot);
-        self.next += self.slots[self.next..].iter().take_while(is_unavailable).count();
-        self.slots.get(self.next).copied().filter(|_| self.free > 0)
+        let slots = match &self.slots {
+            Slots::Whole(slots) => &slots[..],
+            Slots::Prefix(slots, length) => &slots[..*length],
+        };
+        self.next += slots[self.next..].iter().take_while(is_unavailable).count();
+        slots.get(self.next).copied().filter(|_| self.free > 0)
     }
 
     /// Takes the machine that [`Self::peek`] returned.
