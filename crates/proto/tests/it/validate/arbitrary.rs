@@ -143,6 +143,11 @@ fn try_rollup_bytes(session: &str, bytes: &[u8]) {
             let again = ingest.accept(&session, bytes).unwrap();
             assert_eq!((again.whole, again.changed.len(), again.removed.len()), (false, 0, 0));
         }
+        // Only `Ingest` knows the session.
+        (Ok(_), Err(error)) if error.starts_with("node_report: is missing") => {
+            let message = ClusterCapacityNeeds::decode(bytes).unwrap();
+            assert!(message.placement && message.node_report.is_none());
+        }
         (slow, fast) => assert_eq!(slow.err(), fast.err()),
     }
 }
