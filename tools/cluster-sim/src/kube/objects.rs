@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{self, PodCondition, PodSpec, PodStatus, Taint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 
 use super::amounts::Amounts;
-use super::summary::Summary;
+use super::summary::{Key, Summary};
 use crate::time::{api_time, seconds};
 
 pub(crate) type Labels = BTreeMap<String, String>;
@@ -105,6 +105,20 @@ impl Pod {
         };
         pod.summarize();
         pod
+    }
+
+    /// Must follow every change of the owner or the spec.
+    pub(super) fn summarize(&mut self) {
+        self.summary = Summary {
+            owner: self.owner_uid().map(Key::of),
+            node: self.node().map(Key::of),
+            priority: self.spec().priority.unwrap_or(0),
+            has_anti_affinity: self
+                .spec()
+                .affinity
+                .as_ref()
+                .is_some_and(|all| all.pod_anti_affinity.is_some()),
+        };
     }
 
     pub(crate) fn meta(&self) -> &ObjectMeta {

@@ -3,9 +3,6 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use super::matching::anti_affinity_terms;
-use super::objects::Pod;
-
 /// The hash of a name or a UID. With 64 bits, no simulation is large enough for a collision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key(u64);
@@ -24,16 +21,4 @@ pub(super) struct Summary {
     pub(super) node: Option<Key>,
     pub(super) priority: i32,
     pub(super) has_anti_affinity: bool,
-}
-
-impl Pod {
-    /// Must follow every change of the owner or the spec.
-    pub(super) fn summarize(&mut self) {
-        self.summary = Summary {
-            owner: self.owner_uid().map(Key::of),
-            node: self.node().map(Key::of),
-            priority: self.spec().priority.unwrap_or(0),
-            has_anti_affinity: !anti_affinity_terms(self).is_empty(),
-        };
-    }
 }
