@@ -19,8 +19,16 @@ const CONCURRENT: usize = 2;
 const SLOW: [&str; 5] =
     ["tools/cluster-sim", "crates/conformance", "tools/fleet-sim", "crates/sim", "tools/bench"];
 /// The slow tests of the executable, by part of their name.
-const SLOW_CLI: [&str; 6] =
-    ["_bench::", "kill9::", "conformance::", "drills::", "standby::", "fleet_processes::"];
+const SLOW_CLI: [&str; 8] = [
+    "_bench::",
+    "kill9::",
+    "conformance::",
+    "drills::",
+    "standby::",
+    "fleet_processes::",
+    "a_new_provider_compiles",
+    "released_scaffold_builds",
+];
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Executable {
