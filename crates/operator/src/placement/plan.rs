@@ -135,6 +135,7 @@ impl Placement {
             outcomes: &outcomes,
             assigned: &pending.assigned,
             movable: disruption.offered()[0],
+            is_replacing: disruption.is_replacing(),
             is_due: &|node| self.due.reason(node).is_some(),
             settled,
             tick,

@@ -53,6 +53,11 @@ fn no_machine_is_bought_for_a_merge_that_depends_on_the_order_of_its_nodes() {
 }
 
 #[test]
+fn headroom_does_not_move_to_a_node_whose_replacement_is_already_bought() {
+    property::check(893, Mode::Placement).unwrap();
+}
+
+#[test]
 fn two_nodes_of_a_spread_workload_do_not_cancel_each_others_replacement() {
     property::check(803, Mode::Placement).unwrap();
 }

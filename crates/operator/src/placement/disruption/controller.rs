@@ -115,6 +115,11 @@ impl DisruptionController {
         [&self.offers.movable, &self.offers.empty]
     }
 
+    /// Whether a machine is requested for some node, or has joined and waits for its pods.
+    pub(crate) fn is_replacing(&self) -> bool {
+        self.replacement.requests().next().is_some() || !self.offers.targets.is_empty()
+    }
+
     pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {
         self.proposals.push((instruction, machines));
     }

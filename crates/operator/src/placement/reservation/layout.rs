@@ -30,6 +30,8 @@ pub(crate) struct Inputs<'a, 'p> {
     pub(crate) assigned: &'p ByNode<Importance>,
     /// The nodes with pods that are offered for removal.
     pub(crate) movable: &'p BTreeSet<Arc<str>>,
+    /// Whether some node has a new machine, requested or joined, that was sized for its present headroom.
+    pub(crate) is_replacing: bool,
     /// Whether a node must be replaced.
     pub(crate) is_due: &'p dyn Fn(&str) -> bool,
     /// The machines that have just stopped joining.
@@ -152,10 +154,11 @@ impl<'a, 'p> Planner<'a, 'p> {
         self.simulation.roll_back(checkpoint);
         self.fill(&mut fresh);
         // Scale-down depends on the layout, so of two equal ones that is taken which a restart would find. While a node is
-        // offered, a change could withdraw the offer.
+        // offered or being replaced, a change could withdraw the offer or leave the new machine too small.
+        let may_change = self.inputs.movable.is_empty() && !self.inputs.is_replacing;
         let spare = |parts| Vec::from_iter(self.spare_nodes(parts).into_iter().map(|node| &node.name));
         if self.score(&fresh) < score
-            || (self.inputs.movable.is_empty() && missing(&fresh) == score.0 && spare(&fresh) == spare(parts))
+            || (may_change && missing(&fresh) == score.0 && spare(&fresh) == spare(parts))
         {
             *parts = fresh;
         } else {
