@@ -142,6 +142,9 @@ pub(super) fn check(
                     )?;
                 }
                 is_final = false;
+            } else if !monitor.renewals.due.is_empty() && world.now.since(monitor.busy_until) < 2 * QUIET {
+                // A rollout waits ten minutes for an evicted pod's successor, and keeps its new nodes for three more.
+                is_final = false;
             } else if !monitor.renewals.maybe_due.contains(name) {
                 let message = format!("{name} ({old}) stays, but {new} holds its pods at half the price");
                 violated(Rule::WasteIsReleased, message)?;
