@@ -90,8 +90,7 @@ fn build_template(bigfleet: &Path, target: &Path, folder: &Path) -> Result<PathB
     // Reuse the tested dependency versions, without contacting a registry.
     std::fs::copy(workspace::root().join("Cargo.lock"), made.join("Cargo.lock"))?;
     // Use the workspace's profile, so that shared dependencies are built only once.
-    let profile = ["profile.dev.debug='line-tables-only'", "profile.dev.package.'*'.debug=false"];
-    let mut build = cargo(["build", "--offline", "--config", profile[0], "--config", profile[1]]);
+    let mut build = cargo(["build", "--offline", "--config", "profile.dev.debug=false"]);
     workspace::run(build.current_dir(&made).env("CARGO_TARGET_DIR", target))?;
     Ok(target.join("debug/bigfleet-provider-certified"))
 }

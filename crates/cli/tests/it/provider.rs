@@ -364,8 +364,7 @@ pub(crate) fn build_provider(source: &Path, name: &str) -> (std::path::PathBuf, 
     }
     let built = cargo
         .args(["build", "--offline", "--quiet"])
-        .args(["--config", "profile.dev.debug='line-tables-only'"])
-        .args(["--config", "profile.dev.package.'*'.debug=false"])
+        .args(["--config", "profile.dev.debug=false"])
         .current_dir(source)
         .env("CARGO_TARGET_DIR", target)
         .output()

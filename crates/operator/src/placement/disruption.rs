@@ -15,7 +15,7 @@ mod deliveries;
 pub(super) mod due;
 pub(super) mod evacuation;
 mod evacuations;
-pub(super) mod growth;
+mod growth;
 mod interruptions;
 pub(super) mod method;
 mod methods;

@@ -191,7 +191,6 @@ impl Cluster {
 
     /// Inserts or updates a pod. Returns `false` if it is unchanged.
     pub(crate) fn put_pod(&mut self, now: UnixNanos, mut pod: Pod) -> bool {
-        pod.uid = self.shared_uid(pod.uid);
         let mut is_told = false;
         if let Some(known) = self.pods.get_mut(&pod.uid) {
             // Readiness may change often, and affects no node's capacity.
@@ -208,6 +207,7 @@ impl Cluster {
         } else {
             self.daemon_sets.observe(now, &pod);
         }
+        pod.uid = self.shared_uid(pod.uid);
         if pod.spec.invalid_annotation.is_some() && !is_told {
             self.misannotated.insert(pod.uid.clone());
         }

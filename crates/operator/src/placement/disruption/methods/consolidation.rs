@@ -14,6 +14,7 @@ impl Method for Consolidation {
     }
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
+        // Each batch of candidates has a new simulation, so each must set the whole growth aside.
         let (context, mut expected) = (planner.context, planner.offers.growth.expected(planner.context.now));
         for candidate in candidates {
             let (node, offers) = (candidate.node, &mut *planner.offers);
