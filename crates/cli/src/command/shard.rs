@@ -142,7 +142,7 @@ fn run(flags: &Flags) -> Outcome {
     flags.providers.apply(&mut settings, options.id.as_str(), &flags.tls)?;
     options.validate_with(&settings).map_err(|error| Failure::Usage(error.to_string()))?;
     flags.election.validate(&options.id)?;
-    crate::allocator::return_large_blocks();
+    crate::allocator::return_freed_memory();
     block_on(async {
         let signals = Signals::listen()?;
         providers::check_addresses(&settings.providers)?;

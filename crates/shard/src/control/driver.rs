@@ -451,7 +451,8 @@ impl Control {
 
     /// Takes the pending outputs, in order.
     pub fn drain_outputs(&mut self) -> impl Iterator<Item = Output> + '_ {
-        self.effects.outputs.drain(..)
+        // The buffer goes too: it would stay as large as the burst when all operators connect.
+        std::mem::take(&mut self.effects.outputs).into_iter()
     }
 
     /// Takes the audit records, in order.
