@@ -6,6 +6,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::cache::PlanCache;
 use super::domains::Domains;
 use super::groups::{Groups, Profiles, SHARED};
@@ -23,6 +25,28 @@ struct MergedPools {
     ready: Arc<Vec<Slot>>,
     /// The next machine of each pool: its rank, the pool and its index there.
     heads: BinaryHeap<Reverse<(u32, PoolIx, usize)>>,
+    pools: SmallVec<[PoolIx; 4]>,
+    /// The free machines of `pools` and the released claims of the pass, when all of `ready` was last checked.
+    checked: Option<(u32, usize)>,
+}
+
+impl MergedPools {
+    /// Ensures that the first `most` machines of `ready` are available.
+    fn remove_taken(&mut self, availability: Availability<'_, '_>, most: usize) {
+        let Availability { pass, taken } = availability;
+        let is_available = |slot: &Slot| availability.is_free(*slot);
+        // A row with many pods takes machines of few groups. For the others, counting is cheaper than testing each.
+        let is_stale = if self.pools.len() < most && taken.is_empty() {
+            let counts = (self.pools.iter().map(|pool| pass.free(*pool)).sum(), pass.released().len());
+            self.checked.replace(counts) != Some(counts)
+        } else {
+            !self.ready.iter().take(most).all(is_available)
+        };
+        if is_stale {
+            Arc::make_mut(&mut self.ready).retain(is_available);
+        }
+        debug_assert!(self.ready.iter().take(most).all(is_available), "a taken machine is offered again");
+    }
 }
 
 struct View {
@@ -83,18 +107,18 @@ impl SharedSupply {
         let merged_pools = merged_pools.get_or_insert_with(|| {
             let merged = |group: usize, (tier, place)| {
                 let pools = groups.classes[group].iter().filter_map(|ix| pass.fleet.pools.find(*ix, place));
-                let heads = pools.filter_map(|pool| head(pool, pass.claims.cursor(pool))).collect();
-                MergedPools { group, tier, ready: Arc::default(), heads }
+                let pools = SmallVec::from_iter(pools);
+                let heads = pools.iter().filter_map(|pool| head(*pool, pass.claims.cursor(*pool))).collect();
+                MergedPools { group, tier, ready: Arc::default(), heads, pools, checked: None }
             };
             let all = (0..groups.classes.len()).flat_map(|group| SHARED.map(|tier| merged(group, tier)));
             all.filter(|merged| !merged.heads.is_empty()).collect()
         });
-        let is_available = |slot: &Slot| !pass.is_claimed(*slot) && !availability.taken.has(*slot);
+        let is_available = |slot: &Slot| availability.is_free(*slot);
         let mut sources = Vec::with_capacity(merged_pools.len());
-        for MergedPools { group, tier, ready, heads } in merged_pools {
-            if !ready.iter().take(most.max(1)).all(is_available) {
-                Arc::make_mut(ready).retain(is_available);
-            }
+        for merged in merged_pools {
+            merged.remove_taken(availability, most.max(1));
+            let MergedPools { group, tier, ready, heads, .. } = merged;
             while ready.len() < most
                 && let Some(Reverse((_, pool, at))) = heads.pop()
             {

@@ -86,6 +86,11 @@ impl<'s> Source<'s> {
 }
 
 impl<'a> Availability<'_, 'a> {
+    /// Whether a pooled machine is neither claimed nor taken.
+    pub(super) fn is_free(self, slot: Slot) -> bool {
+        !self.pass.is_claimed(slot) && !self.taken.has(slot)
+    }
+
     /// Returns a function from a pool to its source, which is `None` if no machine of the pool is available.
     pub(super) fn pool_source(self) -> impl Fn(PoolIx, Tier, usize) -> Option<Source<'a>> {
         let (pass, mut reserved) = (self.pass, Map::<PoolIx, u64>::default());
