@@ -64,11 +64,19 @@ const CASES: [Case; 5] = [
 /// # Errors
 /// An executable cannot be run, fails, or prints no report.
 pub fn compare(baseline: &Path, this: &Path, runs: u32) -> Result<Figures> {
+    compare_with(Some(baseline), this, runs)
+}
+
+/// Like [`compare`]. Without a baseline, units and node reports are compared with the plain roll-ups of `this`.
+///
+/// # Errors
+/// As [`compare`].
+pub fn compare_with(baseline: Option<&Path>, this: &Path, runs: u32) -> Result<Figures> {
     let mut figures = Figures::default();
-    for case in &CASES {
+    for case in CASES.iter().filter(|case| case.has_placement || baseline.is_some()) {
         let placement = format!("{PREFIX}{}", case.workload);
         let variants: Vec<_> = [
-            case.in_baseline.then_some(("baseline", baseline, case.workload, PLAIN_LIMIT)),
+            baseline.filter(|_| case.in_baseline).map(|path| ("baseline", path, case.workload, PLAIN_LIMIT)),
             Some(("plain", this, case.workload, PLAIN_LIMIT)),
             case.has_placement.then_some(("units and node reports", this, &*placement, PLACEMENT_LIMIT)),
         ]

@@ -63,9 +63,9 @@ enum Run {
     },
     /// Ingest and decisions compared with another build; fails when a limit is missed.
     Compare {
-        /// The `bigfleet-bench` executable of the other build.
+        /// The `bigfleet-bench` executable of the other build [default: only this build's plain roll-ups]
         #[arg(long)]
-        baseline: PathBuf,
+        baseline: Option<PathBuf>,
         /// How often each executable runs each workload.
         #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..))]
         runs: u32,
@@ -178,9 +178,9 @@ fn main() -> ExitCode {
         },
         Run::Provider(options) => measure_provider(&options),
         Run::Packing { mixes, replicas } => packing::run(replicas, mixes).and_then(print_figures),
-        Run::Compare { baseline, runs } => {
-            this().and_then(|this| baseline::compare(&baseline, &this, runs)).and_then(print_figures)
-        }
+        Run::Compare { baseline, runs } => this()
+            .and_then(|this| baseline::compare_with(baseline.as_deref(), &this, runs))
+            .and_then(print_figures),
         Run::Operator { pods, runs, baseline: Some(baseline) } => this()
             .and_then(|this| operator::compare_idle(&this, &baseline, pods, runs))
             .and_then(print_figures),

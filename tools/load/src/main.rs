@@ -56,7 +56,7 @@ struct Args {
     /// Measure nothing; only print the table for --results
     #[arg(long, requires = "results")]
     no_run: bool,
-    /// Print the table of docs/benchmarks.md
+    /// Print a Markdown table
     #[arg(long)]
     markdown: bool,
 }

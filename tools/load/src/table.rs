@@ -231,7 +231,7 @@ impl Table {
         self.0.iter().filter(|row| row.verdict() == Some(false)).map(|row| row.figure.as_str()).collect()
     }
 
-    /// The measured rows, aligned for a terminal.
+    /// The measured rows and columns, aligned for a terminal.
     #[must_use]
     pub fn text(&self) -> String {
         let measured = self.0.iter().filter(|row| row.cells.iter().any(Option::is_some));
@@ -239,14 +239,14 @@ impl Table {
             [HEADER.map(str::to_owned)].into_iter().chain(measured.map(Row::texts)).collect();
         let width = |column: usize| lines.iter().map(|line| line[column].len()).max().unwrap_or(0);
         let aligned = |line: &[String; 6]| {
-            let cells: Vec<String> =
-                (0..).zip(line).map(|(at, cell)| format!("{cell:0$}", width(at))).collect();
+            let cells = (0..).zip(line).filter(|(at, _)| lines[1..].iter().any(|row| row[*at] != "-"));
+            let cells = Vec::from_iter(cells.map(|(at, cell)| format!("{cell:0$}", width(at))));
             cells.join("  ").trim_end().to_owned() + "\n"
         };
         lines.iter().map(aligned).collect()
     }
 
-    /// Every row, as the table of `docs/benchmarks.md`.
+    /// Every row, as a Markdown table.
     #[must_use]
     pub fn markdown(&self) -> String {
         let rows: String = self.0.iter().map(|row| format!("| {} |\n", row.texts().join(" | "))).collect();

@@ -1,6 +1,8 @@
 //! `cargo xtask bench`: measures BigFleet with the shipped profile. The measuring itself is in `bigfleet-bench`, so that
 //! this crate stays light.
 
+mod publish;
+
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -15,6 +17,8 @@ const PROFILE: &str = "dist";
 /// What to measure.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Bench {
+    /// Runs the main benchmarks on the current commit, and writes their figures to `docs/benchmarks.md`.
+    Publish,
     /// CPU time and memory of a real shard and provider under load over loopback gRPC. Fails when a target is missed.
     #[command(disable_help_flag = true)]
     Fleet {
@@ -55,9 +59,10 @@ pub(crate) enum Bench {
     /// Ingest and decisions, with and without units and node reports, compared with another build. Fails when a limit
     /// is missed.
     Compare {
-        /// The `bigfleet-bench` executable of the other build, with the `dist` profile.
+        /// The `bigfleet-bench` executable of the other build, with the `dist` profile [default: only this build's plain
+        /// roll-ups]
         #[arg(long)]
-        baseline: PathBuf,
+        baseline: Option<PathBuf>,
     },
     /// The operator's memory and CPU time at 25,000 and 250,000 pods. Fails when a limit is missed.
     Operator {
@@ -129,6 +134,7 @@ pub(crate) struct All {
 /// Builds the benchmark and runs it.
 pub(crate) fn run(bench: &Bench) -> Result<()> {
     match bench {
+        Bench::Publish => return publish::run(PROFILE),
         Bench::Fleet { flags } => return load("bigfleet-load", flags),
         Bench::Coordinator { flags } => return load("bigfleet-load-coordinator", flags),
         Bench::Dashboard { flags } => return load("bigfleet-load-dashboard", flags),
@@ -142,7 +148,11 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
     match bench {
-        Bench::Fleet { .. } | Bench::Coordinator { .. } | Bench::Dashboard { .. } | Bench::Day { .. } => {}
+        Bench::Publish
+        | Bench::Fleet { .. }
+        | Bench::Coordinator { .. }
+        | Bench::Dashboard { .. }
+        | Bench::Day { .. } => {}
         Bench::Engine(engine) => {
             command.arg("engine");
             for (flag, value) in [("--profile", &engine.profile), ("--workload", &engine.workload)] {
@@ -164,11 +174,8 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Packing => {
             command.arg("packing");
         }
-        Bench::Compare { baseline } => {
-            command.args(["compare", "--baseline"]).arg(std::path::absolute(baseline)?);
-        }
-        Bench::Operator { baseline } => {
-            command.arg("operator");
+        Bench::Compare { baseline } | Bench::Operator { baseline } => {
+            command.arg(if matches!(bench, Bench::Compare { .. }) { "compare" } else { "operator" });
             if let Some(baseline) = baseline {
                 command.arg("--baseline").arg(std::path::absolute(baseline)?);
             }

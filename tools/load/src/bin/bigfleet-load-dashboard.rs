@@ -68,7 +68,8 @@ async fn run(args: &Args) -> Result<()> {
     let mut missed = Vec::new();
     let mut report = |name: String, base: Duration, other: Duration, most: f64| {
         let ratio = other.div_duration_f64(base);
-        println!("{name}: {base:.2?}, {other:.2?}; ratio {ratio:.2}, at most {most}");
+        let verdict = if ratio > most { "MISSED" } else { "met" };
+        println!("{name}: {base:.2?}, {other:.2?}; ratio {ratio:.2}, at most {most}: {verdict}");
         missed.extend((ratio > most).then_some(name));
     };
     for ((list, small), large) in LISTS.into_iter().zip(small_pages).zip(large_pages) {

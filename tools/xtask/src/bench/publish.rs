@@ -1,0 +1,176 @@
+//! `cargo xtask bench publish`: writes the figures of `docs/benchmarks.md` from one run of one commit.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+
+use crate::workspace::{self, cargo};
+
+const PAGE: &str = "docs/benchmarks.md";
+/// The generated text is between these headings.
+const BOUNDS: [&str; 2] = ["## Figures\n", "## Method\n"];
+
+/// One benchmark on the page.
+struct Section {
+    title: &'static str,
+    /// The program and its arguments.
+    command: &'static [&'static str],
+    /// The page shows the lines that contain one of these, and every missed target.
+    shown: &'static [&'static str],
+}
+
+const SECTIONS: [Section; 8] = [
+    Section {
+        title: "One shard, uniform clusters",
+        command: &[
+            "bigfleet-load",
+            "--stage=backlog,ramp,steady",
+            "--size=5k,500k",
+            "--variant=reports",
+            "--soak=30",
+        ],
+        shown: &[
+            "CPU per bind, ramp",
+            "CPU with unchanged",
+            "Large backlog",
+            "Largest ramp",
+            "RSS per",
+            "Last tenth",
+        ],
+    },
+    Section {
+        title: "One shard, mixed clusters",
+        command: &["bigfleet-load", "--stage=mixed", "--variant=reports", "--limit=600"],
+        shown: &["pods got", "CPU:", "Afterwards:"],
+    },
+    Section {
+        title: "A fleet policy, and eight providers",
+        command: &["bigfleet-load", "--stage=policy,providers", "--size=50k", "--variant=reports"],
+        shown: &["Median ratio"],
+    },
+    Section {
+        title: "Decisions with pending pods",
+        command: &["bigfleet-bench", "compare", "--runs=3"],
+        shown: &["/ plain"],
+    },
+    Section {
+        title: "The operator",
+        command: &["bigfleet-bench", "operator"],
+        shown: &["memory", "CPU for"],
+    },
+    Section {
+        title: "The cost of purchases",
+        command: &["bigfleet-bench", "packing"],
+        shown: &["cost / best single type, mean"],
+    },
+    Section {
+        title: "The coordinator",
+        command: &["bigfleet-load-coordinator", "--kills=100"],
+        shown: &["writes lost", "Recovery, p99", "200 shards: peak memory", "whole run"],
+    },
+    Section { title: "The dashboard", command: &["bigfleet-load-dashboard"], shown: &["ratio", "peak RSS"] },
+];
+
+/// # Errors
+/// The checkout has changes, or a benchmark fails in another way than by missing a target. The page is then unchanged.
+pub(super) fn run(profile: &str) -> Result<()> {
+    let git =
+        |args: &[&str]| workspace::output(Command::new("git").args(args).current_dir(workspace::root()));
+    let changes = git(&["status", "--short"])?;
+    ensure!(changes.is_empty(), "the figures must be those of a commit; commit or stash these:\n{changes}");
+    let path = workspace::root().join(PAGE);
+    let page = fs::read_to_string(&path).with_context(|| format!("cannot read {PAGE}"))?;
+    let (before, after) = fixed_parts(&page)?;
+    let commit = git(&["rev-parse", "--short", "HEAD"])?;
+    let mut figures = format!("Commit `{}`, profile `{profile}`, on {}.\n", commit.trim(), hardware()?);
+
+    let packages = ["bigfleet", "bigfleet-bench", "bigfleet-load"].map(|name| format!("--package={name}"));
+    workspace::run(cargo(["build", "--locked", "--profile", profile]).args(packages))?;
+    let programs = workspace::target()?.join(profile);
+    for section in &SECTIONS {
+        figures += &section.measure(&programs).with_context(|| format!("`{}`", section.command.join(" ")))?;
+    }
+    let [start, end] = BOUNDS;
+    fs::write(&path, format!("{before}{start}\n{figures}\n{end}{after}"))
+        .with_context(|| format!("cannot write {PAGE}"))
+}
+
+/// The text before the first of [`BOUNDS`] and after the second.
+fn fixed_parts(page: &str) -> Result<(&str, &str)> {
+    let parts =
+        page.split_once(BOUNDS[0]).and_then(|(before, rest)| Some((before, rest.split_once(BOUNDS[1])?.1)));
+    parts.with_context(|| format!("{PAGE} needs the headings {BOUNDS:?}, in this order"))
+}
+
+fn hardware() -> Result<String> {
+    let info = fs::read_to_string("/proc/cpuinfo").context("the benchmarks need Linux")?;
+    let name = info.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(':')?.1.trim()));
+    Ok(format!(
+        "{} cores ({})",
+        std::thread::available_parallelism()?,
+        name.unwrap_or(std::env::consts::ARCH)
+    ))
+}
+
+impl Section {
+    /// Runs the benchmark, prints all of its output, and returns its part of the page.
+    fn measure(&self, programs: &Path) -> Result<String> {
+        println!("== {}", self.title);
+        let output = Command::new(programs.join(self.command[0])).args(&self.command[1..]).output()?;
+        let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        println!("{err}{out}");
+        ensure!(output.status.success() || err.contains(" missed:"), "it failed ({})", output.status);
+        for part in self.shown {
+            ensure!(out.contains(part), "it printed no figure with {part:?}; update SECTIONS in {}", file!());
+        }
+        Ok(format!("\n**{}**\n\n```text\n{}```\n", self.title, self.select(&out)))
+    }
+
+    /// The lines to show, each after the less indented ones that say what it is about.
+    fn select(&self, output: &str) -> String {
+        let indent = |line: &str| line.len() - line.trim_start().len();
+        let (mut headings, mut text) = (Vec::<&str>::new(), String::new());
+        for line in output.lines() {
+            headings.retain(|heading| indent(heading) < indent(line));
+            headings.push(line);
+            if self.shown.iter().chain(&["MISSED"]).any(|part| line.contains(part)) {
+                text.extend(headings.drain(..).flat_map(|line| [line, "\n"]));
+            }
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn measure(script: &'static str) -> Result<String> {
+        let command = vec!["sh", "-c", script].leak();
+        Section { title: "Shard", command, shown: &["CPU"] }.measure(Path::new("/bin"))
+    }
+
+    #[test]
+    fn a_missed_target_is_always_published_under_its_heading() {
+        let script = r"printf 'ramp\n CPU 1\n time 2\nidle\n time 3\nsoak\n RSS 4 MISSED\n'; echo 'bench: missed: RSS' >&2; exit 1";
+        assert_eq!(
+            measure(script).unwrap(),
+            "\n**Shard**\n\n```text\nramp\n CPU 1\nsoak\n RSS 4 MISSED\n```\n"
+        );
+    }
+
+    #[test]
+    fn a_benchmark_that_breaks_or_omits_a_figure_publishes_nothing() {
+        assert!(measure("echo CPU 1; exit 1").unwrap_err().to_string().contains("failed"));
+        assert!(measure("echo time 1").unwrap_err().to_string().contains("no figure"));
+    }
+
+    #[test]
+    fn only_the_figures_of_the_page_are_replaced() {
+        assert_eq!(fixed_parts("a\n## Figures\nb\n## Method\nc\n").unwrap(), ("a\n", "c\n"));
+        assert!(fixed_parts("## Method\n## Figures\n").is_err());
+        fixed_parts(&fs::read_to_string(workspace::root().join(PAGE)).unwrap()).unwrap();
+    }
+}
