@@ -58,6 +58,11 @@ fn headroom_does_not_move_to_a_node_whose_replacement_is_already_bought() {
 }
 
 #[test]
+fn a_due_node_with_a_pod_and_its_affinity_target_is_replaced_after_a_failed_scale_down() {
+    property::check(4637, Mode::Placement).unwrap();
+}
+
+#[test]
 fn two_nodes_of_a_spread_workload_do_not_cancel_each_others_replacement() {
     property::check(803, Mode::Placement).unwrap();
 }

@@ -147,11 +147,14 @@ fn pod_conditions<'a>(
     let neighbours = || load.pods.iter().map(|(pod, _)| *pod);
     let mut earlier = neighbours().take_while(|other| other.template.id != pod.template.id);
     // An anchor that moves first meets the affinity wherever the new machine is. Several nodes are emptied in any order,
-    // and after a failure the anchor may go to any node.
+    // and after a failure the anchor may go to any node that fits it. Only a due node is then worth another purchase.
+    let has_failed = node.object.as_deref().and_then(kept_until).is_some();
+    let is_on_new_machine =
+        |anchor| !has_failed || (load.purpose.reason().is_due() && fits_nowhere(simulation, anchor));
     if search.topology.self_affine
         || load.nodes.len() > 1
-        || node.object.as_deref().and_then(kept_until).is_some()
-        || !earlier.any(|other| is_anchor(simulation.cluster, spec, &other.pod.spec))
+        || !earlier
+            .any(|other| is_anchor(simulation.cluster, spec, &other.pod.spec) && is_on_new_machine(other))
     {
         conditions.extend(affinity_conditions(&search.topology).ok()?);
     }
@@ -163,6 +166,11 @@ fn pod_conditions<'a>(
         conditions.extend(spread_conditions(spread, u32::try_from(pods).ok()?)?);
     }
     Some(conditions)
+}
+
+fn fits_nowhere<'a>(simulation: &Simulation<'a>, pod: &'a PodState) -> bool {
+    Search::new(simulation, &pod.template, simulation.cluster.replacement_size(pod))
+        .is_ok_and(|mut search| search.destinations(simulation, &|_| true).is_empty())
 }
 
 /// Conditions for the domains that can take `pods` more matching pods within the skew, or `None` if none can.

@@ -111,18 +111,27 @@ impl<'a> Search<'a> {
         usable: &impl Fn(&NodeState) -> bool,
         chance: Option<&mut Seeded>,
     ) -> Option<&'a NodeState> {
-        while self.scan_next_nodes(simulation, usable).is_some() {}
-        let is_allowed = |object: &Node| !self.topology.excludes(object) && self.topology.allows(object);
-        let fits = |node: &&NodeState| {
-            self.has_room(simulation, node) && node.object.as_deref().is_some_and(is_allowed)
-        };
-        let nodes = self.open.iter().copied().filter(fits);
+        let nodes = self.destinations(simulation, usable).into_iter();
         let node = match chance {
             Some(chance) => nodes.map(|node| (chance.next_u64(), node)).max_by_key(|(score, _)| *score)?.1,
             None => nodes.max_by_key(|node| simulation.emptiness(node, &self.size))?,
         };
         self.put(simulation, Site::Node(node));
         Some(node)
+    }
+
+    /// Every node that `usable` accepts and that fits one more pod.
+    pub(crate) fn destinations(
+        &mut self,
+        simulation: &Simulation<'a>,
+        usable: &impl Fn(&NodeState) -> bool,
+    ) -> Vec<&'a NodeState> {
+        while self.scan_next_nodes(simulation, usable).is_some() {}
+        let is_allowed = |object: &Node| !self.topology.excludes(object) && self.topology.allows(object);
+        let fits = |node: &&NodeState| {
+            self.has_room(simulation, node) && node.object.as_deref().is_some_and(is_allowed)
+        };
+        self.open.iter().copied().filter(fits).collect()
     }
 
     /// Puts one pod at a site, whether or not it fits.
