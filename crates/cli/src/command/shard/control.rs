@@ -23,7 +23,7 @@ settings! {
         /// Maximum fraction of a cluster's Configured machines to reclaim in 10 s (at least one machine); 0 removes the
         /// cap. It does not limit preemption
         "reclaim-cap-fraction" => reclaim_cap_fraction: Fraction = "0.05",
-        /// How long an Idle on-demand host is kept for new demand before it is deleted; values below 1s count as 1s
+        /// The longest that an Idle on-demand host is kept for new demand before it is deleted; values below 1s count as 1s
         "on-demand-idle-hold" => on_demand_idle_hold: AnyDuration = "10m",
         /// The same for spot hosts
         "spot-idle-hold" => spot_idle_hold: AnyDuration = "60s",

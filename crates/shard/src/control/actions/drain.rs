@@ -80,12 +80,27 @@ impl DrainHandler<'_> {
                 ProposalHandler!(self).propose(now, session, cluster, work);
             }
             ReclaimStep::Drain => {
+                let had_pods = self.placement.proposals.get(&cluster, id).is_some_and(|open| open.had_pods);
                 // A proposal counted against the cap when it was made.
                 if !ProposalHandler!(self).end_proposal(&cluster, id, ProposalEnd::Drained, "") {
                     self.dispatch.reclaim_limiter.reclaimed(now, &cluster);
                 }
                 self.instruct(now, None, work);
+                if had_pods {
+                    self.skip_useless_hold(now, machine);
+                }
             }
+        }
+    }
+
+    /// A consolidation shows that demand has fallen. If no cluster has needed a machine for as long as the hold lasts,
+    /// none is likely to need this one during it. A node that empties by itself says no such thing: its Jobs may recur.
+    fn skip_useless_hold(&mut self, now: UnixNanos, machine: &Machine) {
+        let quiet = now.since(*self.placement.last_growth.get_or_insert(now));
+        if self.ctx.config.policy.idle_hold(machine.capacity_type).is_some_and(|hold| quiet >= hold) {
+            MachineUpdater!(self).change(now, &machine.id, |record| {
+                record.extra_mut().is_surplus = record.state() == MachineState::Draining;
+            });
         }
     }
 

@@ -131,6 +131,9 @@ impl Executor<'_> {
         // After a probe starts, the next cycle finds other machines for the rest of the demand.
         self.effects.needs_cycle |= self.restrictions.failures.begins(&work.action, &machine);
         let acquires = matches!(work.kind(), ActionKind::Bootstrap | ActionKind::Provision);
+        if acquires && work.action.need_key.as_ref().is_some_and(|key| !self.demand.is_replacement(key)) {
+            self.placement.last_growth = Some(now);
+        }
         let is_audited = acquires && self.effects.audit_trail.enabled;
         let choice = is_audited.then(|| AlternativeFinder!(self).choice(&work.action)).flatten();
         let work = ActionRecorder!(self).mark_started(now, work, choice);

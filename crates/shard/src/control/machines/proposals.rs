@@ -38,7 +38,8 @@ impl ProposalHandler<'_> {
         self.effects.timers.set(now.after(ANSWER_TIMEOUT), Timer::Wake);
         self.ctx.placement_metrics.reclaim_proposals_open.inc();
         let id = work.action.machine.clone();
-        let proposal = Proposal { work, instruction, sent: now, accepted: None };
+        let had_pods = self.placement.reports.node_use(&cluster, &id) == Some(NodeUse::Movable);
+        let proposal = Proposal { work, instruction, sent: now, had_pods, accepted: None };
         self.placement.proposals.open.entry(cluster).or_default().insert(id, proposal);
     }
 

@@ -82,7 +82,7 @@ impl Context {
         /// For a booted host that its pods no longer needed. It outlasts a restart of their operator.
         const UNNEEDED: Duration = Duration::from_secs(60);
         let (hold, extra) = (self.config.policy.idle_hold(record.machine.capacity_type)?, record.extra());
-        Some(if extra.node_failed || extra.retired {
+        Some(if extra.node_failed || extra.retired || extra.is_surplus {
             Duration::ZERO
         } else if extra.is_for_pods && extra.failures_in_a_row == 0 {
             hold.min(self.settings.configure_delay.saturating_add(UNNEEDED))

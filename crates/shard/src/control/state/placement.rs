@@ -20,6 +20,8 @@ pub(crate) struct Placement {
     pub(crate) reports: Reports,
     pub(crate) proposals: Proposals,
     pub(crate) labels: LabelIndex,
+    /// When a machine was last acquired for new demand of any cluster. Until then, when the first node was drained.
+    pub(crate) last_growth: Option<UnixNanos>,
 }
 
 impl Placement {

@@ -60,6 +60,8 @@ pub(crate) struct Extra {
     pub(crate) node_failed: bool,
     /// Draining or Idle, and its last cluster asked for its host to be deleted without an idle hold.
     pub(crate) retired: bool,
+    /// Draining or Idle after a consolidation, at a time when no cluster was growing.
+    pub(crate) is_surplus: bool,
     /// Failed machines and those whose node failed: the progress of their release.
     pub(crate) release: Release,
 }
@@ -200,6 +202,7 @@ impl Record {
             matches!(state, MachineState::Draining | MachineState::Idle | MachineState::Deleting);
         extra.node_failed &= is_leaving;
         extra.retired &= is_leaving;
+        extra.is_surplus &= is_leaving;
         if !extra.node_failed {
             extra.release = Release::NotBegun;
         }

@@ -13,6 +13,8 @@ pub(crate) struct Proposal {
     pub(crate) work: Work,
     pub(crate) instruction: String,
     pub(crate) sent: UnixNanos,
+    /// Whether the node had pods to evict.
+    pub(crate) had_pods: bool,
     /// The position of the operator's acceptance in its stream.
     pub(crate) accepted: Option<Position>,
 }
