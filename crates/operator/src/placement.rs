@@ -94,6 +94,8 @@ pub(crate) struct Placement {
     next_tick: UnixNanos,
     /// Whether anything changed since the last plan.
     dirty: bool,
+    /// Whether the units or the joined machines have changed, and no roll-up has been scheduled for that yet.
+    awaits_rollup: bool,
 }
 
 impl Placement {

@@ -1,5 +1,6 @@
 //! One plan, from the machines' health to the node report.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,11 +40,11 @@ impl Placement {
             self.cluster.reserved_requests = self.reservations.resolve(now, &self.config);
         }
         let settled = self.update_machines(now, tick);
-        let mut urgent = false;
         if std::mem::take(&mut self.cluster.daemon_sets.changed) || tick || !settled.is_empty() {
-            urgent |= self.report.set_types(self.types.report(&self.cluster));
+            self.awaits_rollup |= self.report.set_types(self.types.report(&self.cluster));
         }
-        urgent |= self.plan_pods(now, tick, &settled);
+        let urgent = self.plan_pods(now, tick, &settled)
+            | (!self.pending.is_filling_nodes() && std::mem::take(&mut self.awaits_rollup));
         if tick {
             self.warn_of_annotations();
             self.save();
@@ -92,8 +93,8 @@ impl Placement {
         settled
     }
 
-    /// Plans scale-up, then scale-down, in the same simulation. Returns `true` if the units or the node
-    /// report changed.
+    /// Plans scale-up, then scale-down, in the same simulation. Returns `true` for a change that must not wait
+    /// for the open batch.
     fn plan_pods(&mut self, now: UnixNanos, tick: bool, settled: &[MachineId]) -> bool {
         let Self { config, cluster, machines, types, supply, pending, disruption, report, .. } = self;
         let (config, cluster) = (&*config, &*cluster);
@@ -166,11 +167,17 @@ impl Placement {
             report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))
         };
         // Machines are classified before scale-down as well as after it, because it needs to know the empty nodes.
-        let mut urgent = changed.iter().fold(false, |urgent, id| classify(disruption, id) | urgent);
+        let (mut urgent, joined) = (false, BTreeSet::from_iter(settled));
+        // Until a machine is reported, the shard counts it as joining and leaves it alone.
+        let mut record = |disruption: &mut DisruptionController, id: &MachineId| {
+            let needs_rollup = if joined.contains(id) { &mut self.awaits_rollup } else { &mut urgent };
+            *needs_rollup |= classify(disruption, id);
+        };
+        changed.iter().for_each(|id| record(disruption, id));
         let progress = Progress { tick, settled, announced: &announced, outcomes: &outcomes };
         let changed = disruption.plan(simulation, context, builder, progress);
         for (id, _) in changed.iter().filter_map(|node| context.machines.of_node(node)) {
-            urgent |= classify(disruption, id);
+            record(disruption, id);
         }
         let accepted = disruption.answer_proposals(context);
         self.effects.extend(disruption.effects(context));
@@ -183,7 +190,7 @@ impl Placement {
             report.version += 1;
             urgent = true;
         }
-        urgent |= !pending.listing.is_same(&listed.listing);
+        self.awaits_rollup |= !pending.listing.is_same(&listed.listing);
         pending.listing = listed.listing;
         urgent
     }

@@ -230,3 +230,16 @@ fn a_new_bootstrap_revision_drops_the_learned_taints() {
     sim.restart(Process::Operator(0));
     sim.reach(240, "joins==3");
 }
+
+#[test]
+fn pods_that_a_new_node_leaves_share_a_purchase_with_those_that_arrive_then() {
+    let classes =
+        [MachineClass::new("large", 4, "8", "32Gi", 0.25), MachineClass::new("small", 8, "4", "8Gi", 0.15)];
+    let mut sim = Sim::on(&classes.map(|class| MachineClass { reserved: one("cpu", "2"), ..class }));
+    // The periodic roll-up must not fall into the batch.
+    sim.wait(3);
+    sim.apply(&Workload::deployment("first", 8, "1"));
+    sim.next(60, |event| matches!(event, Event::Ready { .. }));
+    sim.run(&Workload::deployment("second", 8, "500m"), 16);
+    sim.expect("creates==2 cents==50");
+}

@@ -13,6 +13,8 @@ use crate::placement::model::supply::RETRY_AFTER;
 const QUIET: Duration = Duration::from_secs(1);
 /// The maximum time that a batch stays open.
 const LONGEST: Duration = Duration::from_secs(5);
+/// The same once a node has joined, because the pods that it leaves have already waited for one boot.
+const LONGEST_AFTER_JOIN: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
@@ -20,12 +22,14 @@ pub(crate) struct Admission {
     pods: HashMap<Uid, bool>,
     /// When the first and the last pod joined the open batch.
     batch: Option<(UnixNanos, UnixNanos)>,
+    /// When the first machine joined during the open batch.
+    first_join: Option<UnixNanos>,
     /// When the first plan ran.
     started: Option<UnixNanos>,
 }
 
 impl Admission {
-    pub(crate) fn update(&mut self, now: UnixNanos, cluster: &Cluster) {
+    pub(crate) fn update(&mut self, now: UnixNanos, cluster: &Cluster, has_new_nodes: bool) {
         self.pods.retain(|uid, _| cluster.pending.contains(uid));
         // Pods that were pending before this process started may already have machines coming, so list them
         // immediately.
@@ -37,10 +41,20 @@ impl Admission {
                 self.batch = Some((self.batch.map_or(now, |(first, _)| first), now));
             }
         }
+        // The scheduler now fills the new nodes in its own way, and the pods that it leaves belong in one purchase.
+        if has_new_nodes && !self.pods.is_empty() {
+            self.first_join.get_or_insert(now);
+            self.batch = Some((self.batch.map_or(now, |(first, _)| first), now));
+        }
         if self.closes().is_some_and(|at| at <= now) {
-            self.batch = None;
+            (self.batch, self.first_join) = (None, None);
             self.pods.values_mut().for_each(|admitted| *admitted = true);
         }
+    }
+
+    /// Whether nodes have joined during the open batch, so that the listed pods are still changing.
+    pub(crate) fn is_filling_nodes(&self) -> bool {
+        self.first_join.is_some()
     }
 
     /// Whether a pod may be listed.
@@ -56,6 +70,7 @@ impl Admission {
 
     /// When the open batch closes.
     pub(crate) fn closes(&self) -> Option<UnixNanos> {
-        self.batch.map(|(first, last)| first.after(LONGEST).min(last.after(QUIET)))
+        let closes = self.batch.map(|(first, last)| first.after(LONGEST).min(last.after(QUIET)));
+        closes.into_iter().chain(self.first_join.map(|at| at.after(LONGEST_AFTER_JOIN))).min()
     }
 }

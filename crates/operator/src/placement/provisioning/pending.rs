@@ -70,6 +70,11 @@ impl Pending {
         self.admission.closes().into_iter().chain(events).min()
     }
 
+    /// Whether the scheduler is filling new nodes. A roll-up would then buy a small machine for each pod that it leaves.
+    pub(crate) fn is_filling_nodes(&self) -> bool {
+        self.admission.is_filling_nodes()
+    }
+
     /// Assigns and lists the pending pods. `settled` are the machines that have just stopped joining.
     pub(crate) fn plan<'a>(
         &mut self,
@@ -81,7 +86,7 @@ impl Pending {
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
-        self.admission.update(now, cluster);
+        self.admission.update(now, cluster, !settled.is_empty());
         let mut outcomes =
             assign::run(simulation, Scope { now, machines, attempts: &self.attempts, offered });
         claims::hold_back(simulation, reservations, &mut outcomes);
