@@ -293,3 +293,52 @@ fn a_growing_cluster_keeps_an_underused_node_until_the_growth_ends() {
     sim.wait(900);
     sim.expect("machines==12 evictions==1");
 }
+
+/// The seconds between the evictions from a node that has one replica of each of four workloads. Pods start in a minute.
+fn pauses_between_evictions(replicas: u32) -> Vec<u64> {
+    let (mut sim, others) = (Sim::new(), replicas - 1);
+    sim.apply(&Workload::deployment("filler", 1, &(8 - 2 * others).to_string()));
+    for name in ["a", "b", "c", "d"] {
+        sim.apply(&Workload::deployment(name, others, "500m").annotation("kubelet.example/starts-in", "60s"));
+    }
+    sim.wait(120);
+    sim.kubectl(&format!("scale deployment a b c d --replicas={replicas}"));
+    sim.wait(120);
+    sim.kubectl("scale deployment filler --replicas=0");
+    sim.reach(600, "machines==1 evictions==4 pending==0");
+    let evictions = sim.world.history().iter().filter(|entry| is_eviction(&entry.event));
+    let times = Vec::from_iter(evictions.map(|entry| entry.at));
+    times.windows(2).map(|pair| (pair[1] - pair[0]).as_secs()).collect()
+}
+
+#[test]
+fn once_a_workload_has_moved_those_that_can_spare_a_pod_start_together() {
+    assert!(matches!(pauses_between_evictions(4)[..], [60..90, 0..10, 0..10]));
+}
+
+#[test]
+fn small_workloads_move_one_after_another() {
+    assert!(matches!(pauses_between_evictions(3)[..], [60..90, 60..90, 60..90]));
+}
+
+/// Two full nodes, after `quiet` seconds without a purchase. Returns the Deletes in the minute after one is released.
+fn deletes_after_release(quiet: u64, scale: &str) -> usize {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("first", 8, "1"), 8);
+    sim.run(&Workload::deployment("second", 8, "1"), 16);
+    sim.wait(quiet);
+    sim.kubectl(&format!("scale deployment {scale}"));
+    sim.next(400, |event| matches!(event, Event::Called { call: Call::Drain, .. }));
+    sim.wait(60);
+    sim.count(|event| matches!(event, Event::Called { call: Call::Delete, .. }))
+}
+
+#[test]
+fn a_consolidated_host_is_held_only_if_a_machine_was_needed_within_the_hold() {
+    assert_eq!([0, 600].map(|quiet| deletes_after_release(quiet, "first second --replicas=3")), [0, 1]);
+}
+
+#[test]
+fn a_host_whose_node_emptied_by_itself_is_always_held() {
+    assert_eq!(deletes_after_release(600, "second --replicas=0"), 0);
+}

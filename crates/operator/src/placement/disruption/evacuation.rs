@@ -1,5 +1,6 @@
 //! Supervises the scale-down of one node. Pods are evicted one workload at a time, largest first, and the next ones
-//! only after the replacements are Ready, so that a wrong prediction or a broken workload affects one pod.
+//! only after the replacements are bound, so that a wrong prediction affects one pod. Until one workload has moved,
+//! and for every small one, the replacements must also be Ready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,6 +22,8 @@ use crate::placement::scheduling::topology::is_follower;
 
 /// The time that a controller gets to create the replacement of an evicted pod.
 const SETTLE: Duration = Duration::from_secs(2);
+/// With this many Ready pods, one of them is within the 25 % that a Deployment's rollout may take by default.
+const CAN_SPARE_ONE: u32 = 4;
 
 /// The core's progress in cordoning the node and listing its pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -228,7 +231,7 @@ impl Evacuation {
         // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
         // that it needs.
         if self.state != DrainState::Evicting
-            || is_starting
+            || (is_starting && !pods.first().is_some_and(|next| self.may_overlap(cluster, rounds, next)))
             || pods.iter().any(|pod| pod.pod.deletion.is_some())
         {
             return Step::Wait;
@@ -250,6 +253,13 @@ impl Evacuation {
             return Step::Wait;
         };
         self.move_replicas(context, replicas, rounds)
+    }
+
+    /// Whether a pod may go while the replacements of earlier ones are still starting. A faulty destination then costs
+    /// several workloads a pod, so one workload must have moved well, and this one must be able to spare a pod.
+    fn may_overlap(&self, cluster: &Cluster, rounds: &Rounds, next: &PodState) -> bool {
+        self.workloads.keys().any(|workload| !rounds.is_open(workload))
+            && cluster.workloads.replicas(next.workload()).ready >= CAN_SPARE_ONE
     }
 
     fn move_replicas(
