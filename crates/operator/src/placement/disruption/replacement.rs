@@ -21,6 +21,8 @@ const MAX_REMEMBERED: usize = 1024;
 const MAX_OPEN: usize = 32;
 /// A request without a machine is withdrawn after this time.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+/// While one in this many nodes is being consolidated, their pods would fill the nodes that a cheaper machine is for.
+const UNSTEADY_DIVISOR: usize = 10;
 
 /// A request that the roll-up lists.
 #[derive(Debug)]
@@ -130,8 +132,10 @@ impl Replacement {
 
     /// Whether a machine may be requested to save money. That is done for one set of nodes at a time.
     pub(super) fn may_save(&self, context: DisruptionContext<'_>, offers: &Offers) -> bool {
+        let consolidating = offers.budgets.causes.values().filter(|cause| cause.reason == Reason::Underused);
         // A joining machine would be counted as the replacement, whatever it costs.
         self.open.is_empty()
+            && consolidating.count() * UNSTEADY_DIVISOR < context.machines.all.len()
             && !context.machines.any_joining()
             && offers.targets.iter().all(|target| target.cause.reason.is_due())
             && offers.budgets.admit(context, "", Reason::Cheaper).is_ok()
