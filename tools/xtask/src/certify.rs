@@ -1,7 +1,7 @@
 //! `cargo xtask certify`: runs the full conformance suite on each bundled provider, in plaintext or with
 //! mutual TLS.
 //!
-//! Each provider is tested for all profiles that it claims. `cargo xtask test` checks less; see
+//! Each provider is tested for all profiles that it claims. `cargo xtask test-slow` checks less; see
 //! `docs/conformance.md`.
 
 use std::path::{Path, PathBuf};

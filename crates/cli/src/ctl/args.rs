@@ -217,8 +217,8 @@ fn needs() -> Command {
              machines chosen for the Need, and DELIVERED those of them that the provider has configured. Once a \
              cluster reports on a node, that node leaves both counts.\n\n\
              STATUS: unmet (see WHY), waiting (chosen machines are blocked), coming (they are on their way), \
-             pending (pods wait for the scheduler), satisfied, or replacement (a cheaper machine is sought \
-             for pods that already run).",
+             pending (pods wait for the scheduler), satisfied, or replacement (a machine is sought \
+             for pods that already run, or for headroom).",
         )
         .args([
             cluster(),
