@@ -1,6 +1,5 @@
 //! One plan, from the machines' health to the node report.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -167,10 +166,10 @@ impl Placement {
             report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))
         };
         // Machines are classified before scale-down as well as after it, because it needs to know the empty nodes.
-        let (mut urgent, joined) = (false, BTreeSet::from_iter(settled));
-        // Until a machine is reported, the shard counts it as joining and leaves it alone.
+        let (mut urgent, claimed) = (false, supply.claimed(settled));
+        // The shard keeps a claimed machine until it is reported. Any other may have got pods, and looks like excess.
         let mut record = |disruption: &mut DisruptionController, id: &MachineId| {
-            let needs_rollup = if joined.contains(id) { &mut self.awaits_rollup } else { &mut urgent };
+            let needs_rollup = if claimed.contains(id) { &mut self.awaits_rollup } else { &mut urgent };
             *needs_rollup |= classify(disruption, id);
         };
         changed.iter().for_each(|id| record(disruption, id));

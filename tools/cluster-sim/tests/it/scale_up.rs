@@ -243,3 +243,20 @@ fn pods_that_a_new_node_leaves_share_a_purchase_with_those_that_arrive_then() {
     sim.run(&Workload::deployment("second", 8, "500m"), 16);
     sim.expect("creates==2 cents==50");
 }
+
+#[test]
+fn a_node_that_the_shard_takes_for_excess_is_reported_without_waiting_for_a_batch() {
+    // The periodic roll-up may come first by chance.
+    for seconds in [0, 3, 6] {
+        let mut sim = Sim::new();
+        sim.wait(seconds);
+        sim.apply(&Workload::deployment("huge", 1, "100"));
+        sim.apply(&Workload::deployment("brief", 1, "1"));
+        sim.next(60, |event| matches!(event, Event::Called { call: Call::Configure, .. }));
+        sim.kubectl("scale deployment brief --replicas=0");
+        sim.next(60, |event| matches!(event, Event::Ready { .. }));
+        let ready = sim.world.elapsed();
+        sim.next(5, |event| event.to_string().starts_with("node report: m/0"));
+        assert!((sim.world.elapsed() - ready).as_millis() < 1250);
+    }
+}

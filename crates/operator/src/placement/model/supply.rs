@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{MachineComing, PlacementUpdate};
-use bigfleet_types::{Fingerprint, Group, Resources, UnixNanos};
+use bigfleet_types::{Fingerprint, Group, MachineId, Resources, UnixNanos};
 use hashbrown::HashMap;
 
 use super::listing::{UnitKey, without_part};
@@ -98,6 +98,16 @@ impl Supply {
 
     pub(crate) fn verdict(&self, key: &UnitKey) -> Option<&Verdict> {
         self.verdicts.get(key)
+    }
+
+    /// Those of some machines that the shard counts on for listed pods.
+    pub(crate) fn claimed<'a>(&self, machines: &'a [MachineId]) -> BTreeSet<&'a MachineId> {
+        if machines.is_empty() {
+            return BTreeSet::new();
+        }
+        let coming = self.verdicts.values().flat_map(|verdict| &verdict.machines);
+        let coming = BTreeSet::from_iter(coming.map(|coming| coming.machine_id.as_str()));
+        machines.iter().filter(|id| coming.contains(id.as_str())).collect()
     }
 
     /// Whether a unit lacks machines because the cluster or the fleet is at a limit of the fleet policy.

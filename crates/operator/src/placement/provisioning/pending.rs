@@ -86,7 +86,7 @@ impl Pending {
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
-        self.admission.update(now, cluster, !settled.is_empty());
+        self.admission.update(now, cluster, !builder.supply.claimed(settled).is_empty());
         let mut outcomes =
             assign::run(simulation, Scope { now, machines, attempts: &self.attempts, offered });
         claims::hold_back(simulation, reservations, &mut outcomes);
