@@ -1,6 +1,7 @@
 //! Machines are bought for whole pods, whatever the provider leaves undeclared.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Settings, Workload, schedule_workloads};
 use serde_json::json;
@@ -240,6 +241,7 @@ fn pods_that_a_new_node_leaves_share_a_purchase_with_those_that_arrive_then() {
     sim.wait(3);
     sim.apply(&Workload::deployment("first", 8, "1"));
     sim.next(60, |event| matches!(event, Event::Ready { .. }));
+    sim.world.run_for(Duration::from_millis(500)).unwrap();
     sim.run(&Workload::deployment("second", 8, "500m"), 16);
     sim.expect("creates==2 cents==50");
 }
