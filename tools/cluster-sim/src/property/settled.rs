@@ -13,6 +13,7 @@ use super::replicas;
 use super::reservations::Room;
 use super::scenario::HOPELESS;
 use super::{QUIET, Rule, Violation, violated};
+use crate::history::Event;
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{affinity_terms, term_matches};
@@ -29,6 +30,9 @@ const RANDOM_PLACEMENTS: usize = 32;
 
 /// How long a pod may wait for a machine outside a failed zone: two rounds of the slowest machines, and a margin.
 const OUTAGE_LIMIT: Duration = seconds(270);
+
+/// From the last new pod until a node that was kept for growth is gone: a quarter of an hour, and the timers of a reclaim.
+const GROWTH_ENDS: Duration = seconds(1200);
 
 /// The hourly price of settled nodes, in cents.
 #[derive(Debug, Default, Clone, Copy)]
@@ -123,11 +127,15 @@ pub(super) fn check(
     for slot in world.provider.bound_to(at) {
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
         if let Some(node) = node.and_then(|node| view.position(&node)) {
-            let Some(cheaper) =
-                check_needed(cluster, &view, (node, slot), &offers, &monitor.renewals, costs)?
-            else {
+            let needed = check_needed(cluster, &view, (node, slot), &offers, &monitor.renewals, costs);
+            if needed.as_ref().is_err_and(|violation| violation.rule == Rule::WasteIsReleased)
+                && view.nodes[node].pods.iter().any(|pod| pod.is_workload())
+                && may_be_growing(world, at)
+            {
+                is_final = false;
                 continue;
-            };
+            }
+            let Some(cheaper) = needed? else { continue };
             let (name, old, new) = (view.nodes[node].node.name(), &slot.machine.id, &cheaper.machine.id);
             // A machine is unavailable while it is being deleted. A request at that moment is rightly refused, and is
             // repeated only after ten minutes.
@@ -152,6 +160,16 @@ pub(super) fn check(
         }
     }
     Ok(is_final)
+}
+
+/// Whether the operator may still keep underused nodes for the cluster's growth.
+fn may_be_growing(world: &World, at: usize) -> bool {
+    let mut recent =
+        world.history().iter().rev().take_while(|entry| entry.at + GROWTH_ENDS > world.elapsed());
+    recent.any(|entry| {
+        entry.cluster == Some(at)
+            && matches!(&entry.event, Event::Bound { pod, .. } if !pod.starts_with(PERIODIC))
+    })
 }
 
 fn check_headroom<'a>(cluster: &Cluster, view: &View<'a>, offers: &'a [Offer<'a>]) -> Result<(), Violation> {

@@ -155,6 +155,11 @@ fn a_pod_that_runs_anywhere_leaves_the_scarce_room_to_a_constrained_one() {
     property::check_well_behaved(9247).unwrap();
 }
 
+#[test]
+fn room_that_was_kept_for_growth_is_released_when_the_growth_ends() {
+    property::check(5691, Mode::Placement).unwrap();
+}
+
 /// Shows that the checks can fail.
 #[test]
 fn aggregate_roll_ups_break_the_guarantees() {
