@@ -103,7 +103,8 @@ impl Placement {
         simulation.vacated.extend(disruption.evacuating().filter_map(interned));
         simulation.joining.extend(machines.joining_nodes().filter_map(interned));
 
-        let moving = disruption.moving(now);
+        let (moving, claimed) = (disruption.moving(now), supply.claimed(settled));
+        pending.admit(now, cluster, !claimed.is_empty());
         let (outcomes, mut listed) = pending.plan(
             now,
             &mut simulation,
@@ -166,7 +167,7 @@ impl Placement {
             report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))
         };
         // Machines are classified before scale-down as well as after it, because it needs to know the empty nodes.
-        let (mut urgent, claimed) = (false, supply.claimed(settled));
+        let mut urgent = false;
         // The shard keeps a claimed machine until it is reported. Any other may have got pods, and looks like excess.
         let mut record = |disruption: &mut DisruptionController, id: &MachineId| {
             let needs_rollup = if claimed.contains(id) { &mut self.awaits_rollup } else { &mut urgent };

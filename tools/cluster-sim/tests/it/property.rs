@@ -160,6 +160,11 @@ fn room_that_was_kept_for_growth_is_released_when_the_growth_ends() {
     property::check(5691, Mode::Placement).unwrap();
 }
 
+#[test]
+fn nodes_whose_own_merges_were_refused_at_different_times_still_merge_together() {
+    property::check(9853, Mode::Placement).unwrap();
+}
+
 /// Shows that the checks can fail.
 #[test]
 fn aggregate_roll_ups_break_the_guarantees() {

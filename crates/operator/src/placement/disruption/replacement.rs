@@ -158,7 +158,10 @@ impl Replacement {
     pub(super) fn expire(&mut self, now: UnixNanos) {
         self.refusals.drain(..self.refusals.len().saturating_sub(MAX_REMEMBERED));
         self.refusals.retain(|refusal| now.since(refusal.at) < UNAVAILABLE_FOR);
-        self.unmerged.retain(|_, (at, _)| now.since(*at) < UNAVAILABLE_FOR);
+        // All at once: nodes that were refused at different times would otherwise never be tried together.
+        if self.unmerged.values().any(|(at, _)| now.since(*at) >= UNAVAILABLE_FOR) {
+            self.unmerged.clear();
+        }
     }
 
     /// Requests a machine for a load, unless none can be had. Returns whether it did.

@@ -16,14 +16,20 @@ const LONGEST: Duration = Duration::from_secs(5);
 /// The same once a node has joined, because the pods that it leaves have already waited for one boot.
 const LONGEST_AFTER_JOIN: Duration = Duration::from_secs(2);
 
+#[derive(Debug)]
+struct Batch {
+    opened: UnixNanos,
+    /// When the last pod or machine joined.
+    extended: UnixNanos,
+    /// When the first machine joined.
+    first_join: Option<UnixNanos>,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
     /// Unschedulable pods that count as demand, and whether their batch has closed.
     pods: HashMap<Uid, bool>,
-    /// When the first and the last pod joined the open batch.
-    batch: Option<(UnixNanos, UnixNanos)>,
-    /// When the first machine joined during the open batch.
-    first_join: Option<UnixNanos>,
+    batch: Option<Batch>,
     /// When the first plan ran.
     started: Option<UnixNanos>,
 }
@@ -38,23 +44,28 @@ impl Admission {
         for pod in cluster.pending_pods().map(|pod| &pod.pod) {
             if pod.unschedulable && !self.pods.contains_key(&pod.uid) && cluster.requests.of(pod).is_some() {
                 self.pods.insert(pod.uid.clone(), admitted);
-                self.batch = Some((self.batch.map_or(now, |(first, _)| first), now));
+                self.extend_batch(now);
             }
         }
         // The scheduler now fills the new nodes in its own way, and the pods that it leaves belong in one purchase.
         if has_new_nodes && !self.pods.is_empty() {
-            self.first_join.get_or_insert(now);
-            self.batch = Some((self.batch.map_or(now, |(first, _)| first), now));
+            self.extend_batch(now).first_join.get_or_insert(now);
         }
         if self.closes().is_some_and(|at| at <= now) {
-            (self.batch, self.first_join) = (None, None);
+            self.batch = None;
             self.pods.values_mut().for_each(|admitted| *admitted = true);
         }
     }
 
+    fn extend_batch(&mut self, now: UnixNanos) -> &mut Batch {
+        let batch = self.batch.get_or_insert(Batch { opened: now, extended: now, first_join: None });
+        batch.extended = now;
+        batch
+    }
+
     /// Whether nodes have joined during the open batch, so that the listed pods are still changing.
     pub(crate) fn is_filling_nodes(&self) -> bool {
-        self.first_join.is_some()
+        self.batch.as_ref().is_some_and(|batch| batch.first_join.is_some())
     }
 
     /// Whether a pod may be listed.
@@ -70,7 +81,8 @@ impl Admission {
 
     /// When the open batch closes.
     pub(crate) fn closes(&self) -> Option<UnixNanos> {
-        let closes = self.batch.map(|(first, last)| first.after(LONGEST).min(last.after(QUIET)));
-        closes.into_iter().chain(self.first_join.map(|at| at.after(LONGEST_AFTER_JOIN))).min()
+        let batch = self.batch.as_ref()?;
+        let closes = batch.opened.after(LONGEST).min(batch.extended.after(QUIET));
+        Some(batch.first_join.map_or(closes, |at| closes.min(at.after(LONGEST_AFTER_JOIN))))
     }
 }

@@ -75,6 +75,11 @@ impl Pending {
         self.admission.is_filling_nodes()
     }
 
+    /// Batches the new pending pods. It precedes [`Self::plan`].
+    pub(crate) fn admit(&mut self, now: UnixNanos, cluster: &Cluster, has_new_nodes: bool) {
+        self.admission.update(now, cluster, has_new_nodes);
+    }
+
     /// Assigns and lists the pending pods. `settled` are the machines that have just stopped joining.
     pub(crate) fn plan<'a>(
         &mut self,
@@ -86,7 +91,6 @@ impl Pending {
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
-        self.admission.update(now, cluster, !builder.supply.claimed(settled).is_empty());
         let mut outcomes =
             assign::run(simulation, Scope { now, machines, attempts: &self.attempts, offered });
         claims::hold_back(simulation, reservations, &mut outcomes);
