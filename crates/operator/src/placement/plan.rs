@@ -74,11 +74,15 @@ impl Placement {
             self.pending.losses.expire(now, &self.machines);
             self.cluster.daemon_sets.expire(now, |set| self.cluster.workloads.replicas(set).all > 0);
         }
-        if tick || !settled.is_empty() {
-            for node in self.due.update(now, &self.config.disruption, &self.cluster, &self.machines) {
-                self.machines.touch(&node);
-                self.disruption.invalidate();
-            }
+        let (policy, cluster, machines) = (&self.config.disruption, &self.cluster, &self.machines);
+        let changed = if tick {
+            self.due.update(now, policy, cluster, machines)
+        } else {
+            self.due.update_joined(now, policy, cluster, settled.iter().filter_map(|id| machines.all.get(id)))
+        };
+        for node in changed {
+            self.machines.touch(&node);
+            self.disruption.invalidate();
         }
         self.outages.update(now, &self.machines, &self.cluster);
         let mass_failure = self.outages.mass_failure != MassFailure::None;

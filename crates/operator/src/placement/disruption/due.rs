@@ -65,6 +65,29 @@ impl Due {
         changed
     }
 
+    /// Checks only these machines, which have just joined. Returns the nodes whose reason has changed.
+    pub(crate) fn update_joined<'a>(
+        &mut self,
+        now: UnixNanos,
+        policy: &DisruptionPolicy,
+        cluster: &Cluster,
+        machines: impl Iterator<Item = &'a Machine>,
+    ) -> Vec<Arc<str>> {
+        let mut changed = Vec::new();
+        for machine in machines {
+            let Some((node, object)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else {
+                continue;
+            };
+            let reason = self.check(now, policy, machine, node, object);
+            if reason != self.reason(&node.name) {
+                self.nodes.remove(&node.name);
+                self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, now))));
+                changed.push(node.name.clone());
+            }
+        }
+        changed
+    }
+
     fn check(
         &self,
         now: UnixNanos,
