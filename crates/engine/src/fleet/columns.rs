@@ -13,7 +13,7 @@ use crate::base::index::{AttributionIx, ShapeIx, Slot};
 use crate::model::attribution::Owner;
 use crate::model::event::{Facts, PreemptedFor, Purpose};
 use crate::model::place::{Binding, Drain, Place};
-use crate::model::shape::Shape;
+use crate::model::shape::MachineShape;
 use crate::model::symbols::Texts;
 
 /// A copy of the per-slot columns and of the tables that they refer to.
@@ -23,7 +23,7 @@ pub(crate) struct Columns {
     records: Vec<Record>,
     shape_of: Vec<ShapeIx>,
     hosts: BTreeMap<Slot, Box<str>>,
-    shapes: Vec<Option<Shape>>,
+    shapes: Vec<Option<MachineShape>>,
     places: Vec<Place>,
 }
 

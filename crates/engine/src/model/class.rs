@@ -7,7 +7,7 @@ use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys,
 use smallvec::SmallVec;
 
 use super::resource_vector::ResourceVector;
-use super::shape::Shape;
+use super::shape::MachineShape;
 use super::symbols::Symbols;
 use crate::base::hash::KeyedMap;
 use crate::base::index::{CapacityIx, ClassIx, KeyIx, ValueIx};
@@ -35,7 +35,7 @@ pub(crate) struct Traits {
 
 impl Traits {
     /// `host` is the result of `Symbols::host`.
-    fn of(shape: &Shape, host: ValueIx, symbols: &mut Symbols) -> Self {
+    fn of(shape: &MachineShape, host: ValueIx, symbols: &mut Symbols) -> Self {
         let attributes = (0..symbols.mentioned_keys().len())
             .map(|position| {
                 let key = symbols.mentioned_keys()[position].clone();
@@ -121,7 +121,7 @@ pub(crate) struct Classes {
 
 impl Classes {
     /// Adds a machine to its class, which is created if needed. `host` is the result of `Symbols::host`.
-    pub(crate) fn join(&mut self, shape: &mut Shape, host: ValueIx, symbols: &mut Symbols) -> ClassIx {
+    pub(crate) fn join(&mut self, shape: &mut MachineShape, host: ValueIx, symbols: &mut Symbols) -> ClassIx {
         let ordinary = host == ValueIx::OTHER_HOST;
         let ix = match shape.class.filter(|_| ordinary) {
             Some(ix) => ix,

@@ -14,7 +14,7 @@ use crate::base::index::{ClassIx, ShapeIx};
 
 /// The provider's description of a machine without its id, hostname and state.
 #[derive(Debug, Clone)]
-pub(crate) struct Shape {
+pub(crate) struct MachineShape {
     pub(crate) instance_type: Arc<str>,
     pub(crate) zone: Arc<str>,
     pub(crate) capacity_type: CapacityType,
@@ -29,7 +29,7 @@ pub(crate) struct Shape {
     hash: u64,
 }
 
-impl Shape {
+impl MachineShape {
     fn is_of(&self, machine: &Machine) -> bool {
         self.capacity_type == machine.capacity_type
             && self.price == machine.price
@@ -91,7 +91,7 @@ fn hash_of(machine: &Machine) -> u64 {
 /// All shapes with at least one machine.
 #[derive(Debug, Default)]
 pub(crate) struct Shapes {
-    all: Vec<Option<Shape>>,
+    all: Vec<Option<MachineShape>>,
     free: Vec<ShapeIx>,
     index: HashTable<ShapeIx>,
     /// Interned strings, so that shapes share them.
@@ -131,7 +131,7 @@ impl Shapes {
     }
 
     fn open(&mut self, machine: &Machine, hash: u64) -> ShapeIx {
-        let shape = Shape {
+        let shape = MachineShape {
             instance_type: self.text(&machine.instance_type),
             zone: self.text(&machine.zone),
             capacity_type: machine.capacity_type,
@@ -157,7 +157,7 @@ impl Shapes {
     }
 
     /// All shapes, by index.
-    pub(crate) fn all(&self) -> &[Option<Shape>] {
+    pub(crate) fn all(&self) -> &[Option<MachineShape>] {
         &self.all
     }
 
@@ -179,11 +179,11 @@ impl Shapes {
         }
     }
 
-    pub(crate) fn get(&self, ix: ShapeIx) -> Option<&Shape> {
+    pub(crate) fn get(&self, ix: ShapeIx) -> Option<&MachineShape> {
         self.all[ix.at()].as_ref()
     }
 
-    pub(crate) fn get_mut(&mut self, ix: ShapeIx) -> Option<&mut Shape> {
+    pub(crate) fn get_mut(&mut self, ix: ShapeIx) -> Option<&mut MachineShape> {
         self.all[ix.at()].as_mut()
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::groups::{Groups, Layout};
-use super::plan::{Catalog, Kind, Plan, Pods, Shape};
+use super::plan::{Catalog, Kind, Plan, PodShape, Pods};
 use super::tiers::{self, Inventory};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{KeyIx, ProfileIx};
@@ -44,7 +44,7 @@ impl<K: Hash + Eq, V> Recent<K, V> {
 type Selection = (SmallVec<[Serial; 2]>, u64);
 
 /// The shapes and kinds of a catalog. They are usually few, so a lookup does not allocate.
-pub(super) type Contents = (SmallVec<[Shape; 1]>, SmallVec<[Kind; 4]>);
+pub(super) type Contents = (SmallVec<[PodShape; 1]>, SmallVec<[Kind; 4]>);
 
 /// Class groups, domain layouts, catalogs and plans.
 #[derive(Debug, Default)]
@@ -110,12 +110,12 @@ mod tests {
 
     use super::PlanCache;
     use crate::pack::cost::Cost;
-    use crate::pack::plan::{Kind, Plan, Pods, Shape};
+    use crate::pack::plan::{Kind, Plan, PodShape, Pods};
     use crate::pack::tiers::{Inventory, Tier};
 
     /// Plans ten pods of which two fit a machine.
     fn plan(plan_cache: &mut PlanCache, machines: u64) -> Arc<Plan> {
-        let shape = Shape { request: [1].into_iter().collect(), limit: u64::MAX };
+        let shape = PodShape { request: [1].into_iter().collect(), limit: u64::MAX };
         let kind = Kind { cost: Cost::default(), offer: [2].into_iter().collect() };
         let (catalog, mut inventory) =
             (plan_cache.catalog(([shape].into(), vec![kind].into())), Inventory::default());

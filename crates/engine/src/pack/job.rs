@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use super::cost::Cost;
 use super::groups::Groups;
 use super::offer::Offers;
-use super::plan::{Catalog, Kind, Pods, Shape};
+use super::plan::{Catalog, Kind, PodShape, Pods};
 use super::shared_supply::SharedSupply;
 use crate::base::index::{ClassIx, KeyIx, RowIx};
 use crate::demand::Row;
@@ -73,7 +73,7 @@ impl<'a> Job<'a> {
             kinds[group] = sorted.len() - 1;
         }
 
-        let shape = |unit: &Unit| Shape {
+        let shape = |unit: &Unit| PodShape {
             request: offers.request(&unit.resources),
             limit: if unit.max_per_machine == 0 { u64::MAX } else { unit.max_per_machine.into() },
         };

@@ -26,13 +26,13 @@ const TAIL: usize = 8;
 
 /// The pods of one unit.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Shape {
+pub(super) struct PodShape {
     pub(super) request: ResourceVector,
     /// How many may share a machine.
     pub(super) limit: u64,
 }
 
-impl Shape {
+impl PodShape {
     /// The number of pods that fit into `room`.
     pub(super) fn fit(&self, room: &ResourceVector) -> u64 {
         room.whole_units(&self.request).unsigned_abs().min(self.limit)
@@ -106,7 +106,7 @@ impl Plan {
 pub(super) struct Catalog {
     /// Identifies the shapes and kinds in the keys of cached plans.
     pub(super) id: u64,
-    pub(super) shapes: Vec<Shape>,
+    pub(super) shapes: Vec<PodShape>,
     /// Sorted, so that their numbers do not depend on the order of events.
     pub(super) kinds: Vec<Kind>,
     /// By kind: how many pods of each shape it holds alone.
@@ -121,7 +121,7 @@ pub(super) struct Catalog {
 }
 
 impl Catalog {
-    pub(super) fn new(id: u64, shapes: Vec<Shape>, kinds: Vec<Kind>) -> Self {
+    pub(super) fn new(id: u64, shapes: Vec<PodShape>, kinds: Vec<Kind>) -> Self {
         let alone: Vec<Pods> =
             kinds.iter().map(|kind| shapes.iter().map(|shape| shape.fit(&kind.offer)).collect()).collect();
         let value = |shape: usize| {

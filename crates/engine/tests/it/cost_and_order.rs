@@ -9,7 +9,7 @@ fn taken(machines: &[M], need: N) -> Vec<String> {
 }
 
 #[test]
-fn ex11_requirements_select_machines() {
+fn requirements_select_machines() {
     let fleet = [machine("m").kind("m5").zone("z1").label("team", "").label(keys::ZONE, "z9").has("cpu=1")];
     let table: &[(&str, Operator, &[&str], bool)] = &[
         (keys::INSTANCE_TYPE, Operator::In, &["m5"], true),
@@ -30,7 +30,7 @@ fn ex11_requirements_select_machines() {
 }
 
 #[test]
-fn ex12_expected_interruptions_are_part_of_the_price() {
+fn expected_interruptions_are_part_of_the_price() {
     let spot = || machine("a-spot").paid(CapacityType::Spot).price(1.8).interrupted(0.1).has("cpu=1");
     let on_demand = || machine("b-od").paid(CapacityType::OnDemand).price(6.0).has("cpu=1");
     // Buckets of $4, $8, $64 and pinned.
@@ -50,7 +50,7 @@ fn infinite_costs_order_by_price() {
 }
 
 #[test]
-fn ex13_idle_before_cheaper_speculative() {
+fn idle_before_cheaper_speculative() {
     let fleet = [
         machine("i").paid(CapacityType::OnDemand).price(6.0).has("cpu=1"),
         machine("s").paid(CapacityType::Spot).price(1.0).has("cpu=1").speculative(),
@@ -59,7 +59,7 @@ fn ex13_idle_before_cheaper_speculative() {
 }
 
 #[test]
-fn ex14_a_precious_workload_avoids_idle_spot() {
+fn a_precious_workload_avoids_idle_spot() {
     let fleet = [
         machine("a-spot").paid(CapacityType::Spot).price(0.3).interrupted(0.2).has("cpu=1"),
         machine("b-od").paid(CapacityType::OnDemand).price(1.0).has("cpu=1"),
@@ -68,7 +68,7 @@ fn ex14_a_precious_workload_avoids_idle_spot() {
 }
 
 #[test]
-fn ex15_devices_that_nobody_asked_for_come_last() {
+fn devices_that_nobody_asked_for_come_last() {
     let gpu = machine("a-gpu").paid(CapacityType::BareMetal).has("cpu=8 nvidia.com/gpu=8");
     let cpu = machine("b-cpu").paid(CapacityType::BareMetal).has("cpu=8");
     assert_eq!(taken(&[gpu.clone(), cpu.clone()], need(0, "cpu=8")), ["Bootstrap b-cpu a"]);

@@ -5,7 +5,7 @@ use bigfleet_engine::{Engine, Event, Policy};
 use crate::dsl::{N, cluster, decide, demand, need, secs, vector};
 
 #[test]
-fn ex06_rows_of_one_key_are_merged() {
+fn rows_of_one_key_are_merged() {
     let a100 = |cpu: &str| need(100, &format!("cpu={cpu}")).floor(&format!("cpu={cpu}"));
     let a: &[N] = &[a100("1"), a100("1"), a100("3"), need(200, "cpu=4")];
     let decisions = decide(&[], &[("a", a), ("b", &[need(100, "cpu=2")])]);
@@ -35,7 +35,7 @@ fn ex06_rows_of_one_key_are_merged() {
 }
 
 #[test]
-fn ex07_precedence_order_goes_by_priority_then_arrival() {
+fn precedence_order_goes_by_priority_then_arrival() {
     let row = |priority, at| need(priority, "cpu=1").arrival(secs(at));
     let decisions = decide(
         &[],
@@ -62,7 +62,7 @@ fn penalties_come_before_arrival_and_cluster_before_group() {
 }
 
 #[test]
-fn ex08_a_roll_up_replaces_all_rows_of_its_cluster() {
+fn a_roll_up_replaces_all_rows_of_its_cluster() {
     let mut engine = Engine::new(Policy::default());
     let rows = |n: usize| (0..n).map(|i| need(0, "cpu=1").group(&i.to_string())).collect::<Vec<_>>();
     engine.apply(demand("b", &rows(1)));

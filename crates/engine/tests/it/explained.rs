@@ -289,7 +289,7 @@ fn runners_up_of_every_kind_of_action() {
 /// The only victim that is large enough has no alternative; among four equal ones the next by id is the
 /// alternative.
 #[test]
-fn ex42_the_next_victims_are_the_next_in_the_order_of_scores() {
+fn the_next_victims_are_the_next_in_the_order_of_scores() {
     let batch = gpu_need(400_000, 5);
     let fleet = gpus(5, "v", |m| m.configured("batch").of(&batch.build()));
     let demands: &[(&str, &[N])] = &[("batch", &[batch]), ("train", &[gpu_need(1_000_000, 1)])];

@@ -10,7 +10,7 @@ use crate::dsl::{
 use crate::world::World;
 
 #[test]
-fn ex16_idle_machines_are_bootstrapped_up_to_the_demand() {
+fn idle_machines_are_bootstrapped_up_to_the_demand() {
     let want = gpu_need(1_000_000, 3);
     let decisions = decide(&gpus(4, "m", |m| m), &[("a", &[want.clone()])]);
     assert_eq!(lines(&decisions), ["Bootstrap m00 a", "Bootstrap m01 a", "Bootstrap m02 a"]);
@@ -26,7 +26,7 @@ fn ex16_idle_machines_are_bootstrapped_up_to_the_demand() {
 }
 
 #[test]
-fn ex17_what_is_missing_is_one_shortfall() {
+fn what_is_missing_is_one_shortfall() {
     let want = gpu_need(0, 64);
     let decisions = decide(&gpus(32, "m", |m| m), &[("a", &[want.clone()])]);
     assert_eq!(decisions.actions.len(), 32);
@@ -37,7 +37,7 @@ fn ex17_what_is_missing_is_one_shortfall() {
 }
 
 #[test]
-fn ex18_bound_machines_are_credited() {
+fn bound_machines_are_credited() {
     let want = gpu_need(1_000_000, 2);
     let decisions = decide(&gpus(2, "c", |m| m.configured("a")), &[("a", &[want])]);
     assert!(decisions.actions.is_empty());
@@ -51,7 +51,7 @@ fn ex18_bound_machines_are_credited() {
 }
 
 #[test]
-fn ex19_higher_priority_is_served_first() {
+fn higher_priority_is_served_first() {
     let (low, high) = (gpu_need(0, 2), gpu_need(1_000_000, 2));
     let orders: [[(&str, &[_]); 2]; 2] = [
         [("low", &[low.clone()]), ("high", &[high.clone()])],
@@ -65,7 +65,7 @@ fn ex19_higher_priority_is_served_first() {
 }
 
 #[test]
-fn ex20_each_dimension_must_be_covered() {
+fn each_dimension_must_be_covered() {
     let host = |id: &str| machine(id).has("cpu=16 memory=32Gi").configured("a");
     let want = need(0, "cpu=10 memory=40Gi").floor("cpu=1 memory=4Gi");
     let decisions = decide(&[host("c0")], &[("a", &[want.clone()])]);
@@ -80,7 +80,7 @@ fn ex20_each_dimension_must_be_covered() {
 }
 
 #[test]
-fn ex21_creating_machines_count_for_their_need_alone() {
+fn creating_machines_count_for_their_need_alone() {
     let want = need(0, "cpu=4").floor("cpu=4");
     let other = need(0, "cpu=4").floor("cpu=4").group("other");
     let fleet = |creating: M| [creating.has("cpu=4"), machine("s").has("cpu=4").speculative()];
@@ -96,7 +96,7 @@ fn ex21_creating_machines_count_for_their_need_alone() {
 }
 
 #[test]
-fn ex22_one_lost_machine_is_one_provision_whatever_a_create_takes() {
+fn one_lost_machine_is_one_provision_whatever_a_create_takes() {
     let want = gpu_need(0, 3);
     let mut fleet = gpus(3, "c", |m| m.configured("a").of(&want.build()));
     fleet.extend(gpus(10, "s", M::speculative));
@@ -108,7 +108,7 @@ fn ex22_one_lost_machine_is_one_provision_whatever_a_create_takes() {
 }
 
 #[test]
-fn ex23_machines_that_help_nothing_are_left_alone() {
+fn machines_that_help_nothing_are_left_alone() {
     let want = need(0, "example.com/foo=1");
     let mut fleet = gpus(100, "i", |m| m);
     fleet.extend(gpus(100, "s", M::speculative));
@@ -134,7 +134,7 @@ fn ratchet(big_price: f64) -> (World, usize) {
 }
 
 #[test]
-fn ex24_min_unit_ratchet() {
+fn min_unit_ratchet() {
     let (world, reclaims) = ratchet(1.0);
     assert_eq!(reclaims, 0);
     assert_eq!(world.machines["s"].machine.state, MachineState::Configured);
@@ -144,7 +144,7 @@ fn ex24_min_unit_ratchet() {
 }
 
 #[test]
-fn ex25_trim_releases_machines_that_the_last_one_made_unnecessary() {
+fn trim_releases_machines_that_the_last_one_made_unnecessary() {
     let fleet = [
         machine("s2").has("cpu=2").price(0.1).speculative(),
         machine("s8").has("cpu=8").price(0.3).speculative(),
@@ -165,7 +165,7 @@ fn machines_released_by_a_trim_serve_the_next_need() {
 }
 
 #[test]
-fn ex26_a_stale_attribution_does_not_restrict() {
+fn a_stale_attribution_does_not_restrict() {
     let dead = gpu_need(77, 1).build();
     let fleet = [gpu("c").configured("a").of(&dead)];
     assert!(decide(&fleet, &[("a", &[need(0, "nvidia.com/gpu=8")])]).actions.is_empty());
@@ -173,7 +173,7 @@ fn ex26_a_stale_attribution_does_not_restrict() {
 }
 
 #[test]
-fn ex27_one_machine_counts_once() {
+fn one_machine_counts_once() {
     let (first, second) = (gpu_need(500, 1), gpu_need(100, 1));
     let decisions = decide(&[gpu("c").configured("a")], &[("a", &[second.clone(), first.clone()])]);
     assert!(verdict(&decisions, "a", &first).satisfied);
@@ -181,7 +181,7 @@ fn ex27_one_machine_counts_once() {
 }
 
 #[test]
-fn ex58_floor_guarantee() {
+fn a_need_is_unmet_until_one_machine_holds_its_floor() {
     let want = need(0, "cpu=8").floor("cpu=4");
     let small = |n: usize| {
         let stamp = want.build();
@@ -210,7 +210,7 @@ fn ex58_floor_guarantee() {
 }
 
 #[test]
-fn ex65_siblings_come_last() {
+fn siblings_come_last() {
     let (high, low) = (gpu_need(10, 1), gpu_need(0, 1));
     let fleet = [
         gpu("cr").creating_for(high.key("c")),
@@ -223,7 +223,7 @@ fn ex65_siblings_come_last() {
 }
 
 #[test]
-fn ex68_creating_machines_of_unknown_destination_are_credited_last() {
+fn creating_machines_of_unknown_destination_are_credited_last() {
     let mut fleet = gpus(3, "cr", M::creating);
     fleet.extend(gpus(9, "s", M::speculative));
     let (a, b) = (gpu_need(2, 3), gpu_need(1, 3));

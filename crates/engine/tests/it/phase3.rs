@@ -11,7 +11,7 @@ use crate::dsl::{
 };
 
 #[test]
-fn ex51_excess_is_reclaimed_once_the_cluster_has_reported() {
+fn excess_is_reclaimed_once_the_cluster_has_reported() {
     let fleet = gpus(4, "c", |m| m.configured("a"));
     let open = decide(&fleet, &[("a", &[])]);
     assert_eq!(open.actions.len(), 4);
@@ -29,7 +29,7 @@ fn ex51_excess_is_reclaimed_once_the_cluster_has_reported() {
 }
 
 #[test]
-fn ex52_the_most_expensive_and_least_valuable_are_reclaimed_first() {
+fn the_most_expensive_and_least_valuable_are_reclaimed_first() {
     let want = gpu_need(0, 3);
     let dear = |id: &str| gpu(id).price(6.0).configured("a");
     let free = |id: &str| gpu(id).configured("a");
@@ -53,7 +53,7 @@ fn ex52_the_most_expensive_and_least_valuable_are_reclaimed_first() {
 }
 
 #[test]
-fn ex53_the_engine_lists_all_excess_best_to_lose_first() {
+fn the_engine_lists_all_excess_best_to_lose_first() {
     // The shard's reclaim limit keeps the head of this list.
     let decisions = decide(&gpus(100, "c", |m| m.configured("a")), &[("a", &[])]);
     assert_eq!(count(&decisions, "Reclaim"), 100);
@@ -73,7 +73,7 @@ fn one_of_each_type() -> Vec<M> {
 }
 
 #[test]
-fn ex54_idle_machines_are_released_when_their_hold_ends() {
+fn idle_machines_are_released_when_their_hold_ends() {
     let at = |seconds| engine(Policy::default(), &one_of_each_type(), &[]).decide(secs(seconds));
     assert!(at(59).actions.is_empty());
     assert_eq!(lines(&at(120)), ["Delete b-spot -"]);
@@ -94,7 +94,7 @@ fn ex54_idle_machines_are_released_when_their_hold_ends() {
 }
 
 #[test]
-fn ex70_excess_must_last() {
+fn excess_must_last() {
     let mut engine = engine(reclaim_after(60), &[gpu("c").configured("a")], &[("a", &[])]);
     assert!(engine.decide(secs(100)).actions.is_empty());
     assert_eq!(engine.next_deadline(secs(100)), Some(secs(160)));

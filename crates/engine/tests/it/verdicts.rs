@@ -5,7 +5,7 @@ use bigfleet_engine::UnmetReason;
 use crate::dsl::{M, decide, gpu, gpu_need, gpus, machine, need, verdict};
 
 #[test]
-fn ex56_reasons_and_supply() {
+fn reasons_and_supply() {
     let (a, z) = (gpu_need(2_000_000, 1), gpu_need(1_000_000, 1));
     let decisions = decide(&[gpu("i")], &[("a", &[a.clone()]), ("z", &[z.clone()])]);
     let v = verdict(&decisions, "a", &a);

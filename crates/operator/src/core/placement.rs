@@ -138,7 +138,7 @@ impl Core {
             unchanged if unchanged == before => {}
             Watches::Forbidden => tracing::warn!(
                 missing,
-                "RBAC permissions are missing, so roll-ups are plain aggregates: pods may stay Pending, \
+                "RBAC permissions are missing, so roll-ups are aggregates: pods may stay Pending, \
                  and scale-down ignores pods"
             ),
             Watches::Lost => {
@@ -158,7 +158,7 @@ impl Core {
         let Some(placement) = &mut self.placement else { return };
         if !understood && !placement.plain_shard {
             tracing::warn!(
-                "the shard does not support placement, so roll-ups are plain aggregates: pods may stay \
+                "the shard does not support placement, so roll-ups are aggregates: pods may stay \
                  Pending, and scale-down ignores pods; upgrade the shard"
             );
         }

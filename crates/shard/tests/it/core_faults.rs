@@ -285,7 +285,7 @@ fn a_huge_timeout_overflows_nothing() {
 
 /// A roll-up with an invalid row is rejected and changes nothing.
 #[test]
-fn ex10_bad_row_changes_nothing() {
+fn bad_row_changes_nothing() {
     let mut world = World::new(config(), Model::with(held(3, "a")));
     world.seconds(1);
     world.connect("a");
@@ -310,7 +310,7 @@ fn ex10_bad_row_changes_nothing() {
 
 /// Clusters that share a fingerprint have separate shortfalls.
 #[test]
-fn ex56_two_clusters_with_one_fingerprint_fall_short_apart() {
+fn two_clusters_with_one_fingerprint_fall_short_apart() {
     let mut world = World::new(config(), Model::with(Vec::new()));
     world.rollup("a", vec![need(10, 1)]);
     world.rollup("b", vec![need(10, 2)]);

@@ -46,7 +46,7 @@ fn created(world: &World, prefix: &str) -> usize {
 }
 
 #[test]
-fn fr33_a_stock_out_does_not_starve_the_fallback() {
+fn a_stock_out_does_not_starve_the_fallback() {
     let spot = |n: u32| slot(&format!("cheap-{n}"), "z1", CapacityType::Spot, 1.0);
     let mut machines: Vec<_> = (0..3).map(spot).collect();
     machines.extend((0..2).map(|n| slot(&format!("dear-{n}"), "z2", CapacityType::Spot, 5.0)));
@@ -69,7 +69,7 @@ fn fr33_a_stock_out_does_not_starve_the_fallback() {
 }
 
 #[test]
-fn fr35_what_is_out_of_stock_is_exactly_what_is_not_tried() {
+fn what_is_out_of_stock_is_exactly_what_is_not_tried() {
     let kinds = [CapacityType::Reserved, CapacityType::OnDemand, CapacityType::Spot];
     let mut classes = Vec::new();
     for family in ["a3-highgpu-8g", "a2-highgpu-8g"] {
@@ -107,7 +107,7 @@ fn fr35_what_is_out_of_stock_is_exactly_what_is_not_tried() {
 }
 
 #[test]
-fn fr36_zone_and_kind_of_one_offering_count_together() {
+fn zone_and_kind_of_one_offering_count_together() {
     let offered = [slot("one", "a", CapacityType::Spot, 1.0), slot("two", "b", CapacityType::OnDemand, 1.0)];
     let mut world = World::new(config(), slow(offered.to_vec(), 2));
     world.rollup("a", vec![wanting(&[(keys::ZONE, "b"), (keys::CAPACITY_TYPE, "spot")], 1)]);
@@ -137,7 +137,7 @@ fn unmet(world: &World) -> Vec<(&'static str, f64)> {
 }
 
 #[test]
-fn fr38_a_provider_that_is_down_is_not_one_that_is_out_of_stock() {
+fn a_provider_that_is_down_is_not_one_that_is_out_of_stock() {
     let create = |fault: fn() -> CallError| {
         let slots = (0..8).map(|n| slot(&format!("s{n}"), "z1", CapacityType::OnDemand, 1.0));
         let mut model = slow(slots.collect(), 2);
@@ -165,7 +165,7 @@ fn fr38_a_provider_that_is_down_is_not_one_that_is_out_of_stock() {
 }
 
 #[test]
-fn fr39_spot_that_costs_more_is_never_chosen() {
+fn spot_that_costs_more_is_never_chosen() {
     for bucket in 1..=27 {
         let mut stepper = stepper(Model::with([
             priced(gpu("a-spot", Speculative), CapacityType::Spot, 1.2, 0.05),
@@ -178,7 +178,7 @@ fn fr39_spot_that_costs_more_is_never_chosen() {
 }
 
 #[test]
-fn fr40_without_a_list_the_last_good_prices_stay_and_their_age_shows() {
+fn without_a_list_the_last_good_prices_stay_and_their_age_shows() {
     let machine = |n: u32| priced(gpu(&format!("m{n}"), Idle), CapacityType::Reserved, 2.5, 0.0);
     let mut world = World::new(config(), Model::with((0..4).map(machine)));
     world.rollup("a", Vec::new());
@@ -199,7 +199,7 @@ fn fr40_without_a_list_the_last_good_prices_stay_and_their_age_shows() {
 }
 
 #[test]
-fn fr42_a_bad_record_is_put_aside_with_its_reason_and_the_others_count() {
+fn a_bad_record_is_put_aside_with_its_reason_and_the_others_count() {
     let mut world = World::new(config(), slow(vec![gpu("good", Idle)], 2));
     world.lists = Lists::Fixed(vec![
         refused(Some("bad-price"), "price"),
@@ -219,7 +219,7 @@ fn fr42_a_bad_record_is_put_aside_with_its_reason_and_the_others_count() {
 }
 
 #[test]
-fn fr46_the_cells_of_the_cost_metric_add_up_and_are_few() {
+fn the_cells_of_the_cost_metric_add_up_and_are_few() {
     let kinds = [CapacityType::OnDemand, CapacityType::Spot, CapacityType::Reserved];
     let machines: Vec<_> = (0..60_i32)
         .zip(kinds.into_iter().cycle())
@@ -252,7 +252,7 @@ fn fr46_the_cells_of_the_cost_metric_add_up_and_are_few() {
 
 /// A disruption budget blocks the drain for ever.
 #[test]
-fn fr47_a_drain_that_never_ends_costs_one_replacement_at_most() {
+fn a_drain_that_never_ends_costs_one_replacement_at_most() {
     let mut model = slow((0..6).map(|n| gpu(&format!("m{n}"), Idle)).collect(), 2);
     model.fault("m0", Op::Drain, Fault::Hang);
     let mut world = World::new(config(), model);
@@ -273,7 +273,7 @@ fn fr47_a_drain_that_never_ends_costs_one_replacement_at_most() {
 }
 
 #[test]
-fn fr51_a_node_that_is_late_is_waited_for_and_never_deleted() {
+fn a_node_that_is_late_is_waited_for_and_never_deleted() {
     for (limit, late) in [(600, 590), (7200, 7190)] {
         let mut config = config();
         config.stuck.configure = Duration::from_secs(limit);
@@ -306,7 +306,7 @@ fn fr51_a_node_that_is_late_is_waited_for_and_never_deleted() {
 }
 
 #[test]
-fn fr52_a_machine_that_fails_on_the_way_is_replaced_once() {
+fn a_machine_that_fails_on_the_way_is_replaced_once() {
     let mut world = World::new(config(), slow((0..6).map(|n| gpu(&format!("m{n}"), Idle)).collect(), 30));
     world.model.fault("m0", Op::Configure, Fault::Fail);
     world.rollup("a", vec![need(10, 1)]);
@@ -318,7 +318,7 @@ fn fr52_a_machine_that_fails_on_the_way_is_replaced_once() {
 }
 
 #[test]
-fn fr53_broken_machines_of_others_do_not_halt_what_is_sound() {
+fn broken_machines_of_others_do_not_halt_what_is_sound() {
     let mut machines: Vec<_> =
         (0..60).map(|n| bound(&format!("theirs-{n:02}"), Failed, "b", &need(1000, 1))).collect();
     machines.extend((0..40).map(|n| gpu(&format!("m{n:02}"), Idle)));
@@ -333,7 +333,7 @@ fn fr53_broken_machines_of_others_do_not_halt_what_is_sound() {
 }
 
 #[test]
-fn fr56_demand_that_comes_and_goes_in_one_millisecond_leaves_nothing_stuck() {
+fn demand_that_comes_and_goes_in_one_millisecond_leaves_nothing_stuck() {
     let mut world = World::new(config(), slow((0..3).map(|n| gpu(&format!("m{n}"), Idle)).collect(), 2));
     world.rollup("a", vec![need(10, 1)]);
     world.seconds(10);

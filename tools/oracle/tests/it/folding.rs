@@ -25,7 +25,7 @@ fn groups(outcome: &Outcome) -> Vec<&str> {
 }
 
 #[test]
-fn ex28_equal_gangs_become_one_need() {
+fn equal_gangs_become_one_need() {
     let gangs = [gang_of("c1", 4, "g0", 300), gang_of("c1", 4, "g1", 100), gang_of("c1", 4, "g2", 200)];
     let out = outcome([node("c", "c1")], &gangs);
     assert_eq!(groups(&out), ["fold/c3bb5abd3042a91ddeb2b4bb8c7b3f5a"]);
@@ -43,7 +43,7 @@ fn ex28_equal_gangs_become_one_need() {
 }
 
 #[test]
-fn ex28_gangs_of_different_sizes_fold_separately_and_oversized_ones_not_at_all() {
+fn gangs_of_different_sizes_fold_separately_and_oversized_ones_not_at_all() {
     let out = outcome(
         [node("c", "c1")],
         &[gang_of("c1", 4, "g0", 1), gang_of("c1", 2, "g1", 2), gang_of("c1", 4, "g2", 3)],
@@ -59,7 +59,7 @@ fn ex28_gangs_of_different_sizes_fold_separately_and_oversized_ones_not_at_all()
 }
 
 #[test]
-fn ex29_another_clusters_machine_does_not_count() {
+fn another_clusters_machine_does_not_count() {
     let out = outcome([node("c", "c2")], &[gang_of("c1", 4, "g", 1), gang_of("c2", 4, "g", 1)]);
     let folded: Vec<(&str, bool)> =
         out.verdicts.iter().map(|v| (v.key.cluster.as_str(), v.same.is_none())).collect();
@@ -67,7 +67,7 @@ fn ex29_another_clusters_machine_does_not_count() {
 }
 
 #[test]
-fn ex30_a_bigger_type_does_not_fold_a_served_gang() {
+fn a_bigger_type_does_not_fold_a_served_gang() {
     let want = gang("a", 0, 4, RACK, "g");
     let own = many(4, "c", |id| configured(id, "a").rack("r1").stamped(&want));
     let large = speculative("large").cap(&[("gpu", "32")]).rack("r2");
@@ -77,7 +77,7 @@ fn ex30_a_bigger_type_does_not_fold_a_served_gang() {
 }
 
 #[test]
-fn ex31_gangs_are_met_whole() {
+fn gangs_are_met_whole() {
     let eight = |group: &str| {
         any("a", 0).requires(RACK, Same, &[]).wants(&[("cpu", "8")], &[("cpu", "2")]).group(group)
     };

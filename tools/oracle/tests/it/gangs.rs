@@ -13,7 +13,7 @@ fn rack(machines: Vec<M>, rack: &str) -> impl Iterator<Item = M> + use<'_> {
 }
 
 #[test]
-fn ex32_one_zone_or_another() {
+fn one_zone_or_another() {
     let fleet = |a, b| zone(many(a, "a", idle), "zone-a").chain(zone(many(b, "b", idle), "zone-b"));
     let three = gang("c", 0, 3, ZONE, "g");
     assert_eq!(acts(&outcome(fleet(3, 3), &[three])), ["Bootstrap a0", "Bootstrap a1", "Bootstrap a2"]);
@@ -26,7 +26,7 @@ fn ex32_one_zone_or_another() {
 }
 
 #[test]
-fn ex33_two_gangs_find_two_zones_at_once() {
+fn two_gangs_find_two_zones_at_once() {
     let fleet = zone(many(3, "a", idle), "a").chain(zone(many(3, "b", idle), "b"));
     let (first, second) = (gang("x", 2_000_000, 3, ZONE, "g"), gang("y", 1_000_000, 3, ZONE, "g"));
     let out = outcome(fleet, &[second.clone(), first.clone()]);
@@ -36,7 +36,7 @@ fn ex33_two_gangs_find_two_zones_at_once() {
 }
 
 #[test]
-fn ex34_own_machines_decide_then_the_smaller_total() {
+fn own_machines_decide_then_the_smaller_total() {
     let (want, sibling) = (gang("c", 0, 3, RACK, "g"), gang("c", 0, 3, RACK, "sibling"));
     let bound = |n, prefix, by: &N| many(n, prefix, |id| configured(id, "c").stamped(by));
     let fleet = rack(bound(3, "own", &want), "rack-x")
@@ -52,7 +52,7 @@ fn ex34_own_machines_decide_then_the_smaller_total() {
 }
 
 #[test]
-fn ex34_more_credit_beats_more_of_its_own() {
+fn more_credit_beats_more_of_its_own() {
     let want = gang("c", 0, 4, RACK, "g");
     let fleet = rack(many(4, "x", |id| configured(id, "c")), "x")
         .chain(rack(many(2, "y", |id| configured(id, "c").stamped(&want)), "y"))
@@ -88,14 +88,14 @@ fn every_machine_is_a_domain_for_a_gang_that_wants_one_host() {
 }
 
 #[test]
-fn ex35_bindings_before_free_machines() {
+fn bindings_before_free_machines() {
     let fleet =
         zone(many(3, "c", |id| configured(id, "x")), "zone-a").chain(zone(many(2, "i", idle), "zone-b"));
     assert_eq!(acts(&outcome(fleet, &[gang("x", 0, 2, ZONE, "g")])), ["Reclaim c2"]);
 }
 
 #[test]
-fn ex37_the_second_gang_stays_with_what_it_has() {
+fn the_second_gang_stays_with_what_it_has() {
     let fleet = [configured("ma", "x").zone("a"), configured("mb", "x").zone("b")]
         .into_iter()
         .chain(zone(many(2, "mc", idle), "c"));
@@ -107,7 +107,7 @@ fn ex37_the_second_gang_stays_with_what_it_has() {
 }
 
 #[test]
-fn ex38_a_maturing_machine_pushes_no_incumbent_out() {
+fn a_maturing_machine_pushes_no_incumbent_out() {
     let want = gang("x", 0, 2, RACK, "g");
     let own = ["m5", "m6"].map(|id| configured(id, "x").stamped(&want).rack("r"));
     for new in [configuring("m1", "x"), configured("m1", "x")] {
@@ -117,7 +117,7 @@ fn ex38_a_maturing_machine_pushes_no_incumbent_out() {
 }
 
 #[test]
-fn ex39_candidates_are_explained() {
+fn candidates_are_explained() {
     let want = gang("c", 0, 1, RACK, "g").wants(&[("gpu", "8")], &[]);
     let of = |id: &str, gpu: &str, rack: &str| idle(id).cap(&[("gpu", gpu)]).rack(rack);
     let fleet = [
@@ -135,14 +135,14 @@ fn ex39_candidates_are_explained() {
 }
 
 #[test]
-fn ex39_the_scarcest_dimension_governs() {
+fn the_scarcest_dimension_governs() {
     let want = gang("c", 0, 1, RACK, "g").wants(&[("cpu", "8"), ("gpu", "4")], &[]);
     let out = outcome([idle("m").cap(&[("cpu", "8"), ("gpu", "1")]).rack("r")], std::slice::from_ref(&want));
     assert_eq!(verdict(&out, &want).same.as_ref().unwrap().candidates[0].per_mille, 250);
 }
 
 #[test]
-fn ex40_slack_does_not_move_a_served_gang() {
+fn slack_does_not_move_a_served_gang() {
     let want = gang("x", 0, 2, RACK, "g");
     let own = |prefix, rack_| rack(many(2, prefix, |id| configured(id, "x").stamped(&want)), rack_);
     for slack in [idle("i").rack("a"), idle("i").rack("b"), idle("i")] {

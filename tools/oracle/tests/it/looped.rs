@@ -126,7 +126,7 @@ fn complete(machine: &mut Machine, facts: &mut Facts, now: UnixNanos) {
 }
 
 #[test]
-fn ex22_one_lost_machine_is_bought_once() {
+fn one_lost_machine_is_bought_once() {
     let want = need("a", 0, 3);
     let mut fleet = many(3, "c", |id| configured(id, "a").stamped(&want));
     fleet[1].0.state = MachineState::Failed;
@@ -140,7 +140,7 @@ fn ex22_one_lost_machine_is_bought_once() {
 }
 
 #[test]
-fn ex36_an_unsatisfiable_gang_is_quiet() {
+fn an_unsatisfiable_gang_is_quiet() {
     let want = gang("x", 0, 5, bigfleet_types::keys::ZONE, "g");
     let fleet = many(2, "a", |id| configured(id, "x").zone("zone-a"))
         .into_iter()
@@ -179,7 +179,7 @@ fn a_gang_at_its_siblings_machines_comes_to_rest() {
 }
 
 #[test]
-fn ex49_slow_drains_are_counted() {
+fn slow_drains_are_counted() {
     let batch = need("batch", 0, 10);
     let fleet = many(10, "v", |id| configured(id, "batch").stamped(&batch));
     let mut sim = Loop::new(world(fleet, &[need("x", 1_000_000, 2), batch]), |_, state| match state {
@@ -192,7 +192,7 @@ fn ex49_slow_drains_are_counted() {
 }
 
 #[test]
-fn ex61_the_whole_story_at_any_latency() {
+fn the_whole_story_at_any_latency() {
     let latencies: [Dwell; 4] = [
         |_, _| 0,
         |_, _| 1,
@@ -213,7 +213,7 @@ fn ex61_the_whole_story_at_any_latency() {
 }
 
 #[test]
-fn ex53_the_cap() {
+fn the_cap_spreads_reclaims_over_cycles() {
     let reclaims = |n: usize, cycles: usize| -> Vec<usize> {
         let mut fleet = world((0..n).map(|i| configured(&format!("c{i:03}"), "a")), &[]);
         fleet.heard.insert(cluster("a"));
@@ -226,7 +226,7 @@ fn ex53_the_cap() {
 }
 
 #[test]
-fn ex70_a_claim_starts_the_clock_again() {
+fn a_claim_starts_the_clock_again() {
     let mut fleet = world([configured("c", "a")], &[]);
     fleet.heard.insert(cluster("a"));
     fleet.policy.reclaim_after = seconds(60);

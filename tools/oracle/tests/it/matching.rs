@@ -15,7 +15,7 @@ fn serves(key: &str, operator: Operator, values: &[&str]) -> bool {
 }
 
 #[test]
-fn ex11_every_operator_on_present_absent_and_empty_values() {
+fn every_operator_on_present_absent_and_empty_values() {
     assert!(serves(TYPE, In, &["m5"]));
     assert!(!serves(TYPE, In, &["M5"]));
     assert!(serves("rack", NotIn, &["r1"]));
@@ -37,7 +37,7 @@ fn spot_and_on_demand() -> [M; 2] {
 }
 
 #[test]
-fn ex12_the_expected_interruption_counts() {
+fn the_expected_interruption_counts() {
     for (dollars, taken) in [
         ("4", "Bootstrap a-spot"),
         ("5", "Bootstrap a-spot"),
@@ -61,7 +61,7 @@ fn ex12_the_expected_interruption_counts() {
 }
 
 #[test]
-fn ex12_a_pinned_workload_takes_spot_only_if_there_is_nothing_else() {
+fn a_pinned_workload_takes_spot_only_if_there_is_nothing_else() {
     let pinned = need("a", 0, 1).pinned();
     let both = outcome(spot_and_on_demand(), std::slice::from_ref(&pinned));
     assert_eq!(acts(&both), ["Bootstrap b-demand"]);
@@ -70,19 +70,19 @@ fn ex12_a_pinned_workload_takes_spot_only_if_there_is_nothing_else() {
 }
 
 #[test]
-fn ex13_idle_before_speculative_at_any_price() {
+fn idle_before_speculative_at_any_price() {
     let machines = [idle("i").price(6.0), speculative("s").price(1.0)];
     assert_eq!(acts(&outcome(machines, &[need("a", 0, 1)])), ["Bootstrap i"]);
 }
 
 #[test]
-fn ex14_effective_cost_counts_among_idle_machines_too() {
+fn effective_cost_counts_among_idle_machines_too() {
     let machines = [idle("a").price(0.3).probability(0.2), idle("b").price(1.0)];
     assert_eq!(acts(&outcome(machines, &[need("a", 0, 1).interruption("8192")])), ["Bootstrap b"]);
 }
 
 #[test]
-fn ex15_devices_that_nobody_asked_for_are_spared() {
+fn devices_that_nobody_asked_for_are_spared() {
     let machines = [idle("a-gpu").cap(&[("cpu", "8"), ("gpu", "8")]), idle("b-cpu").cap(&[("cpu", "8")])];
     let need = any("a", 0).wants(&[("cpu", "8")], &[("cpu", "8")]);
     assert_eq!(acts(&outcome(machines, &[need])), ["Bootstrap b-cpu"]);

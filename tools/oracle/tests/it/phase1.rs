@@ -7,7 +7,7 @@ use bigfleet_types::{Operator, WhenUnsatisfiable};
 use crate::fleet::*;
 
 #[test]
-fn ex16_takes_what_there_is() {
+fn takes_what_there_is() {
     let want = need("a", 1_000_000, 3);
     let out = outcome(many(4, "i", idle), std::slice::from_ref(&want));
     assert_eq!(acts(&out), ["Bootstrap i0", "Bootstrap i1", "Bootstrap i2"]);
@@ -19,7 +19,7 @@ fn ex16_takes_what_there_is() {
 }
 
 #[test]
-fn ex17_half_of_a_large_demand() {
+fn half_of_a_large_demand() {
     let want = need("a", 1_000_000, 64);
     let out = outcome(many(32, "i", idle), std::slice::from_ref(&want));
     assert_eq!((out.actions.len(), count(&out, "Bootstrap")), (32, 32));
@@ -32,7 +32,7 @@ fn ex17_half_of_a_large_demand() {
 }
 
 #[test]
-fn ex18_bound_machines_are_the_fulfilment() {
+fn bound_machines_are_the_fulfilment() {
     let out = outcome(many(2, "c", |id| configured(id, "a")), &[need("a", 1_000_000, 2)]);
     assert_eq!(acts(&out), Vec::<String>::new());
 
@@ -44,7 +44,7 @@ fn ex18_bound_machines_are_the_fulfilment() {
 }
 
 #[test]
-fn ex19_the_higher_priority_is_served_first() {
+fn the_higher_priority_is_served_first() {
     let (low, high) = (need("low", 0, 2), need("high", 1_000_000, 2));
     for needs in [[low.clone(), high.clone()], [high.clone(), low.clone()]] {
         let out = outcome(many(2, "i", idle), &needs);
@@ -54,7 +54,7 @@ fn ex19_the_higher_priority_is_served_first() {
 }
 
 #[test]
-fn ex20_vectors_are_met_dimension_by_dimension() {
+fn vectors_are_met_dimension_by_dimension() {
     let node = |id: &str| configured(id, "a").cap(&[("cpu", "16"), ("memory", "32Gi")]);
     let unit = [("cpu", "1"), ("memory", "4Gi")];
     let ten = any("a", 0).wants(&[("cpu", "10"), ("memory", "40Gi")], &unit);
@@ -69,7 +69,7 @@ fn ex20_vectors_are_met_dimension_by_dimension() {
 }
 
 #[test]
-fn ex21_machines_in_creation_count_for_whom_they_are_made() {
+fn machines_in_creation_count_for_whom_they_are_made() {
     let want = any("a", 0).wants(&[("cpu", "4")], &[("cpu", "4")]);
     let made = |id: &str| creating(id).cap(&[("cpu", "4")]);
     let slot = speculative("s").cap(&[("cpu", "4")]);
@@ -81,7 +81,7 @@ fn ex21_machines_in_creation_count_for_whom_they_are_made() {
 }
 
 #[test]
-fn ex23_a_resource_that_no_machine_has_takes_nothing() {
+fn a_resource_that_no_machine_has_takes_nothing() {
     let want = any("a", 0).wants(&[("example.com/foo", "1")], &[]);
     let out = outcome(many(100, "i", idle), std::slice::from_ref(&want));
     assert_eq!((out.actions.len(), out.claimed.len()), (0, 0));
@@ -89,7 +89,7 @@ fn ex23_a_resource_that_no_machine_has_takes_nothing() {
 }
 
 #[test]
-fn ex25_trim_releases_machines_that_became_unnecessary() {
+fn trim_releases_machines_that_became_unnecessary() {
     let want = any("a", 0).wants(&[("cpu", "8")], &[]);
     let machines = [
         speculative("small").cap(&[("cpu", "2")]).price(0.1),
@@ -99,7 +99,7 @@ fn ex25_trim_releases_machines_that_became_unnecessary() {
 }
 
 #[test]
-fn ex26_a_stale_attribution_affects_order_but_never_restricts() {
+fn a_stale_attribution_affects_order_but_never_restricts() {
     let looser = any("a", 0).wants(&[("gpu", "8")], &[("gpu", "8")]);
     let machine = configured("c", "a").stamped(&need("a", 7, 1));
     let out = outcome([machine.clone()], &[looser]);
@@ -111,7 +111,7 @@ fn ex26_a_stale_attribution_affects_order_but_never_restricts() {
 }
 
 #[test]
-fn ex27_within_a_cluster_the_higher_need_is_credited() {
+fn within_a_cluster_the_higher_need_is_credited() {
     let (high, low) = (need("a", 500, 1), need("a", 100, 1));
     let out = outcome([configured("c", "a")], &[low.clone(), high.clone()]);
     assert!(verdict(&out, &high).satisfied);
@@ -120,7 +120,7 @@ fn ex27_within_a_cluster_the_higher_need_is_credited() {
 }
 
 #[test]
-fn ex24_a_bigger_pod_keeps_the_smaller_machines() {
+fn a_bigger_pod_keeps_the_smaller_machines() {
     let before = any("a", 0).wants(&[("cpu", "100")], &[("cpu", "1")]);
     let after = any("a", 0).wants(&[("cpu", "108")], &[("cpu", "8")]);
     let small: Vec<M> = (10..35)

@@ -21,7 +21,7 @@ fn preempts(machines: Vec<M>, needs: &[N]) -> Vec<String> {
 }
 
 #[test]
-fn ex42_an_inversion_is_undone() {
+fn an_inversion_is_undone() {
     let want = need("train", 1_000_000, 4);
     let out = outcome(held(4, "v", 400_000), std::slice::from_ref(&want));
     assert_eq!(acts(&out), ["Preempt v0", "Preempt v1", "Preempt v2", "Preempt v3"]);
@@ -41,7 +41,7 @@ fn ex42_an_inversion_is_undone() {
 }
 
 #[test]
-fn ex43_the_gap_sets_the_grace() {
+fn the_gap_sets_the_grace() {
     for (victims, expected) in [
         (&[0, 99_999][..], 10),
         (&[100_001, 499_999], 30),
@@ -56,7 +56,7 @@ fn ex43_the_gap_sets_the_grace() {
 }
 
 #[test]
-fn ex44_scores() {
+fn victim_scores_follow_the_gap_and_the_penalties() {
     let dollars = |d: f64| StampedPenalty::Finite(NanoDollars::from_dollars(d).unwrap());
     let score = |gap, interruption, reclamation| {
         victim_score(&VictimPolicy::default(), gap, 0, interruption, reclamation)
@@ -77,7 +77,7 @@ fn ex44_scores() {
 }
 
 #[test]
-fn ex45_victims_cover_the_floor() {
+fn victims_cover_the_floor() {
     let mut machines: Vec<M> =
         held(4, "a", 400_000).into_iter().map(|machine| machine.cap(&[("gpu", "4")])).collect();
     machines.extend(held(1, "large", 400_000));
@@ -98,7 +98,7 @@ fn in_zone(machines: Vec<M>, zone: &str) -> Vec<M> {
 }
 
 #[test]
-fn ex46_a_gang_preempts_in_one_domain_or_not_at_all() {
+fn a_gang_preempts_in_one_domain_or_not_at_all() {
     let want = gang("x", 1_000_000, 3, ZONE, "g");
     let batch = need("batch", 0, 5);
     let mut machines = vec![configured("own", "x").zone("b").stamped(&want)];
@@ -124,7 +124,7 @@ fn ex46_a_gang_preempts_in_one_domain_or_not_at_all() {
 }
 
 #[test]
-fn ex47_victims_where_the_gang_already_is() {
+fn victims_where_the_gang_already_is() {
     let want = gang("x", 2000, 4, ZONE, "g");
     let mut machines = in_zone(many(2, "own", |id| configured(id, "x").stamped(&want)), "a");
     machines.extend(in_zone(held(2, "a", 1000), "a"));
@@ -133,7 +133,7 @@ fn ex47_victims_where_the_gang_already_is() {
 }
 
 #[test]
-fn ex48_one_victim_goes_to_the_highest() {
+fn one_victim_goes_to_the_highest() {
     let (high, low) = (need("x", 1_000_000, 1), need("y", 500_000, 1));
     let out = outcome(held(1, "v", 100_000), &[low.clone(), high.clone()]);
     assert_eq!(out.actions.len(), 1);
@@ -142,7 +142,7 @@ fn ex48_one_victim_goes_to_the_highest() {
 }
 
 #[test]
-fn ex50_a_machine_has_the_priority_of_the_need_that_claims_it() {
+fn a_machine_has_the_priority_of_the_need_that_claims_it() {
     let production = need("y", 2_000_000, 1);
     let machine = configured("c", "y").priority(100);
     assert_eq!(preempts(vec![machine], &[need("x", 1_000_000, 1), production]), Vec::<String>::new());

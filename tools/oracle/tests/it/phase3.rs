@@ -6,7 +6,7 @@ use bigfleet_types::keys::ZONE;
 use crate::fleet::*;
 
 #[test]
-fn ex51_nothing_is_reclaimed_before_the_cluster_reports() {
+fn nothing_is_reclaimed_before_the_cluster_reports() {
     let mut fleet = world(many(4, "c", |id| configured(id, "a")), &[]);
     assert_eq!(acts(&run(&fleet)), Vec::<String>::new());
     fleet.heard.insert(cluster("a"));
@@ -23,7 +23,7 @@ fn ex51_nothing_is_reclaimed_before_the_cluster_reports() {
 }
 
 #[test]
-fn ex52_the_most_expensive_machine_is_reclaimed_first() {
+fn the_most_expensive_machine_is_reclaimed_first() {
     let want = need("a", 0, 3);
     let priced = |prefix, n, dollars| many(n, prefix, |id| configured(id, "a").price(dollars));
     let equal = priced("dear", 3, 6.0).into_iter().chain(priced("free", 2, 0.0));
@@ -35,7 +35,7 @@ fn ex52_the_most_expensive_machine_is_reclaimed_first() {
 }
 
 #[test]
-fn ex52_then_the_least_valuable() {
+fn at_equal_cost_the_least_valuable_is_reclaimed_first() {
     let valued = |id: &str, price, dollars| configured(id, "a").price(price).penalties(0.0, dollars);
     let pair = [valued("m0", 1.0, 0.0), valued("m1", 1.0, 5000.0)];
     assert_eq!(acts(&outcome(pair, &[need("a", 0, 1)])), ["Reclaim m0"]);
@@ -47,7 +47,7 @@ fn ex52_then_the_least_valuable() {
 }
 
 #[test]
-fn ex54_hourly_machines_are_released_after_their_hold() {
+fn hourly_machines_are_released_after_their_hold() {
     let all = [
         ("bare", CapacityType::BareMetal),
         ("demand", CapacityType::OnDemand),
@@ -75,7 +75,7 @@ fn ex54_hourly_machines_are_released_after_their_hold() {
 }
 
 #[test]
-fn ex55_a_gang_keeps_one_zone() {
+fn a_gang_keeps_one_zone() {
     let bound = |n, prefix, zone: &'static str| many(n, prefix, |id| configured(id, "x").zone(zone));
     let want = gang("x", 0, 3, ZONE, "g");
     let fleet = bound(3, "a", "zone-a").into_iter().chain(bound(2, "b", "zone-b"));
@@ -89,7 +89,7 @@ fn ex55_a_gang_keeps_one_zone() {
 }
 
 #[test]
-fn ex70_excess_must_last() {
+fn excess_must_last() {
     let after = |secs: i64| {
         let mut fleet = world([configured("c", "a").excess_for(secs)], &[]);
         fleet.heard.insert(cluster("a"));

@@ -16,7 +16,7 @@ fn only_key(machines: Vec<M>, want: &N) -> NeedKey {
 }
 
 #[test]
-fn ex57_a_gang_stays_folded_while_its_machine_is_made() {
+fn a_gang_stays_folded_while_its_machine_is_made() {
     let want = any("a", 0).requires(RACK, Same, &[]).wants(&[("cpu", "8")], &[("cpu", "2")]).group("g");
     let small = many(4, "small", |id| cpu(speculative(id), "4").rack("r1").price(1.0));
     let with = |big: M| {
@@ -37,7 +37,7 @@ fn ex57_a_gang_stays_folded_while_its_machine_is_made() {
 }
 
 #[test]
-fn ex58_some_machine_is_as_large_as_the_largest_pod() {
+fn some_machine_is_as_large_as_the_largest_pod() {
     let want = any("a", 0).wants(&[("cpu", "8")], &[("cpu", "4")]);
     let one = std::slice::from_ref(&want);
     let own = |n| many(n, "c", |id| cpu(configured(id, "a"), "2").price(0.1).stamped(&want));
@@ -61,7 +61,7 @@ fn ex58_some_machine_is_as_large_as_the_largest_pod() {
 }
 
 #[test]
-fn ex59_idle_before_slack() {
+fn idle_before_slack() {
     let fleet = many(3, "ai", |id| idle(id).rack("a"))
         .into_iter()
         .chain(many(6, "as", |id| speculative(id).rack("a")))
@@ -71,7 +71,7 @@ fn ex59_idle_before_slack() {
 }
 
 #[test]
-fn ex61_a_gang_remembers_its_drains() {
+fn a_gang_remembers_its_drains() {
     let want = gang("c", 1_000_000, 4, RACK, "g");
     let mut fleet = vec![configured("x0", "c").stamped(&want).rack("x"), idle("y0").rack("y")];
     for id in ["y1", "y2", "y3"] {
@@ -86,7 +86,7 @@ fn ex61_a_gang_remembers_its_drains() {
 }
 
 #[test]
-fn ex62_drains_of_others_count() {
+fn drains_of_others_count() {
     let (want, batch) = (need("a", 1_000_000, 2), need("batch", 0, 6));
     let gone = need("gone", 2_000_000, 2);
     let fleet = |priority| {
@@ -105,7 +105,7 @@ fn ex62_drains_of_others_count() {
 }
 
 #[test]
-fn ex63_equals_do_not_take_each_others_machines() {
+fn equals_do_not_take_each_others_machines() {
     let a = gang("c", 5, 5, RACK, "a").arrival(1);
     let b = gang("c", 5, 4, RACK, "b").arrival(2);
     let fleet =
@@ -119,7 +119,7 @@ fn ex63_equals_do_not_take_each_others_machines() {
 }
 
 #[test]
-fn ex64_a_gang_moves_and_the_machines_in_its_new_domain_are_reserved() {
+fn a_gang_moves_and_the_machines_in_its_new_domain_are_reserved() {
     let want = gang("c", 1_000_000, 4, RACK, "g");
     let batch = need("batch", 0, 4);
     let own = |id: &str, rack: &str| configured(id, "c").stamped(&want).rack(rack);
@@ -144,7 +144,7 @@ fn a_gang_that_moves_releases_its_acquired_machines() {
 }
 
 #[test]
-fn ex65_siblings_last() {
+fn siblings_come_last() {
     let (high, low) = (need("c", 10, 1), need("c", 0, 1));
     let fleet =
         [creating("made").created_for(high.key()), configured("bound", "c").stamped(&low), speculative("s")];
@@ -154,7 +154,7 @@ fn ex65_siblings_last() {
 }
 
 #[test]
-fn ex66_a_short_gang_keeps_its_own_rack() {
+fn a_short_gang_keeps_its_own_rack() {
     let (big, low) = (gang("c", 5, 5, RACK, "big"), gang("c", 0, 3, RACK, "low"));
     let fleet = many(3, "x", |id| configured(id, "c").stamped(&big).rack("x")).into_iter().chain(many(
         3,
@@ -167,7 +167,7 @@ fn ex66_a_short_gang_keeps_its_own_rack() {
 }
 
 #[test]
-fn ex67_nothing_is_provisioned_for_a_gang_that_cannot_start() {
+fn nothing_is_provisioned_for_a_gang_that_cannot_start() {
     let one = [gang("c", 0, 3, RACK, "g")];
     let slots = many(2, "s", |id| speculative(id).rack("r2"));
     assert_eq!(acts(&outcome(slots.clone(), &one)), Vec::<String>::new());
@@ -178,7 +178,7 @@ fn ex67_nothing_is_provisioned_for_a_gang_that_cannot_start() {
 }
 
 #[test]
-fn ex68_machines_created_for_an_unknown_need() {
+fn machines_created_for_an_unknown_need() {
     let fleet = || many(3, "made", creating).into_iter().chain(many(9, "s", speculative));
     let (a, b) = (need("a", 2, 3), need("b", 1, 3));
     assert_eq!(acts(&outcome(fleet(), std::slice::from_ref(&a))), Vec::<String>::new());
@@ -188,14 +188,14 @@ fn ex68_machines_created_for_an_unknown_need() {
 }
 
 #[test]
-fn ex69_an_empty_value_is_no_domain() {
+fn an_empty_value_is_no_domain() {
     let want = gang("a", 0, 2, RACK, "g");
     let out = outcome(many(3, "i", |id| idle(id).rack("")), std::slice::from_ref(&want));
     assert_eq!((acts(&out).len(), domain(&out, &want)), (0, None));
 }
 
 #[test]
-fn ex61_a_gangs_own_drains_count_in_its_choice_of_domain() {
+fn a_gangs_own_drains_count_in_its_choice_of_domain() {
     let (want, other) = (gang("c", 1_000_000, 4, RACK, "g"), need("other", 1_000_000, 3));
     let drains = |for_: &N, rack: &'static str| {
         let key = for_.key();
@@ -231,7 +231,7 @@ fn a_gangs_drains_in_another_domain_do_not_count() {
 
 /// The cluster's machines in the new domain count for the gang, whichever Need they were bound for.
 #[test]
-fn ex64_a_gang_moves_to_where_its_cluster_has_something() {
+fn a_gang_moves_to_where_its_cluster_has_something() {
     let (want, batch) = (gang("c", 1_000_000, 4, RACK, "g"), need("batch", 0, 4));
     let mut fleet =
         vec![configured("x0", "c").stamped(&want).rack("x"), configured("x1", "c").stamped(&want).rack("x")];
@@ -255,7 +255,7 @@ fn a_gang_that_has_drains_looks_for_victims_although_its_equal_found_none() {
 
 /// In the new domain, a gang's own machines count at any size, and others only if they hold its largest pod.
 #[test]
-fn ex64_small_machines_count_where_a_gang_moves_to_if_they_are_its_own() {
+fn small_machines_count_where_a_gang_moves_to_if_they_are_its_own() {
     let (want, batch) = (gang("c", 1_000_000, 4, RACK, "g"), need("batch", 0, 4));
     let own = |id: &str| configured(id, "c").stamped(&want);
     for (is_own, victims) in [(true, 3), (false, 4)] {

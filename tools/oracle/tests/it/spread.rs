@@ -23,7 +23,7 @@ fn wants(k: i64) -> N {
 }
 
 #[test]
-fn ex41_evenly_as_far_as_it_goes() {
+fn evenly_as_far_as_it_goes() {
     let even = per_zone(zones(&[("a", 4, 1.0), ("b", 4, 1.0), ("c", 4, 1.0)]), &wants(6));
     assert_eq!(even, (vec![2, 2, 2], "nothing".to_owned()));
     let scarce = per_zone(zones(&[("a", 1, 1.0), ("b", 5, 1.0), ("c", 5, 1.0)]), &wants(6));
@@ -33,7 +33,7 @@ fn ex41_evenly_as_far_as_it_goes() {
 }
 
 #[test]
-fn ex41_soft_spread_and_hostname_spread_are_not_enforced() {
+fn soft_spread_and_hostname_spread_are_not_enforced() {
     let fleet = zones(&[("a", 6, 1.0), ("b", 2, 5.0)]);
     let wish = need("x", 0, 4).spread(keys::ZONE, ScheduleAnyway);
     assert_eq!(per_zone(fleet.clone(), &wish).0, [4, 0, 0]);
@@ -42,7 +42,7 @@ fn ex41_soft_spread_and_hostname_spread_are_not_enforced() {
 }
 
 #[test]
-fn ex41_counts_start_from_what_is_credited() {
+fn counts_start_from_what_is_credited() {
     let fleet = many(2, "c", |id| configured(id, "x").zone("a"))
         .into_iter()
         .chain(zones(&[("a", 2, 1.0), ("b", 2, 1.0)]));
@@ -50,7 +50,7 @@ fn ex41_counts_start_from_what_is_credited() {
 }
 
 #[test]
-fn ex41_a_victim_that_would_break_the_skew_is_spared() {
+fn a_victim_that_would_break_the_skew_is_spared() {
     let batch = need("batch", 0, 2);
     let fleet = zones(&[("a", 1, 1.0), ("b", 2, 1.0)])
         .into_iter()
@@ -61,7 +61,7 @@ fn ex41_a_victim_that_would_break_the_skew_is_spared() {
 }
 
 #[test]
-fn ex60_one_greedy_over_both_tiers() {
+fn one_greedy_over_both_tiers() {
     let fleet =
         many(2, "a", |id| idle(id).zone("a")).into_iter().chain(many(2, "b", |id| speculative(id).zone("b")));
     let want = wants(4);

@@ -5,7 +5,7 @@ use bigfleet_engine::UnmetReason;
 use crate::fleet::*;
 
 #[test]
-fn ex56_reasons() {
+fn an_unmet_need_has_a_reason() {
     let (first, second) = (need("a", 2_000_000, 1), need("z", 1_000_000, 1));
     let out = outcome([idle("i")], &[first.clone(), second.clone()]);
     let (a, z) = (verdict(&out, &first), verdict(&out, &second));
@@ -26,7 +26,7 @@ fn ex56_reasons() {
 }
 
 #[test]
-fn ex56_clusters_that_share_a_profile_fall_short_apart() {
+fn clusters_that_share_a_profile_fall_short_apart() {
     let out = outcome([], &[need("a", 5, 1), need("b", 5, 2)]);
     let short: Vec<(&str, String)> =
         out.shortfalls.iter().map(|s| (s.key.cluster.as_str(), s.deficit.to_string())).collect();

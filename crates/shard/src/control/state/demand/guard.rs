@@ -113,7 +113,7 @@ mod tests {
     const HELD: GuardResult = Hold { has_reported: true };
 
     #[test]
-    fn ex09_quarantine() {
+    fn a_large_drop_is_held_until_it_is_confirmed() {
         run(0, &[(rows(10), Accept), (rows(0), HELD), (rows(0), HELD), (rows(0), Confirmed)]);
         run(0, &[(rows(10), Accept), (rows(1), Accept)]);
         run(0, &[(rows(9), Accept), (rows(0), Accept)]);

@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn ex53_reclaim_cap() {
+    fn the_reclaim_cap_is_a_fraction_of_the_cluster_and_at_least_one() {
         assert_eq!([100, 95, 20, 19, 5, 0].map(|n| cap(0.05, n)), [5, 4, 1, 1, 1, 1].map(Some));
         assert_eq!(cap(0.29, 100), Some(29));
         assert_eq!([cap(0.0, 100), cap(-1.0, 100)], [None, None]);
