@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rustix::time::{ClockId, clock_gettime};
 
 /// Runs `work`, and returns its result and the CPU time that this thread spent on it.
 pub(crate) fn timed<T>(work: impl FnOnce() -> T) -> Result<(T, Duration)> {
@@ -13,12 +14,7 @@ pub(crate) fn timed<T>(work: impl FnOnce() -> T) -> Result<(T, Duration)> {
 }
 
 fn of_thread() -> Result<Duration> {
-    // The kernel updates the figure when it schedules; otherwise it may be a whole timer tick old.
-    std::thread::yield_now();
-    let path = "/proc/thread-self/schedstat";
-    let text = fs::read_to_string(path).with_context(|| format!("cannot read {path}"))?;
-    let nanos = text.split_whitespace().next().and_then(|word| word.parse().ok());
-    Ok(Duration::from_nanos(nanos.with_context(|| format!("{path} does not begin with a number"))?))
+    clock_gettime(ClockId::ThreadCPUTime).try_into().context("the thread's CPU time is negative")
 }
 
 /// The CPU time of all child processes that have ended, in steps of 10 ms.

@@ -24,6 +24,7 @@ use crate::numbers::{millis, to_f64};
 
 /// The ratio of pods between the larger and the smaller cluster.
 const FACTOR: u32 = 10;
+const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
 /// How many virtual minutes are measured while idle, and again while pods arrive that fit on existing nodes.
 const MINUTES: u32 = 5;
@@ -40,10 +41,13 @@ pub struct Usage {
     pub start_ms: f64,
     /// For a minute in which nothing changes.
     pub idle_ms: f64,
-    /// For a pod that is pending and then bound to a node with room, beyond idling.
+    /// For a pod that is pending and then bound to a node with room, without periodic work.
     pub pod_ms: f64,
-    /// For a pod that is listed as a unit and then bound to a new node, beyond idling.
+    /// For a pod that is listed as a unit and then bound to a new node, without periodic work.
     pub machine_ms: f64,
+    /// For a minute in which 20 such nodes join, with all periodic work. Zero in the output of release 0.1.0.
+    #[serde(default)]
+    pub growing_ms: f64,
 }
 
 /// Measures clusters of `pods` and ten times as many pods in turn, `runs` times, each in a process of `program`.
@@ -62,8 +66,7 @@ pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
     figures.heading(format!("The operator's growth from {} to {} pods", sizes[0], sizes[1]));
     let mut row = |name: &str, unit: &str, limit: Option<f64>, of: fn(&Usage) -> f64| {
         let [small, large] = usages.each_ref().map(|usages| median(usages.iter().map(of)));
-        // The figures are differences, which noise can make negative. That must not count as no growth.
-        let growth = if small > 0.0 && large > 0.0 { large / small } else { f64::NAN };
+        let growth = large / small;
         let detail = format!("{} to {} {unit}", digits(small), digits(large));
         match limit {
             Some(limit) => figures.at_most(name, growth, limit, &detail),
@@ -75,6 +78,7 @@ pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
     row("CPU for one more pod", "ms", Some(2.0), |usage| usage.pod_ms);
     row("CPU for one more pod and its new node", "ms", Some(2.0), |usage| usage.machine_ms);
     row("CPU for an idle minute", "ms", None, |usage| usage.idle_ms);
+    row("CPU for a minute with new nodes", "ms", None, |usage| usage.growing_ms);
     Ok(figures)
 }
 
@@ -113,21 +117,32 @@ pub fn measure(pods: u32) -> Result<Usage> {
     run.driver.pass(2 * MINUTE)?;
     run.expect_rest()?;
 
-    // Alternate idle and busy minutes, so that both see the same background load.
-    let (mut idle, mut busy) = (Duration::ZERO, Duration::ZERO);
+    let (mut idle, mut small_pods) = (Duration::ZERO, Vec::new());
     for minute in 0..MINUTES {
         idle += timed(|| run.driver.pass(MINUTE))?;
-        busy += run.add_pods(minute * 60)?;
+        for number in minute * 60..(minute + 1) * 60 {
+            small_pods.push(run.add_pod(number)?);
+        }
+        run.expect_rest()?;
     }
-    let with_machines = run.add_large_pods()?;
-    let idle_ms = millis(idle) / f64::from(MINUTES);
+    let large_pods = (0..LARGE_PODS).map(|_| run.add_large_pod()).collect::<Result<Vec<_>>>()?;
+    run.expect_rest()?;
     Ok(Usage {
         memory_mb: to_f64(memory) / 1e6,
         start_ms: millis(start),
-        idle_ms,
-        pod_ms: (millis(busy) - millis(idle)) / f64::from(MINUTES * 60),
-        machine_ms: (millis(with_machines) - idle_ms) / f64::from(LARGE_PODS),
+        idle_ms: millis(idle) / f64::from(MINUTES),
+        pod_ms: event_ms(&small_pods),
+        machine_ms: event_ms(&large_pods),
+        growing_ms: millis(large_pods.iter().flatten().sum()),
     })
+}
+
+/// The cost of one event: the sum of the medians of its steps.
+///
+/// A step lasts at most a second, so most contain no periodic work. Subtracting the idle time instead would not do,
+/// because in a large cluster its noise exceeds the cost of an event.
+fn event_ms<const STEPS: usize>(events: &[[Duration; STEPS]]) -> f64 {
+    (0..STEPS).map(|step| median(events.iter().map(|event| millis(event[step])))).sum()
 }
 
 fn timed(work: impl FnOnce() -> Result<()>) -> Result<Duration> {
@@ -157,51 +172,36 @@ impl Run {
         Ok(took)
     }
 
-    /// For a minute, a pod arrives every second and is bound half a second later. `first` numbers the first one.
-    fn add_pods(&mut self, first: u32) -> Result<Duration> {
-        let mut pods = Vec::new();
-        for number in first..first + 60 {
-            let (block, slot) = (number * 7 % (self.nodes / BLOCK), 1 + number % (DEPLOYMENTS_PER_BLOCK - 1));
-            // Choose a node outside the block, because all nodes in it already have a replica.
-            let node = ((block + 1) * BLOCK + slot) % self.nodes;
-            pods.push(self.cluster.new_pod(&cluster::deployment(block, slot)?, node)?);
-        }
-        let mut assigned = 0;
-        let took = timed(|| {
-            for state in pods.iter().flatten() {
-                self.observe(state);
-                self.driver.pass(Duration::from_millis(500))?;
-                assigned += self.pending("assigned");
-            }
-            Ok(())
-        })?;
-        ensure!(assigned == 60, "the operator found room for {assigned} of 60 pods");
-        self.expect_rest()?;
-        Ok(took)
+    /// A pod arrives and is bound half a second later. Returns the CPU time of both half seconds.
+    fn add_pod(&mut self, number: u32) -> Result<[Duration; 2]> {
+        let (block, slot) = (number * 7 % (self.nodes / BLOCK), 1 + number % (DEPLOYMENTS_PER_BLOCK - 1));
+        // Choose a node outside the block, because all nodes in it already have a replica.
+        let node = ((block + 1) * BLOCK + slot) % self.nodes;
+        let [pending, bound] = self.cluster.new_pod(&cluster::deployment(block, slot)?, node)?;
+        let arrival = self.step(&pending, SECOND / 2)?;
+        ensure!(self.pending("assigned") == 1, "the operator found no room for pod {number}");
+        Ok([arrival, self.step(&bound, SECOND / 2)?])
     }
 
-    /// For a minute, pods arrive that fit on no node. Each gets a new one two seconds later.
-    fn add_large_pods(&mut self) -> Result<Duration> {
-        let mut pods = Vec::new();
-        for node in self.nodes..self.nodes + LARGE_PODS {
-            let [pending, bound] = self.cluster.new_pod(&cluster::large_deployment(node)?, node)?;
-            pods.push((pending, cluster::machine(node), self.cluster.node(node)?, bound));
-        }
-        self.nodes += LARGE_PODS;
-        let took = timed(|| {
-            for (pending, machine, node, bound) in &pods {
-                self.observe(pending);
-                self.driver.pass(Duration::from_secs(2))?;
-                ensure!(self.driver.listed_pods == 1, "a pod without room is not in the roll-up");
-                self.driver.frame(Payload::NodeStateUpdate(machine.clone()));
-                self.observe(node);
-                self.observe(bound);
-                self.driver.pass(Duration::from_secs(1))?;
-            }
-            Ok(())
-        })?;
-        self.expect_rest()?;
-        Ok(took)
+    /// A pod that fits on no node arrives, and gets a new one two seconds later. Returns the CPU time of three seconds.
+    fn add_large_pod(&mut self) -> Result<[Duration; 3]> {
+        let node = self.nodes;
+        self.nodes += 1;
+        let [pending, bound] = self.cluster.new_pod(&cluster::large_deployment(node)?, node)?;
+        let (arrival, listing) = (self.step(&pending, SECOND)?, self.step(&[], SECOND)?);
+        ensure!(self.driver.listed_pods == 1, "a pod without room is not in the roll-up");
+        let (machine, mut joined) = (cluster::machine(node), self.cluster.node(node)?);
+        joined.extend(bound);
+        let ((), announcement) = cpu::timed(|| self.driver.frame(Payload::NodeStateUpdate(machine)))?;
+        Ok([arrival, listing, announcement + self.step(&joined, SECOND)?])
+    }
+
+    /// Delivers the objects, lets virtual time pass, and returns the CPU time of both.
+    fn step(&mut self, objects: &[Object], length: Duration) -> Result<Duration> {
+        timed(|| {
+            self.observe(objects);
+            self.driver.pass(length)
+        })
     }
 
     fn observe(&mut self, objects: &[Object]) {
@@ -228,5 +228,16 @@ impl Run {
             self.nodes
         );
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn periodic_work_in_any_step_does_not_count_as_the_cost_of_an_event() {
+        let events = [[500, 2], [1, 700], [1, 2]].map(|event| event.map(Duration::from_millis));
+        assert_eq!(event_ms(&events), 3.0);
     }
 }
