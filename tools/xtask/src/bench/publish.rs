@@ -84,7 +84,8 @@ pub(super) fn run(profile: &str) -> Result<()> {
     let page = fs::read_to_string(&path).with_context(|| format!("cannot read {PAGE}"))?;
     let (before, after) = fixed_parts(&page)?;
     let commit = git(&["rev-parse", "--short", "HEAD"])?;
-    let mut figures = format!("Commit `{}`, profile `{profile}`, on {}.\n", commit.trim(), hardware()?);
+    let mut figures =
+        format!("Commit `{}`, profile `{profile}`, on {}.\n\n```text\n", commit.trim(), hardware()?);
 
     let packages = ["bigfleet", "bigfleet-bench", "bigfleet-load"].map(|name| format!("--package={name}"));
     workspace::run(cargo(["build", "--locked", "--profile", profile]).args(packages))?;
@@ -93,7 +94,7 @@ pub(super) fn run(profile: &str) -> Result<()> {
         figures += &section.measure(&programs).with_context(|| format!("`{}`", section.command.join(" ")))?;
     }
     let [start, end] = BOUNDS;
-    fs::write(&path, format!("{before}{start}\n{figures}\n{end}{after}"))
+    fs::write(&path, format!("{before}{start}\n{figures}```\n\n{end}{after}"))
         .with_context(|| format!("cannot write {PAGE}"))
 }
 
@@ -125,19 +126,30 @@ impl Section {
         for part in self.shown {
             ensure!(out.contains(part), "it printed no figure with {part:?}; update SECTIONS in {}", file!());
         }
-        Ok(format!("\n**{}**\n\n```text\n{}```\n", self.title, self.select(&out)))
+        Ok(format!("== {}\n{}", self.title, self.select(&out)))
     }
 
-    /// The lines to show, each after the less indented ones that say what it is about.
+    /// The lines to show, each after the less indented ones that say what it is about. A heading with only one
+    /// figure shares its line.
     fn select(&self, output: &str) -> String {
         let indent = |line: &str| line.len() - line.trim_start().len();
-        let (mut headings, mut text) = (Vec::<&str>::new(), String::new());
+        let (mut headings, mut lines) = (Vec::<&str>::new(), Vec::new());
         for line in output.lines() {
             headings.retain(|heading| indent(heading) < indent(line));
             headings.push(line);
             if self.shown.iter().chain(&["MISSED"]).any(|part| line.contains(part)) {
-                text.extend(headings.drain(..).flat_map(|line| [line, "\n"]));
+                lines.append(&mut headings);
             }
+        }
+        let (mut rest, mut text) = (&lines[..], String::new());
+        while let [line, after @ ..] = rest {
+            text += line;
+            rest = after;
+            if after.iter().take_while(|next| indent(next) > indent(line)).count() == 1 {
+                text += &format!(": {}", Vec::from_iter(after[0].split_whitespace()).join(" "));
+                rest = &after[1..];
+            }
+            text.push('\n');
         }
         text
     }
@@ -154,11 +166,8 @@ mod tests {
 
     #[test]
     fn a_missed_target_is_always_published_under_its_heading() {
-        let script = r"printf 'ramp\n CPU 1\n time 2\nidle\n time 3\nsoak\n RSS 4 MISSED\n'; echo 'bench: missed: RSS' >&2; exit 1";
-        assert_eq!(
-            measure(script).unwrap(),
-            "\n**Shard**\n\n```text\nramp\n CPU 1\nsoak\n RSS 4 MISSED\n```\n"
-        );
+        let script = r"printf 'ramp\n CPU 1\n CPU 5\n time 2\nidle\n time 3\nsoak\n RSS 4 MISSED\n'; echo 'bench: missed: RSS' >&2; exit 1";
+        assert_eq!(measure(script).unwrap(), "== Shard\nramp\n CPU 1\n CPU 5\nsoak: RSS 4 MISSED\n");
     }
 
     #[test]
