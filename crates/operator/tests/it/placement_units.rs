@@ -4,7 +4,7 @@ use bigfleet_operator::placement::{HostPort, Observation};
 use bigfleet_proto::v1alpha1::CapacityNeed;
 
 use crate::core_kit::{Rig, cpu};
-use crate::placement_kit::spec;
+use crate::placement_kit::{pod, spec};
 
 /// The cpu, count and limit per machine of each unit.
 fn units(need: &CapacityNeed) -> Vec<(&str, i64, i32)> {
@@ -60,6 +60,30 @@ fn many_shapes_are_rounded_up_and_split_over_rows_without_losing_a_pod() {
     let milli = |text: &str| crate::placement_kit::resources(&[("cpu", text)]).get("cpu");
     let listed: i64 = all().map(|unit| unit.count * milli(&unit.resources["cpu"])).sum();
     assert!((4_501_500..4_501_500 * 17 / 16).contains(&listed), "{listed}");
+}
+
+#[test]
+fn round_cpu_requests_stay_exact_among_many_shapes() {
+    let mut rig = Rig::placing();
+    (1..=70).for_each(|n| rig.add_pod(&format!("p-{n}"), &spec("web", &format!("{n}m")), None));
+    let round = ["250m", "1", "8"];
+    round.iter().for_each(|cpu| rig.add_pod(cpu, &spec(cpu, cpu), None));
+    rig.seconds(3);
+    let listed = Vec::from_iter(rig.rows_with_units().into_iter().flat_map(units));
+    assert!(round.iter().all(|cpu| listed.contains(&(cpu, 1, 0))), "{listed:?}");
+}
+
+#[test]
+fn pending_pods_that_get_no_machine_do_not_round_up_the_others() {
+    let mut rig = Rig::placing();
+    for n in 1..=70 {
+        let mut pod = pod(&format!("p-{n}"), &spec("other-scheduler", &format!("{n}m")), None);
+        pod.unschedulable = false;
+        rig.observe(Observation::Pod(pod));
+    }
+    rig.add_pod("web", &spec("web", "1300m"), None);
+    rig.seconds(3);
+    assert_eq!(units(rig.rows_with_units()[0]), [("1300m", 1, 0)]);
 }
 
 #[test]

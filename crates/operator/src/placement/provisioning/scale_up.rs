@@ -72,7 +72,7 @@ pub(crate) fn run<'a>(
     outcomes: &mut Outcomes<'a>,
 ) -> Listed {
     let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
-    let shapes = Shapes::of(simulation.cluster, inputs.builder.types, waiting);
+    let shapes = Shapes::of(simulation.cluster, inputs.builder.types, inputs.admission, waiting);
     let mut lister = Lister {
         inputs,
         listed: Listed::default(),

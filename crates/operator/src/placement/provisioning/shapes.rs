@@ -4,6 +4,7 @@ use bigfleet_types::placement::MAX_UNITS;
 use bigfleet_types::{Resources, is_extended, keys};
 use hashbrown::{HashMap, HashSet};
 
+use super::admission::Admission;
 use super::claims;
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::instance_types::InstanceTypes;
@@ -12,6 +13,9 @@ use crate::placement::scheduling::topology::{is_anchor, is_follower};
 
 /// When there are many shapes, amounts are rounded up to this many significant bits: by at most 6.25 %.
 const SIGNIFICANT_BITS: u32 = 5;
+/// Multiples of this many millicores stay exact. Pods with such requests fill machines exactly: 32 CPUs hold four pods
+/// of 8, but only three of 8.192.
+const EXACT_MILLICORES: i64 = 250;
 
 /// Merges shapes upward where separate units would be wrong or too many.
 pub(super) struct Shapes {
@@ -28,13 +32,19 @@ impl Shapes {
     pub(super) fn of<'a>(
         cluster: &Cluster,
         types: &InstanceTypes,
+        admission: &Admission,
         pods: impl Iterator<Item = &'a PodState>,
     ) -> Self {
         let mut templates: HashMap<u64, (&PodState, usize)> = HashMap::new();
-        pods.for_each(|pod| templates.entry(pod.template.id).or_insert((pod, 0)).1 += 1);
-        let (mut exclusive, mut distinct) = (HashMap::new(), HashSet::new());
+        let (mut exclusive, mut admitted) = (HashMap::new(), HashMap::new());
+        for pod in pods {
+            templates.entry(pod.template.id).or_insert((pod, 0)).1 += 1;
+            if admission.admits(&pod.pod.uid) {
+                admitted.insert(pod.template.id, &pod.pod.spec.requests);
+            }
+        }
+        let distinct: HashSet<&Resources> = admitted.into_values().collect();
         for spec in templates.values().map(|(pod, _)| &pod.pod.spec) {
-            distinct.insert(&spec.requests);
             let largest: &mut Resources = exclusive.entry(exclusion(spec)).or_default();
             *largest = Resources::max(largest, &common(&spec.requests));
         }
@@ -92,6 +102,9 @@ fn common(requests: &Resources) -> Resources {
 
 fn rounded(requests: &Resources) -> Resources {
     Resources::from_amounts(requests.iter().map(|(name, amount)| {
+        if name.as_str() == "cpu" && amount % EXACT_MILLICORES == 0 {
+            return (name.clone(), amount);
+        }
         let step = 1_i64 << (amount.ilog2() + 1).saturating_sub(SIGNIFICANT_BITS);
         (name.clone(), amount.saturating_add(step - 1) / step * step)
     }))
