@@ -180,7 +180,9 @@ impl Run {
         let [pending, bound] = self.cluster.new_pod(&cluster::deployment(block, slot)?, node)?;
         let arrival = self.step(&pending, SECOND / 2)?;
         ensure!(self.pending("assigned") == 1, "the operator found no room for pod {number}");
-        Ok([arrival, self.step(&bound, SECOND / 2)?])
+        let binding = self.step(&bound, SECOND / 2)?;
+        ensure!(self.pending("assigned") == 0, "the operator still counts pod {number} as pending");
+        Ok([arrival, binding])
     }
 
     /// A pod that fits on no node arrives, and gets a new one two seconds later. Returns the CPU time of three seconds.
