@@ -100,6 +100,23 @@ fn workloads_with_one_host_port_share_a_unit_and_those_with_different_ports_do_n
 }
 
 #[test]
+fn a_pending_pod_that_gets_no_machine_does_not_enlarge_one_with_the_same_host_port() {
+    let mut rig = Rig::placing();
+    let [other, web] = [spec("other-scheduler", "30"), spec("web", "1")].map(|mut spec| {
+        let mut port = HostPort::default();
+        port.port = 80;
+        spec.host_ports.push(port);
+        spec
+    });
+    let mut other = pod("other", &other, None);
+    other.unschedulable = false;
+    rig.observe(Observation::Pod(other));
+    rig.add_pod("web", &web, None);
+    rig.seconds(3);
+    assert_eq!(units(rig.rows_with_units()[0]), [("1", 1, 1)]);
+}
+
+#[test]
 fn an_absurd_request_does_not_get_the_rollup_refused() {
     let mut rig = Rig::placing();
     rig.add_pod("typo", &spec("typo", "9E"), None);

@@ -40,11 +40,11 @@ impl Shapes {
         for pod in pods {
             templates.entry(pod.template.id).or_insert((pod, 0)).1 += 1;
             if admission.admits(&pod.pod.uid) {
-                admitted.insert(pod.template.id, &pod.pod.spec.requests);
+                admitted.insert(pod.template.id, &pod.pod.spec);
             }
         }
-        let distinct: HashSet<&Resources> = admitted.into_values().collect();
-        for spec in templates.values().map(|(pod, _)| &pod.pod.spec) {
+        let distinct: HashSet<&Resources> = admitted.values().map(|spec| &spec.requests).collect();
+        for spec in admitted.values() {
             let largest: &mut Resources = exclusive.entry(exclusion(spec)).or_default();
             *largest = Resources::max(largest, &common(&spec.requests));
         }
