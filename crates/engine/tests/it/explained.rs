@@ -397,6 +397,15 @@ fn the_next_victim_replaces_one_of_a_gangs() {
     assert_eq!(victims(&fleet, demands), ["a00: a02", "a01: a02"]);
 }
 
+#[test]
+fn a_victim_still_counts_when_the_next_one_is_explained() {
+    let batch = gpu_need(0, 3);
+    let held = |id, price| gpu(id).zone("z").price(price).configured("batch").of(&batch.build());
+    let gang = gpu_need(1_000_000, 2).requires(keys::ZONE, Operator::Same, &[]);
+    let fleet = [held("a", 1.0), held("b", 2.0), held("c", 2.0)];
+    assert_eq!(victims(&fleet, &[("batch", &[batch]), ("train", &[gang])]), ["a: c", "b: c"]);
+}
+
 /// A moving gang's machines in the new domain are reserved, and those in the old one stay credited.
 #[test]
 fn machines_reserved_for_a_moving_gang_are_explained() {

@@ -23,6 +23,7 @@ mod random;
 mod satisfied_gangs;
 mod stats;
 mod verdicts;
+mod victim_rank;
 mod world;
 
 // Examples shared with the oracle: `decide` runs both and requires equal results.

@@ -124,6 +124,24 @@ fn a_gang_goes_to_the_domain_in_which_it_fits_its_limit() {
 }
 
 #[test]
+fn a_moving_gang_spends_its_limit_on_idle_machines_before_new_ones() {
+    let wanted = gang(9, 4);
+    let in_y = |id, cores| slot(id, cores, 1.0).zone("y");
+    let mut scene = Scene::with(
+        Default::default(),
+        &[
+            slot("z-idle", 28, 1.0).zone("z").state(MachineState::Idle),
+            in_y("new", 10).price(2.0),
+            in_y("old", 16).state(MachineState::Idle),
+            in_y("victim", 16).configured("b").of(&wish(0, 2).build()),
+        ],
+    );
+    scene.under("a dollars=2");
+    scene.apply("b", &wish(0, 2), None).apply("a", &wanted, None);
+    assert_eq!(scene.decide(), ["Preempt victim b"]);
+}
+
+#[test]
 fn pods_get_fewer_and_larger_machines_if_the_cheapest_would_pass_the_limit() {
     let mut scene = Scene::new(&[slots(8, "small", 2, 0.1), slots(8, "large", 8, 1.0)].concat());
     scene.under("each machines=2").want("a", &row(0, ""), &[pods(8, "cpu=2")]);
