@@ -1,6 +1,6 @@
 //! Records requests and responses, and formats values for failure reports.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
 
 use bigfleet_proto::v1alpha1 as pb;
@@ -8,6 +8,8 @@ use serde::Serialize;
 
 /// The number of most recent calls kept for each behaviour.
 const KEPT: usize = 24;
+/// Larger metadata is recorded by its size, because encoding it for every poll would take much of a run's CPU time.
+const SHOWN_METADATA_BYTES: usize = 4096;
 
 /// One recorded request and its response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -62,6 +64,14 @@ pub(crate) fn json(value: &impl Serialize) -> String {
     }
 }
 
+/// Shard metadata as JSON, or its size if it is large.
+pub(crate) fn metadata(entries: &BTreeMap<String, String>) -> String {
+    match entries.iter().map(|(key, value)| key.len() + value.len()).sum() {
+        ..=SHOWN_METADATA_BYTES => json(entries),
+        bytes => format!("(keys: {}, bytes: {bytes})", entries.len()),
+    }
+}
+
 /// A cursor as a quoted string, with unprintable bytes escaped.
 pub(crate) fn cursor(bytes: &[u8]) -> String {
     format!("\"{}\"", truncate(&bytes.escape_ascii().to_string(), 80))
@@ -86,7 +96,7 @@ pub(crate) fn machine(m: &pb::Machine) -> String {
         text += &format!(" cluster={:?}", m.cluster);
     }
     if !m.shard_metadata.is_empty() {
-        text += &format!(" shard_metadata={}", json(&m.shard_metadata));
+        text += &format!(" shard_metadata={}", metadata(&m.shard_metadata));
     }
     if !m.last_error.is_empty() {
         text += &format!(" last_error={:?}", truncate(&m.last_error, 200));
@@ -136,7 +146,7 @@ mod tests {
 
     #[test]
     fn values_are_shown_without_rust_syntax() {
-        let metadata = std::collections::BTreeMap::from([("k", "a\0")]);
+        let metadata = BTreeMap::from([("k", "a\0")]);
         assert_eq!(json(&Some(metadata)), r#"{"k":"a\u0000"}"#);
         assert_eq!(json(&None::<String>), "nothing");
         assert_eq!(cursor(b"7\xff\""), r#""7\xff\"""#);
@@ -144,6 +154,12 @@ mod tests {
             token_after(2, 4, Some((2, 5))),
             "token (epoch 2, sequence 4) after the accepted token (2, 5)"
         );
+    }
+
+    #[test]
+    fn large_metadata_is_recorded_by_its_size() {
+        let shown = |bytes| metadata(&BTreeMap::from([("k".to_owned(), "v".repeat(bytes))]));
+        assert_eq!([shown(2), shown(4999)], [r#"{"k":"vv"}"#, "(keys: 1, bytes: 5000)"]);
     }
 
     #[test]

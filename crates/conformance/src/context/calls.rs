@@ -146,7 +146,7 @@ impl Context {
         let sent = format!(
             "Configure machine_id={id:?} cluster_id={cluster:?} bootstrap_blob={} bytes shard_metadata={} {}",
             blob.len(),
-            record::json(metadata),
+            record::metadata(metadata),
             token.shown()
         );
         let answer = self.recorded(sent, caller.grpc.clone().configure(request), record::ack).await;
