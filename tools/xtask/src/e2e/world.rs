@@ -57,6 +57,7 @@ impl World {
     pub(super) fn until<T>(&mut self, what: &str, mut look: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
         let start = Instant::now();
         loop {
+            let looked = Instant::now();
             let error = match look(self) {
                 Ok(found) => return Ok(found),
                 Err(error) => error,
@@ -65,7 +66,8 @@ impl World {
             if Instant::now() > self.deadline {
                 bail!("expected {what}, waited {:.0} s in vain: {error:#}", start.elapsed().as_secs_f64());
             }
-            std::thread::sleep(Duration::from_millis(200));
+            // Listing thousands of objects without a pause would take a core from the work that is awaited.
+            std::thread::sleep(looked.elapsed().clamp(Duration::from_millis(200), Duration::from_secs(5)));
         }
     }
 
