@@ -43,7 +43,11 @@ enum Command {
     /// Runs Clippy on all code, with warnings as errors.
     Lint,
     /// Runs the suites that `test` leaves out: the simulators, the benchmarks, provider conformance and the failure drills.
-    TestSlow,
+    TestSlow {
+        /// Runs only this part.
+        #[arg(long, value_enum)]
+        only: Option<test_executables::Part>,
+    },
     /// Checks crate dependencies, module cycles, I/O in cores, file lengths and the docs.
     Guards,
     /// Builds the manual and checks its links (needs mdBook).
@@ -150,7 +154,7 @@ fn main() -> ExitCode {
     let result = match Args::parse().command {
         Command::Test => test::run(),
         Command::Lint => test::lint(),
-        Command::TestSlow => test_executables::run_slow(),
+        Command::TestSlow { only } => test_executables::run_slow(only),
         Command::Guards => guards::run(),
         Command::Book => book::run(),
         Command::Charts => dist::charts::run(),

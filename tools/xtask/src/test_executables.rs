@@ -30,6 +30,15 @@ const SLOW_CLI: [&str; 8] = [
     "released_scaffold_builds",
 ];
 
+/// A part of the slow suites.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Part {
+    /// They use virtual time, so they can run at the lowest priority beside other suites.
+    Simulators,
+    /// Provider conformance and the failure drills, which use real timers.
+    Servers,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Executable {
     /// The package's folder, in which cargo would run the executable.
@@ -49,12 +58,14 @@ pub(crate) fn run() -> Result<()> {
     workspace::run(&mut cargo(["test", "--workspace", "--locked", "--doc"]))
 }
 
-/// Runs what [`run`] leaves out.
+/// Runs what [`run`] leaves out, or only one part of it.
 ///
 /// # Errors
 /// The build or a test fails.
-pub(crate) fn run_slow() -> Result<()> {
-    run_all(&split(build()?).1)
+pub(crate) fn run_slow(only: Option<Part>) -> Result<()> {
+    let mut slow = split(build()?).1;
+    slow.retain(|one| only.is_none_or(|part| one.part() == part));
+    run_all(&slow)
 }
 
 /// The quick executables, and the slow ones in the order of [`SLOW`].
@@ -119,6 +130,11 @@ fn run_all(executables: &[Executable]) -> Result<()> {
 impl Executable {
     fn is_suite(&self) -> bool {
         Path::new(&self.name).starts_with(self.folder.join("tests"))
+    }
+
+    fn part(&self) -> Part {
+        let has_servers = ["crates/conformance", "crates/cli"].iter().any(|name| self.folder.ends_with(name));
+        if has_servers { Part::Servers } else { Part::Simulators }
     }
 
     /// Prints the output in one piece at the end, so that two executables do not interleave.
