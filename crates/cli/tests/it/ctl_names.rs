@@ -233,7 +233,9 @@ async fn pods_workloads_and_nodes_are_explained_by_name() {
     let history = json(&[at, &["cost", "--days", "30", "--by", "namespace"]]);
     let [days, series] = ["days", "series"].map(|list| history[list].as_array().unwrap().len());
     let csv = ctl(0, &[at, &["cost", "--days", "30", "--by", "namespace", "--output", "csv"]]);
-    assert!(series == 3 && csv.lines().count() == 1 + days * series, "{csv}");
+    // The machine's cost is unattributed if a sample was taken before the first workload report.
+    let unattributed = usize::from(csv.contains("\"other\""));
+    assert!(series == 3 + unattributed && csv.lines().count() == 1 + days * series, "{csv}");
     assert_has(&ctl(0, &[at, &["cost", "--days", "7"]]), &["BY DAY", "prod (unused capacity)"]);
     assert_has(&ctl(2, &[at, &["cost", "--days", "7", "--by", "zone"]]), &["zone cannot be combined"]);
     assert_has(&ctl(2, &[at, &["cost", "--days", "36"]]), &["1..=35"]);
