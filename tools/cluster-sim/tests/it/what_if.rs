@@ -142,8 +142,11 @@ fn generated_manifests_end_as_predicted() {
     for seed in 0..seeds {
         let [predicted, live] = compare(seed);
         let [bought, cents, unmet] = [0, 1, 2].map(|at| predicted[at].abs_diff(live[at]));
+        // Only the first workload can be a gang. If the scheduler starts it in another zone, each of its up to seven
+        // pods may need a second machine.
+        let has_gang = generate(&mut Rng::new(seed))[0].to_string().contains("podAffinity");
         assert!(
-            unmet == 0 && cents <= 80 && bought <= 4,
+            unmet == 0 && cents <= 80 && bought <= if has_gang { 7 } else { 4 },
             "seed {seed}: predicted {predicted:?}, live {live:?}"
         );
         exact += u64::from(predicted == live);
