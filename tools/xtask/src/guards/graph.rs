@@ -10,7 +10,7 @@ use crate::workspace;
 /// The workspace crates by level. A crate may depend on lower levels; its tests may also use its own level.
 const LEVELS: &[&[&str]] = &[
     &["bigfleet-types"],
-    &["bigfleet-proto", "bigfleet-input", "bigfleet-engine"],
+    &["bigfleet-proto", "bigfleet-input", "bigfleet-engine", "bigfleet-real-data"],
     &["bigfleet-net", "bigfleet-oracle", "bigfleet-decide"],
     &["bigfleet-provider-kit", "bigfleet-shard", "bigfleet-operator", "bigfleet-consensus"],
     &["bigfleet-coordinator-client", "bigfleet-inspect"],
