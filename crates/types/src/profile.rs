@@ -35,6 +35,9 @@ pub mod keys {
     pub const PROVIDER: &str = "bigfleet.lucy.sh/provider";
     /// Set with [`PROVIDER`], so that one requirement can exclude an instance type at one provider only.
     pub const PROVIDER_TYPE: &str = "bigfleet.lucy.sh/provider-type";
+    /// A number from 1 to 255 on the shard's copy of a slot that is like others whose Creates have failed. The engine
+    /// takes such a slot only when none with a lower number, or without the label, holds the pods. No node has it.
+    pub const AVOIDED: &str = "bigfleet.lucy.sh/avoided";
     /// The labels whose values come from a machine's own fields.
     pub const OF_FIELDS: &[&str] =
         &[INSTANCE_TYPE, INSTANCE_TYPE_BETA, ZONE, ZONE_BETA, CAPACITY_TYPE, CAPACITY_TYPE_KARPENTER];

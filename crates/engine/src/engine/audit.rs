@@ -17,6 +17,7 @@ impl Snapshot {
     pub fn engine(&self) -> Engine {
         let mut engine = Engine::new(self.policy.clone());
         engine.policy_input.clone_from(&self.policy_input);
+        engine.kept = self.kept.clone();
         for (cluster, rows) in &self.demand {
             let rows =
                 rows.iter().map(|need| (need.clone(), self.units.get(&need.key(cluster)).cloned())).collect();
@@ -106,7 +107,7 @@ impl Engine {
     }
 
     fn inputs(&self) -> Inputs<'_> {
-        let Self { policy, policy_input, symbols, fleet, demand, reported, .. } = self;
-        Inputs { policy, policy_input: policy_input.as_ref(), symbols, fleet, demand, reported }
+        let Self { policy, policy_input, symbols, fleet, demand, reported, kept, .. } = self;
+        Inputs { policy, policy_input: policy_input.as_ref(), symbols, fleet, demand, reported, kept }
     }
 }

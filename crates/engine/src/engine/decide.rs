@@ -45,6 +45,8 @@ pub struct Engine {
     reported_by_cluster: Vec<bool>,
     pub(super) incremental: IncrementalState,
     last: LastDecision,
+    /// See [`Self::keep_packings`].
+    pub(super) kept: Arc<[Packing]>,
     /// New demand has already caused a rebuild since the last decision.
     rebuilt_early: bool,
     /// The number of symbols and places at the first decision after the last rebuild.
@@ -62,7 +64,7 @@ struct LastDecision {
     /// time `at`.
     served: usize,
     shortfalls: Shared<Shortfall>,
-    packings: Vec<Packing>,
+    packings: Arc<[Packing]>,
     at: Option<UnixNanos>,
     next_deadline: Option<UnixNanos>,
 }
@@ -85,6 +87,7 @@ impl Engine {
             reported_by_cluster: Vec::new(),
             incremental: IncrementalState::default(),
             last: LastDecision::default(),
+            kept: Arc::default(),
             rebuilt_early: false,
             live_symbols: None,
             stats: DecisionStats::default(),
@@ -162,6 +165,16 @@ impl Engine {
     #[must_use]
     pub fn packings(&self) -> &[Packing] {
         &self.last.packings
+    }
+
+    /// Makes the packings of the last decision an input of the following ones. Pods then stay planned for their machine
+    /// while it is created and joins, and only a higher priority takes that machine while it is Idle. Without this, each
+    /// decision plans from scratch. Returns whether that input has changed.
+    pub fn keep_packings(&mut self) -> bool {
+        let is_new = self.kept != self.last.packings;
+        self.kept = self.last.packings.clone();
+        self.fleet.changes.none &= !is_new;
+        is_new
     }
 
     /// The handle of a machine for [`Transitions`], valid until the machine is removed. `None` for an unknown
@@ -258,13 +271,14 @@ impl Engine {
         self.live_symbols.get_or_insert(self.symbols.size() + self.fleet.places());
         self.update_reported();
         self.policy_input.iter_mut().for_each(|input| input.settle(&self.symbols));
-        let Self { fleet, demand, symbols, matching, incremental, policy, reported_by_cluster, .. } = self;
+        let Self { fleet, demand, symbols, matching, incremental, policy, reported_by_cluster, kept, .. } =
+            self;
         let budgets = Budgets::new(self.policy_input.as_ref(), symbols, now);
         // The pass owns the claims and the supply cache while it runs, and returns them below.
         let carried =
             (std::mem::take(&mut incremental.claims), std::mem::take(&mut incremental.supply_cache));
         let mut pass = Pass::new(fleet, demand, symbols, matching, carried, budgets);
-        let mut packer = Packer::new(std::mem::take(&mut incremental.plan_cache));
+        let mut packer = Packer::new(std::mem::take(&mut incremental.plan_cache), kept);
         let (carried, _) = incremental.for_allocation();
         let mut allocation = allocate::run(&mut pass, &mut packer, carried, &dirty, explainer.is_some());
         ended(Phase::Phase1);

@@ -11,6 +11,7 @@ use bigfleet_types::{ClusterId, Machine, Need, NeedKey};
 
 use crate::fleet::{Columns, Mark, Marks};
 use crate::fleet_policy::{FleetPolicy, ProviderAccess};
+use crate::model::decision::Packing;
 use crate::model::event::Facts;
 use crate::model::policy::Policy;
 use crate::model::symbols::Texts;
@@ -27,6 +28,7 @@ pub struct Snapshot {
     pub(crate) units: BTreeMap<NeedKey, Arc<UnitDemand>>,
     pub(crate) reports: BTreeMap<ClusterId, Arc<NodeReport>>,
     pub(crate) reported: Vec<ClusterId>,
+    pub(crate) kept: Arc<[Packing]>,
 }
 
 impl Snapshot {

@@ -13,6 +13,7 @@ use super::snapshot::Snapshot;
 use crate::base::dictionary::Strings;
 use crate::demand::Demand;
 use crate::fleet::{Columns, Fleet};
+use crate::model::decision::Packing;
 use crate::model::policy::Policy;
 use crate::model::symbols::Symbols;
 use crate::pass::PolicyInput;
@@ -26,6 +27,7 @@ pub(super) struct Inputs<'e> {
     pub(super) fleet: &'e Fleet,
     pub(super) demand: &'e Demand,
     pub(super) reported: &'e BTreeSet<ClusterId>,
+    pub(super) kept: &'e Arc<[Packing]>,
 }
 
 /// A snapshot in progress.
@@ -93,6 +95,7 @@ impl SnapshotBuilder {
             units: self.units,
             reports: reports.map(|(ix, report)| (inputs.symbols.name(*ix).clone(), report.clone())).collect(),
             reported: inputs.reported.iter().cloned().collect(),
+            kept: inputs.kept.clone(),
         }
     }
 }

@@ -29,6 +29,8 @@ pub(crate) struct Traits {
     pub(crate) price: NanoDollars,
     /// The probability of an interruption.
     pub(crate) probability: Probability,
+    /// The value of [`keys::AVOIDED`], or 0.
+    pub(crate) avoidance: u8,
     /// The values of the label keys that requirements mention, by `KeyIx`.
     pub(crate) attributes: SmallVec<[ValueIx; 8]>,
 }
@@ -54,6 +56,7 @@ impl Traits {
             capacity: symbols.dimensions.vector(&shape.capacity),
             price: shape.price,
             probability: shape.probability,
+            avoidance: shape.attribute(keys::AVOIDED).and_then(|level| level.parse().ok()).unwrap_or(0),
             attributes,
         }
     }

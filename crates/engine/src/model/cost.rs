@@ -9,9 +9,9 @@ use super::class::Class;
 use super::place::Place;
 use super::resource_vector::Dimensions;
 
-/// The sort key within a tier: lower effective cost first, then fewer kinds of unrequested devices. Machine
-/// ids break ties.
-pub(crate) type AcquireKey = (EffectiveCost, usize);
+/// The sort key within a tier: the level of avoidance, then lower effective cost, then fewer kinds of unrequested
+/// devices. Machine ids break ties.
+pub(crate) type AcquireKey = (u8, EffectiveCost, usize);
 
 /// The acquisition key of a class for a Need.
 pub(crate) fn acquire_key(
@@ -22,7 +22,7 @@ pub(crate) fn acquire_key(
 ) -> AcquireKey {
     let traits = &class.traits;
     let cost = EffectiveCost::new(traits.price, traits.probability, interruption);
-    (cost, dimensions.unrequested(&traits.capacity, requested))
+    (traits.avoidance, cost, dimensions.unrequested(&traits.capacity, requested))
 }
 
 /// The sort key for crediting: busy, movable, other Configured, then Configuring machines; then lower price;

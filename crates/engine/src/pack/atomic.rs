@@ -35,7 +35,7 @@ impl<'a> Cluster<'a> {
             let job = &self.jobs[*job];
             let (same, has_devices) =
                 (job.row.need.profile.same(), (0..job.left.len()).any(|unit| job.needs_device(unit)));
-            let kinds = (0..job.catalog.kinds.len()).filter(|kind| job.is_helped_by(*kind)).count();
+            let kinds = (0..job.catalog.kind_count()).filter(|kind| job.is_helped_by(*kind)).count();
             (same.is_none(), same.map(|same| &same.key), !has_devices, kinds)
         });
         let key = |job: &usize| pass.matching.same(self.jobs[*job].row.profile);
@@ -82,7 +82,7 @@ impl<'a> Cluster<'a> {
         'a: 's,
     {
         let (may_wait, mut sources) = (victims.is_some(), victims.unwrap_or_default());
-        self.add_sources(availability, shared_supply, jobs, is_open, &mut sources);
+        self.add_sources(availability, shared_supply, jobs, (is_open, |_| true), &mut sources);
         if self.jobs[jobs[0]].shares_domain() {
             return self.pack_gang(availability, shared_supply, jobs, sources, (may_wait, allowance));
         }

@@ -2,8 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
-
-use smallvec::SmallVec;
+use std::sync::Arc;
 
 use super::bin::Bin;
 use super::cache::PlanCache;
@@ -17,7 +16,7 @@ use crate::base::index::Slot;
 use crate::pass::Allowance;
 
 /// The machines to pack into, and the result so far.
-#[derive(Default)]
+#[derive(Default, Clone)]
 pub(super) struct Attempt<'s> {
     pub(super) sources: Vec<Source<'s>>,
     /// The bins of earlier jobs, then the new ones.
@@ -36,7 +35,7 @@ pub(super) struct Attempt<'s> {
 type Pick = (Slot, usize);
 
 impl Attempt<'_> {
-    /// Packs the unserved pods of a job without preempting, and returns those that remain. `number` is the
+    /// Packs some pods of a job without preempting, and returns those that remain. `number` is the
     /// job's number.
     pub(super) fn pack(
         &mut self,
@@ -44,8 +43,9 @@ impl Attempt<'_> {
         offers: &mut Offers<'_>,
         plan_cache: &mut PlanCache,
         (number, job): (usize, &Job<'_>),
+        pods: &Pods,
     ) -> Pods {
-        let mut left = job.left.clone();
+        let mut left = pods.clone();
         if job.is_replacement() {
             // A replacement keeps the machine that was bought for it, even if room appears elsewhere.
             let is_own = |source: &Source<'_>| (source.tier, source.rank) == (Tier::Joining, 0);
@@ -85,25 +85,52 @@ impl Attempt<'_> {
         if pods.iter().all(|pods| *pods == 0) {
             return pods.clone();
         }
-        let kinds = job.catalog.kinds.len();
-        let mut usable = SmallVec::<[_; 8]>::new();
-        for (at, source) in self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)) {
-            let Some(kind) = job.kind(source.class) else { continue };
-            let limit = job
-                .demand
-                .max_effective_cost
-                .filter(|_| matches!(source.tier, Tier::Idle | Tier::Speculative));
-            if limit.is_none_or(|limit| job.catalog.kinds[kind].cost.is_within(limit.nano())) {
-                usable.push((kind, at));
-            }
+        let usable = self.usable(job, is_allowed);
+        if usable.is_empty() {
+            return pods.clone();
         }
         let withheld = self.withhold_forbidden(availability, plan_cache, (job, pods), &usable);
         let mut inventory = Inventory::default();
         for (kind, source) in usable.iter().map(|(kind, at)| (*kind, &self.sources[*at])) {
             tiers::stock(&mut inventory, &job.catalog, (source.tier, kind), source.free);
         }
-        let plan = plan_cache.plan(&job.catalog, inventory, pods);
-        let used = plan.used(kinds);
+        let plan = tiers::plan(plan_cache, &job.catalog, &inventory, pods);
+        self.take_planned(availability, offers, (number, &plan, usable), |unit| (number, job, unit));
+        withheld.into_iter().for_each(|(at, machines)| self.sources[at].free += machines);
+        plan.left.clone()
+    }
+
+    /// The kinds and indices of the allowed sources that a job may use.
+    pub(super) fn usable(
+        &self,
+        job: &Job<'_>,
+        is_allowed: impl Fn(&Source<'_>) -> bool,
+    ) -> Vec<(usize, usize)> {
+        let usable = self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)).filter_map(
+            |(at, source)| {
+                let kind = job.kind(source.class)?;
+                let limit = job
+                    .demand
+                    .max_effective_cost
+                    .filter(|_| matches!(source.tier, Tier::Idle | Tier::Speculative));
+                limit
+                    .is_none_or(|limit| job.catalog.kind(kind).cost.is_within(limit.nano()))
+                    .then_some((kind, at))
+            },
+        );
+        usable.collect()
+    }
+
+    /// Takes the machines of a plan from the `usable` sources for the job `number`. `unit_of` gives the number, job and
+    /// unit of each shape.
+    pub(super) fn take_planned<'j, 'a: 'j>(
+        &mut self,
+        availability: Availability<'_, '_>,
+        offers: &mut Offers<'_>,
+        (number, plan, mut usable): (usize, &Plan, Vec<(usize, usize)>),
+        unit_of: impl Fn(usize) -> (usize, &'j Job<'a>, usize),
+    ) {
+        let used = plan.used(unit_of(0).1.catalog.kind_count());
         usable.retain(|(kind, _)| used[*kind] > 0);
         usable.sort_unstable();
         for equals in usable.chunk_by(|a, b| a.0 == b.0) {
@@ -112,10 +139,8 @@ impl Attempt<'_> {
             let picks: Vec<Pick> =
                 (0..used[kind]).map_while(|_| self.pop(availability, &mut queue)).collect();
             picks.iter().for_each(|(slot, _)| self.allowance.spend(availability.pass, *slot));
-            self.open(availability, offers, (number, job), (&plan, kind), picks);
+            self.open(availability, offers, (number, plan, kind), picks, &unit_of);
         }
-        withheld.into_iter().for_each(|(at, machines)| self.sources[at].free += machines);
-        plan.left.clone()
     }
 
     /// Takes the machines that the allowance has no room for out of the `usable` sources, each given with its kind.
@@ -148,14 +173,14 @@ impl Attempt<'_> {
     pub(super) fn preempt(
         &mut self,
         availability: Availability<'_, '_>,
-        offers: &mut Offers<'_>,
+        (offers, plan_cache): (&mut Offers<'_>, &mut PlanCache),
         (number, job): (usize, &Job<'_>),
         pods: &Pods,
     ) -> Pods {
         let catalog = &job.catalog;
         let kind_of = |source: &Source<'_>| job.kind(source.class).filter(|_| source.tier == Tier::Victim);
         let (mut plan, mut inventory, mut picked) =
-            (Plan::none(pods), vec![0; catalog.kinds.len()], Vec::new());
+            (Arc::new(Plan::none(pods)), vec![0; catalog.kind_count()], Vec::new());
         // The next pass plans over these machines as a set, so victims are added until such a plan holds the
         // pods.
         loop {
@@ -175,20 +200,22 @@ impl Attempt<'_> {
                 };
                 picked.extend(self.pop(availability, &mut queue).map(|pick| (kind, pick)));
                 inventory[kind] += 1;
-                let pods = catalog.fill(&catalog.order, kind, &left);
-                left.iter_mut().zip(pods).for_each(|(left, pods)| *left -= pods);
+                catalog
+                    .fill(&catalog.order, kind, &left)
+                    .into_iter()
+                    .for_each(|(unit, pods)| left[unit] -= pods);
             }
             if picked.len() == before {
                 break;
             }
-            plan = catalog.plan(&inventory, pods);
+            plan = plan_cache.plan(catalog, &inventory, pods);
         }
         for (kind, used) in
             plan.used(inventory.len()).into_iter().enumerate().filter(|(kind, _)| inventory[*kind] > 0)
         {
             let mut of_kind = picked.iter().filter(|(other, _)| *other == kind).map(|(_, pick)| *pick);
             let picks = (0..used).map_while(|_| of_kind.next()).collect();
-            self.open(availability, offers, (number, job), (&plan, kind), picks);
+            self.open(availability, offers, (number, &plan, kind), picks, |unit| (number, job, unit));
             // Victims that the others made superfluous remain for the next job of the gang.
             for (slot, at) in of_kind {
                 self.allowance.give_back(availability.pass, slot);
@@ -196,7 +223,7 @@ impl Attempt<'_> {
                 self.sources.push(Source::new(class, tier, rank, vec![slot].into()));
             }
         }
-        plan.left
+        plan.left.clone()
     }
 
     /// A priority queue of some sources, ordered by their first machine.
@@ -223,13 +250,13 @@ impl Attempt<'_> {
 
     /// Creates bins for the batches of one kind. Batches are assigned to machines by id, so the room left on
     /// a machine does not depend on its tier.
-    fn open(
+    fn open<'j, 'a: 'j>(
         &mut self,
         Availability { pass, .. }: Availability<'_, '_>,
         offers: &mut Offers<'_>,
-        (number, job): (usize, &Job<'_>),
-        (plan, kind): (&Plan, usize),
+        (number, plan, kind): (usize, &Plan, usize),
         mut picks: Vec<Pick>,
+        unit_of: impl Fn(usize) -> (usize, &'j Job<'a>, usize),
     ) {
         picks.sort_unstable_by_key(|(slot, _)| pass.fleet.rank(*slot));
         let batches = plan.batches.iter().filter(|batch| batch.kind == kind);
@@ -239,9 +266,10 @@ impl Attempt<'_> {
             let Source { class, tier, rank, .. } = self.sources[at];
             let mut bin =
                 Bin::new(slot, pass.fleet.class(slot), tier, number, offers.of(pass, class).clone());
-            for unit in &job.catalog.order {
-                let taken = bin.take(number, job, *unit, pods[*unit]);
-                debug_assert_eq!(taken, pods[*unit], "a machine holds what was planned for its kind");
+            for (shape, pods) in pods {
+                let (number, job, unit) = unit_of(*shape);
+                let taken = bin.take(number, job, unit, *pods);
+                debug_assert_eq!(taken, *pods, "a machine holds what was planned for its kind");
             }
             self.bins.push(bin);
             self.ranks.push(rank);

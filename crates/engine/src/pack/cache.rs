@@ -8,12 +8,16 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
+use super::catalog::{Catalog, PodShape};
 use super::groups::{Groups, Layout};
-use super::plan::{Catalog, Kind, Plan, PodShape, Pods};
-use super::tiers::{self, Inventory};
+use super::kinds::Kinds;
+use super::offer::OfferInputs;
+use super::plan::{Plan, Pods};
+use super::planner::{self, Found};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{KeyIx, ProfileIx};
 use crate::model::matching::Serial;
+use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::pass::Pass;
 
 /// The values that this pass or the previous one used. The flag marks use in this pass.
@@ -43,18 +47,37 @@ impl<K: Hash + Eq, V> Recent<K, V> {
 /// Some profiles, and the version of the set of populated classes.
 type Selection = (SmallVec<[Serial; 2]>, u64);
 
-/// The shapes and kinds of a catalog. They are usually few, so a lookup does not allocate.
-pub(super) type Contents = (SmallVec<[PodShape; 1]>, SmallVec<[Kind; 4]>);
+/// The shapes of a catalog. They are usually few, so a lookup does not allocate.
+pub(super) type Shapes = SmallVec<[PodShape; 1]>;
 
-/// Class groups, domain layouts, catalogs and plans.
+/// A number that stands for a cached value in the keys of others. It is never reused.
+pub(super) type Id = u64;
+
+/// A profile, its cluster's offers, the requested devices and the row's overhead.
+type KindsKey = (Selection, Id, DimensionSet, ResourceVector);
+
+/// A catalog, the pods, and one bit for each kind that is available.
+type PlanKey = (Id, Pods, SmallVec<[u64; 1]>);
+
+/// A plan, and the inventories for which the planner returns it.
+#[derive(Debug)]
+struct Variant {
+    /// A kind, the most machines of it that matter, and how many of those there were.
+    stocks: Vec<(usize, u64, u64)>,
+    plan: Arc<Plan>,
+    is_used: bool,
+}
+
+/// Class groups, domain layouts, kinds, catalogs and plans.
 #[derive(Debug, Default)]
 pub(crate) struct PlanCache {
     groups: Recent<Selection, Groups>,
     layouts: Recent<(Selection, KeyIx), Layout>,
-    catalogs: Recent<Contents, Catalog>,
-    /// By the id of the catalog.
-    plans: Recent<(u64, Inventory, Pods), Plan>,
-    last_catalog: u64,
+    offers: Recent<OfferInputs, Id>,
+    kinds: Recent<KindsKey, (Id, Arc<Kinds>)>,
+    catalogs: Recent<(Shapes, Id), Catalog>,
+    plans: KeyedMap<PlanKey, Vec<Variant>>,
+    last_id: Id,
 }
 
 impl PlanCache {
@@ -73,30 +96,68 @@ impl PlanCache {
         self.layouts.get((selection(pass, profiles), key), |_| Layout::new(pass, groups, key))
     }
 
-    pub(super) fn catalog(&mut self, contents: Contents) -> Arc<Catalog> {
-        self.catalogs.get(contents, |(shapes, kinds)| {
-            self.last_catalog += 1;
-            Catalog::new(self.last_catalog, shapes.to_vec(), kinds.to_vec())
+    /// An id that is equal for clusters to which all machines offer the same.
+    pub(super) fn offers(&mut self, inputs: OfferInputs) -> Id {
+        *self.offers.get(inputs, |_| next(&mut self.last_id))
+    }
+
+    /// The kinds of a profile. `build` must depend only on the arguments.
+    pub(super) fn kinds(
+        &mut self,
+        (pass, profile): (&Pass<'_>, ProfileIx),
+        (offers, requested, overhead): (Id, &DimensionSet, &ResourceVector),
+        build: impl FnOnce() -> Kinds,
+    ) -> Arc<(Id, Arc<Kinds>)> {
+        let key = (selection(pass, &[profile]), offers, requested.clone(), overhead.clone());
+        self.kinds.get(key, |_| (next(&mut self.last_id), Arc::new(build())))
+    }
+
+    pub(super) fn catalog(&mut self, shapes: Shapes, (id, kinds): &(Id, Arc<Kinds>)) -> Arc<Catalog> {
+        self.catalogs.get((shapes, *id), |(shapes, _)| {
+            Catalog::new(next(&mut self.last_id), shapes.to_vec(), kinds.clone())
         })
     }
 
-    /// The result of [`tiers::plan`].
-    pub(super) fn plan(&mut self, catalog: &Catalog, mut inventory: Inventory, pods: &Pods) -> Arc<Plan> {
-        // No plan takes more machines than it has pods, so a change in ample supply does not change the key.
-        let most = pods.iter().fold(0u64, |sum, pods| sum.saturating_add(*pods));
-        inventory.iter_mut().flatten().for_each(|machines| *machines = most.min(*machines));
-        self.plans.get((catalog.id, inventory, pods.clone()), |(_, inventory, pods)| {
-            tiers::plan(catalog, inventory, pods)
-        })
+    /// The result of [`planner::plan`]. Purchases by other rows invalidate it only when they leave too few machines.
+    pub(super) fn plan(&mut self, catalog: &Catalog, inventory: &[u64], pods: &[u64]) -> Arc<Plan> {
+        let bits =
+            |kinds: &[u64]| kinds.iter().fold(0, |bits, machines| bits << 1 | u64::from(*machines > 0));
+        let variants = self
+            .plans
+            .entry((catalog.id, pods.into(), inventory.chunks(64).map(bits).collect()))
+            .or_default();
+        let is_valid = |variant: &&mut Variant| {
+            variant.stocks.iter().all(|(kind, most, seen)| inventory[*kind].min(*most) == *seen)
+        };
+        if let Some(variant) = variants.iter_mut().find(is_valid) {
+            variant.is_used = true;
+            return variant.plan.clone();
+        }
+        let Found { plan, asked } = planner::plan(catalog, inventory, pods);
+        let stocks = asked.into_iter().map(|(kind, most)| (kind, most, inventory[kind].min(most))).collect();
+        let plan = Arc::new(plan);
+        variants.push(Variant { stocks, plan: plan.clone(), is_used: true });
+        plan
     }
 
     /// Evicts the entries that the pass did not use.
     pub(super) fn end_pass(&mut self) {
         self.groups.end_pass();
         self.layouts.end_pass();
+        self.offers.end_pass();
+        self.kinds.end_pass();
         self.catalogs.end_pass();
-        self.plans.end_pass();
+        self.plans.retain(|_, variants| {
+            variants.retain_mut(|variant| std::mem::take(&mut variant.is_used));
+            !variants.is_empty()
+        });
+        self.plans.shrink_to(4 * self.plans.len());
     }
+}
+
+fn next(last: &mut Id) -> Id {
+    *last += 1;
+    *last
 }
 
 fn selection(pass: &Pass<'_>, profiles: &[ProfileIx]) -> Selection {
@@ -109,18 +170,17 @@ mod tests {
     use std::sync::Arc;
 
     use super::PlanCache;
+    use crate::pack::catalog::PodShape;
     use crate::pack::cost::Cost;
-    use crate::pack::plan::{Kind, Plan, PodShape, Pods};
-    use crate::pack::tiers::{Inventory, Tier};
+    use crate::pack::kinds::{Kind, Kinds};
+    use crate::pack::plan::Plan;
 
     /// Plans ten pods of which two fit a machine.
     fn plan(plan_cache: &mut PlanCache, machines: u64) -> Arc<Plan> {
         let shape = PodShape { request: [1].into_iter().collect(), limit: u64::MAX };
         let kind = Kind { cost: Cost::default(), offer: [2].into_iter().collect() };
-        let (catalog, mut inventory) =
-            (plan_cache.catalog(([shape].into(), vec![kind].into())), Inventory::default());
-        inventory[Tier::Idle as usize].push(machines);
-        let plan = plan_cache.plan(&catalog, inventory, &Pods::from_slice(&[10]));
+        let catalog = plan_cache.catalog([shape].into(), &(0, Arc::new(Kinds::new([kind].into_iter()))));
+        let plan = plan_cache.plan(&catalog, &[machines], &[10]);
         plan_cache.end_pass();
         plan
     }
@@ -129,7 +189,7 @@ mod tests {
     fn a_plan_is_reused_until_supply_limits_it() {
         let mut plan_cache = PlanCache::default();
         let first = plan(&mut plan_cache, 500);
-        assert!(Arc::ptr_eq(&first, &plan(&mut plan_cache, 499)));
+        assert!(Arc::ptr_eq(&first, &plan(&mut plan_cache, 6)));
         assert_eq!((first.unserved(), plan(&mut plan_cache, 4).unserved()), (0, 2));
     }
 

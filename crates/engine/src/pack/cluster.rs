@@ -5,13 +5,14 @@ use smallvec::SmallVec;
 use super::bin::Bin;
 use super::cache::PlanCache;
 use super::job::Job;
+use super::kept::KeptLoads;
 use super::offer::Offers;
 use super::shared_supply::SharedSupply;
-use super::tiers::{Inventory, Tier};
 use crate::base::hash::{KeyedMap, Map, Set};
 use crate::base::index::{AttributionIx, ClusterIx, RowIx, Slot};
 use crate::demand::Mode;
 use crate::fleet::Member;
+use crate::model::decision::Packing;
 use crate::model::step::{Round, RowHandle};
 use crate::pass::Pass;
 use crate::state::ClusterState;
@@ -40,7 +41,7 @@ pub(super) struct Cluster<'a> {
 impl<'a> Cluster<'a> {
     pub(super) fn new(
         pass: &mut Pass<'a>,
-        shared_supply: &mut SharedSupply,
+        (shared_supply, kept): (&mut SharedSupply, &[Packing]),
         state: &ClusterState,
         cluster: ClusterIx,
     ) -> Self {
@@ -54,13 +55,14 @@ impl<'a> Cluster<'a> {
         let packed = row_states.iter().copied().filter(|(_, row_state)| row_state.mode.is_packed());
         let demands = packed.clone().filter_map(|(_, row_state)| demand.row(row_state.ix)?.units.as_deref());
         let mut offers = Offers::new(demands, fleet.reports.get(&cluster).map(|report| &**report));
+        let offers_id = shared_supply.plan_cache.offers(offers.inputs());
 
         let mut jobs = Vec::with_capacity(packed.clone().count());
         let (mut members, mut leaders) =
             (Vec::<SmallVec<_>>::with_capacity(jobs.capacity()), KeyedMap::default());
         for (handle, row_state) in packed {
             let Some(mut job) =
-                Job::new(pass, (shared_supply, &mut offers), handle, row_state.ix, jobs.len())
+                Job::new(pass, (shared_supply, &mut offers, offers_id), handle, row_state.ix, jobs.len())
             else {
                 continue;
             };
@@ -69,6 +71,9 @@ impl<'a> Cluster<'a> {
             if job.is_gang() && !group.as_str().is_empty() {
                 job.leader =
                     *leaders.entry((group, key, row_state.mode == Mode::Replacement)).or_insert(job.leader);
+            }
+            if !job.is_gang() && !job.is_replacement() {
+                job.kept = KeptLoads::of(pass, kept, job.row);
             }
             members.push(SmallVec::new());
             members[job.leader].push(jobs.len());
@@ -120,14 +125,23 @@ impl<'a> Cluster<'a> {
         }
         for job in self.jobs.iter().skip(1).filter(|job| !job.is_gang() && !job.is_replacement()) {
             let Some(own_machines) = by_attribution.get(&job.row.attribution) else { continue };
-            let (kinds, mut inventory) = (job.catalog.kinds.len(), Inventory::default());
-            let joining = &mut inventory[Tier::Joining as usize];
-            joining.resize(kinds, 0);
+            if !job.kept.loads.is_empty() {
+                let mut left = job.left.clone();
+                job.kept.subtract_from(&mut left);
+                if !job.catalog.is_any_possible(&left) {
+                    let needed: Set<Slot> = job.kept.loads.iter().map(|(slot, ..)| *slot).collect();
+                    surplus.extend(
+                        own_machines.iter().map(|member| member.slot).filter(|slot| !needed.contains(slot)),
+                    );
+                }
+                continue;
+            }
+            let mut joining = vec![0; job.catalog.kind_count()];
             own_machines
                 .iter()
                 .filter_map(|member| job.kind(member.class))
                 .for_each(|kind| joining[kind] += 1);
-            let mut needed = plan_cache.plan(&job.catalog, inventory, &job.left).used(kinds);
+            let mut needed = plan_cache.plan(&job.catalog, &joining, &job.left).used(joining.len());
             for member in own_machines {
                 match job.kind(member.class).filter(|kind| needed[*kind] > 0) {
                     Some(kind) => needed[kind] -= 1,

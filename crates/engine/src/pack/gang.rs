@@ -220,7 +220,7 @@ impl<'a> Cluster<'a> {
     fn lower_bound(&self, jobs: &[usize], source: &Source<'_>) -> Option<LowerBound> {
         let costs = jobs.iter().map(|job| &self.jobs[*job]).filter_map(|job| {
             let kind = job.kind(source.class).filter(|kind| job.is_helped_by(*kind))?;
-            Some(job.catalog.kinds[kind].cost)
+            Some(job.catalog.kind(kind).cost)
         });
         costs.min().map(|cost| match source.tier {
             Tier::Joining => free_of_charge(),
@@ -238,9 +238,9 @@ impl<'a> Cluster<'a> {
         number: usize,
     ) -> bool {
         let job = (number, &self.jobs[number]);
-        let mut left = attempt.pack(availability, &mut self.offers, plan_cache, job);
+        let mut left = attempt.pack(availability, &mut self.offers, plan_cache, job, &job.1.left);
         if attempt.may_wait {
-            left = attempt.preempt(availability, &mut self.offers, job, &left);
+            left = attempt.preempt(availability, (&mut self.offers, plan_cache), job, &left);
         }
         left.iter().all(|pods| *pods == 0)
     }
@@ -255,7 +255,7 @@ impl<'a> Cluster<'a> {
                 tier => {
                     let cost = &mut costs[TIERS - 1 - tier as usize];
                     *cost = *cost
-                        + job.kind(bin.class).map(|kind| job.catalog.kinds[kind].cost).unwrap_or_default();
+                        + job.kind(bin.class).map(|kind| job.catalog.kind(kind).cost).unwrap_or_default();
                 }
             }
         }

@@ -46,6 +46,7 @@ impl Groups {
                 class.capacity,
                 class.price,
                 traits.probability,
+                traits.avoidance,
                 matched,
             );
             let group = *numbers.entry(key).or_insert_with(|| {

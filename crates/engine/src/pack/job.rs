@@ -4,17 +4,20 @@ use std::sync::Arc;
 
 use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{is_extended, keys};
-use smallvec::SmallVec;
 
+use super::cache::Id;
+use super::catalog::{Catalog, PodShape};
 use super::cost::Cost;
 use super::groups::Groups;
+use super::kept::KeptLoads;
+use super::kinds::{Kind, Kinds};
 use super::offer::Offers;
-use super::plan::{Catalog, Kind, PodShape, Pods};
+use super::plan::Pods;
 use super::shared_supply::SharedSupply;
 use crate::base::index::{ClassIx, KeyIx, RowIx};
 use crate::demand::Row;
 use crate::model::cost::acquire_key;
-use crate::model::resource_vector::ResourceVector;
+use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::model::step::RowHandle;
 use crate::pass::Pass;
 
@@ -26,11 +29,15 @@ pub(super) struct Job<'a> {
     pub(super) demand: &'a UnitDemand,
     pub(super) catalog: Arc<Catalog>,
     groups: Arc<Groups>,
-    /// By group.
-    kinds: SmallVec<[usize; 4]>,
+    /// Numbered by group.
+    pub(super) kinds: Arc<(Id, Arc<Kinds>)>,
+    /// The devices that its pods request.
+    pub(super) requested: DimensionSet,
     pub(super) overhead: ResourceVector,
     /// The pods without a machine so far.
     pub(super) left: Pods,
+    /// Empty for a gang and for a replacement.
+    pub(super) kept: KeptLoads,
     /// The number of the first job of its gang, or its own. The leader packs all jobs of the gang.
     pub(super) leader: usize,
     /// The domain chosen for its gang.
@@ -43,7 +50,7 @@ impl<'a> Job<'a> {
     /// The job of a row that has units, as the leader of a gang of its own.
     pub(super) fn new(
         pass: &mut Pass<'a>,
-        (shared_supply, offers): (&mut SharedSupply, &mut Offers<'_>),
+        (shared_supply, offers, offers_id): (&mut SharedSupply, &mut Offers<'_>, Id),
         handle: RowHandle,
         ix: RowIx,
         number: usize,
@@ -61,17 +68,9 @@ impl<'a> Job<'a> {
             offer.subtract(&overhead);
             Kind { cost: Cost::of(key), offer }
         };
-        let mut found: SmallVec<[(Kind, usize); 4]> =
-            groups.classes.iter().map(|classes| kind(&classes[0])).zip(0..).collect();
-        found.sort_unstable();
-        let mut sorted = SmallVec::<[Kind; 4]>::with_capacity(found.len());
-        let mut kinds = SmallVec::<[usize; 4]>::from_elem(0, found.len());
-        for (kind, group) in found {
-            if sorted.last() != Some(&kind) {
-                sorted.push(kind);
-            }
-            kinds[group] = sorted.len() - 1;
-        }
+        let build = || Kinds::new(groups.classes.iter().map(|classes| kind(&classes[0])));
+        let kinds =
+            shared_supply.plan_cache.kinds((pass, row.profile), (offers_id, &requested, &overhead), build);
 
         let shape = |unit: &Unit| PodShape {
             request: offers.request(&unit.resources),
@@ -82,10 +81,12 @@ impl<'a> Job<'a> {
             ix,
             row,
             demand,
-            catalog: shared_supply.plan_cache.catalog((demand.units.iter().map(shape).collect(), sorted)),
+            catalog: shared_supply.plan_cache.catalog(demand.units.iter().map(shape).collect(), &kinds),
             groups,
             kinds,
+            requested,
             overhead,
+            kept: KeptLoads::default(),
             left: demand.units.iter().map(|unit| unit.count).collect(),
             leader: number,
             domain: None,
@@ -95,12 +96,13 @@ impl<'a> Job<'a> {
 
     /// The kind of a class; `None` if the class does not match.
     pub(super) fn kind(&self, class: ClassIx) -> Option<usize> {
-        self.groups.of_class.get(&class).map(|group| self.kinds[*group])
+        self.groups.of_class.get(&class).map(|group| self.catalog.kinds.numbers[*group])
     }
 
     /// Every class that matches and has a machine, with its kind, in no particular order.
     pub(super) fn classes(&self) -> impl Iterator<Item = (ClassIx, usize)> {
-        self.groups.of_class.iter().map(|(class, group)| (*class, self.kinds[*group]))
+        let groups = self.groups.classes.iter().zip(&self.catalog.kinds.numbers);
+        groups.flat_map(|(classes, kind)| classes.iter().map(move |class| (*class, *kind)))
     }
 
     /// Whether a machine of a kind holds a pod that has no machine yet.

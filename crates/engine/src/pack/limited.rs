@@ -6,10 +6,15 @@
 use std::sync::Arc;
 
 use super::cache::PlanCache;
-use super::plan::{Catalog, Plan, Pods};
+use super::catalog::Catalog;
+use super::cost::Cost;
+use super::plan::{Batch, Plan, Pods};
 use super::tiers::{self, Inventory, Tier};
 use crate::base::index::Slot;
 use crate::pass::{Allowance, Pass};
+
+/// How many kinds are tried alone. A catalogue may have thousands, and each costs two plans.
+const KINDS_TRIED: usize = 16;
 
 /// Available machines that are alike for a job and for its allowance.
 pub(super) struct Stock {
@@ -48,9 +53,12 @@ impl Limited<'_, '_> {
             return self.pin_unequal(stocks, &used, allowance);
         }
         allowance.learn_from(&trial);
-        let mut kinds: Vec<usize> =
-            stocks.iter().filter(|stock| stock.free > 0).map(|stock| stock.kind).collect();
-        kinds.dedup();
+        let mut kinds: Vec<&[Stock]> = stocks.chunk_by(|a, b| a.kind == b.kind).collect();
+        kinds.retain(|stocks| stocks.iter().any(|stock| stock.free > 0));
+        if kinds.len() > KINDS_TRIED {
+            kinds.sort_by_cached_key(|stocks| self.estimate(stocks, allowance.clone()));
+        }
+        let kinds = Vec::from_iter(kinds.iter().take(KINDS_TRIED).map(|stocks| stocks[0].kind));
         let candidates = [None].into_iter().chain(kinds.into_iter().map(Some)).map(|kind| {
             let counts = self.candidate(stocks, &used, kind, allowance.clone());
             let (inventory, plan) = self.plan(stocks, &counts);
@@ -58,6 +66,20 @@ impl Limited<'_, '_> {
         });
         let best = candidates.min_by_key(|(rank, _)| *rank).map(|(_, counts)| counts).unwrap_or_default();
         stocks.iter_mut().zip(best).for_each(|(stock, count)| stock.free = count);
+    }
+
+    /// Lower is better: what first-fit decreasing on the permitted machines of one kind leaves, and what they cost.
+    fn estimate(&self, stocks: &[Stock], mut allowance: Allowance) -> (u64, Cost) {
+        let (catalog, kind, mut plan) = (self.catalog, stocks[0].kind, Plan::none(self.pods));
+        let mut permitted: u64 =
+            stocks.iter().map(|stock| allowance.take_like(self.pass, stock.slot, stock.free)).sum();
+        while permitted > 0 && catalog.holds_any(kind, &plan.left) {
+            let pods = catalog.fill(&catalog.order, kind, &plan.left);
+            let machines = plan.repeats(&pods).min(permitted);
+            permitted -= machines;
+            plan.push(Batch { kind, machines, pods });
+        }
+        (catalog.worth(&plan.left), catalog.kind(kind).cost * plan.machines())
     }
 
     /// Equal stocks are merged by machine id. If they cost the allowance different amounts, only the split that was
@@ -102,7 +124,7 @@ impl Limited<'_, '_> {
     /// By stock, the machines of the plan over `available` machines of each.
     fn used(&mut self, stocks: &[Stock], available: impl Fn(&Stock) -> u64) -> Vec<u64> {
         let mut counts: Vec<u64> = stocks.iter().map(available).collect();
-        let mut used = self.plan(stocks, &counts).1.used(self.catalog.kinds.len());
+        let mut used = self.plan(stocks, &counts).1.used(self.catalog.kind_count());
         for (stock, count) in stocks.iter().zip(&mut counts) {
             *count = used[stock.kind].min(*count);
             used[stock.kind] -= *count;
@@ -115,6 +137,7 @@ impl Limited<'_, '_> {
         for (stock, count) in stocks.iter().zip(counts) {
             tiers::stock(&mut inventory, self.catalog, (stock.tier, stock.kind), *count);
         }
-        (inventory.clone(), self.plan_cache.plan(self.catalog, inventory, self.pods))
+        let plan = tiers::plan(self.plan_cache, self.catalog, &inventory, self.pods);
+        (inventory, plan)
     }
 }

@@ -1,5 +1,7 @@
 //! The resources that a new node offers to the pods of one cluster.
 
+use std::sync::Arc;
+
 use bigfleet_types::placement::{ATTACHABLE_VOLUMES, NodeReport, UnitDemand};
 use bigfleet_types::{ResourceName, Resources, is_extended, provider};
 
@@ -11,6 +13,10 @@ use crate::pass::Pass;
 pub(super) const PODS: &str = "pods";
 /// The kubelet's default.
 const DEFAULT_PODS: i64 = 110;
+
+/// All that a cluster's offers depend on besides the class: the resource names, the smallest reservation, and each
+/// reported type with its allocatable resources and overhead.
+pub(super) type OfferInputs = (Vec<ResourceName>, ResourceVector, Vec<(Arc<str>, [ResourceVector; 2])>);
 
 /// Translates resources into a cluster's own dimensions: the resources that its units request, sorted by
 /// name.
@@ -42,6 +48,14 @@ impl<'a> Offers<'a> {
         };
         let reserved = names.iter().map(|name| smallest(name).unwrap_or(0)).collect();
         Self { names, report, reserved, known: Map::default() }
+    }
+
+    pub(super) fn inputs(&self) -> OfferInputs {
+        let types = self.report.iter().flat_map(|report| &report.types);
+        let types = types.map(|(name, known)| {
+            (name.clone(), [&known.allocatable, &known.overhead].map(|one| self.vector(one)))
+        });
+        (self.names.clone(), self.reserved.clone(), types.collect())
     }
 
     pub(super) fn has_report(&self) -> bool {

@@ -1,14 +1,15 @@
 //! The packer: the entry points that allocation, preemption and reporting call.
 //!
-//! Each row is packed at its place in the fleet-wide order: first into the room left on machines that earlier
-//! rows of its cluster took, then into further machines tier by tier (`tiers.rs`), chosen by cost
-//! (`plan.rs`). Preemption adds victims for the rest. Machines are assigned again in every pass, but plans
-//! with unchanged inputs are reused (`cache.rs`).
+//! Each row is packed at its place in the fleet-wide order: first as in the kept packings (`kept.rs`), then into the
+//! room left on machines that earlier rows of its cluster took, then into further machines tier by tier (`tiers.rs`),
+//! chosen by cost (`planner.rs`). Preemption adds victims for the rest. Plans with unchanged inputs are reused
+//! (`cache.rs`).
 
 use super::attempt::Attempt;
 use super::bin::Bin;
 use super::cache::PlanCache;
 use super::cluster::Cluster;
+use super::kept::IdleHolds;
 use super::result::{Footprint, Machines, Packed};
 use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
@@ -16,6 +17,7 @@ use super::tiers::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, Slot};
 use crate::fleet::Member;
+use crate::model::decision::Packing;
 use crate::model::step::{Round, RowHandle, Step};
 use crate::pass::Pass;
 use crate::state::{ClusterState, PreemptionSet};
@@ -24,6 +26,9 @@ use crate::state::{ClusterState, PreemptionSet};
 pub(crate) struct Packer<'a> {
     clusters: Map<ClusterIx, Cluster<'a>>,
     shared_supply: SharedSupply,
+    kept: &'a [Packing],
+    /// `None` until the first row is packed.
+    idle_holds: Option<IdleHolds>,
 }
 
 /// Preemptible machines of one class: the class, their 1-based rank by harm, and the machines by id.
@@ -39,9 +44,14 @@ pub(crate) struct Preempted {
 }
 
 impl<'a> Packer<'a> {
-    /// `plan_cache` comes from the previous pass.
-    pub(crate) fn new(plan_cache: PlanCache) -> Self {
-        Self { clusters: Map::default(), shared_supply: SharedSupply::new(plan_cache) }
+    /// `plan_cache` comes from the previous pass. `kept` are the packings to continue, sorted by key.
+    pub(crate) fn new(plan_cache: PlanCache, kept: &'a [Packing]) -> Self {
+        Self {
+            clusters: Map::default(),
+            shared_supply: SharedSupply::new(plan_cache),
+            kept,
+            idle_holds: None,
+        }
     }
 
     /// Ends the pass and returns the cache for the next one.
@@ -52,7 +62,7 @@ impl<'a> Packer<'a> {
 
     /// Forgets all packings, for [`Pass::restart`].
     pub(crate) fn restart(&mut self) {
-        *self = Self::new(std::mem::take(&mut self.shared_supply.plan_cache));
+        *self = Self::new(std::mem::take(&mut self.shared_supply.plan_cache), self.kept);
     }
 
     /// Makes machines available whose claims were released.
@@ -75,52 +85,35 @@ impl<'a> Packer<'a> {
         handle: RowHandle,
         outcome: usize,
     ) -> Vec<&'a Member> {
-        let cluster = self
-            .clusters
-            .entry(handle.cluster)
-            .or_insert_with(|| Cluster::new(pass, &mut self.shared_supply, state, handle.cluster));
+        let cluster = self.clusters.entry(handle.cluster).or_insert_with(|| {
+            Cluster::new(pass, (&mut self.shared_supply, self.kept), state, handle.cluster)
+        });
         let number = cluster.numbers[&handle.at];
         cluster.jobs[number].outcome = outcome;
         let (jobs, before) = (cluster.members[number].clone(), cluster.bins.len());
         if jobs.is_empty() {
             return Vec::new();
         }
-        let availability = Availability { pass, taken: &PreemptionSet::default() };
-        let (mut sources, is_open) = (Vec::new(), state.open_to(Step::of(handle.at, Round::Second)));
+        let holds = self.idle_holds.get_or_insert_with(|| IdleHolds::of(pass, self.kept));
+        if holds.before_packing(pass, cluster.jobs[number].row, jobs.iter().map(|job| cluster.jobs[*job].ix))
+        {
+            self.shared_supply.rewind();
+        }
+        let (taken, is_open) = (&PreemptionSet::default(), state.open_to(Step::of(handle.at, Round::Second)));
+        let (supply, mut credited, mut claimed) = (&mut self.shared_supply, Vec::new(), before);
         let allowance = if cluster.jobs[number].is_gang() {
-            cluster.pack_whole(availability, &mut self.shared_supply, &jobs, is_open, None)
+            cluster.pack_whole(Availability { pass, taken }, supply, &jobs, is_open, None)
         } else {
-            cluster.add_sources(availability, &mut self.shared_supply, &jobs, is_open, &mut sources);
-            let allowance = pass.allowance(cluster.jobs[number].row);
-            let mut attempt = Attempt { sources, inherited: before, allowance, ..Attempt::default() };
-            attempt.bins = std::mem::take(&mut cluster.bins);
-            let job = (number, &cluster.jobs[number]);
-            cluster.jobs[number].left =
-                attempt.pack(availability, &mut cluster.offers, &mut self.shared_supply.plan_cache, job);
-            cluster.bins = attempt.bins;
-            attempt.allowance
+            let allowance = cluster.pack_as_kept(Availability { pass, taken }, supply, number, is_open);
+            claim(pass, cluster, before, &mut credited);
+            claimed = cluster.bins.len();
+            cluster.pack_rest(Availability { pass, taken }, supply, number, (is_open, allowance))
         };
         pass.commit(allowance, cluster.unmet(number));
         for job in &jobs {
             cluster.unserved.remove(&cluster.jobs[*job].row.attribution);
         }
-
-        let mut credited = Vec::new();
-        for bin in &cluster.bins[before..] {
-            match bin.tier {
-                Tier::Joining | Tier::Borrowed => credited.extend(cluster.member(pass, bin.slot)),
-                tier => {
-                    match tier {
-                        Tier::Draining => pass.serve_nobody(),
-                        _ => pass.serve(cluster.jobs[bin.owner].ix),
-                    }
-                    let pool = pass.fleet.pool(bin.slot);
-                    pass.claim_in(bin.slot, pool);
-                    // Advance the pool's cursor, so that later rows do not scan this machine again.
-                    pass.head(pool);
-                }
-            }
-        }
+        claim(pass, cluster, claimed, &mut credited);
         credited
     }
 
@@ -141,6 +134,7 @@ impl<'a> Packer<'a> {
         pass: &mut Pass<'a>,
         mut ended: impl FnMut(&mut Pass<'a>, usize, Machines, Vec<&'a Member>),
     ) {
+        self.idle_holds.take().into_iter().for_each(|holds| holds.release(pass));
         self.shared_supply.rewind();
         for cluster in self.clusters.values_mut() {
             cluster.absorb(pass);
@@ -164,7 +158,7 @@ impl<'a> Packer<'a> {
     pub(crate) fn is_unmet(&self, handle: RowHandle) -> bool {
         let cluster = &self.clusters[&handle.cluster];
         let job = &cluster.jobs[cluster.numbers[&handle.at]];
-        !job.is_replacement() && (0..job.catalog.kinds.len()).any(|kind| job.is_helped_by(kind))
+        !job.is_replacement() && job.catalog.is_any_possible(&job.left)
     }
 
     /// The priority with which a row preempts: the lowest in the gang that it leads, or its own. `None` if an
@@ -209,8 +203,12 @@ impl<'a> Packer<'a> {
             attempt.bins = std::mem::take(&mut cluster.bins);
             let (job, mut left) = (&cluster.jobs[number], cluster.jobs[number].left.clone());
             attempt.share(number, job, &mut left);
-            cluster.jobs[number].left =
-                attempt.preempt(availability, &mut cluster.offers, (number, job), &left);
+            cluster.jobs[number].left = attempt.preempt(
+                availability,
+                (&mut cluster.offers, &mut self.shared_supply.plan_cache),
+                (number, job),
+                &left,
+            );
             cluster.bins = attempt.bins;
             attempt.allowance
         };
@@ -251,5 +249,24 @@ impl<'a> Packer<'a> {
         }
         debug_assert!(all.is_sorted_by_key(|packed| &packed.packing.key));
         all
+    }
+}
+
+/// Claims the pooled machines of the bins from `first` on, and adds the cluster's own to `credited`.
+fn claim<'a>(pass: &mut Pass<'a>, cluster: &Cluster<'a>, first: usize, credited: &mut Vec<&'a Member>) {
+    for bin in &cluster.bins[first..] {
+        match bin.tier {
+            Tier::Joining | Tier::Borrowed => credited.extend(cluster.member(pass, bin.slot)),
+            tier => {
+                match tier {
+                    Tier::Draining => pass.serve_nobody(),
+                    _ => pass.serve(cluster.jobs[bin.owner].ix),
+                }
+                let pool = pass.fleet.pool(bin.slot);
+                pass.claim_in(bin.slot, pool);
+                // Advance the pool's cursor, so that later rows do not scan this machine again.
+                pass.head(pool);
+            }
+        }
     }
 }

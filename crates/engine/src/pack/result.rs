@@ -89,7 +89,7 @@ impl Cluster<'_> {
             Packed {
                 outcome: job.outcome,
                 unserved: units.iter().fold(Resources::EMPTY, add_unserved),
-                suitable: if job.is_served() {
+                suitable: if !job.catalog.is_any_possible(&job.left) {
                     Vec::new()
                 } else {
                     suitable.map(|(class, _)| class).collect()
@@ -104,8 +104,8 @@ impl Cluster<'_> {
     fn unit(&self, job: &Job<'_>, at: usize) -> UnitPacking {
         let (unit, kinds) = (job.demand.units[at].clone(), &job.catalog.kinds);
         let reason = (job.left[at] > 0).then(|| match () {
-            () if kinds.is_empty() => Unserved::NoMatchingMachine,
-            () if !(0..kinds.len()).any(|kind| job.catalog.holds(kind, at)) => Unserved::TooLarge,
+            () if kinds.all.is_empty() => Unserved::NoMatchingMachine,
+            () if !job.catalog.is_possible(at) => Unserved::TooLarge,
             () if job.is_replacement() && !job.demand.headroom => Unserved::TooExpensive,
             () if job.shares_domain() => Unserved::NoDomain,
             () => Unserved::OutOfCapacity,
@@ -113,7 +113,7 @@ impl Cluster<'_> {
         let mut largest = Resources::EMPTY;
         if reason == Some(Unserved::TooLarge) {
             let mut amounts = ResourceVector::default();
-            kinds.iter().for_each(|kind| amounts.raise(&kind.offer));
+            kinds.roots.iter().for_each(|kind| amounts.raise(&kinds.all[*kind].offer));
             largest = self.offers.resources(&amounts, &unit.resources);
         }
         UnitPacking { unit, unserved: job.left[at], reason, largest, machines: Vec::new() }

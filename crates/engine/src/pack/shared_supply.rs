@@ -14,8 +14,11 @@ use super::groups::{Groups, Profiles, SHARED};
 use super::source::{Availability, Source};
 use super::tiers::Tier;
 use crate::base::hash::Map;
-use crate::base::index::{KeyIx, PoolIx, ProfileIx, Slot};
+use crate::base::index::{ClassIx, KeyIx, PoolIx, ProfileIx, Slot};
 use crate::pass::Pass;
+
+/// A group with at most this many classes, such as one for each zone, is read pool by pool. Merging pays only for more.
+const FEW_CLASSES: usize = 8;
 
 /// The pools of one group and tier, merged lazily in id order.
 struct MergedPools {
@@ -92,15 +95,24 @@ impl SharedSupply {
         self.views.values_mut().for_each(|view| view.merged_pools = None);
     }
 
-    /// The first `most` available machines of every group and tier.
-    pub(super) fn first(
+    /// Adds at least the first `most` available machines of every tier of the useful groups.
+    pub(super) fn add_first<'s, 'a: 's>(
         &mut self,
-        availability: Availability<'_, '_>,
+        availability: Availability<'_, 'a>,
         profiles: &[ProfileIx],
-        most: u64,
-    ) -> Vec<Source<'static>> {
+        (most, is_useful): (u64, impl Fn(ClassIx) -> bool),
+        sources: &mut Vec<Source<'s>>,
+    ) {
         let (pass, most) = (availability.pass, usize::try_from(most).unwrap_or(usize::MAX));
         let (View { groups, merged_pools, .. }, _) = self.view(pass, profiles);
+        let of_pool = availability.pool_source();
+        let small =
+            groups.classes.iter().filter(|classes| classes.len() <= FEW_CLASSES && is_useful(classes[0]));
+        for class in small.flatten() {
+            let source =
+                |(tier, place): &(Tier, _)| of_pool(pass.fleet.pools.find(*class, *place)?, *tier, 1);
+            sources.extend(SHARED.iter().filter_map(source));
+        }
         let head = |pool: PoolIx, at: usize| {
             Some(Reverse((pass.fleet.rank(*pass.fleet.pools.get(pool).members().get(at)?), pool, at)))
         };
@@ -111,12 +123,12 @@ impl SharedSupply {
                 let heads = pools.iter().filter_map(|pool| head(*pool, pass.claims.cursor(*pool))).collect();
                 MergedPools { group, tier, ready: Arc::default(), heads, pools, checked: None }
             };
-            let all = (0..groups.classes.len()).flat_map(|group| SHARED.map(|tier| merged(group, tier)));
+            let large = (0..groups.classes.len()).filter(|group| groups.classes[*group].len() > FEW_CLASSES);
+            let all = large.flat_map(|group| SHARED.map(|tier| merged(group, tier)));
             all.filter(|merged| !merged.heads.is_empty()).collect()
         });
         let is_available = |slot: &Slot| availability.is_free(*slot);
-        let mut sources = Vec::with_capacity(merged_pools.len());
-        for merged in merged_pools {
+        for merged in merged_pools.iter_mut().filter(|merged| is_useful(groups.classes[merged.group][0])) {
             merged.remove_taken(availability, most.max(1));
             let MergedPools { group, tier, ready, heads, .. } = merged;
             while ready.len() < most
@@ -130,6 +142,5 @@ impl SharedSupply {
                 sources.push(Source::shared(groups.classes[*group][0], *tier, ready, most));
             }
         }
-        sources
     }
 }

@@ -17,13 +17,13 @@ use crate::pass::Pass;
 impl<'a> Cluster<'a> {
     /// Adds every source that some jobs may use without preempting. Shared machines are left out for a gang
     /// with a domain key, which adds them domain by domain. `is_open` tells whether no earlier step claims a
-    /// joining machine.
+    /// joining machine, and `is_useful` selects among the shared classes.
     pub(super) fn add_sources<'s>(
         &self,
         availability: Availability<'_, 'a>,
         shared_supply: &mut SharedSupply,
         numbers: &[usize],
-        is_open: impl Fn(&Member) -> bool,
+        (is_open, is_useful): (impl Fn(&Member) -> bool, impl Fn(ClassIx) -> bool),
         sources: &mut Vec<Source<'s>>,
     ) where
         'a: 's,
@@ -38,7 +38,7 @@ impl<'a> Cluster<'a> {
         if jobs[0].domain_key(availability.pass).is_none() {
             let pods = jobs.iter().fold(0u64, |sum, job| sum.saturating_add(job.pods_left()));
             let most = if jobs[0].shares_domain() { 1 } else { pods };
-            sources.extend(shared_supply.first(availability, &self.profiles(numbers), most));
+            shared_supply.add_first(availability, &self.profiles(numbers), (most, is_useful), sources);
         }
     }
 
@@ -59,7 +59,7 @@ impl<'a> Cluster<'a> {
         (!self.unserved.contains(&attribution)).then_some(1)
     }
 
-    fn joining_sources(
+    pub(super) fn joining_sources(
         &self,
         availability: Availability<'_, '_>,
         jobs: &[&Job<'_>],

@@ -5,10 +5,14 @@
 //! distribute the pods differently and buy again. So a plan is always made over one set of machines without
 //! regard to their tiers, and the tiers only decide that set.
 
+use std::sync::Arc;
+
 use smallvec::SmallVec;
 
+use super::cache::PlanCache;
+use super::catalog::Catalog;
 use super::cost::Cost;
-use super::plan::{Catalog, Plan};
+use super::plan::Plan;
 
 /// Where a machine comes from, in the order of use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -41,7 +45,7 @@ pub(super) fn stock(
     machines: u64,
 ) {
     let inventory = &mut inventory[tier as usize];
-    inventory.resize(catalog.kinds.len(), 0);
+    inventory.resize(catalog.kind_count(), 0);
     inventory[kind] += machines;
 }
 
@@ -49,28 +53,33 @@ pub(super) fn stock(
 const TOP_UPS: usize = 8;
 
 /// The plan that takes least from the late tiers.
-pub(super) fn plan(catalog: &Catalog, inventory: &Inventory, pods: &[u64]) -> Plan {
-    let kinds = catalog.kinds.len();
+pub(super) fn plan(
+    cache: &mut PlanCache,
+    catalog: &Catalog,
+    inventory: &Inventory,
+    pods: &[u64],
+) -> Arc<Plan> {
+    let kinds = catalog.kind_count();
     // All machines of the tiers so far, and those of them that a plan should use before it takes any other.
     let (mut all, mut held) = (vec![0; kinds], vec![0; kinds]);
-    let mut best = Plan::none(pods);
+    let mut best = Arc::new(Plan::none(pods));
     for more in inventory {
         add(&mut all, more);
         if !more.iter().enumerate().any(|(kind, more)| *more > 0 && catalog.holds_any(kind, &best.left)) {
             continue;
         }
-        let before = std::mem::replace(&mut best, catalog.plan(&all, pods));
+        let before = std::mem::replace(&mut best, cache.plan(catalog, &all, pods));
         let used = best.used(kinds);
         if used.iter().zip(&held).any(|(used, held)| used < held) {
-            let other = top_up(catalog, held.clone(), &all, pods);
+            let other = top_up(cache, catalog, held.clone(), &all, pods);
             if rank(catalog, inventory, &other) < rank(catalog, inventory, &best) {
                 best = other;
             }
         }
         if best.unserved() > 0 && !before.batches.is_empty() {
-            let extended = extend(catalog, before, &all);
+            let extended = extend(cache, catalog, &before, &all);
             if extended.unserved() < best.unserved() {
-                best = extended;
+                best = Arc::new(extended);
             }
         }
         held.iter_mut().zip(best.used(kinds)).for_each(|(held, used)| *held = used.max(*held));
@@ -80,36 +89,43 @@ pub(super) fn plan(catalog: &Catalog, inventory: &Inventory, pods: &[u64]) -> Pl
 }
 
 /// Adds machines to a set until a plan over the set holds all pods, as the next pass will plan it.
-fn top_up(catalog: &Catalog, mut set: Vec<u64>, all: &[u64], pods: &[u64]) -> Plan {
-    let mut plan = catalog.plan(&set, pods);
+fn top_up(
+    cache: &mut PlanCache,
+    catalog: &Catalog,
+    mut set: Vec<u64>,
+    all: &[u64],
+    pods: &[u64],
+) -> Arc<Plan> {
+    let mut plan = cache.plan(catalog, &set, pods);
     for _ in 0..TOP_UPS {
-        let more = catalog.plan(&without(all, &set), &plan.left);
+        let more = cache.plan(catalog, &without(all, &set), &plan.left);
         if more.batches.is_empty() {
             break;
         }
         add(&mut set, &more.used(all.len()));
-        plan = catalog.plan(&set, pods);
+        plan = cache.plan(catalog, &set, pods);
     }
     plan
 }
 
 /// A plan followed by one for the pods that it leaves.
-fn extend(catalog: &Catalog, mut plan: Plan, all: &[u64]) -> Plan {
-    let more = catalog.plan(&without(all, &plan.used(all.len())), &plan.left);
-    plan.batches.extend(more.batches);
-    Plan { batches: plan.batches, left: more.left }
+fn extend(cache: &mut PlanCache, catalog: &Catalog, plan: &Plan, all: &[u64]) -> Plan {
+    let more = cache.plan(catalog, &without(all, &plan.used(all.len())), &plan.left);
+    Plan { batches: [&plan.batches[..], &more.batches].concat(), left: more.left.clone() }
 }
 
 /// Lower is better: unserved pods, then the cost in each tier, the last tier first. Joining machines are
 /// free.
 pub(super) fn rank(catalog: &Catalog, inventory: &Inventory, plan: &Plan) -> (u128, [Cost; TIERS]) {
     let mut costs = [Cost::default(); TIERS];
-    for (kind, mut used) in plan.used(catalog.kinds.len()).into_iter().enumerate() {
+    for (kind, mut used) in
+        plan.used(catalog.kind_count()).into_iter().enumerate().filter(|(_, used)| *used > 0)
+    {
         for (tier, inventory) in inventory.iter().enumerate() {
             let taken = used.min(inventory.get(kind).copied().unwrap_or(0));
             used -= taken;
             if tier != Tier::Joining as usize {
-                costs[TIERS - 1 - tier] = costs[TIERS - 1 - tier] + catalog.charge(kind) * taken;
+                costs[TIERS - 1 - tier] = costs[TIERS - 1 - tier] + catalog.kind(kind).cost * taken;
             }
         }
     }

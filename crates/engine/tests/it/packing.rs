@@ -3,7 +3,9 @@
 mod catalogue;
 mod cost;
 mod gangs;
+mod kept;
 mod preemption;
+mod real;
 mod reports;
 mod reservations;
 mod rows;

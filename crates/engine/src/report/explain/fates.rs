@@ -168,7 +168,7 @@ impl<'p, 'a> Fates<'p, 'a> {
             rivals.into_iter().map(|(by, machines)| self.rival(by, machines)).collect();
         rivals.sort_by(|a, b| (b.machines, &a.key).cmp(&(a.machines, &b.key)));
         rivals.truncate(RIVALS);
-        let classes = classes.into_iter().map(|((_, (cost, unrequested), ..), (class, at))| {
+        let classes = classes.into_iter().map(|((_, (_, cost, unrequested), ..), (class, at))| {
             let fates: Vec<Fate> = std::mem::take(&mut fates_of[at]).into_values().collect();
             ClassExplanation {
                 shape: self.shape(class),
