@@ -35,7 +35,7 @@ pub fn row_verdict<'a>(packing: &Packing, machine: impl Fn(&MachineId) -> Option
         profile_fingerprint: packing.key.fingerprint.to_string(),
         group: packing.key.group.as_str().to_owned(),
         units: packing.units.iter().map(unit).collect(),
-        note: String::new(),
+        ..RowVerdict::default()
     }
 }
 

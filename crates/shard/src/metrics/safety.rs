@@ -19,6 +19,7 @@ pub struct SafetyMetrics {
     pub obstructed_needs: Gauges<1>,
     /// Lists that were applied, by `kind`.
     pub lists: Counters<1>,
+    pub(crate) avoided_offerings: Gauge,
     pub(crate) policy_file_invalid: Gauge,
     pub(crate) policy_unknown_clusters: Gauge,
 }
@@ -37,6 +38,11 @@ impl SafetyMetrics {
             failed_hosts: gauge(r, "failed_hosts", "Failed machines that hold a host, which may be billed"),
             obstructed_needs: gauges(r, "obstructed_needs", "Needs whose machines are delayed, by cause"),
             lists: counters(r, "lists", "Provider Lists applied, by kind (full or delta)"),
+            avoided_offerings: gauge(
+                r,
+                "avoided_offerings",
+                "Offerings that are used last, because their Creates or those of similar ones have failed",
+            ),
             policy_file_invalid: gauge(
                 r,
                 "policy_file_invalid",

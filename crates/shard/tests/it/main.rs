@@ -32,6 +32,7 @@ mod core_reports;
 mod core_rollups;
 mod core_scenarios;
 mod core_silence;
+mod core_sold_out;
 mod core_split;
 mod core_table;
 mod core_traces;

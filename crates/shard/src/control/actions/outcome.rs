@@ -267,7 +267,7 @@ impl OutcomeHandler<'_> {
                 return RollbackHandler!(self).undo(now, id);
             }
             CallError::Exhausted(_) if operation == Operation::Create => {
-                FailureHandler!(self).on_stock_out(now, id)
+                FailureHandler!(self).on_stock_out(now, id, &in_flight, &detail)
             }
             CallError::Exhausted(_) | CallError::Rejected(_) => {
                 MachineUpdater!(self).back_off(now, id);

@@ -17,6 +17,7 @@ use crate::control::state::inventory::operation::{InFlight, Poll, Stage, Unconfi
 use crate::control::state::inventory::record::Record;
 use crate::control::state::obstacle::Obstacle;
 use crate::control::state::restrictions::failures::FailureScope;
+use crate::control::state::restrictions::shapes::has_no_host_yet;
 use crate::control::state::{
     BufferedEngine, Context, CycleResults, Demand, Inventory, Operators, Ownership, Providers, Reconcile,
     Restrictions, Sessions,
@@ -139,6 +140,7 @@ impl ObstacleFinder<'_> {
             if in_flight.is_none()
                 && unhindered == Some((key, provider))
                 && self.restrictions.failures.is_empty()
+                && self.restrictions.avoidance.len() == 0
             {
                 continue;
             }
@@ -186,15 +188,17 @@ impl ObstacleFinder<'_> {
         if let Some(obstacle) = self.ownership.oversized_gang(key) {
             return Some(obstacle.clone());
         }
+        let is_create = action.kind == ActionKind::Provision && has_no_host_yet(&record.machine);
+        let last_resort = || self.restrictions.avoidance.obstacle(&record.machine).filter(|_| is_create);
         if self.restrictions.failures.is_empty() {
-            return None;
+            return last_resort();
         }
         let scopes = FailureScope::of(action, &record.machine);
         let mut open: Vec<_> =
             scopes.filter_map(|scope| Some((self.restrictions.failures.get(&scope)?, scope))).collect();
         // Prefer a breaker that has stopped probing, because it needs manual repair.
         open.sort_by_key(|(streak, _)| !streak.is_capped);
-        open.first().map(|(streak, scope)| streak.obstacle(scope))
+        open.first().map(|(streak, scope)| streak.obstacle(scope)).or_else(last_resort)
     }
 
     /// Why an in-flight operation makes no progress.

@@ -14,7 +14,7 @@ use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::{
     BufferedEngine, Context, CycleResults, Demand, Effects, Inventory, Operators, Placement, Providers,
-    SentCaches, Sessions,
+    Restrictions, SentCaches, Sessions,
 };
 use crate::convert::count;
 use crate::frames::{reason, row_verdict};
@@ -36,6 +36,7 @@ handler! {
             placement: Placement,
             operators: Operators,
             providers: Providers,
+            restrictions: Restrictions,
             demand: Demand,
         }
         writes { effects: Effects, results: CycleResults, sent: SentCaches }
@@ -58,7 +59,13 @@ impl VerdictPublisher<'_> {
                 Some(note) => note.cause.to_string(),
                 None => self.delay(now, &key.cluster, &undelivered).unwrap_or_default(),
             };
-            let verdict = RowVerdict { note, ..row_verdict(packing, |id| self.inventory.machine(id)) };
+            let profiles = self.demand.get(&key.cluster).map(|demand| &demand.rows.profiles);
+            let used = profiles.and_then(|profiles| profiles.get(&key.fingerprint));
+            let unavailable = used
+                .map(|used| self.restrictions.avoidance.unavailable(&key.cluster, &used.profile))
+                .unwrap_or_default();
+            let verdict =
+                RowVerdict { note, unavailable, ..row_verdict(packing, |id| self.inventory.machine(id)) };
             view.verdicts.insert(key.clone(), verdict);
             match undelivered.len() {
                 0 => view.undelivered.remove(key),

@@ -22,8 +22,10 @@ impl EngineSync<'_> {
     /// Sends the machine's current record to the engine. `before` is the record that the engine has, if any.
     pub(crate) fn sync_machine(&mut self, now: UnixNanos, id: &MachineId, before: Option<&Machine>) {
         let Some(record) = self.inventory.get(id) else { return };
+        let avoidance = FactsView!(self).avoidance(record);
         let is_same_kind = |before: &Machine| {
             before.is_same_kind(&record.machine)
+                && record.avoidance == avoidance
                 && !self.restrictions.shapes.is_reduced(before)
                 && !self.restrictions.shapes.is_reduced(&record.machine)
         };
@@ -34,7 +36,7 @@ impl EngineSync<'_> {
         let event = FactsView!(self).as_event(now, record);
         let engine = self.engine.flushed();
         engine.apply(event);
-        self.inventory.set_handle(id, engine.handle(id));
+        self.inventory.set_handle(id, engine.handle(id), avoidance);
     }
 
     /// Recomputes the facts of every machine for which `concerned` holds. Scans the inventory.

@@ -1,7 +1,9 @@
 //! Derives what the engine is told about a machine, including whether it may acquire, preempt or release it.
 
+use std::sync::Arc;
+
 use bigfleet_engine::{Eligibility, Event, Facts};
-use bigfleet_types::{MachineState, UnixNanos};
+use bigfleet_types::{MachineState, UnixNanos, keys};
 
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::Operation;
@@ -18,9 +20,18 @@ handler! {
 impl FactsView<'_> {
     /// The event that gives the engine this record.
     pub(crate) fn as_event(&self, now: UnixNanos, record: &Record) -> Event {
-        Event::Machine {
-            machine: self.restrictions.shapes.reduced(&record.machine),
-            facts: self.facts(now, record),
+        let mut machine = self.restrictions.shapes.reduced(&record.machine);
+        if let level @ 1.. = self.avoidance(record) {
+            Arc::make_mut(&mut machine).labels.insert(keys::AVOIDED.into(), level.to_string().into());
+        }
+        Event::Machine { machine, facts: self.facts(now, record) }
+    }
+
+    /// How strongly the engine should avoid a machine. Only a slot can fail to be created.
+    pub(crate) fn avoidance(&self, record: &Record) -> u8 {
+        match record.state() {
+            MachineState::Speculative => self.restrictions.avoidance.level(&record.machine),
+            _ => 0,
         }
     }
 

@@ -1,9 +1,9 @@
-//! Turns the results of operations into restrictions (circuit breakers, stock-outs, reduced shapes) and
+//! Turns the results of operations into restrictions (circuit breakers, avoided slots, reduced shapes) and
 //! updates the engine.
 
 use std::sync::Arc;
 
-use bigfleet_types::{MachineId, MachineState, Resources, UnixNanos};
+use bigfleet_types::{Machine, MachineId, MachineState, Resources, UnixNanos};
 use tracing::{error, info, warn};
 
 use crate::control::effects::recorder::ActionRecorder;
@@ -11,12 +11,14 @@ use crate::control::handler::handler;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{InFlight, Operation};
-use crate::control::state::inventory::record::{Offering, Record, provider_of};
+use crate::control::state::inventory::record::{Offering, Record, offering_of, provider_of};
 use crate::control::state::obstacle::shortened;
 use crate::control::state::placement::proposals::Proposals;
+use crate::control::state::restrictions::avoidance::Failure;
 use crate::control::state::restrictions::failures::{FailureScope, subject};
 use crate::control::state::restrictions::shapes::has_no_host_yet;
 use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Ownership, Restrictions};
+use crate::convert::count;
 
 handler! {
     /// Applies the results of operations to [`Restrictions`].
@@ -61,6 +63,9 @@ impl FailureHandler<'_> {
     ) {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
         let cause: Arc<str> = shortened(cause).into();
+        if in_flight.operation == Operation::Create {
+            self.avoid_similar(now, &machine, in_flight, &cause);
+        }
         for scope in self.scopes(id, in_flight) {
             let Some(until) = self.restrictions.failures.failed(now, &scope, &machine, &cause) else {
                 continue;
@@ -74,8 +79,30 @@ impl FailureHandler<'_> {
         }
     }
 
+    /// Counts a failed Create against everything that its machine shares with others.
+    fn avoid_similar(
+        &mut self,
+        now: UnixNanos,
+        machine: &Arc<Machine>,
+        in_flight: &InFlight,
+        cause: &Arc<str>,
+    ) {
+        let cluster = in_flight.work.as_ref().and_then(|work| work.action.cluster.as_ref());
+        let failure = Failure { machine, began: in_flight.began, cause, cluster };
+        if let Some((scope, until)) = self.restrictions.avoidance.failed(now, &failure) {
+            let seconds = until.since(now).as_secs();
+            warn!(seconds, %cause, "{scope} cannot be created; other machines are preferred for a while");
+            self.effects.needs_cycle = true;
+        }
+    }
+
     /// Ends the failure streaks of an operation that reached its target state.
     pub(crate) fn count_success(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight) {
+        let created = self.inventory.machine(id).filter(|_| in_flight.operation == Operation::Create);
+        if let Some(scope) = created.and_then(|machine| self.restrictions.avoidance.succeeded(machine)) {
+            info!(machine = %id, "{scope} can be created again");
+            self.effects.needs_cycle = true;
+        }
         if self.restrictions.failures.is_empty() {
             return;
         }
@@ -133,12 +160,30 @@ impl FailureHandler<'_> {
             }
         }
         changed.iter().for_each(|offering| EngineSync!(self).refresh_offering(now, offering));
+        self.review_avoidance(now);
     }
 
-    pub(crate) fn on_stock_out(&mut self, now: UnixNanos, id: &MachineId) {
-        let Some(record) = self.inventory.get(id) else { return };
-        let class = record.offering();
-        if let Some(until) = self.restrictions.cooldowns.out_of_stock(&record.machine, now) {
+    /// Refreshes the slots that are avoided more or less than at the last decision.
+    fn review_avoidance(&mut self, now: UnixNanos) {
+        let avoidance = &mut self.restrictions.avoidance;
+        let (wake, changed) =
+            (avoidance.next_change, avoidance.review(now, self.inventory.capacity_counts()));
+        if let Some(at) = avoidance.next_change.filter(|at| Some(*at) != wake) {
+            self.effects.timers.set(at, Timer::Wake);
+        }
+        if !changed.is_empty() {
+            self.ctx.safety_metrics.avoided_offerings.set(count(avoidance.len()));
+            EngineSync!(self).refresh_where(now, |record| {
+                record.state() == MachineState::Speculative && changed.contains(&record.offering())
+            });
+        }
+    }
+
+    pub(crate) fn on_stock_out(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight, cause: &str) {
+        let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
+        self.avoid_similar(now, &machine, in_flight, &shortened(cause).into());
+        let class = offering_of(&machine);
+        if let Some(until) = self.restrictions.cooldowns.out_of_stock(&machine, now) {
             warn!(
                 instance_type = %class.0, zone = %class.1,
                 provider = class.3.as_deref(), capacity_type = class.2.name(),

@@ -8,7 +8,7 @@ use bigfleet_types::UnixNanos;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backoff {
     pub(crate) until: UnixNanos,
-    wait: Duration,
+    pub(crate) wait: Duration,
 }
 
 impl Backoff {

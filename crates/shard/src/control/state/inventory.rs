@@ -215,10 +215,10 @@ impl Inventory {
         true
     }
 
-    /// Stores the engine's handle of a machine. The generation does not change.
-    pub(crate) fn set_handle(&mut self, id: &MachineId, handle: Option<Handle>) {
+    /// Stores the engine's handle of a machine, and the level of avoidance that it has. The generation does not change.
+    pub(crate) fn set_handle(&mut self, id: &MachineId, handle: Option<Handle>, avoidance: u8) {
         if let Some(record) = self.records.get_mut(id) {
-            record.handle = handle;
+            (record.handle, record.avoidance) = (handle, avoidance);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Restrictions on the use of machines, learned from failures and from silent clusters.
 
+pub(crate) mod avoidance;
 pub(crate) mod cooldowns;
 pub(crate) mod failures;
 pub(crate) mod protection;
@@ -7,6 +8,7 @@ pub(crate) mod shapes;
 
 use bigfleet_types::{ClusterId, UnixNanos};
 
+use self::avoidance::Avoidance;
 use self::cooldowns::Cooldowns;
 use self::failures::Failures;
 use self::protection::Protection;
@@ -17,6 +19,7 @@ use crate::control::state::ownership::Ownership;
 /// Inputs of a machine's eligibility. After changing one, refresh the affected machines with `EngineSync`.
 #[derive(Debug, Default)]
 pub(crate) struct Restrictions {
+    pub(crate) avoidance: Avoidance,
     pub(crate) cooldowns: Cooldowns,
     pub(crate) failures: Failures,
     pub(crate) shapes: Shapes,

@@ -35,9 +35,10 @@ impl BufferedEngine {
         &mut self.engine
     }
 
-    /// Applies the buffered transitions and runs a decision.
+    /// Applies the buffered transitions and runs a decision that continues the last one's packings.
     pub(crate) fn decide(&mut self, now: UnixNanos, ended: &mut impl FnMut(Phase)) -> Decisions {
         self.flush();
+        self.version += u64::from(self.engine.keep_packings());
         self.engine.decide_observed(now, ended)
     }
 

@@ -16,6 +16,8 @@ pub(crate) struct Record {
     pub(crate) machine: Arc<Machine>,
     /// The engine's handle, once the engine has the machine.
     pub(crate) handle: Option<Handle>,
+    /// The level of avoidance that the engine has.
+    pub(crate) avoidance: u8,
     pub(crate) state_since: UnixNanos,
     /// The inventory generation of its last change.
     pub(crate) changed: u64,
@@ -101,6 +103,7 @@ impl Record {
         let unknown_drain = || Box::new(Extra { purpose: Purpose::Unknown, ..Extra::default() });
         Self {
             handle: None,
+            avoidance: 0,
             state_since: now,
             changed: generation,
             inserted: generation,

@@ -20,7 +20,7 @@ use crate::control::state::obstacle::{Obstacle, at_provider, describe_offering};
 pub(crate) const THRESHOLD: u32 = 3;
 
 /// A streak below the threshold is forgotten after this time.
-const MEMORY: Duration = Duration::from_hours(1);
+pub(super) const MEMORY: Duration = Duration::from_hours(1);
 
 /// The set of operations whose failures are counted together. Each is within one provider.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
