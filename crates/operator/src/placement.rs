@@ -37,7 +37,8 @@ pub use self::model::device_objects::{
 };
 use self::model::instance_types::InstanceTypes;
 pub use self::model::io::{
-    CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, Stats,
+    CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, PodToleration,
+    STEERING_TAINT, Stats,
 };
 use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};
@@ -57,6 +58,8 @@ use self::model::reservations::Reservations;
 use self::model::supply::Supply;
 use self::model::volumes;
 use self::provisioning::pending::Pending;
+pub(crate) use self::provisioning::steering::Steer;
+use self::provisioning::steering::Steering;
 use self::report::node_report::Report;
 use self::report::saved::Saved;
 use self::report::workloads::Workloads;
@@ -80,6 +83,7 @@ pub(crate) struct Placement {
     types: InstanceTypes,
     supply: Supply,
     pending: Pending,
+    steering: Steering,
     vacancies: provisioning::vacancies::Vacancies,
     reservations: Reservations,
     reserver: Reserver,
@@ -116,7 +120,8 @@ impl Placement {
                 changed && self.touch_pod(&pod)
             }
             Observation::Request(request, _) => return self.request_gone(&request.uid),
-            Observation::Node(node, status) => {
+            Observation::Node(mut node, status) => {
+                self.dirty |= self.steering.observe_node(&mut node);
                 let was_unmanaged = pod_demand::is_unmanaged(config, cluster, &node.name);
                 let changed = cluster.put_node(now, node.clone(), status);
                 if was_unmanaged != pod_demand::is_unmanaged(config, cluster, &node.name) {
@@ -124,7 +129,8 @@ impl Placement {
                 }
                 changed
             }
-            Observation::Pod(pod) => {
+            Observation::Pod(mut pod) => {
+                self.dirty |= self.steering.observe_pod(&mut pod);
                 let uid = pod.uid.clone();
                 let changed = cluster.put_pod(now, pod);
                 if changed {
@@ -309,7 +315,23 @@ impl Placement {
 
     pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate) {
         self.supply.update(now, update);
+        // A machine that was Idle may have joined before the next plan.
+        self.update_destinations(now);
         self.dirty = true;
+    }
+
+    /// Whether the node of a machine whose bootstrap data was requested at `since` should register with
+    /// [`STEERING_TAINT`]. While the answer is [`Steer::NotYet`], plans keep running.
+    pub(crate) fn steer(&mut self, machine: &MachineId, since: UnixNanos) -> Steer {
+        // The verdict that names the machine may arrive just after the request.
+        let is_current = self.last_plan.is_some_and(|at| at >= since.after(MIN_GAP));
+        let steer = match (self.config.steering, is_current) {
+            (false, _) => Steer::No,
+            (true, false) => Steer::NotYet,
+            (true, true) => self.steering.steer(machine),
+        };
+        self.dirty |= steer == Steer::NotYet;
+        steer
     }
 
     pub(crate) fn set_prices(&mut self, list: PriceList) {
@@ -394,6 +416,7 @@ impl Placement {
         !(self.cluster.pending.is_empty()
             && self.machines.unsettled.is_empty()
             && self.disruption.is_idle()
+            && !self.steering.has_closed_nodes()
             && self.reservations.asked.is_empty()
             && self.cluster.misannotated.is_empty())
     }

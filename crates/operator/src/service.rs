@@ -75,7 +75,7 @@ pub trait PlacementShell: ClusterShell {
     /// [`ClusterShell::watch_pods`]. A later call ends the earlier watch.
     fn observations(&self) -> mpsc::Receiver<Observation>;
 
-    /// Executes one effect. Only [`Effect::PatchNode`] and [`Effect::RestartDeployment`] may wait for the API server.
+    /// Executes one effect. Only those that patch an object may wait for the API server.
     /// The others must only be queued, because they are applied in order.
     ///
     /// # Errors

@@ -22,6 +22,9 @@ terminatingPodGrace: ""
 defaultRequests: ""
 # Sends the names of namespaces, workloads, pods and nodes to the shard, for `ctl` and the dashboard.
 reportNames: true
+# Keeps each new node for the pods that it was bought for, which lowers the bill and their wait. It lets the operator add
+# tolerations to pods. See docs/steering.md.
+steering: false
 # Serve these kinds of autoscaling.x-k8s.io. Their CustomResourceDefinitions are not part of this chart.
 capacityBuffers: false
 provisioningRequests: false

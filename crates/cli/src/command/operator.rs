@@ -81,6 +81,9 @@ settings! {
         /// Take demand from pods directly, so that no pod controller is needed. CapacityRequests that pods own are
         /// ignored; all others still count
         "pod-demand" => pod_demand: Switch = "false",
+        /// Keep each new node for the pods that it was bought for, with a taint and tolerations. Needs the right to
+        /// patch pods
+        "steering" => steering: Switch = "false",
         /// Keep the spare room that CapacityBuffers ask for
         "capacity-buffers" => capacity_buffers: Switch = "false",
         /// Serve ProvisioningRequests, such as those of Kueue
@@ -181,6 +184,7 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
     config.drain_stall_timeout = flags.drain_stall_timeout;
     config.replace_after = flags.replace_after;
     config.report_names = flags.report_names;
+    config.steering = flags.steering;
     config.excluded_namespaces = flags.demand.exclude_namespaces.iter().cloned().collect();
     config.set_bootstrap(joining.template_source(), &flags.joining.node_taints);
     config.bootstrap_revision = flags.bootstrap_revision.clone().unwrap_or_default();
@@ -193,8 +197,14 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
     }
     (features.capacity_buffers, features.provisioning_requests) =
         (flags.capacity_buffers, flags.provisioning_requests);
-    if flags.rollup_mode == RollupMode::Aggregate && (flags.capacity_buffers || flags.provisioning_requests) {
-        let flag = if flags.capacity_buffers { "--capacity-buffers" } else { "--provisioning-requests" };
+    let switches = [
+        ("--capacity-buffers", flags.capacity_buffers),
+        ("--provisioning-requests", flags.provisioning_requests),
+        ("--steering", flags.steering),
+    ];
+    if let Some((flag, _)) =
+        switches.iter().find(|(_, is_on)| *is_on && flags.rollup_mode == RollupMode::Aggregate)
+    {
         return Err(Failure::Usage(format!("{flag}: needs --rollup-mode=pods")));
     }
     features.placement = (flags.rollup_mode == RollupMode::Pods).then_some(config);

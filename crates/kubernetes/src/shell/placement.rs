@@ -13,6 +13,7 @@ mod restart;
 mod rights;
 mod saved_state;
 mod status;
+mod toleration;
 mod watch;
 
 use std::sync::Arc;
@@ -33,6 +34,7 @@ use self::pod_events::PodEvents;
 use self::progress::{Progress, Stage};
 use self::saved_state::StateWriter;
 use self::status::StatusWriter;
+use self::toleration::TolerationWriter;
 use super::sink::Sink;
 use super::{INPUTS, Inner, KubernetesShell, lock};
 use crate::disruption_file::DisruptionFile;
@@ -42,6 +44,7 @@ pub(super) struct Writers {
     pod_events: PodEvents,
     state: StateWriter,
     status: StatusWriter,
+    tolerations: TolerationWriter,
 }
 
 impl PlacementShell for KubernetesShell {
@@ -90,12 +93,14 @@ impl PlacementShell for KubernetesShell {
                 pod_events: PodEvents::start(inner),
                 state: StateWriter::start(inner),
                 status: StatusWriter::default(),
+                tolerations: TolerationWriter::default(),
             })
         };
         match effect {
             Effect::PodEvent(event) => writers().pod_events.enqueue(inner, "Pod", &event),
             Effect::ReservationEvent(kind, event) => writers().pod_events.enqueue(inner, kind, &event),
             Effect::SetStatus(_, object) => writers().status.write(inner, &object).await,
+            Effect::Tolerate(toleration) => writers().tolerations.write(inner, &toleration).await,
             Effect::PatchNode(patch) => node_patch::apply(inner, &patch).await,
             Effect::RestartDeployment(deployment) => restart::apply(inner, &deployment).await,
             Effect::SaveState(text) => {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{
-    BootstrapBlobResponse, BootstrapRequest, NodeSelectorRequirement, OperatorMessage,
+    BootstrapBlobResponse, BootstrapRequest, NodeSelectorRequirement, OperatorMessage, Taint,
 };
 use bigfleet_proto::validate::session::MAX_BLOB_BYTES;
 
@@ -19,6 +19,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::Core;
 use super::counters::bump;
 use crate::io::{Output, Rendered};
+use crate::placement::{STEERING_TAINT, Steer};
 
 /// The key of the requirement that lists acceptable kubelet versions.
 pub const KUBELET_VERSION: &str = "bigfleet.lucy.sh/kubelet-version";
@@ -29,7 +30,8 @@ const COMMON_LIMIT: usize = 16 << 10;
 /// A kubelet may be this many minor versions behind its API server.
 const SKEW: u32 = 3;
 
-/// How long a rate-limited request may wait before it is refused.
+/// How long a rate-limited request may wait before it is refused, and how long one then waits for its pods'
+/// tolerations before it is answered without steering.
 const MAX_QUEUE_WAIT: Duration = Duration::from_secs(2);
 
 /// The rate limit for bootstrap requests.
@@ -56,6 +58,8 @@ pub(super) struct RateLimiter {
     full_at: UnixNanos,
     /// Delayed requests, ordered by the time at which they may be answered.
     waiting: VecDeque<(UnixNanos, BootstrapRequest)>,
+    /// The requests that wait for tolerations, and since when. The oldest first.
+    steered: Vec<(UnixNanos, BootstrapRequest)>,
 }
 
 impl RateLimiter {
@@ -76,11 +80,13 @@ impl RateLimiter {
     /// Drops the queued requests when the session ends. Their tokens are not refunded.
     pub(super) fn disconnected(&mut self) {
         self.waiting.clear();
+        self.steered.clear();
     }
 
     /// When the next queued request is due.
     pub(super) fn next_wake(&self) -> Option<UnixNanos> {
-        self.waiting.front().map(|(turn, _)| *turn)
+        let steered = self.steered.first().map(|(since, _)| since.after(MAX_QUEUE_WAIT));
+        self.waiting.front().map(|(turn, _)| *turn).into_iter().chain(steered).min()
     }
 }
 
@@ -88,7 +94,7 @@ impl Core {
     pub(super) fn on_bootstrap_request(&mut self, now: UnixNanos, request: BootstrapRequest) {
         let limit = self.config.bootstrap_limit;
         match self.turns.take(now, limit) {
-            Some(turn) if turn <= now => self.answer_bootstrap(now, &request),
+            Some(turn) if turn <= now => self.steer_bootstrap(now, now, request),
             Some(turn) => self.turns.waiting.push_back((turn, request)),
             None => {
                 let error = format!(
@@ -102,11 +108,36 @@ impl Core {
 
     /// Answers the queued requests that are due.
     pub(super) fn poll_bootstraps(&mut self, now: UnixNanos) {
-        while self.turns.next_wake().is_some_and(|turn| turn <= now) {
-            if let Some((_, request)) = self.turns.waiting.pop_front() {
-                self.answer_bootstrap(now, &request);
-            }
+        for (since, request) in std::mem::take(&mut self.turns.steered) {
+            self.steer_bootstrap(now, since, request);
         }
+        while let Some((_, request)) = self.turns.waiting.pop_front_if(|(turn, _)| *turn <= now) {
+            self.steer_bootstrap(now, now, request);
+        }
+    }
+
+    /// Answers a request that has had its turn `since` then, unless it still waits for tolerations.
+    fn steer_bootstrap(&mut self, now: UnixNanos, since: UnixNanos, mut request: BootstrapRequest) {
+        let mut steer = Steer::No;
+        if let Some(id) =
+            MachineId::parse(&request.machine_id).ok().filter(|_| self.active_placement().is_some())
+        {
+            self.with_placement(|placement| steer = placement.steer(&id, since));
+        }
+        match steer {
+            Steer::NotYet if now.since(since) < MAX_QUEUE_WAIT => {
+                return self.turns.steered.push((since, request));
+            }
+            Steer::Yes(value) => {
+                request.taints.push(Taint {
+                    key: STEERING_TAINT.to_owned(),
+                    value,
+                    effect: "NoSchedule".to_owned(),
+                });
+            }
+            Steer::NotYet | Steer::No => {}
+        }
+        self.answer_bootstrap(now, &request);
     }
 
     fn refuse_bootstrap(&mut self, request: &BootstrapRequest, label: &'static str, error: String) {

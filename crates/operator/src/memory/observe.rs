@@ -53,7 +53,9 @@ impl Store {
                 self.patch_node(now, &patch.node, &patch.uid, |node| apply_patch(node, &patch))?;
             }
             Effect::SaveState(text) => self.saved_state = Some(text),
-            Effect::SetStatus(..) | Effect::ReservationEvent(..) => return Err(WriteError::Gone),
+            Effect::SetStatus(..) | Effect::ReservationEvent(..) | Effect::Tolerate(_) => {
+                return Err(WriteError::Gone);
+            }
             Effect::RestartDeployment(_) => {
                 return Err(WriteError::Other("the in-memory cluster has no Deployments".to_owned()));
             }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use bigfleet_types::keys;
 
-use super::model::cluster::{Cluster, PodState};
+use super::model::cluster::{Cluster, NodeState, PodState};
 use super::model::templates::is_exclusive;
-use super::provisioning::assign::{are_alike, by_size};
+use super::provisioning::assign::{Outcome, are_alike, assign_planned, by_size};
 use super::scheduling::search::Search;
 use super::scheduling::simulation::Simulation;
 use super::scheduling::topology::{is_anchor, is_follower};
@@ -21,7 +21,7 @@ type Choices<'a> = Vec<(&'a PodState, Arc<str>)>;
 
 impl Placement {
     /// The machines were chosen for one way to pack the pods, and a single order can miss it. So up to three orders
-    /// are tried, and the one that places the most wins.
+    /// and the shard's plan are tried, and the one that places the most wins.
     pub(crate) fn choose_nodes(&mut self) -> Vec<(Uid, Arc<str>)> {
         // The next plan must still see these nodes as changed.
         self.cluster.settle().iter().for_each(|node| self.cluster.touch_node(node));
@@ -31,8 +31,11 @@ impl Placement {
         }
         let mut pods = Vec::from_iter(cluster.pending_pods());
         pods.sort_by_cached_key(|pod| (Reverse(pod.pod.spec.priority), by_size(pod)));
-        let mut best = place(cluster, &pods, |_| false);
+        let unplanned = |_: &PodState| None;
+        let mut best = place(cluster, &pods, unplanned, |_| false);
         if (1..pods.len()).contains(&best.len()) {
+            let node = |pod: &PodState| self.pending.destinations.node(&pod.pod.uid, cluster, &self.machines);
+            let planned = place(cluster, &pods, node, |_| false);
             let specs = pods.chunk_by(|a, b| are_alike(a, b)).map(|replicas| &*replicas[0].pod.spec);
             let followers = Vec::from_iter(specs.filter(|spec| follows_by_host(cluster, spec)));
             let is_followed = |spec: &PodSpec| followers.iter().any(|other| is_anchor(cluster, other, spec));
@@ -43,9 +46,9 @@ impl Placement {
                 Reverse((spec.priority, rank))
             });
             let is_small = pods.len().saturating_mul(cluster.nodes.len()) <= MAX_PAIRS;
-            let packed = place(cluster, &pods, |spec| is_small && is_followed(spec));
-            let spread = if is_small { place(cluster, &pods, |_| true) } else { Vec::new() };
-            for other in [packed, spread] {
+            let packed = place(cluster, &pods, unplanned, |spec| is_small && is_followed(spec));
+            let spread = if is_small { place(cluster, &pods, unplanned, |_| true) } else { Vec::new() };
+            for other in [planned, packed, spread] {
                 if score(&other) > score(&best) {
                     best = other;
                 }
@@ -77,20 +80,32 @@ impl Placement {
     }
 }
 
-/// Pods for which `spreads` is true go to the emptiest node, as with the scheduler, and the others to the fullest.
-fn place<'a>(cluster: &'a Cluster, pods: &[&'a PodState], spreads: impl Fn(&PodSpec) -> bool) -> Choices<'a> {
+/// Pods go to their `planned` node if they fit there. Of the others, those for which `spreads` is true go to the emptiest
+/// node, as with the scheduler, and the rest to the fullest.
+fn place<'a>(
+    cluster: &'a Cluster,
+    pods: &[&'a PodState],
+    planned: impl Fn(&PodState) -> Option<&'a NodeState>,
+    spreads: impl Fn(&PodSpec) -> bool,
+) -> Choices<'a> {
     let (mut simulation, mut choices) = (Simulation::new(cluster), Vec::new());
-    for replicas in pods.chunk_by(|a, b| are_alike(a, b)) {
-        let template = &replicas[0].template;
-        let Ok(mut search) = Search::new(&simulation, template, template.size.clone()) else { continue };
-        let spreads = spreads(&template.spec);
-        choices.extend(replicas.iter().map_while(|pod| {
-            let node = match spreads {
-                true => search.place_like_scheduler(&mut simulation, &|_| true, None),
-                false => search.place(&mut simulation, &|_| true),
-            };
-            Some((*pod, node?.name.clone()))
-        }));
+    for pods in pods.chunk_by(|a, b| a.pod.spec.priority == b.pod.spec.priority) {
+        let mut outcomes = Vec::from_iter(pods.iter().map(|pod| (*pod, Outcome::Waiting)));
+        assign_planned(&mut simulation, &mut outcomes, &planned);
+        outcomes
+            .retain(|(pod, outcome)| outcome.node().map(|node| choices.push((*pod, node.into()))).is_none());
+        for replicas in outcomes.chunk_by(|a, b| are_alike(a.0, b.0)) {
+            let template = &replicas[0].0.template;
+            let Ok(mut search) = Search::new(&simulation, template, template.size.clone()) else { continue };
+            let spreads = spreads(&template.spec);
+            choices.extend(replicas.iter().map_while(|(pod, _)| {
+                let node = match spreads {
+                    true => search.place_like_scheduler(&mut simulation, &|_| true, None),
+                    false => search.place(&mut simulation, &|_| true),
+                };
+                Some((*pod, node?.name.clone()))
+            }));
+        }
     }
     choices
 }

@@ -44,6 +44,11 @@ impl Placement {
         }
         let urgent = self.plan_pods(now, tick, &settled)
             | (!self.pending.is_filling_nodes() && std::mem::take(&mut self.awaits_rollup));
+        self.update_destinations(now);
+        let (model, destinations) =
+            ((&self.config, &self.cluster, &self.machines), &self.pending.destinations);
+        self.steering.plan(now, model, destinations, &mut self.effects);
+        self.stats.steered_nodes.clone_from(&self.steering.opened);
         if tick {
             self.warn_of_annotations();
             self.save();
@@ -51,6 +56,12 @@ impl Placement {
         self.stats.nodes = self.report.counts(self.machines.all.len());
         self.disruption.update_stats(&mut self.stats);
         urgent
+    }
+
+    pub(super) fn update_destinations(&mut self, now: UnixNanos) {
+        let Self { pending, supply, machines, steering, .. } = self;
+        let prefers = |pod: &_, machine: &_| steering.tolerates(pod, machine);
+        pending.destinations.update(now, &pending.outcomes, (supply, machines), prefers);
     }
 
     /// Updates nodes and machine health. Returns the machines that have stopped joining.
@@ -112,7 +123,7 @@ impl Placement {
         let (outcomes, mut listed) = pending.plan(
             now,
             &mut simulation,
-            (builder, machines, &self.reservations),
+            (config, builder, machines, &self.reservations),
             settled,
             (moving.clone(), disruption.offered()),
         );

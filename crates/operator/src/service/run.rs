@@ -29,7 +29,7 @@ pub(super) struct Publishers {
     pub(super) effects: mpsc::UnboundedSender<Effect>,
 }
 
-/// Applies effects in order until the sender is dropped. Node patches run concurrently, because they wait for
+/// Applies effects in order until the sender is dropped. Patches run concurrently, because they wait for
 /// the API server.
 pub(super) async fn apply_effects<S: PlacementShell>(
     shell: Arc<S>,
@@ -37,7 +37,13 @@ pub(super) async fn apply_effects<S: PlacementShell>(
 ) {
     while let Some(effect) = effects.recv().await {
         let (waits, shell) = (
-            matches!(effect, Effect::PatchNode(_) | Effect::RestartDeployment(_) | Effect::SetStatus(..)),
+            matches!(
+                effect,
+                Effect::PatchNode(_)
+                    | Effect::RestartDeployment(_)
+                    | Effect::SetStatus(..)
+                    | Effect::Tolerate(_)
+            ),
             Arc::clone(&shell),
         );
         let apply = async move {

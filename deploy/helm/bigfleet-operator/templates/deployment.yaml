@@ -32,6 +32,9 @@ spec:
             {{- if eq (toString .Values.reportNames) "false" }}
             - --report-names=false
             {{- end }}
+            {{- if .Values.steering }}
+            - --steering=true
+            {{- end }}
             {{- if .Values.capacityBuffers }}
             - --capacity-buffers=true
             {{- end }}

@@ -95,6 +95,12 @@ rules:
     resources: [deployments]
     verbs: [get, patch]
   {{- end }}
+  {{- if .Values.steering }}
+  # An admission policy limits this to tolerations.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [patch]
+  {{- end }}
   {{- if .Values.forceDeleteAtDeadline }}
   - apiGroups: [""]
     resources: [pods]

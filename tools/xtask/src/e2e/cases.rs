@@ -36,8 +36,9 @@ use setup::Setup;
 
 /// The default selection, which CI runs: one case of each kind whose outcome is the same on a slow machine.
 /// The longest come first.
-const SELECTION: [&str; 12] = [
+const SELECTION: [&str; 13] = [
     "drift",
+    "steering",
     "replicas-on-one-node",
     "two-clusters",
     "consolidation",

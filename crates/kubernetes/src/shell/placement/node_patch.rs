@@ -1,9 +1,9 @@
-//! Sets a node's annotations and its scale-down candidate taint.
+//! Sets a node's annotations and placement's taints.
 
 use std::collections::BTreeMap;
 
 use bigfleet_operator::io::WriteError;
-use bigfleet_operator::placement::{CANDIDATE_TAINT, NodePatch};
+use bigfleet_operator::placement::{CANDIDATE_TAINT, NodePatch, STEERING_TAINT};
 use k8s_openapi::api::core::v1::{Node, Taint};
 use kube::Api;
 use serde_json::json;
@@ -32,13 +32,17 @@ async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
     if !annotations.is_empty() {
         body["metadata"]["annotations"] = json!(annotations);
     }
-    if let Some(wanted) = patch.candidate {
+    if patch.candidate.is_some() || patch.ends_steering {
         let node = Api::<Node>::all(inner.client.clone()).get(&patch.node).await.map_err(write_error)?;
         if node.metadata.uid.as_deref() != Some(&patch.uid) {
             return Err(WriteError::Gone);
         }
         let mut taints = node.spec.and_then(|spec| spec.taints).unwrap_or_default();
-        if taints.iter().any(|taint| taint.key == CANDIDATE_TAINT) != wanted {
+        let is_opened =
+            taints.extract_if(.., |taint| patch.ends_steering && taint.key == STEERING_TAINT).count() > 0;
+        let is_candidate = taints.iter().any(|taint| taint.key == CANDIDATE_TAINT);
+        let wanted = patch.candidate.unwrap_or(is_candidate);
+        if is_opened || is_candidate != wanted {
             taints.retain(|taint| taint.key != CANDIDATE_TAINT);
             taints.extend(wanted.then(|| Taint {
                 key: CANDIDATE_TAINT.to_owned(),

@@ -116,6 +116,7 @@ impl NodeMarks {
                 annotations: annotation.into_iter().collect(),
                 candidate: (has != wants && (has || needs_taint(name))).then_some(wants),
                 removed_annotations: Vec::from_iter(is_released(&name).then(|| REPLACE.to_owned())),
+                ..NodePatch::default()
             };
             if self.sent.get(name).is_none_or(|(sent, at)| *sent != patch || now.since(*at) >= REPEAT_AFTER) {
                 self.sent.insert(name.clone(), (patch.clone(), now));

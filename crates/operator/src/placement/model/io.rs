@@ -102,6 +102,26 @@ pub enum Effect {
     SetStatus(Uid, Box<Reservation>),
     /// Record an Event on a reservation of this kind.
     ReservationEvent(&'static str, PodEvent),
+    /// Add a toleration to a pod. Placement repeats it until the watch shows it.
+    Tolerate(PodToleration),
+}
+
+/// The key of the `NoSchedule` taint that keeps a new node for the pods that were planned for it. Its value is that of
+/// the node's machine label.
+pub const STEERING_TAINT: &str = "bigfleet.lucy.sh/planned-pods";
+
+/// A toleration of [`STEERING_TAINT`] for one pod.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct PodToleration {
+    /// The pod's uid.
+    pub uid: Uid,
+    /// The pod's namespace.
+    pub namespace: String,
+    /// The pod's name.
+    pub name: String,
+    /// The taint's value.
+    pub value: String,
 }
 
 /// A Deployment with one replica, which is to move to another node.
@@ -153,6 +173,8 @@ pub struct NodePatch {
     pub candidate: Option<bool>,
     /// The keys of annotations to remove.
     pub removed_annotations: Vec<String>,
+    /// Whether to remove [`STEERING_TAINT`].
+    pub ends_steering: bool,
 }
 
 /// Placement's settings. [`Config::default`] gives the defaults.
@@ -190,6 +212,8 @@ pub struct Config {
     pub disruption: Arc<DisruptionPolicy>,
     /// How long a ProvisioningRequest keeps its room, and how long a part of it may be unavailable.
     pub reservation_timeout: Duration,
+    /// Whether new nodes are kept for the pods that were planned for them, with [`STEERING_TAINT`].
+    pub steering: bool,
 }
 
 fn short_hash(first: &str, second: &str) -> String {
@@ -226,6 +250,7 @@ impl Default for Config {
             bootstrap_revision: String::new(),
             disruption: Arc::default(),
             reservation_timeout: Duration::from_secs(600),
+            steering: false,
         }
     }
 }
@@ -254,4 +279,6 @@ pub struct Stats {
     pub mass_interruptions: u64,
     /// Gauge: whether the disruption file is invalid, so that an earlier version is in force.
     pub disruption_file_invalid: bool,
+    /// Counter: steered nodes that were opened to all pods, by cause: their pods were `bound`, or a `timeout`.
+    pub steered_nodes: BTreeMap<&'static str, u64>,
 }

@@ -27,6 +27,8 @@ pub(crate) struct Verdict {
     pub(crate) machines: Vec<MachineComing>,
     /// Why the machines are not being delivered; empty when they are.
     pub(crate) note: String,
+    /// Which machines cannot be created, and why; empty when none is known.
+    pub(crate) unavailable: String,
 }
 
 impl Verdict {
@@ -75,6 +77,7 @@ impl Supply {
                 verdict.unserved = verdict.unserved.saturating_add(unserved);
                 verdict.machines.extend(answer.machines);
                 verdict.note.clone_from(&row.note);
+                verdict.unavailable.clone_from(&row.unavailable);
                 if unserved > 0 {
                     verdict.reason = reason;
                     verdict.largest = parse(&answer.largest).unwrap_or_default();

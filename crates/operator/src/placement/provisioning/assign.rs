@@ -101,7 +101,12 @@ pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
 }
 
 /// Assigns every pending pod that fits. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
-pub(crate) fn run<'a>(simulation: &mut Simulation<'a>, scope: Scope<'_>) -> Outcomes<'a> {
+/// `steered` gives the node that a pod is steered to, if any.
+pub(crate) fn run<'a>(
+    simulation: &mut Simulation<'a>,
+    scope: Scope<'_>,
+    steered: impl Fn(&PodState) -> Option<&'a NodeState>,
+) -> Outcomes<'a> {
     let cluster = simulation.cluster;
     let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();
     outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
@@ -116,6 +121,7 @@ pub(crate) fn run<'a>(simulation: &mut Simulation<'a>, scope: Scope<'_>) -> Outc
         }
     }
     outcomes.retain(|(pod, _)| !pod.template.is_per_node());
+    assign_planned(simulation, &mut outcomes, |pod| steered(pod).filter(|node| scope.usable(pod)(node)));
     for replicas in outcomes.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
         let usable = scope.usable(replicas[0].0);
         // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
@@ -128,6 +134,26 @@ pub(crate) fn run<'a>(simulation: &mut Simulation<'a>, scope: Scope<'_>) -> Outc
         assign_replicas(simulation, scope, replicas, usable);
     }
     outcomes
+}
+
+/// Assigns the waiting pods that fit on the node that was planned for them.
+pub(crate) fn assign_planned<'a>(
+    simulation: &mut Simulation<'a>,
+    outcomes: &mut [(&'a PodState, Outcome)],
+    planned: impl Fn(&PodState) -> Option<&'a NodeState>,
+) {
+    let cluster = simulation.cluster;
+    for replicas in outcomes.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
+        let mut search = None;
+        for (pod, outcome) in replicas.iter_mut().filter(|(_, outcome)| *outcome == Outcome::Waiting) {
+            if let Some(node) = planned(pod)
+                && let Ok(search) = search.get_or_insert_with(|| Search::of_pod(simulation, pod))
+                && search.place_on(simulation, node)
+            {
+                *outcome = Outcome::Assigned(node.name.clone());
+            }
+        }
+    }
 }
 
 /// The node that the scheduler or the DaemonSet controller has chosen for a pod.

@@ -98,7 +98,7 @@ impl<'a> Wait<'a> {
 
     /// The cause and the remedy. With `name_machine` it has the id of a coming machine, and so differs among replicas.
     pub(crate) fn message(self, name_machine: bool) -> String {
-        let mut message = match self {
+        let message = match self {
             Self::Undecided => {
                 "The scheduler has not tried this pod yet, or its machine is being chosen.".to_owned()
             }
@@ -131,9 +131,13 @@ impl<'a> Wait<'a> {
                     .to_owned()
             }
         };
-        message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
-        message
+        truncated(message)
     }
+}
+
+pub(super) fn truncated(mut message: String) -> String {
+    message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
+    message
 }
 
 fn coming(machine: &MachineComing, name_it: bool) -> String {

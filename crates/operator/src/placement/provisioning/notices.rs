@@ -5,8 +5,8 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 use hashbrown::{HashMap, HashSet};
 
-use super::assign::Outcomes;
-use super::explanation::{Explainer, Wait};
+use super::assign::{Outcome, Outcomes};
+use super::explanation::{Explainer, Wait, truncated};
 use crate::io::Uid;
 use crate::placement::model::cluster::PodState;
 use crate::placement::model::io::PodEvent;
@@ -16,6 +16,8 @@ const EVENTS_PER_SECOND: u128 = 100;
 const REPEAT_AFTER: Duration = Duration::from_secs(1800);
 /// The minimum time between two Events of one kind on one pod.
 const CHANGE_AFTER: Duration = Duration::from_secs(20);
+/// The same for what is unavailable, which widens with each failure while the pod waits.
+const UNAVAILABLE_CHANGE_AFTER: Duration = Duration::from_secs(5);
 /// The delay before a blocked pod gets an Event, because a missing claim or pod often appears within seconds.
 const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 /// With pod demand, one waiting replica of a workload is told at once that its machine is coming, and the others after
@@ -23,6 +25,7 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 const REPLICAS_AFTER: Duration = Duration::from_secs(30);
 
 const COMING: &str = "BigFleetMachineComing";
+const UNAVAILABLE: &str = "BigFleetCapacityUnavailable";
 const DELAYED: &str = "BigFleetMachineDelayed";
 const NO_MACHINE: &str = "BigFleetNoMachine";
 const CANNOT_HELP: &str = "BigFleetCannotHelp";
@@ -40,6 +43,8 @@ struct Sent {
 #[derive(Debug, Default)]
 pub(crate) struct Notices {
     sent: HashMap<Uid, Sent>,
+    /// By workload: what one of its pods was last told is unavailable.
+    unavailable: HashMap<Uid, Sent>,
     /// The time up to which the rate limit's tokens are spent.
     used_until: Option<UnixNanos>,
     /// Whether the rate limit held Events back.
@@ -78,21 +83,50 @@ impl Notices {
                 break;
             }
             self.sent.insert(pod.pod.uid.clone(), Sent { reason, subject, at: now });
-            events.push(PodEvent {
-                uid: pod.pod.uid.clone(),
-                namespace: pod.pod.spec.namespace.clone(),
-                name: pod.pod.name.to_string(),
-                warning: reason != COMING,
-                reason,
-                message,
-            });
+            events.push(event(pod, reason, message));
         }
+        self.tell_unavailable(explainer, outcomes, (&mut events, allowed));
         if !events.is_empty() {
             let unused = (allowed - events.len()) as u128 * 1_000_000_000 / EVENTS_PER_SECOND;
             self.used_until = Some(UnixNanos(now.0.saturating_sub(i64::try_from(unused).unwrap_or(0))));
         }
         events
     }
+
+    /// Tells one pod of each workload why its machine is not the cheapest one, or comes late.
+    fn tell_unavailable(
+        &mut self,
+        Explainer { now, supply, .. }: Explainer<'_>,
+        outcomes: &Outcomes<'_>,
+        (events, allowed): (&mut Vec<PodEvent>, usize),
+    ) {
+        let mut before = std::mem::take(&mut self.unavailable);
+        for (pod, outcome) in outcomes {
+            self.unavailable.extend(before.remove_entry(pod.workload()));
+            let Outcome::Listed { key, .. } = outcome else { continue };
+            let Some(what) = supply.verdict(key).map(|verdict| &verdict.unavailable) else { continue };
+            let is_told =
+                |last: &Sent| last.subject == *what || now.since(last.at) < UNAVAILABLE_CHANGE_AFTER;
+            if what.is_empty() || self.unavailable.get(pod.workload()).is_some_and(is_told) {
+                continue;
+            }
+            if events.len() == allowed {
+                self.behind = true;
+                continue;
+            }
+            self.unavailable
+                .insert(pod.workload().clone(), Sent { reason: UNAVAILABLE, subject: what.clone(), at: now });
+            let message =
+                format!("Other machines are preferred for this pod, and may cost more, while {what}.");
+            events.push(event(pod, UNAVAILABLE, truncated(message)));
+        }
+    }
+}
+
+fn event(pod: &PodState, reason: &'static str, message: String) -> PodEvent {
+    let (uid, namespace, name) =
+        (pod.pod.uid.clone(), pod.pod.spec.namespace.clone(), pod.pod.name.to_string());
+    PodEvent { uid, namespace, name, warning: reason != COMING, reason, message }
 }
 
 fn owner(pod: &PodState) -> Option<&Uid> {

@@ -12,13 +12,14 @@ use super::admission::Admission;
 use super::assign::{self, Offered, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
 use super::claims;
+use super::destinations::Destinations;
 use super::explanation::Explainer;
 use super::losses::Losses;
 use super::notices::{self, Notices};
 use super::scale_up::{self, Inputs, Listed};
 use super::unreported::{Absence, Unreported};
 use crate::io::Uid;
-use crate::placement::model::cluster::{ByNode, Cluster};
+use crate::placement::model::cluster::{ByNode, Cluster, PodState};
 use crate::placement::model::io::{Config, PodEvent};
 use crate::placement::model::listing::Listing;
 use crate::placement::model::machines::{Health, Machines};
@@ -50,6 +51,7 @@ pub(crate) struct PendingPod {
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
     pub(crate) attempts: Attempts,
+    pub(crate) destinations: Destinations,
     pub(crate) losses: Losses,
     pub(crate) unreported: Unreported,
     admission: Admission,
@@ -85,23 +87,33 @@ impl Pending {
         &mut self,
         now: UnixNanos,
         simulation: &mut Simulation<'a>,
-        (builder, machines, reservations): (RequirementBuilder<'a>, &Machines, &Reservations),
+        (config, builder, machines, reservations): (
+            &Config,
+            RequirementBuilder<'a>,
+            &Machines,
+            &Reservations,
+        ),
         settled: &[MachineId],
         (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
-        let mut outcomes =
-            assign::run(simulation, Scope { now, machines, attempts: &self.attempts, offered });
+        let scope = Scope { now, machines, attempts: &self.attempts, offered };
+        let steered = |pod: &PodState| {
+            config.steering.then(|| self.destinations.node(&pod.pod.uid, cluster, machines)).flatten()
+        };
+        let mut outcomes = assign::run(simulation, scope, steered);
         claims::hold_back(simulation, reservations, &mut outcomes);
         self.record_purchase_results(now, simulation, (builder, machines), settled, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);
+        self.destinations.find_losses(cluster, machines, &outcomes);
         let is_rationed = builder.outages.mass_failure == MassFailure::Unexplained;
         let inputs = Inputs {
             builder,
             scope: Scope { now, machines, attempts: &self.attempts, offered },
             admission: &self.admission,
             losses: &self.losses,
+            destinations: &self.destinations,
             moving,
             budget: is_rationed.then(|| {
                 mass_failure_budget(cluster, machines, now.since(self.rationed_since.unwrap_or(now)))

@@ -9,6 +9,7 @@ use hashbrown::HashSet;
 
 use super::admission::Admission;
 use super::assign::{Outcome, Outcomes, Scope, share_search};
+use super::destinations::Destinations;
 use super::losses::Losses;
 use super::shapes::Shapes;
 use crate::io::Uid;
@@ -38,6 +39,7 @@ pub(crate) struct Inputs<'a, 's> {
     pub(crate) scope: Scope<'s>,
     pub(crate) admission: &'s Admission,
     pub(crate) losses: &'s Losses,
+    pub(crate) destinations: &'s Destinations,
     /// Workloads whose pods are being moved: they get their old node back, not a new one.
     pub(crate) moving: BTreeSet<&'s Uid>,
     /// During a mass failure, the limit on the total resources listed.
@@ -130,8 +132,12 @@ impl<'a> Lister<'a, '_> {
                 *outcome = Outcome::Assigned(node.name.clone());
                 continue;
             }
-            let choices =
+            let mut choices =
                 choices.as_mut().map_err(|why| why.clone()).and_then(|all| all.next(&search.topology));
+            if let (Ok(choices), Some(room)) = (&mut choices, self.inputs.destinations.padding(&pod.pod.uid))
+            {
+                choices.splice(0..0, choices.first().and_then(|best| best.padded(room)).map(Rc::new));
+            }
             *outcome = match choices.and_then(|choices| self.list(pod, &choices, exclusion)) {
                 Ok((outcome, site)) => {
                     if let Outcome::Listed { key, .. } = &outcome

@@ -35,10 +35,26 @@ pub(crate) struct Choice {
     pub(crate) units: Vec<Arc<UnitKey>>,
     /// The labels that its machine will have.
     pub(crate) labels: Rc<Labels>,
-    /// Whether it only avoids failing zones. A later choice is then the same without that.
+    /// Whether it only avoids failing zones or adds room. A later choice is then the same without that.
     pub(crate) is_preference: bool,
     /// Whether its types have not shown the devices that the pod selects. Only one pod may try them at a time.
     pub(crate) is_trial: bool,
+}
+
+impl Choice {
+    /// The same with more room on the machine, for which nothing is preempted. `None` for a gang or a trial.
+    pub(crate) fn padded(&self, room: &Resources) -> Option<Self> {
+        let unit = self.units.first().filter(|_| self.row.profile.same().is_none() && !self.is_trial)?;
+        let group =
+            if self.row.never_preempts { self.row.group.clone() } else { never_preempting(&self.row.group) };
+        let row = Row { group, never_preempts: true, ..self.row.clone() };
+        let units = vec![Arc::new(row.unit(&unit.resources.add(room), unit.max_per_machine))];
+        Some(Self { row, units, labels: self.labels.clone(), is_preference: true, is_trial: false })
+    }
+}
+
+fn never_preempting(group: &Group) -> Group {
+    Group::new(&format!("{group}/never-preempts"))
 }
 
 #[derive(Debug)]
@@ -225,7 +241,7 @@ impl<'a> Choices<'a> {
             )?,
             // A gang's rows are joined by their group. Any other row may have a twin that does preempt.
             group: if never_preempts && self.same.is_none() && self.reserved.is_none() {
-                Group::new(&format!("{}/never-preempts", self.group))
+                never_preempting(&self.group)
             } else {
                 self.group.clone()
             },

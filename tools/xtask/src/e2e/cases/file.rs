@@ -22,8 +22,8 @@ pub(super) struct Case {
     pub(super) flags: Vec<Vec<String>>,
     /// The text of the operator's `--disruption-file`.
     pub(super) disruption: Option<String>,
-    /// Whether a pod asks to be moved by a rollout, for which the operator needs more rights.
-    pub(super) has_rollouts: bool,
+    /// The files of `deploy/rbac` that it needs besides the usual ones.
+    pub(super) rights: Vec<&'static str>,
     /// Whether it has a CapacityBuffer or a ProvisioningRequest.
     pub(super) has_reservations: bool,
     pub(super) steps: Vec<Step>,
@@ -97,7 +97,12 @@ impl Case {
         case.real_time = case.steps.iter().any(|step| matches!(step, Step::Until(..)))
             || text.lines().any(|line| !line.starts_with('#') && line.contains(KUBELET));
         case.has_reservations = text.contains("autoscaling.x-k8s.io");
-        case.has_rollouts = text.contains("bigfleet.lucy.sh/move-by");
+        let rights = [
+            ("bigfleet.lucy.sh/move-by", "restart-deployments.yaml"),
+            ("--steering", "operator-steering.yaml"),
+        ];
+        case.rights =
+            rights.into_iter().filter(|(sign, _)| text.contains(sign)).map(|(_, file)| file).collect();
         Ok(case)
     }
 

@@ -26,8 +26,8 @@ pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
         if case.has_reservations {
             bed.clusters[0].install_reservations()?;
         }
-        if case.has_rollouts {
-            let rights = workspace::root().join("deploy/rbac/restart-deployments.yaml");
+        for file in &case.rights {
+            let rights = workspace::root().join("deploy/rbac").join(file);
             bed.clusters[0].kubectl().run(&["apply", "-f", &rights.to_string_lossy()])?;
         }
         for step in &case.steps {

@@ -78,6 +78,11 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
          rbac.restartDeployments=true",
         &["ConfigMap"],
     ),
+    (
+        OPERATOR,
+        "clusterID=a,shardAddress=s:1,steering=true",
+        &["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"],
+    ),
     (POD_CONTROLLER, "podMonitor.enabled=true", &["PodMonitor", "NetworkPolicy"]),
     (
         DASHBOARD,

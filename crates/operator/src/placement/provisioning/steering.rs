@@ -1,0 +1,197 @@
+//! Makes the scheduler follow the shard's plan. A new node registers with a taint that only its planned pods tolerate,
+//! and the taint is removed once they are bound.
+//!
+//! A node gets the taint only after its pods have their tolerations, so they run even if the operator then dies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::{MachineId, UnixNanos};
+use hashbrown::HashMap;
+
+use super::destinations::Destinations;
+use crate::io::{Node, Uid};
+use crate::node_labels::of_machine;
+use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
+use crate::placement::model::io::{Config, Effect, NodePatch, PodToleration, STEERING_TAINT};
+use crate::placement::model::machines::Machines;
+use crate::placement::model::matching::{self, Taint};
+use crate::placement::model::objects::Pod;
+
+/// How long a node waits for its pods: the scheduler's longest back-off, and half as much again.
+const OPENS_AFTER: Duration = Duration::from_secs(15);
+/// A write that the watch has not shown by then is repeated.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// The most tolerations that are being written at once.
+const MAX_WRITES: usize = 400;
+/// Tolerations cannot be removed, so a pod whose machines keep failing gets no more than this.
+const MAX_TOLERATIONS: usize = 16;
+
+/// Whether a machine's node should register with the taint.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Steer {
+    No,
+    /// Not all of its pods have their toleration yet.
+    NotYet,
+    /// With this value.
+    Yes(String),
+}
+
+/// A node with the taint.
+#[derive(Debug)]
+struct Closed {
+    value: String,
+    /// Since when nothing but the taint keeps pods off it.
+    usable_since: Option<UnixNanos>,
+    /// When the taint's removal was last requested.
+    opened: Option<UnixNanos>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Steering {
+    /// The values that unbound pods tolerate.
+    tolerated: HashMap<Uid, Vec<String>>,
+    /// When each pod's toleration was requested, until the watch shows it.
+    writes: HashMap<Uid, UnixNanos>,
+    /// A write has timed out, and none has succeeded since. No machine then waits for tolerations.
+    is_failing: bool,
+    closed: ByNode<Closed>,
+    /// As of the last plan, for the machines that have planned pods.
+    machines: BTreeMap<MachineId, Steer>,
+    /// How many nodes were opened, by cause.
+    pub(crate) opened: BTreeMap<&'static str, u64>,
+}
+
+fn value_of(machine: &MachineId) -> String {
+    of_machine(machine.as_str()).1
+}
+
+impl Steering {
+    /// Records a pod's steering tolerations and removes them, so that it stays like its replicas. Returns whether they
+    /// have changed.
+    pub(crate) fn observe_pod(&mut self, pod: &mut Pod) -> bool {
+        if !pod.spec.tolerations.iter().any(|one| one.key == STEERING_TAINT && one.operator != "Exists") {
+            return false;
+        }
+        let tolerations = &mut Arc::make_mut(&mut pod.spec).tolerations;
+        let ours = tolerations.extract_if(.., |one| one.key == STEERING_TAINT && one.operator != "Exists");
+        let values = Vec::from_iter(ours.map(|one| one.value));
+        if pod.node.is_some() || self.tolerated.get(&pod.uid) == Some(&values) {
+            return false;
+        }
+        self.tolerated.insert(pod.uid.clone(), values);
+        self.writes.remove(&pod.uid);
+        self.is_failing = false;
+        true
+    }
+
+    /// Records a node's taint and removes it, because the node is soon open to all pods. Returns whether the node was
+    /// closed or opened.
+    pub(crate) fn observe_node(&mut self, node: &mut Arc<Node>) -> bool {
+        let Some(at) = node.taints.iter().position(|(key, ..)| key == STEERING_TAINT) else {
+            return self.closed.remove(node.name.as_str()).is_some();
+        };
+        let (_, value, _) = Arc::make_mut(node).taints.remove(at);
+        let is_new = !self.closed.contains_key(node.name.as_str());
+        if is_new {
+            self.closed.insert(node.name.as_str().into(), Closed { value, usable_since: None, opened: None });
+        }
+        is_new
+    }
+
+    pub(crate) fn tolerates(&self, pod: &Uid, machine: &MachineId) -> bool {
+        self.tolerated.get(pod).is_some_and(|values| values.contains(&value_of(machine)))
+    }
+
+    pub(crate) fn has_closed_nodes(&self) -> bool {
+        !self.closed.is_empty()
+    }
+
+    pub(crate) fn steer(&self, machine: &MachineId) -> Steer {
+        self.machines.get(machine).cloned().unwrap_or(Steer::No)
+    }
+
+    /// Adds the tolerations that planned pods lack, and opens nodes. Without steering it opens them all.
+    pub(crate) fn plan(
+        &mut self,
+        now: UnixNanos,
+        (config, cluster, machines): (&Config, &Cluster, &Machines),
+        destinations: &Destinations,
+        effects: &mut Vec<Effect>,
+    ) {
+        self.tolerated.retain(|uid, _| cluster.pending.contains(uid));
+        self.writes.retain(|uid, _| cluster.pending.contains(uid));
+        self.is_failing |= self.writes.extract_if(|_, at| now.since(*at) >= RETRY_AFTER).count() > 0;
+        self.closed.retain(|name, _| cluster.node(name).is_some());
+        self.machines.clear();
+        // The values of the taints that pods still wait behind.
+        let mut awaited = BTreeSet::new();
+        for pod in config.steering.then(|| cluster.pending_pods()).into_iter().flatten() {
+            let Pod { uid, name, spec, .. } = &pod.pod;
+            let tolerated = self.tolerated.get(uid).map_or(&[][..], Vec::as_slice);
+            let Some(machine) = destinations.machine(uid) else {
+                // A restarted operator knows only the tolerations.
+                awaited.extend(tolerated.last().cloned());
+                continue;
+            };
+            let value = value_of(machine);
+            let steer = self.machines.entry(machine.clone()).or_insert_with(|| Steer::Yes(value.clone()));
+            awaited.insert(value.clone());
+            let is_open =
+                |node: &NodeState| !self.closed.contains_key(&node.name) && !machines.is_joining(&node.name);
+            if tolerated.contains(&value) || destinations.node(uid, cluster, machines).is_some_and(is_open) {
+                continue;
+            }
+            let may_add = tolerated.len() < MAX_TOLERATIONS;
+            *steer =
+                if may_add && !self.is_failing && *steer != Steer::No { Steer::NotYet } else { Steer::No };
+            if may_add && self.writes.len() < MAX_WRITES && !self.writes.contains_key(uid) {
+                self.writes.insert(uid.clone(), now);
+                let (uid, namespace, name) = (uid.clone(), spec.namespace.clone(), name.to_string());
+                effects.push(Effect::Tolerate(PodToleration { uid, namespace, name, value }));
+            }
+        }
+        for (name, closed) in &mut self.closed {
+            let Some((node, object)) = cluster.node(name) else { continue };
+            if !machines.is_joining(name) && object.ready {
+                closed.usable_since.get_or_insert(now);
+            }
+            let is_awaited = awaited.contains(&closed.value);
+            let is_due =
+                !is_awaited || closed.deadline(config, cluster, node, object).is_some_and(|at| at <= now);
+            if is_due && closed.opened.is_none_or(|at| now.since(at) >= RETRY_AFTER) {
+                if closed.opened.replace(now).is_none() {
+                    *self.opened.entry(if is_awaited { "timeout" } else { "bound" }).or_default() += 1;
+                }
+                let (node, uid) = (object.name.clone(), object.uid.clone());
+                effects.push(Effect::PatchNode(NodePatch {
+                    node,
+                    uid,
+                    ends_steering: true,
+                    ..NodePatch::default()
+                }));
+            }
+        }
+    }
+}
+
+impl Closed {
+    /// When the node is opened although pods wait for it.
+    fn deadline(
+        &self,
+        config: &Config,
+        cluster: &Cluster,
+        node: &NodeState,
+        object: &Node,
+    ) -> Option<UnixNanos> {
+        let taint: Taint = (STEERING_TAINT.to_owned(), self.value.clone(), "NoSchedule".to_owned());
+        let mut sets = cluster.daemon_sets.templates().filter(|set| matching::selects_node(set, object));
+        // The node may need such a DaemonSet, as a network or device plugin, to become usable.
+        let without_daemon = sets.any(|set| !matching::admits(&taint, &set.tolerations)).then(|| {
+            let ready = node.status.ready_changed.filter(|_| object.ready);
+            ready.map_or(node.status.created.after(config.startup_taint_timeout), |at| at.after(OPENS_AFTER))
+        });
+        self.usable_since.map(|at| at.after(OPENS_AFTER)).into_iter().chain(without_daemon).min()
+    }
+}
