@@ -25,7 +25,9 @@ pub(crate) struct Outcome {
     bought: Sums,
     released: Sums,
     /// The billed machines at rest.
-    pub(crate) fleet: Sums,
+    fleet: Sums,
+    /// Those of them that are in a cluster.
+    pub(crate) bound: Vec<Arc<Machine>>,
     /// Machines by the victim's and the preemptor's cluster and priority.
     preempted: BTreeMap<(String, Option<i32>, String, i32), i64>,
     unmet: BTreeMap<Unmet, Demand>,
@@ -92,6 +94,7 @@ impl Outcome {
         let packings = engine.packings();
         for machine in machines.filter(|machine| machine.state != MachineState::Speculative) {
             add(&mut self.fleet, machine.cluster.as_ref(), &machine);
+            self.bound.extend(machine.cluster.is_some().then_some(machine));
         }
         for verdict in last.verdicts.unordered().filter(|verdict| !verdict.satisfied) {
             let packing = packings

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use bigfleet_decide::State;
 use bigfleet_operator::placement::{Claim, Observation, Volume};
-use bigfleet_types::{ClusterId, keys};
+use bigfleet_types::{ClusterId, Machine, keys};
 
 pub use self::catalogue::Catalogue;
 pub use self::cluster::Cluster;
@@ -74,7 +74,28 @@ pub fn report(cluster: &Cluster, catalogue: &Catalogue, options: &Options) -> Re
         }
     }
     let assumptions = report::assumptions(cluster, catalogue, &today, options);
-    Ok(Report::new(&today, &outcome, &kept, unplaced, assumptions))
+    // Machines that are paid for in advance stay Idle when they are not needed, and those were never today's.
+    let mut machines = outcome.bound;
+    let unchanged = keep_cheaper_groups(&today, &kept, &mut machines);
+    Ok(Report::new(&today, &machines, [&kept, &unchanged], unplaced, assumptions))
+}
+
+/// Drops the machines of each group whose nodes cost less today, because BigFleet replaces no node by a dearer one.
+/// Returns the nodes that stay for that reason.
+fn keep_cheaper_groups<'a>(
+    today: &Today<'a>,
+    kept: &BTreeSet<&str>,
+    machines: &mut Vec<Arc<Machine>>,
+) -> BTreeSet<&'a str> {
+    let group = |machine: &Machine| machine.labels.get(GROUP).and_then(|number| number.parse::<usize>().ok());
+    let replaced = || today.nodes().filter(|node| !kept.contains(node.name));
+    let mut savings: BTreeMap<Option<usize>, i128> = BTreeMap::new();
+    replaced().for_each(|node| {
+        *savings.entry(Some(node.group)).or_default() += i128::from(node.entry.price.nano())
+    });
+    machines.iter().for_each(|one| *savings.entry(group(one)).or_default() -= i128::from(one.price.nano()));
+    machines.retain(|one| savings[&group(one)] >= 0);
+    replaced().filter(|node| savings[&Some(node.group)] < 0).map(|node| node.name).collect()
 }
 
 fn simulate(

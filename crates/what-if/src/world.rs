@@ -138,6 +138,7 @@ impl World {
             if !self.update(&mut engine) && !self.is_at_rest() {
                 continue;
             }
+            engine.keep_packings();
             let decisions = engine.decide(self.now);
             decided += 1;
             self.answer(&engine);

@@ -143,7 +143,10 @@ fn lines(report: &Report) -> Vec<String> {
     let kept = Vec::from_iter(report.kept_nodes.iter().map(String::as_str));
     let kept = (!kept.is_empty())
         .then(|| format!("{}: counted at today's price, for the pods that no machine fits", some_of(&kept)));
-    lines.extend(output::fields("Kept", kept));
+    let unchanged = Vec::from_iter(report.unchanged_nodes.iter().map(String::as_str));
+    let unchanged = (!unchanged.is_empty())
+        .then(|| format!("{}: no cheaper machines were found for their node group", some_of(&unchanged)));
+    lines.extend(output::fields("Kept", kept.into_iter().chain(unchanged)));
     let mut left_out = Vec::from_iter(&report.left_out);
     left_out.sort_by_key(|row| &row.reason);
     let left_out = left_out.chunk_by(|one, other| one.reason == other.reason).map(|rows| {

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bigfleet_types::Machine;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::groups::{LeftOut, Today};
 use super::{Catalogue, Cluster, Options, labels};
-use crate::report::{Outcome, dollars};
+use crate::report::dollars;
 
 /// A twelfth of a year.
 const HOURS_PER_MONTH: i128 = 730;
@@ -64,7 +65,7 @@ pub struct Report {
     pub today: Side,
     /// BigFleet's machines, and the kept nodes.
     pub bigfleet: Side,
-    /// `today` less `bigfleet`; negative if BigFleet costs more.
+    /// `today` less `bigfleet`. Its dollars are never negative.
     pub saving: Side,
     /// Both sides by type.
     pub changes: Vec<Row>,
@@ -72,6 +73,8 @@ pub struct Report {
     pub unplaced: Vec<Unplaced>,
     /// The nodes that stay because of those pods.
     pub kept_nodes: Vec<String>,
+    /// The nodes that stay because no cheaper machines were found for their node group.
+    pub unchanged_nodes: Vec<String>,
     /// Control plane nodes, and nodes without a price.
     pub left_out: Vec<LeftOut>,
     /// What the figures rest on.
@@ -88,8 +91,8 @@ fn side((nodes, price): Sum) -> Side {
 impl Report {
     pub(super) fn new(
         today: &Today<'_>,
-        outcome: &Outcome,
-        kept: &BTreeSet<&str>,
+        machines: &[Arc<Machine>],
+        [kept, unchanged]: [&BTreeSet<&str>; 2],
         unplaced: BTreeMap<Arc<str>, (u64, String)>,
         assumptions: Vec<String>,
     ) -> Self {
@@ -101,14 +104,11 @@ impl Report {
         };
         for node in today.nodes() {
             let key = (labels::instance_type(node.labels).unwrap_or_default(), node.entry.capacity_type);
-            let sides = if kept.contains(node.name) { 0..2 } else { 0..1 };
+            let sides = if kept.contains(node.name) || unchanged.contains(node.name) { 0..2 } else { 0..1 };
             sides.for_each(|side| add(key, side, (1, node.entry.price.nano().into())));
         }
-        // Machines that are paid for in advance stay Idle when they are not needed, and those were never today's.
-        for ((_, name, _, capacity_type, _), sum) in
-            outcome.fleet.iter().filter(|((cluster, ..), _)| cluster.is_some())
-        {
-            add((name, *capacity_type), 1, *sum);
+        for machine in machines {
+            add((&machine.instance_type, machine.capacity_type), 1, (1, machine.price.nano().into()));
         }
         let changes = rows.into_iter().map(|((name, capacity_type), [today, bigfleet])| Row {
             instance_type: name.to_owned(),
@@ -128,6 +128,7 @@ impl Report {
                 .map(|(name, (pods, reason))| Unplaced { workload: name.to_string(), pods, reason })
                 .collect(),
             kept_nodes: kept.iter().map(|name| (*name).to_owned()).collect(),
+            unchanged_nodes: unchanged.iter().map(|name| (*name).to_owned()).collect(),
             left_out: today.left_out.clone(),
             assumptions,
         }

@@ -169,3 +169,13 @@ fn a_wrong_catalogue_is_refused_with_the_line_and_the_key() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn a_group_keeps_its_nodes_if_other_machines_would_cost_more() {
+    // The scheduler has left no gap, and a DaemonSet that runs on one node only counts on every new one.
+    let mut items = four_nodes(&json!({}), "3800m");
+    items.extend(["n1", "n2", "n3"].map(|node| pod("ReplicaSet", "other", node, "3900m")));
+    items.push(pod("DaemonSet", "agent", "n4", "1"));
+    let report = run(&items);
+    assert_eq!((costs(&report), report.unchanged_nodes.len()), ([1.6, 1.6], 4));
+}
