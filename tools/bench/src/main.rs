@@ -60,6 +60,9 @@ enum Run {
         /// The most replicas of a single Deployment.
         #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=200))]
         replicas: u32,
+        /// Parts of the production trace for each workload on EC2's instance types.
+        #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..))]
+        seeds: u64,
     },
     /// Ingest and decisions compared with another build; fails when a limit is missed.
     Compare {
@@ -177,7 +180,10 @@ fn main() -> ExitCode {
             }),
         },
         Run::Provider(options) => measure_provider(&options),
-        Run::Packing { mixes, replicas } => packing::run(replicas, mixes).and_then(print_figures),
+        Run::Packing { mixes, replicas, seeds } => packing::run_on_real_data(seeds)
+            .and_then(print_figures)
+            .and_then(|()| packing::run(replicas, mixes))
+            .and_then(print_figures),
         Run::Compare { baseline, runs } => this()
             .and_then(|this| baseline::compare_with(baseline.as_deref(), &this, runs))
             .and_then(print_figures),

@@ -5,6 +5,7 @@
 
 mod catalogue;
 mod plan;
+mod real;
 
 use anyhow::Result;
 use bigfleet_cluster_sim::{Scheduled, Workload, schedule_workloads};
@@ -39,6 +40,17 @@ pub fn run(replicas: u32, mixes: u64) -> Result<Figures> {
     let mut figures = Figures::default();
     single(&catalogue, replicas, &mut figures)?;
     mixed(&catalogue, mixes, &mut figures)?;
+    Ok(figures)
+}
+
+/// Measures the bill for production pods on a real catalogue, for `seeds` parts of the trace.
+///
+/// # Errors
+/// A pod does not run, or the simulated cluster found a defect.
+#[doc(hidden)]
+pub fn run_on_real_data(seeds: u64) -> Result<Figures> {
+    let mut figures = Figures::default();
+    real::measure(seeds, &mut figures)?;
     Ok(figures)
 }
 

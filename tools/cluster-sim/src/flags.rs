@@ -58,6 +58,7 @@ impl World {
             ("shard", "--on-demand-idle-hold") => shard.policy.on_demand_idle_hold = duration()?,
             // The simulated operator always serves both.
             ("operator", "--capacity-buffers" | "--provisioning-requests") if value == "true" => {}
+            ("operator", "--steering") => operator.steering = value.parse()?,
             ("operator", "--replace-after") => operator.replace_after = duration()?,
             ("operator", "--bootstrap-revision") => value.clone_into(&mut operator.bootstrap_revision),
             ("operator", "--drain-stall-timeout") => operator.drain_stall_timeout = duration()?,
@@ -67,6 +68,9 @@ impl World {
                 operator.set_bootstrap("", value);
                 let taints = value.split(',').map(taint).collect::<Option<_>>();
                 self.provider.bootstrap_taints = taints.context("write taints as KEY=VALUE:EFFECT")?;
+            }
+            ("provider", "--async-stock-out") => {
+                self.provider.sold_out = value.split(',').map(Into::into).collect()
             }
             ("provider", "--configure-latency") => self.provider.configure_time = duration()?,
             ("pod-controller", "--unmanaged-node-selector") => {

@@ -115,6 +115,8 @@ pub(crate) struct Cluster {
     pub(crate) changes: Vec<Change>,
     /// Events that are not in the history yet.
     pub(crate) events: Vec<Event>,
+    /// Whether the API server refuses the operator's pod patches.
+    pub(crate) forbids_pod_patches: bool,
     garbage: controllers::Garbage,
     timers: Timers<Timer>,
     controllers_at: Option<UnixNanos>,
@@ -133,6 +135,7 @@ impl Cluster {
             pods: BTreeMap::new(),
             nodes: BTreeMap::new(),
             powered_on: BTreeSet::new(),
+            forbids_pod_patches: false,
             requests: BTreeMap::new(),
             deployments: BTreeMap::new(),
             replica_sets: BTreeMap::new(),
@@ -266,7 +269,7 @@ impl Cluster {
         self.scheduler_at = earliest([self.scheduler_at, Some(at)]);
     }
 
-    fn retry_unschedulable(&mut self) {
+    pub(crate) fn retry_unschedulable(&mut self) {
         self.generation += 1;
         self.wake_scheduler();
     }

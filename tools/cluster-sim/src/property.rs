@@ -3,6 +3,7 @@
 
 mod awkward;
 mod monitor;
+mod real;
 mod renewals;
 mod replicas;
 mod reservations;
@@ -89,7 +90,7 @@ fn violated(rule: Rule, message: String) -> Result<(), Violation> {
 /// # Errors
 /// The first violation.
 pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Violation> {
-    let scenario = Scenario::generate(seed).make_awkward();
+    let scenario = Scenario::generate(seed).use_real_data().make_awkward();
     check_scenario(
         if mode == Mode::Placement { scenario.add_reservations().add_renewals() } else { scenario },
         mode,
@@ -152,7 +153,8 @@ fn check_scenario(scenario: Scenario, mode: Mode) -> Result<BTreeMap<&'static st
 /// # Errors
 /// The same report, if the run ends with a violation.
 pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
-    let mut scenario = Scenario::generate(seed).make_awkward().add_reservations().add_renewals();
+    let mut scenario =
+        Scenario::generate(seed).use_real_data().make_awkward().add_reservations().add_renewals();
     let broken_rule =
         |settings: &Settings, steps: &[Step]| Some(Run::new(settings).ok()?.play(steps).err()?.rule);
     if let Some(rule) = broken_rule(&scenario.settings, &scenario.steps).filter(|_| shrink) {
@@ -181,6 +183,7 @@ impl Run {
         let (mut world, monitor) = (World::new(settings.clone())?, Monitor::new(settings.clusters));
         // A step that restarts the pod controller starts it in either case, as during a switch.
         world.set_pod_demand(settings.mode == Mode::Placement && settings.seed.is_multiple_of(2));
+        world.flags.operator.steering = real::has_steering(settings.seed);
         Ok(Self { world, monitor, costs: Costs::default() })
     }
 

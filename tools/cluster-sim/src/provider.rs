@@ -115,6 +115,8 @@ pub(crate) struct Provider {
     pub(crate) drain_error: Option<Arc<str>>,
     /// The zones whose new hosts never boot. Calls for them are still accepted.
     pub(crate) dead_zones: BTreeSet<String>,
+    /// The instance types whose Creates are accepted and then fail.
+    pub(crate) sold_out: BTreeSet<Arc<str>>,
     /// The taints that operators put into bootstrap data.
     pub(crate) bootstrap_taints: Vec<Taint>,
     pub(crate) configure_time: Duration,
@@ -159,6 +161,7 @@ impl Provider {
             configure_error: None,
             drain_error: None,
             dead_zones: BTreeSet::new(),
+            sold_out: BTreeSet::new(),
             bootstrap_taints: Vec::new(),
             configure_time: OPERATION_TIME,
             real_hosts: false,
@@ -226,8 +229,8 @@ impl Provider {
             if let Mutation::Configure { cluster, blob, attribution } = mutation {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 caller.clone_into(&mut slot.owner);
-                slot.labels = bootstrap_labels(&blob.into_bytes());
-                slot.taints.clone_from(&self.bootstrap_taints);
+                (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
+                slot.taints.extend(self.bootstrap_taints.iter().cloned());
             }
             slot.operations += 1;
             let time = if call == Call::Configure { self.configure_time } else { OPERATION_TIME };
@@ -284,6 +287,10 @@ impl Provider {
             let needs_host = matches!(state, MachineState::Configuring | MachineState::Draining);
             if self.real_hosts && needs_host && slot.reachable_from.is_none_or(|at| now < at) {
                 fail(slot, "cannot connect to the host".into());
+                continue;
+            }
+            if state == MachineState::Creating && self.sold_out.contains(&slot.machine.instance_type) {
+                fail(slot, "out of stock".into());
                 continue;
             }
             if matches!(state, MachineState::Configuring | MachineState::Deleting | MachineState::Failed) {
@@ -358,13 +365,13 @@ impl Provider {
     }
 }
 
-/// Reads the labels from JSON, or from the last line in the syntax of the kubelet's `--node-labels`.
-fn bootstrap_labels(blob: &[u8]) -> Labels {
+/// Reads labels and taints from JSON, or labels from the last line in the syntax of the kubelet's `--node-labels`.
+fn bootstrap_data(blob: &[u8]) -> (Labels, Vec<Taint>) {
     serde_json::from_slice(blob).unwrap_or_else(|_| {
         let text = String::from_utf8_lossy(blob);
         let pairs =
             text.lines().last().unwrap_or_default().split(',').filter_map(|pair| pair.split_once('='));
-        pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+        (pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(), Vec::new())
     })
 }
 

@@ -75,6 +75,8 @@ enum Stage {
     Providers,
     /// The clusters of the smallest selected size deploy 200 workloads each, on 300 instance types. Not kept in --results
     Mixed,
+    /// They deploy 100 production pods each, on EC2's instance types. Not kept in --results
+    Real,
 }
 
 fn size(text: &str) -> Result<Size, String> {
@@ -211,12 +213,17 @@ async fn run(args: &Args) -> Result<()> {
         let deployment = Deployment::run(setup, clusters, Duration::from_secs(args.window));
         print!("{}", deployment.await.context("the mixed stage")?);
     }
+    let real = clusters.zip(setups.first()).filter(|_| args.stage.contains(&Stage::Real));
+    if let Some((clusters, (_, setup))) = real {
+        let deployment = Deployment::run_on_real_data(setup, clusters, Duration::from_secs(args.window));
+        print!("{}", deployment.await.context("the real stage")?);
+    }
     ensure!(failures.is_empty(), "failed: {}", failures.join("; "));
     ensure!(misses.is_empty(), "missed: {}", misses.join("; "));
     let has_compared = args.stage.iter().any(|stage| matches!(stage, Stage::Policy | Stage::Providers))
         && setups.iter().any(|(variant, _)| *variant != Variant::Baseline);
     ensure!(
-        has_compared || mixed.is_some() || !measurements.is_empty(),
+        has_compared || mixed.or(real).is_some() || !measurements.is_empty(),
         "nothing was measured; check --stage, --variant and --results"
     );
     Ok(())

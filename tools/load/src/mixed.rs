@@ -6,10 +6,11 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use bigfleet_real_data::{Offering, offerings};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
-use self::cluster::{MixedCluster, SHAPES, ZONES};
+use self::cluster::{MixedCluster, REAL_PODS, SHAPES, ZONES};
 use crate::fleet::{Fleet, Setup, Size, cluster_id, thousands};
 use crate::operator::{Operator, Options};
 
@@ -21,6 +22,8 @@ const ROLLUP_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone)]
 pub struct Deployment {
     clusters: u32,
+    /// What the clusters deploy, and on what.
+    load: String,
     pods: u32,
     binds: u32,
     elapsed: Duration,
@@ -44,14 +47,45 @@ fn catalogue(clusters: u32) -> Value {
     (0..INSTANCE_TYPES).map(class).collect()
 }
 
+/// EC2's offerings, each with 20 slots in each zone.
+fn real_catalogue() -> Value {
+    let class = |one: &Offering| {
+        json!({
+            "name": one.name(), "instance_type": one.of.instance_type, "count": 20 * ZONES.len(), "zones": ZONES,
+            "capacity_type": one.capacity_type, "resources": one.allocatable(), "price_per_hour": one.price,
+        })
+    };
+    offerings().iter().map(class).collect()
+}
+
 impl Deployment {
     /// Runs until every pod has a node, and then for `window` with unchanged demand. It uses node reports and no TLS.
     ///
     /// # Errors
     /// When the fleet fails, or pods are still pending at the time limit.
     pub async fn run(setup: &Setup, clusters: u32, window: Duration) -> Result<Self> {
+        let load = format!("{SHAPES} workloads, on {INSTANCE_TYPES} instance types");
+        Self::measure(setup, clusters, window, (load, catalogue(clusters), MixedCluster::new)).await
+    }
+
+    /// [`Self::run`] with production pods on EC2's instance types.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub async fn run_on_real_data(setup: &Setup, clusters: u32, window: Duration) -> Result<Self> {
+        let load = format!("{REAL_PODS} production pods, on EC2's instance types");
+        Self::measure(setup, clusters, window, (load, real_catalogue(), MixedCluster::real)).await
+    }
+
+    async fn measure(
+        setup: &Setup,
+        clusters: u32,
+        window: Duration,
+        (load, catalogue, cluster): (String, Value, fn(u32) -> MixedCluster),
+    ) -> Result<Self> {
         let file = tempfile::NamedTempFile::with_suffix(".json").context("cannot create a temporary file")?;
-        std::fs::write(&file, catalogue(clusters).to_string()).context("cannot write the catalogue")?;
+        std::fs::write(&file, catalogue.to_string()).context("cannot write the catalogue")?;
         let (setup, flags) =
             (Setup { tls: false, ..setup.clone() }, [format!("--archetypes={}", file.path().display())]);
         let processes =
@@ -62,8 +96,7 @@ impl Deployment {
         let options = Options { reports: true, rollup_interval, ..setup.operator.clone() };
         let (start, before, mut pods) = (Instant::now(), fleet.shard.cpu()?, 0);
         for number in 0..clusters {
-            let (model, phase) =
-                (Box::new(MixedCluster::new(number)), f64::from(number) / f64::from(clusters));
+            let (model, phase) = (Box::new(cluster(number)), f64::from(number) / f64::from(clusters));
             pods += model.pods();
             let (addr, id) = (&fleet.shard.addr, cluster_id(number));
             fleet.operators.push(Operator::start_with(
@@ -82,7 +115,7 @@ impl Deployment {
         let steady_cpu_percent = 100.0 * (fleet.shard.cpu()? - after).div_duration_f64(window);
         let (binds, rss) = (fleet.status()?.binds, fleet.shard.rss()?);
         fleet.stop().await;
-        Ok(Self { clusters, pods, binds, elapsed, cpu: after - before, steady_cpu_percent, rss })
+        Ok(Self { clusters, load, pods, binds, elapsed, cpu: after - before, steady_cpu_percent, rss })
     }
 }
 
@@ -90,7 +123,7 @@ impl fmt::Display for Deployment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [clusters, pods, binds] = [self.clusters, self.pods, self.binds].map(thousands);
         let ms_per = |count: u32| 1e3 * self.cpu.as_secs_f64() / f64::from(count);
-        writeln!(f, "{clusters} clusters of {SHAPES} workloads, on {INSTANCE_TYPES} instance types")?;
+        writeln!(f, "{clusters} clusters of {}", self.load)?;
         writeln!(f, "  {pods} pods got {binds} machines in {:.0} s", self.elapsed.as_secs_f64())?;
         writeln!(f, "  CPU: {:.2} ms per pod, {:.1} ms per bind", ms_per(self.pods), ms_per(self.binds))?;
         writeln!(f, "  Afterwards: {:.1} % of a core, {:.0} MB", self.steady_cpu_percent, self.rss / 1e6)

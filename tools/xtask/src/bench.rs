@@ -40,7 +40,7 @@ pub(crate) enum Bench {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
-    /// The cost and the evictions of whole simulated days, beside those of the last release. Fails unless they are lower.
+    /// The cost and the evictions of whole simulated days, beside those of the last release. Fails if either is higher.
     #[command(disable_help_flag = true)]
     Day {
         /// Passed to the simulator; `--help` lists them.
@@ -214,7 +214,7 @@ fn compare_instructions(baseline: &mut Command, current: &mut Command) -> Result
 
 /// Runs the `day` program, and as its baseline the same source compiled in the last release.
 fn day(flags: &[String]) -> Result<()> {
-    const SOURCE: &str = "cluster-sim/src/bin/day.rs";
+    const SOURCE: &str = "tools/cluster-sim/src/bin/day.rs";
     let mut command = program("bigfleet-cluster-sim", "day");
     command.args(flags).current_dir(std::env::current_dir()?);
     if !flags
@@ -222,7 +222,7 @@ fn day(flags: &[String]) -> Result<()> {
         .any(|flag| matches!(flag.split('=').next(), Some("--baseline" | "--json" | "--help" | "-h")))
     {
         let root = releases::check_out(releases::LAST)?;
-        std::fs::copy(workspace::root().join("tools").join(SOURCE), root.join("crates").join(SOURCE))?;
+        std::fs::copy(workspace::root().join(SOURCE), root.join(SOURCE))?;
         command.arg("--baseline").arg(releases::build_last("bigfleet-cluster-sim", "day", PROFILE)?);
     }
     workspace::run(&mut command)

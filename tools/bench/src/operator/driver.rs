@@ -164,7 +164,7 @@ fn verdicts(rollup: ClusterCapacityNeeds) -> Result<Vec<RowVerdict>> {
             profile_fingerprint: need.profile.fingerprint().to_string(),
             units: row.units.into_iter().map(verdict).collect(),
             group: row.group,
-            note: String::new(),
+            ..RowVerdict::default()
         }
     });
     Ok(verdicts.collect())

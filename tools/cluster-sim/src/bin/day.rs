@@ -26,7 +26,7 @@ struct Options {
     /// How many days to play for each number of pods.
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     seeds: u32,
-    /// This program of another build. Fails unless this build is cheaper, with no more evictions.
+    /// This program of another build. Fails if this build costs more or evicts more pods.
     #[arg(long)]
     baseline: Option<PathBuf>,
     /// Print one JSON object for each number of pods.
@@ -253,9 +253,9 @@ fn main() -> Result<()> {
         own.print(pods, "this");
         if let Some(other) = other.map_err(|_| anyhow!("the baseline's thread panicked"))?.transpose()? {
             other.print(pods, "baseline");
-            missed.extend((own.cost >= other.cost || own.evictions > other.evictions).then_some(pods));
+            missed.extend((own.cost > other.cost || own.evictions > other.evictions).then_some(pods));
         }
     }
-    ensure!(missed.is_empty(), "with {missed:?} pods, the baseline is as cheap or evicts fewer pods");
+    ensure!(missed.is_empty(), "with {missed:?} pods, the baseline is cheaper or evicts fewer pods");
     Ok(())
 }

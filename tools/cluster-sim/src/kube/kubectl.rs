@@ -17,6 +17,7 @@ impl Cluster {
         let (flags, words): (Vec<&str>, Vec<&str>) = arguments.iter().partition(|word| word.starts_with('-'));
         match words[..] {
             ["get", ..] => {}
+            ["delete", "clusterrolebinding", "bigfleet-operator-steering"] => self.forbids_pod_patches = true,
             ["delete", kind, ref names @ ..] => names.iter().try_for_each(|name| self.delete(kind, name))?,
             ["scale", kind, ref names @ ..] => {
                 let replicas = flags.iter().find_map(|flag| flag.strip_prefix("--replicas="));

@@ -108,7 +108,7 @@ impl Pod {
     }
 
     /// Must follow every change of the owner or the spec.
-    pub(super) fn summarize(&mut self) {
+    pub(crate) fn summarize(&mut self) {
         self.summary = Summary {
             owner: self.owner_uid().map(Key::of),
             node: self.node().map(Key::of),

@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use bigfleet_operator::placement::STEERING_TAINT;
+
 use super::filter::View;
 use super::objects::Pod;
 use super::{Cluster, Kind, Timer};
@@ -55,8 +57,11 @@ impl Cluster {
         let mut failed = BTreeSet::new();
         let mut outcomes = Vec::new();
         for pod in due {
-            let replica_set =
-                pod.owner_uid().filter(|_| pod.is_owned_by("ReplicaSet") && pod.nominated().is_none());
+            let is_steered =
+                pod.spec().tolerations.iter().flatten().any(|one| one.key.as_deref() == Some(STEERING_TAINT));
+            let replica_set = pod
+                .owner_uid()
+                .filter(|_| pod.is_owned_by("ReplicaSet") && pod.nominated().is_none() && !is_steered);
             let outcome = if replica_set.is_some_and(|uid| failed.contains(uid)) {
                 Outcome::Fail { nominated: None, victims: Vec::new() }
             } else {

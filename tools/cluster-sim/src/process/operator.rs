@@ -12,6 +12,7 @@ use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
 use bigfleet_proto::v1alpha1::BootstrapRequest;
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_types::UnixNanos;
+use serde_json::json;
 
 use super::shard::{Shard, ToOperator};
 use super::watch;
@@ -21,12 +22,17 @@ use crate::kube::{Change, Cluster, Kind};
 use crate::settings::{Mode, cluster_id};
 use crate::time::{Inbox, Rng, Stream, Timers, earliest, seconds};
 
-/// Bootstrap data that holds the node's labels and nothing else.
-struct LabelsOnly;
+/// Bootstrap data that holds only the node's labels and the request's taints.
+struct LabelsAndTaints;
 
-impl Render for LabelsOnly {
+impl Render for LabelsAndTaints {
     fn render(&self, request: &BootstrapRequest) -> Result<Rendered, String> {
-        let labels = serde_json::to_vec(&request.labels).map_err(|error| error.to_string())?;
+        let taints = request
+            .taints
+            .iter()
+            .map(|one| json!({"key": one.key, "value": one.value, "effect": one.effect}));
+        let labels = serde_json::to_vec(&(&request.labels, Vec::from_iter(taints)))
+            .map_err(|error| error.to_string())?;
         Ok(Rendered { user_data: labels.into(), ttl: seconds(3600) })
     }
 }
@@ -81,7 +87,8 @@ impl Operator {
     ) -> Self {
         let now = cluster.now;
         let config = Config { seed: rng.bits(), ..Config::new(cluster_id(index)) };
-        let mut core = Core::new(config, if real_hosts { like_kubeadm(index) } else { Arc::new(LabelsOnly) });
+        let mut core =
+            Core::new(config, if real_hosts { like_kubeadm(index) } else { Arc::new(LabelsAndTaints) });
         if mode != Mode::Aggregate {
             pod_demand.iter().for_each(|demand| demand.configure(&mut placement));
             core.enable_placement(placement);

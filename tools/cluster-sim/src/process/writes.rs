@@ -6,10 +6,10 @@ use std::time::Duration;
 use bigfleet_kubernetes::crd::CapacityRequestPhase;
 use bigfleet_kubernetes::observe::restart_obstacle;
 use bigfleet_operator::io::{AvailableCapacity, Input, UpcomingNode, Write, WriteError};
-use bigfleet_operator::placement::{CANDIDATE_TAINT, Effect, NodePatch};
+use bigfleet_operator::placement::{CANDIDATE_TAINT, Effect, NodePatch, STEERING_TAINT};
 use bigfleet_types::MachineId;
 use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::{Node, Taint};
+use k8s_openapi::api::core::v1::{Node, Taint, Toleration};
 
 use crate::history::Event;
 use crate::kube::matching::is_label_value;
@@ -126,12 +126,23 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
         Effect::PodEvent(event) => {
             cluster.record_pod_event(&event.name, &event.uid, event.warning, event.reason, event.message);
         }
-        Effect::PatchNode(NodePatch { node, uid, annotations, candidate, removed_annotations, .. }) => {
+        Effect::PatchNode(NodePatch {
+            node,
+            uid,
+            annotations,
+            candidate,
+            removed_annotations,
+            ends_steering,
+            ..
+        }) => {
             let shown = (!annotations.is_empty()).then(|| format!("{annotations:?}"));
             let patched = patch_node(cluster, &node, &uid, |object| {
                 let stored = object.metadata.annotations.get_or_insert_default();
                 stored.extend(annotations);
                 stored.retain(|key, _| !removed_annotations.contains(key));
+                if let Some(taints) = object.spec.as_mut().and_then(|spec| spec.taints.as_mut()) {
+                    taints.retain(|taint| !(ends_steering && taint.key == STEERING_TAINT));
+                }
                 if let Some(candidate) = candidate {
                     let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
                     taints.retain(|taint| taint.key != CANDIDATE_TAINT);
@@ -145,6 +156,21 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
                     .extend(candidate.map(|on| Event::Trace(format!("operator: {node} candidate={on}"))));
                 cluster.events.extend(shown.map(|annotations| Event::Annotated { node, annotations }));
             }
+        }
+        Effect::Tolerate(_) if cluster.forbids_pod_patches => {}
+        Effect::Tolerate(toleration) => {
+            let Some(pod) =
+                cluster.pods.get_mut(&toleration.name).filter(|pod| pod.uid() == &*toleration.uid)
+            else {
+                return;
+            };
+            let [key, value, effect] =
+                [STEERING_TAINT, &toleration.value, "NoSchedule"].map(|text| Some(text.to_owned()));
+            let tolerations = pod.object.spec.get_or_insert_default().tolerations.get_or_insert_default();
+            tolerations.push(Toleration { key, value, effect, ..Toleration::default() });
+            pod.summarize();
+            cluster.changed(Kind::Pod, &toleration.name);
+            cluster.retry_unschedulable();
         }
         Effect::ReservationEvent(kind, event) => {
             let name = format!("{kind}/{}", event.name);

@@ -22,5 +22,6 @@ mod replacement;
 mod restarts;
 mod scale_down;
 mod scale_up;
+mod steering;
 mod what_if;
 mod zones;

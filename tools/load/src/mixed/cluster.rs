@@ -9,11 +9,13 @@ use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, MachineState, NodeReport, NodeSelectorRequirement, NodeStateUpdate,
     NodeUsage, Unit,
 };
+use bigfleet_real_data::{Pod, Source, shapes};
 
 use crate::cluster::Model;
 use crate::fleet::cluster_id;
 
 pub(super) const SHAPES: u32 = 200;
+pub(super) const REAL_PODS: usize = 100;
 pub(super) const ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
 const ZONE_KEY: &str = "topology.kubernetes.io/zone";
 /// This many workloads start when all earlier ones run.
@@ -58,7 +60,23 @@ impl MixedCluster {
                 pending: replicas,
             }
         };
-        let later = (0..SHAPES).map(workload).collect();
+        Self::of(number, (0..SHAPES).map(workload).collect())
+    }
+
+    /// Web services, and as many pods without GPUs from the cluster's own part of the production trace.
+    pub(super) fn real(number: u32) -> Self {
+        let workload = |(pod, replicas): (Pod, u32)| Workload {
+            size: [pod.millicores, pod.mib.max(1)],
+            priority: 0,
+            zone: None,
+            replicas,
+            pending: replicas,
+        };
+        let all = [Source::Web, Source::Cpu].map(|source| shapes(source, REAL_PODS / 2, number.into()));
+        Self::of(number, all.into_iter().flatten().map(workload).collect())
+    }
+
+    fn of(number: u32, later: Vec<Workload>) -> Self {
         Self { id: cluster_id(number), deployed: Vec::new(), later, nodes: BTreeMap::new(), reported: None }
     }
 
@@ -103,11 +121,16 @@ impl Model for MixedCluster {
             return Ok(false);
         }
         let resources = update.resources.unwrap_or_default().resources;
-        let amount = |name: &str, unit: &str| {
-            let amount = resources.get(name).and_then(|text| text.strip_suffix(unit)?.parse::<u32>().ok());
-            amount.ok_or_else(|| format!("machine {machine_id} has unknown resources {resources:?}"))
+        let amount = |name: &str, units: &[(&str, u32)]| {
+            let scaled = |(unit, factor): &(&str, u32)| {
+                Some(resources.get(name)?.strip_suffix(unit)?.parse::<u32>().ok()? * factor)
+            };
+            units
+                .iter()
+                .find_map(scaled)
+                .ok_or_else(|| format!("machine {machine_id} has unknown resources {resources:?}"))
         };
-        let free = [amount("cpu", "")? * 1_000, amount("memory", "Gi")? * 1_024];
+        let free = [amount("cpu", &[("", 1_000), ("m", 1)])?, amount("memory", &[("Gi", 1_024), ("Mi", 1)])?];
         let usage =
             NodeUsage { machine_id, r#use: Use::Empty.into(), priority: i32::MIN, ..NodeUsage::default() };
         self.nodes

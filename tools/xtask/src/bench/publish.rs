@@ -21,7 +21,7 @@ struct Section {
     shown: &'static [&'static str],
 }
 
-const SECTIONS: [Section; 8] = [
+const SECTIONS: [Section; 9] = [
     Section {
         title: "One shard, uniform clusters",
         command: &[
@@ -46,6 +46,11 @@ const SECTIONS: [Section; 8] = [
         shown: &["pods got", "CPU:", "Afterwards:"],
     },
     Section {
+        title: "One shard, EC2's catalogue and production pods",
+        command: &["bigfleet-load", "--stage=real", "--variant=reports", "--limit=600"],
+        shown: &["pods got", "CPU:", "Afterwards:"],
+    },
+    Section {
         title: "A fleet policy, and eight providers",
         command: &["bigfleet-load", "--stage=policy,providers", "--size=50k", "--variant=reports"],
         shown: &["Median ratio"],
@@ -63,7 +68,7 @@ const SECTIONS: [Section; 8] = [
     Section {
         title: "The cost of purchases",
         command: &["bigfleet-bench", "packing"],
-        shown: &["cost / best single type, mean"],
+        shown: &["cost / fractional bound", "cost / best single type, mean"],
     },
     Section {
         title: "The coordinator",
