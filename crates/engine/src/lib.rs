@@ -2,8 +2,9 @@
 //!
 //! [`Engine`] holds the fleet and the demand. [`Engine::apply`] takes every change of either.
 //! [`Engine::decide`] returns actions, one verdict per Need and the remaining shortfalls. Both are pure: a
-//! decision depends only on the applied inputs and the given time, and not on the order of events. Decisions
-//! are incremental, and always equal [`Engine::decide_full`].
+//! decision depends only on the applied inputs, the given time and [the packings that were
+//! kept](Engine::keep_packings), and not on the order of events. Decisions are incremental, and always equal
+//! [`Engine::decide_full`].
 //!
 //! # Layers
 //!
