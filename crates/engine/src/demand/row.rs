@@ -5,7 +5,7 @@ use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
 use bigfleet_types::placement::UnitDemand;
-use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, UnixNanos};
+use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, UnixNanos, is_extended};
 
 use crate::base::index::{AttributionIx, ClusterIx, ProfileIx};
 use crate::model::attribution::{NeedAttribution, Owner, OwnerName};
@@ -77,13 +77,17 @@ impl Row {
         self.units.as_ref().is_some_and(|demand| demand.headroom)
     }
 
-    /// The dimensions of the extended resources that the row requests. It may include other dimensions.
+    /// The dimensions of the extended resources that the row requests.
     pub(crate) fn requested(&self, dimensions: &Dimensions) -> DimensionSet {
         let Some(demand) = &self.units else {
             return dimensions.extended_in(&self.aggregate, &self.min_unit);
         };
         let names = demand.units.iter().flat_map(|unit| unit.resources.iter());
-        names.filter_map(|(name, _)| dimensions.find(name)).collect()
+        let devices = names.filter(|(name, _)| is_extended(name.as_str()));
+        let mut found: DimensionSet = devices.filter_map(|(name, _)| dimensions.find(name)).collect();
+        found.sort_unstable();
+        found.dedup();
+        found
     }
 
     /// Updates the amounts and units. The key, and therefore the profile, stays the same.

@@ -119,9 +119,9 @@ fn a_cluster_whose_joins_fail_does_not_preempt_one_machine_after_another() {
 }
 
 #[test]
-fn an_asynchronous_stock_out_falls_back_after_three_failures_and_is_probed() {
+fn an_asynchronous_stock_out_falls_back_at_once_and_is_probed() {
     let mut world = world([slots("cheap", "a", 1.0, 30), slots("other", "b", 2.0, 30)].concat());
-    (0..4).for_each(|i| world.model.fault(&format!("cheap{i:03}"), Op::Create, Fault::Fail));
+    (0..2).for_each(|i| world.model.fault(&format!("cheap{i:03}"), Op::Create, Fault::Fail));
     let mut grow = |machines, wait| {
         world.rollup("a", vec![need(1000, machines)]);
         world.seconds(wait);
@@ -132,11 +132,11 @@ fn an_asynchronous_stock_out_falls_back_after_three_failures_and_is_probed() {
             world.core.machines().filter(cheap).count(),
         )
     };
-    assert_eq!(grow(1, 40), (3, 1, 0));
-    assert_eq!(grow(6, 40), (4, 6, 0), "one probe, and the rest does not wait for it");
-    assert_eq!(grow(7, 40), (4, 7, 0), "the second pause is a minute");
-    assert_eq!(grow(8, 5), (4, 8, 1));
-    assert_eq!(grow(12, 5), (4, 12, 5));
+    assert_eq!(grow(1, 70), (1, 1, 0));
+    assert_eq!(grow(2, 70), (2, 2, 0), "the offering is tried again after a minute");
+    assert_eq!(grow(7, 70), (2, 7, 0), "the second pause is two minutes");
+    assert_eq!(grow(8, 5), (2, 8, 1));
+    assert_eq!(grow(12, 5), (2, 12, 5));
 }
 
 #[test]

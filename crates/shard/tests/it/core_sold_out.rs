@@ -130,6 +130,7 @@ fn spot_is_used_again_once_it_returns() {
     want(&mut world, 4, None);
     world.seconds(20);
     assert_eq!(configured(&world).iter().filter(|id| id.starts_with("spot")).count(), 2);
+    world.seconds(120);
     assert_eq!(world.metric("avoided_offerings"), 0.0);
 }
 

@@ -82,6 +82,7 @@ cases! {
     small_nodes_merge
     spot_interruption
     startup_taint
+    steering
     stuck_terminating
     taint_removed
     tainted_pool

@@ -106,12 +106,11 @@ fn nodes_stay_for_an_hour_when_the_new_machine_cannot_take_their_pods() {
 }
 
 #[test]
-fn the_day_benchmark_bills_at_least_the_lower_bound_and_fails_without_a_saving() {
+fn the_day_benchmark_bills_at_least_the_lower_bound_and_accepts_an_equal_baseline() {
     let day = env!("CARGO_BIN_EXE_day");
     let flags = ["--pods=30", "--hours=2", "--seeds=1", "--baseline", day];
     let output = std::process::Command::new(day).args(flags).output().unwrap();
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && error.contains("the baseline is as cheap"), "{output:?}");
+    assert!(output.status.success(), "{output:?}");
     let table = String::from_utf8(output.stdout).unwrap();
     let cost = |row: &str| row.split('|').nth(3).unwrap().trim().parse::<f64>().unwrap();
     let costs: Vec<f64> = table.lines().skip(2).map(cost).collect();

@@ -21,7 +21,8 @@ fn class(one: &Offering) -> MachineClass {
     }
 }
 
-/// On-demand machines of two families, which are Ready about 13 s after a pod asks for one.
+/// On-demand machines of two families, which are Ready about 21 s after a pod asks for one. The scheduler's back-off
+/// adds up to 10 s.
 fn start(seed: u64, steering: bool) -> Sim {
     let mut all = offerings();
     all.retain(|one| {
@@ -84,7 +85,7 @@ fn a_pod_does_not_keep_losing_its_node_to_newer_pods() {
 #[test]
 fn a_steered_pod_waits_for_one_boot() {
     let waits = Vec::from_iter((0..4).map(|seed| longest_wait_in_a_stream(seed, true)));
-    assert!(waits.iter().all(|seconds| *seconds <= 25), "{waits:?}");
+    assert!(waits.iter().all(|seconds| *seconds <= 32), "{waits:?}");
 }
 
 #[test]
@@ -127,12 +128,17 @@ fn no_node_is_closed_without_the_right_to_patch_pods() {
 #[test]
 fn a_steered_node_gets_its_daemon_set_and_serves_later_pods() {
     let mut sim = start(1, true);
-    sim.apply(&Workload::daemon_set("agent", "100m").spec("tolerations", serde_json::json!([])));
+    let agent = Workload::daemon_set("agent", "100m").spec("tolerations", serde_json::json!([]));
+    sim.apply(&agent.annotation("karpenter.sh/do-not-disrupt", "true"));
     sim.run(&Workload::deployment("first", 1, "1"), 1);
     sim.run(&Workload::deployment("second", 1, "100m"), 2);
     sim.wait(30);
     assert_eq!((closed_nodes(&sim.world), creates(&sim)), (0, 1));
-    assert!(sim.world.summary().contains("agent"), "{}", sim.world.summary());
+    // Only the DaemonSet's pod keeps the node now.
+    sim.kubectl("delete deployment first");
+    sim.kubectl("delete deployment second");
+    sim.wait(1800);
+    sim.expect("machines==1");
 }
 
 #[test]

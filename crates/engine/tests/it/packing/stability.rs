@@ -25,7 +25,10 @@ fn want(scene: &mut Scene, chance: &mut Seeded, rows: u64) {
 }
 
 /// Decides, and returns the claimed machines.
-fn decide(scene: &mut Scene) -> Vec<String> {
+fn decide(scene: &mut Scene, case: Case) -> Vec<String> {
+    if !case.is_restarted {
+        scene.engine.keep_packings();
+    }
     scene.last = scene.engine.decide(secs(0));
     assert!(scene.last.shortfalls.is_empty());
     scene.claimed()
@@ -43,6 +46,8 @@ struct Case {
     is_partial: bool,
     /// Some machines are Idle between Creating and Configuring.
     is_idle_seen: bool,
+    /// No decision knows the packings of the one before.
+    is_restarted: bool,
 }
 
 fn carry_out(scene: &mut Scene, chance: &mut Seeded, case: Case) {
@@ -73,13 +78,13 @@ fn sequel(case: Case) -> Sequel {
         let (mut scene, mut chance) = (Scene::new(&fleet), Seeded::new(seed));
         if case.has_changed {
             want(&mut scene, &mut chance, case.rows);
-            decide(&mut scene);
+            decide(&mut scene, case);
             carry_out(&mut scene, &mut chance, Case { is_partial: false, ..case });
         }
         want(&mut scene, &mut chance, case.rows);
-        let (first, actions) = (decide(&mut scene), scene.last.actions.clone());
+        let (first, actions) = (decide(&mut scene, case), scene.last.actions.clone());
         carry_out(&mut scene, &mut chance, case);
-        let next = decide(&mut scene);
+        let next = decide(&mut scene, case);
 
         let machine = |id: &str| &scene.machines[id].machine;
         let is_bought = |id: &str| machine(id).state != MachineState::Speculative;
@@ -97,7 +102,8 @@ fn sequel(case: Case) -> Sequel {
     sequel
 }
 
-const WHOLE: Case = Case { rows: 1, has_changed: false, is_partial: false, is_idle_seen: true };
+const WHOLE: Case =
+    Case { rows: 1, has_changed: false, is_partial: false, is_idle_seen: true, is_restarted: true };
 
 #[test]
 fn one_row_keeps_its_machines_however_much_is_carried_out() {
@@ -108,7 +114,10 @@ fn one_row_keeps_its_machines_however_much_is_carried_out() {
 
 #[test]
 fn several_rows_keep_their_machines_in_any_mix_of_states() {
-    assert_eq!(sequel(Case { rows: 4, ..WHOLE }).differs, 0);
+    let kept = Case { rows: 4, is_restarted: false, ..WHOLE };
+    for case in [kept, Case { has_changed: true, ..kept }, Case { rows: 4, is_idle_seen: false, ..WHOLE }] {
+        assert_eq!(sequel(case).differs, 0, "{case:?}");
+    }
 }
 
 /// They may buy less, because free room on joining machines cancels a purchase.
@@ -127,7 +136,9 @@ fn replanning_the_remainder_costs_at_most_two_percent_more() {
     let (partial, changed) = (Case { is_partial: true, ..WHOLE }, Case { has_changed: true, ..WHOLE });
     let both = Case { has_changed: true, ..partial };
     for case in [both, Case { rows: 4, ..partial }, Case { rows: 4, ..changed }, Case { rows: 4, ..both }] {
-        let sequel = sequel(case);
-        assert!(sequel.extra <= 20_000 && sequel.drops <= SEEDS / 20, "{case:?}: {sequel:?}");
+        for case in [case, Case { is_restarted: false, ..case }] {
+            let sequel = sequel(case);
+            assert!(sequel.extra <= 20_000 && sequel.drops <= SEEDS / 20, "{case:?}: {sequel:?}");
+        }
     }
 }

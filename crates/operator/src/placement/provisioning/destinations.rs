@@ -121,12 +121,18 @@ impl Destinations {
             let Some(record) = self.pods.get_mut(uid) else { continue };
             record.machine = None;
             self.padded.take_if(|(padded, _)| padded == uid);
-            let is_newer = |other: &&PodState| other.since > record.since && !other.template.is_per_node();
+            // A replica of its own workload is as good as the pod.
+            let is_newer = |other: &&PodState| {
+                other.since > record.since
+                    && !other.template.is_per_node()
+                    && other.workload() != pod.workload()
+            };
             let Some(node) = node.filter(|node| cluster.pods_on(node).any(|other| is_newer(&other))) else {
                 continue;
             };
             record.losses += 1;
-            if self.padded.is_some() {
+            let are_arriving = record.losses > 1 || cluster.pending_pods().any(|other| is_newer(&other));
+            if self.padded.is_some() || !are_arriving {
                 continue;
             }
             let size = &node.status.allocatable;

@@ -8,6 +8,7 @@
 //! else holds, those least like the failures first.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -111,8 +112,10 @@ pub(crate) struct Failure<'f> {
 #[derive(Debug)]
 struct Evidence {
     since: UnixNanos,
-    /// Creates that were in flight together are one round. The number of rounds, and when the last one was counted.
-    rounds: (usize, UnixNanos),
+    /// Creates that were in flight together are one round.
+    rounds: usize,
+    /// When the Create that began the last round was in flight.
+    last_round: Range<UnixNanos>,
     /// Until the scope is suspected.
     failed: BTreeSet<Offering>,
     /// Set once the scope is suspected. It is avoided until the pause ends, and then again after a single failure.
@@ -143,28 +146,31 @@ impl Avoidance {
     /// Counts a failure. Returns the widest scope whose pause it begins, with the pause's end.
     pub(crate) fn failed(&mut self, now: UnixNanos, failure: &Failure<'_>) -> Option<(Scope, UnixNanos)> {
         let (offering, mut widest) = (offering_of(failure.machine), None);
+        let mut suspected: Vec<Scope> = Vec::new();
         for scope in Scope::all(&offering) {
             let evidence = self.evidence.entry(scope.clone()).or_insert_with(|| Evidence {
                 since: now,
-                rounds: (1, now),
+                rounds: 1,
+                last_round: failure.began..now,
                 failed: BTreeSet::new(),
                 pause: None,
                 machine: failure.machine.clone(),
                 cause: failure.cause.clone(),
                 clusters: BTreeSet::new(),
             });
-            if failure.began > evidence.rounds.1 {
-                evidence.rounds = (evidence.rounds.0 + 1, now);
+            if failure.began > evidence.last_round.start && failure.began >= evidence.last_round.end {
+                (evidence.rounds, evidence.last_round) = (evidence.rounds + 1, failure.began..now);
             }
             evidence.machine = failure.machine.clone();
             evidence.clusters.extend(failure.cluster.cloned());
             evidence.failed.extend(evidence.pause.is_none().then(|| offering.clone()));
             let begins = match evidence.pause {
                 Some(pause) => pause.until <= now,
-                None => {
-                    scope.rounds_needed(&evidence.failed).is_some_and(|needed| evidence.rounds.0 >= needed)
-                }
+                // Within a suspected scope one failure is enough, so that the next try is of another family.
+                None if suspected.iter().any(|wider| wider.contains(&scope)) => true,
+                None => scope.rounds_needed(&evidence.failed).is_some_and(|needed| evidence.rounds >= needed),
             };
+            suspected.extend(evidence.pause.map(|_| scope.clone()));
             if begins {
                 let pause = Backoff::next(evidence.pause, now, FIRST_PAUSE, LONGEST_PAUSE);
                 (evidence.pause, evidence.cause, evidence.failed) =
@@ -200,7 +206,7 @@ impl Avoidance {
 
     /// Updates what is avoided. Returns the offerings whose level has changed.
     pub(crate) fn review(&mut self, now: UnixNanos, classes: &CapacityCounts) -> BTreeSet<Offering> {
-        self.evidence.retain(|_, evidence| now.since(evidence.rounds.1) < MEMORY);
+        self.evidence.retain(|_, evidence| now.since(evidence.last_round.end) < MEMORY);
         let is_current = self
             .reviewed
             .replace(classes.next())
