@@ -54,6 +54,8 @@ pub struct UnitDemand {
     /// With `max_effective_cost`: whether the units are spare room. Such a row never passes a policy limit, and other
     /// rows may use its joining machines.
     pub headroom: bool,
+    /// Whether the scheduler will put the pods where they are planned. Otherwise plans leave it some slack.
+    pub steered: bool,
 }
 
 /// How a machine's node is used.

@@ -24,6 +24,7 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     demand.never_preempts = need.take("neverPreempts", Node::boolean).unwrap_or_default();
     demand.atomic = need.take("atomic", Node::boolean).unwrap_or_default();
     demand.headroom = need.take("headroom", Node::boolean).unwrap_or_default();
+    demand.steered = need.take("steered", Node::boolean).unwrap_or_default();
     // For display only, and accepted so that a roll-up can be copied from the wire.
     need.take("pendingPods", |node| node.integer(0, i64::MAX));
     need.take("blockedPods", |node| node.integer(0, i64::MAX));
@@ -39,6 +40,7 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
         false if !demand.overhead.is_empty() => needs_units("overhead"),
         false if demand.max_effective_cost.is_some() => needs_units("maxEffectiveCost"),
         false if demand.never_preempts => needs_units("neverPreempts"),
+        false if demand.steered => needs_units("steered"),
         false => Ok(None),
     }
 }
@@ -86,6 +88,7 @@ pub(super) fn merge(first: Option<&mut UnitDemand>, other: Option<UnitDemand>) -
     if first.units.len() + other.units.len() > MAX_UNITS {
         return refuse(&format!("and together they have more than {MAX_UNITS} units"));
     }
+    first.steered &= other.steered;
     first.overhead = first.overhead.max(&other.overhead);
     first.units.extend(other.units);
     first.units.sort_by_cached_key(|unit| (unit.resources.to_strings(), unit.count, unit.max_per_machine));

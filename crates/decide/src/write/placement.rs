@@ -26,6 +26,8 @@ pub(super) struct UnitDemandView {
     atomic: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     headroom: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    steered: bool,
 }
 
 #[derive(Serialize)]
@@ -51,6 +53,7 @@ pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
         never_preempts: demand.never_preempts,
         atomic: demand.atomic,
         headroom: demand.headroom,
+        steered: demand.steered,
     }
 }
 

@@ -81,17 +81,16 @@ impl Engine {
         // Sorted by (cost, kind, id rank), one entry for each offering.
         let mut best: Vec<((EffectiveCost, ActionKind, u32), _, Slot)> = Vec::with_capacity(most + 1);
         for class in self.matching.classes(profile) {
+            let traits = &self.fleet.classes.get(*class).traits;
+            let limit = best.last().filter(|_| best.len() == most).map(|((last, ..), _, _)| *last);
+            let cost = EffectiveCost::new(traits.price, traits.probability, need.profile.interruption());
+            if limit.is_some_and(|limit| limit < cost)
+                || wanted.iter().any(|(dimension, amount)| traits.capacity.get(*dimension) < *amount)
+            {
+                continue;
+            }
             for (place, kind) in tiers {
                 let Some(pool) = self.fleet.pools.find(*class, place) else { continue };
-                let traits = &self.fleet.classes.get(*class).traits;
-                let cost = EffectiveCost::new(traits.price, traits.probability, need.profile.interruption());
-                let is_too_expensive =
-                    best.len() == most && best.last().is_some_and(|((last, ..), _, _)| *last < cost);
-                if is_too_expensive
-                    || wanted.iter().any(|(dimension, amount)| traits.capacity.get(*dimension) < *amount)
-                {
-                    continue;
-                }
                 let Some(slot) = self.first_unclaimed(self.fleet.pools.get(pool).members()) else { continue };
                 let order = (cost, kind, self.fleet.rank(slot));
                 let offering = (traits.instance_type, traits.zone, traits.capacity_type, kind);

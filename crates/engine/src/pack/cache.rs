@@ -75,7 +75,7 @@ pub(crate) struct PlanCache {
     layouts: Recent<(Selection, KeyIx), Layout>,
     offers: Recent<OfferInputs, Id>,
     kinds: Recent<KindsKey, (Id, Arc<Kinds>)>,
-    catalogs: Recent<(Shapes, Id), Catalog>,
+    catalogs: Recent<(Shapes, bool, Id), Catalog>,
     plans: KeyedMap<PlanKey, Vec<Variant>>,
     last_id: Id,
 }
@@ -112,9 +112,14 @@ impl PlanCache {
         self.kinds.get(key, |_| (next(&mut self.last_id), Arc::new(build())))
     }
 
-    pub(super) fn catalog(&mut self, shapes: Shapes, (id, kinds): &(Id, Arc<Kinds>)) -> Arc<Catalog> {
-        self.catalogs.get((shapes, *id), |(shapes, _)| {
-            Catalog::new(next(&mut self.last_id), shapes.to_vec(), kinds.clone())
+    pub(super) fn catalog(
+        &mut self,
+        shapes: Shapes,
+        is_steered: bool,
+        (id, kinds): &(Id, Arc<Kinds>),
+    ) -> Arc<Catalog> {
+        self.catalogs.get((shapes, is_steered, *id), |(shapes, ..)| {
+            Catalog::new(next(&mut self.last_id), shapes.to_vec(), is_steered, kinds.clone())
         })
     }
 
@@ -179,7 +184,8 @@ mod tests {
     fn plan(plan_cache: &mut PlanCache, machines: u64) -> Arc<Plan> {
         let shape = PodShape { request: [1].into_iter().collect(), limit: u64::MAX };
         let kind = Kind { cost: Cost::default(), offer: [2].into_iter().collect() };
-        let catalog = plan_cache.catalog([shape].into(), &(0, Arc::new(Kinds::new([kind].into_iter()))));
+        let catalog =
+            plan_cache.catalog([shape].into(), false, &(0, Arc::new(Kinds::new([kind].into_iter()))));
         let plan = plan_cache.plan(&catalog, &[machines], &[10]);
         plan_cache.end_pass();
         plan

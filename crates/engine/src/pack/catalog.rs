@@ -43,6 +43,8 @@ pub(super) struct Catalog {
     /// Identifies the shapes and kinds in the keys of cached plans.
     pub(super) id: u64,
     pub(super) shapes: Vec<PodShape>,
+    /// Whether the scheduler will follow a plan.
+    pub(super) is_steered: bool,
     pub(super) kinds: Arc<Kinds>,
     /// By shape. Only IEEE addition, multiplication and division in a fixed order touch values, so results are
     /// reproducible.
@@ -52,12 +54,12 @@ pub(super) struct Catalog {
 }
 
 impl Catalog {
-    pub(super) fn new(id: u64, shapes: Vec<PodShape>, kinds: Arc<Kinds>) -> Self {
+    pub(super) fn new(id: u64, shapes: Vec<PodShape>, is_steered: bool, kinds: Arc<Kinds>) -> Self {
         let roots = || kinds.roots.iter().map(|kind| (kinds.all[*kind].cost, &kinds.all[*kind].offer));
         let values: Vec<f64> = shapes.iter().map(|shape| shape.value(roots())).collect();
         let mut order: Vec<usize> = (0..shapes.len()).collect();
         order.sort_by_key(|shape| Reverse((rounded(values[*shape]), &shapes[*shape].request)));
-        Self { id, shapes, kinds, values, order }
+        Self { id, shapes, is_steered, kinds, values, order }
     }
 
     pub(super) fn kind(&self, kind: usize) -> &Kind {

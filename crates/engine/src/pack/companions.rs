@@ -47,7 +47,7 @@ impl Companions {
         let shapes = job.catalog.shapes.iter().chain(&other.catalog.shapes).cloned().collect();
         let units = |number: usize, count: usize| (0..count).map(move |unit| (number, unit));
         Some(Self {
-            catalog: plan_cache.catalog(shapes, &job.kinds),
+            catalog: plan_cache.catalog(shapes, job.demand.steered, &job.kinds),
             units: units(number, left.len()).chain(units(at, more.len())).collect(),
             pods: left.iter().copied().chain(more).collect(),
         })

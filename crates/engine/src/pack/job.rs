@@ -81,7 +81,11 @@ impl<'a> Job<'a> {
             ix,
             row,
             demand,
-            catalog: shared_supply.plan_cache.catalog(demand.units.iter().map(shape).collect(), &kinds),
+            catalog: shared_supply.plan_cache.catalog(
+                demand.units.iter().map(shape).collect(),
+                demand.steered,
+                &kinds,
+            ),
             groups,
             kinds,
             requested,

@@ -5,17 +5,24 @@
 
 mod fill;
 mod greedy;
+mod rehearsal;
 mod search;
 mod stock;
 
 use self::search::Search;
 use self::stock::{Inventory, Stock};
 use super::catalog::Catalog;
+use super::cost::rounded;
 use super::plan::Plan;
 
-/// What a plan may cost beyond the cheapest one, in thousandths, to lose less to the scheduler. On production pods, more
-/// does not lower the bill.
+/// What a large plan may cost beyond the cheapest one, in thousandths, to lose less to the scheduler. On production pods,
+/// more does not lower the bill.
 const PREMIUM_PER_MILLE: u128 = 20;
+/// The same for a plan that is small enough to be rehearsed. It may need the next size of machine.
+const REHEARSED_PREMIUM_PER_MILLE: u128 = 250;
+/// What pods that the scheduler leaves over cost, in their values. They wait again, and get small machines that are
+/// later merged by evictions.
+const SECOND_ROUND: f64 = 4.0;
 /// How often a plan is searched again among its own machines.
 const SEARCHES_AGAIN: usize = 3;
 
@@ -45,21 +52,34 @@ pub(super) fn plan(catalog: &Catalog, machines: &[u64], pods: &[u64]) -> Found {
     Found { plan, asked: inventory.asked() }
 }
 
-/// The scheduler does not follow a plan. It spreads small pods over all nodes, which leaves a gap on each that is too
-/// small for a larger pod. So a plan with fewer gaps is preferred to the cheapest one, within [`PREMIUM_PER_MILLE`].
+/// Unless it is steered, the scheduler spreads small pods over all nodes, which leaves a gap on each that is too small
+/// for a larger pod. So a plan with fewer gaps or more slack may be preferred to the cheapest one.
 fn allowing_for_gaps(catalog: &Catalog, inventory: &Inventory<'_>, pods: &[u64]) -> Plan {
     let stock = Stock::new(inventory);
     let tops = catalog.kinds.best(catalog.kinds.roots.iter().copied(), |kind| stock.has(kind));
     let with_surcharge = |surcharge| Search::new(catalog, &tops, stock.clone(), surcharge);
     let plain = with_surcharge(0);
-    let (cheapest, gap) = (plain.run(pods), gap(&plain.values(&tops, pods), pods));
-    if gap == 0 || cheapest.machines() <= 1 || catalog.is_any_possible(&cheapest.left) {
+    let values = plain.values(&tops, pods);
+    let (cheapest, gap) = (plain.run(pods), gap(&values, pods));
+    if catalog.is_steered || gap == 0 || cheapest.machines() <= 1 || catalog.is_any_possible(&cheapest.left) {
         return cheapest;
     }
     let (unserved, cost) = plain.rank(&cheapest);
+    let is_within = |plan: &Plan, premium| plain.rank(plan) <= (unserved, cost.plus_per_mille(premium));
+    let count = pods.iter().fold(0_u64, |sum, pods| sum.saturating_add(*pods));
+    if count.saturating_mul(cheapest.machines()) <= rehearsal::MOST_PAIRS && cost.grade() == (false, false) {
+        let loose =
+            [0, gap, gap.saturating_mul(4)].map(|surcharge| with_surcharge(surcharge).loose_plans(pods));
+        let others = loose.into_iter().flatten().filter(|plan| is_within(plan, REHEARSED_PREMIUM_PER_MILLE));
+        let bill = |plan: &Plan| {
+            let left_over = rehearsal::left_over(catalog, plan, pods, &values);
+            rounded(plain.rank(plan).1.weight() + SECOND_ROUND * left_over)
+        };
+        return std::iter::once(cheapest.clone()).chain(others).min_by_key(bill).unwrap_or(cheapest);
+    }
     for search in [gap, gap / 4].map(with_surcharge) {
         let plan = search.run(pods);
-        if plain.rank(&plan) <= (unserved, cost.plus_per_mille(PREMIUM_PER_MILLE)) {
+        if is_within(&plan, PREMIUM_PER_MILLE) {
             return if search.rank(&plan) < search.rank(&cheapest) { plan } else { cheapest };
         }
     }

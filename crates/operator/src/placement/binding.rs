@@ -34,7 +34,12 @@ impl Placement {
         let unplanned = |_: &PodState| None;
         let mut best = place(cluster, &pods, unplanned, |_| false);
         if (1..pods.len()).contains(&best.len()) {
-            let node = |pod: &PodState| self.pending.destinations.node(&pod.pod.uid, cluster, &self.machines);
+            // A node is linked to its machine only by the next plan, so its name is tried too.
+            let destinations = &self.pending.destinations;
+            let node = |PodState { pod, .. }: &PodState| {
+                let named = || cluster.nodes.get(destinations.machine(&pod.uid)?.as_str());
+                destinations.node(&pod.uid, cluster, &self.machines).or_else(named)
+            };
             let planned = place(cluster, &pods, node, |_| false);
             let specs = pods.chunk_by(|a, b| are_alike(a, b)).map(|replicas| &*replicas[0].pod.spec);
             let followers = Vec::from_iter(specs.filter(|spec| follows_by_host(cluster, spec)));

@@ -123,7 +123,7 @@ impl Placement {
         let (outcomes, mut listed) = pending.plan(
             now,
             &mut simulation,
-            (config, builder, machines, &self.reservations),
+            (builder, machines, &self.reservations),
             settled,
             (moving.clone(), disruption.offered()),
         );

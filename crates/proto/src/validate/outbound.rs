@@ -79,7 +79,7 @@ impl Extension {
             row.units = demand.units.iter().map(Into::into).collect();
             row.overhead = demand.overhead.to_strings();
             row.max_effective_cost = demand.max_effective_cost.map(|cost| cost.dollars());
-            row.never_preempts = demand.never_preempts;
+            (row.never_preempts, row.steered) = (demand.never_preempts, demand.steered);
             (row.atomic, row.headroom) = (demand.atomic, demand.headroom);
         }
         row.pending_pods = self.pending_pods.try_into().unwrap_or(i64::MAX);

@@ -17,6 +17,8 @@ pub(super) struct Filler<'f> {
     order: Vec<usize>,
     /// Counts the tests of a shape against some room.
     work: &'f Cell<u64>,
+    /// Whether it looks for more than first-fit decreasing.
+    pub(super) mixes: bool,
 }
 
 /// A machine that is being filled.
@@ -58,7 +60,7 @@ impl<'f> Filler<'f> {
         let waiting = catalog.order.iter().copied().filter(|shape| pods[*shape] > 0 && values[*shape] > 0.0);
         let mut order = Vec::from_iter(waiting);
         order.sort_by_key(|shape| Reverse(rounded(values[*shape])));
-        Self { catalog, values, order, work }
+        Self { catalog, values, order, work, mixes: true }
     }
 
     pub(super) fn value(&self, pods: &Fill) -> f64 {
@@ -78,7 +80,7 @@ impl<'f> Filler<'f> {
     /// The better of first-fit decreasing and mixing.
     pub(super) fn quick(&self, kind: usize, left: &[u64]) -> Fill {
         let ordered = self.in_order(kind, left);
-        if self.order.len() == 1 || ordered.is_empty() {
+        if !self.mixes || self.order.len() == 1 || ordered.is_empty() {
             return ordered;
         }
         let mut machine = self.empty(kind);
@@ -116,6 +118,9 @@ impl<'f> Filler<'f> {
 
     /// Replaces one or two pods of a shape by others, as long as that adds value.
     pub(super) fn improve(&self, kind: usize, pods: &Fill, left: &[u64]) -> Fill {
+        if !self.mixes {
+            return pods.clone();
+        }
         let mut best = self.empty(kind);
         pods.iter().for_each(|(at, pods)| best.set((*at, &self.catalog.shapes[*at]), *pods));
         for _ in 0..self.order.len() - 1 {

@@ -42,6 +42,17 @@ impl<'s> Search<'s> {
         self.plan_parts(plan, &values)
     }
 
+    /// Greedy plans without any improvement, which leave more room: one with mixed machines, and one first-fit decreasing.
+    pub(super) fn loose_plans(&self, pods: &[u64]) -> [Plan; 2] {
+        let kinds = self.greedy.candidates(self.tops, &self.stock, pods);
+        let values = self.values(&kinds, pods);
+        [true, false].map(|mixes| {
+            let mut filler = self.greedy.filler(&values, pods);
+            filler.mixes = mixes;
+            self.greedy.plan(&filler, &kinds, self.stock.clone(), pods)
+        })
+    }
+
     /// Lower is better: the value of the pods without a machine, then the cost with the surcharge.
     pub(super) fn rank(&self, plan: &Plan) -> (u64, Cost) {
         (self.greedy.catalog.worth(&plan.left), self.greedy.cost(&plan.batches))

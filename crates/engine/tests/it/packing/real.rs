@@ -35,8 +35,11 @@ fn dollars(scene: &mut Scene) -> Option<f64> {
     decisions.shortfalls.is_empty().then(|| prices.sum())
 }
 
+/// Of a plan that the scheduler will follow.
 fn cost(scene: &mut Scene, shapes: &BTreeMap<Pod, u32>) -> Option<f64> {
-    dollars(scene.want("a", &row(0, ""), &units(shapes)))
+    let mut demand = super::scene::units(&units(shapes));
+    demand.steered = true;
+    dollars(scene.apply("a", &row(0, ""), Some(demand)))
 }
 
 #[test]

@@ -101,11 +101,11 @@ pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
 }
 
 /// Assigns every pending pod that fits. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
-/// `steered` gives the node that a pod is steered to, if any.
+/// `planned` gives the node that was bought for a pod. It is tried first, because a search can miss a tight packing.
 pub(crate) fn run<'a>(
     simulation: &mut Simulation<'a>,
     scope: Scope<'_>,
-    steered: impl Fn(&PodState) -> Option<&'a NodeState>,
+    planned: impl Fn(&PodState) -> Option<&'a NodeState>,
 ) -> Outcomes<'a> {
     let cluster = simulation.cluster;
     let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();
@@ -121,7 +121,7 @@ pub(crate) fn run<'a>(
         }
     }
     outcomes.retain(|(pod, _)| !pod.template.is_per_node());
-    assign_planned(simulation, &mut outcomes, |pod| steered(pod).filter(|node| scope.usable(pod)(node)));
+    assign_planned(simulation, &mut outcomes, |pod| planned(pod).filter(|node| scope.usable(pod)(node)));
     for replicas in outcomes.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
         let usable = scope.usable(replicas[0].0);
         // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and

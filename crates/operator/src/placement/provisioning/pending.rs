@@ -87,22 +87,15 @@ impl Pending {
         &mut self,
         now: UnixNanos,
         simulation: &mut Simulation<'a>,
-        (config, builder, machines, reservations): (
-            &Config,
-            RequirementBuilder<'a>,
-            &Machines,
-            &Reservations,
-        ),
+        (builder, machines, reservations): (RequirementBuilder<'a>, &Machines, &Reservations),
         settled: &[MachineId],
         (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
         let scope = Scope { now, machines, attempts: &self.attempts, offered };
-        let steered = |pod: &PodState| {
-            config.steering.then(|| self.destinations.node(&pod.pod.uid, cluster, machines)).flatten()
-        };
-        let mut outcomes = assign::run(simulation, scope, steered);
+        let planned = |pod: &PodState| self.destinations.node(&pod.pod.uid, cluster, machines);
+        let mut outcomes = assign::run(simulation, scope, planned);
         claims::hold_back(simulation, reservations, &mut outcomes);
         self.record_purchase_results(now, simulation, (builder, machines), settled, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);

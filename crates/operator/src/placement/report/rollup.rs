@@ -42,6 +42,9 @@ impl Placement {
             parts.extend(listed.get(&at).into_iter().flat_map(|row| listing.fill(*row, need)));
         });
         rows.needs.append(&mut parts);
+        if self.config.steering {
+            rows.needs.iter_mut().for_each(|need| need.steered = !need.units.is_empty());
+        }
         rows
     }
 

@@ -108,7 +108,7 @@ fn accept_demand(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Option<A
         return Ok(None);
     }
     let mut demand = UnitDemand::default();
-    demand.never_preempts = row.never_preempts;
+    (demand.never_preempts, demand.steered) = (row.never_preempts, row.steered);
     (demand.atomic, demand.headroom) = (row.atomic, row.headroom && row.max_effective_cost.is_some());
     demand.overhead = amounts::demand(&row.overhead, texts).map_err(|error| error.within("overhead"))?;
     limit("units", row.units.len(), MAX_UNITS)?;

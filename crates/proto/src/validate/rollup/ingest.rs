@@ -309,6 +309,7 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         never_preempts: _,
         atomic: _,
         headroom: _,
+        steered: _,
     } = row;
     requirements.len().hash(hasher);
     for NodeSelectorRequirement { key, operator, values } in requirements {

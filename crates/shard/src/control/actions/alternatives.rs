@@ -15,7 +15,7 @@ use crate::control::state::{BufferedEngine, Context, Demand, Effects, Inventory,
 use crate::providers::NameSet;
 
 /// How many offerings to ask the engine for, until enough are left. It lists a type once for each zone.
-const OFFERINGS_ASKED: [usize; 3] = [8, 32, 128];
+const OFFERINGS_ASKED: [usize; 2] = [16, 128];
 
 handler! {
     /// Lists the cheapest machines that would hold the pods of an action.

@@ -33,7 +33,7 @@ handler! {
 }
 
 impl HintPublisher<'_> {
-    /// Sends the changed hints that are due, for `all` clusters or only for those whose demand changed.
+    /// Sends `all` changed hints that are due, or only those for new profiles: a hint visits every matching class.
     pub(crate) fn send_hints(&mut self, now: UnixNanos, all: bool) {
         let mut hints = std::mem::take(&mut self.sent.hints);
         let mut computed: BTreeMap<(Fingerprint, &NameSet), CapacityHint> = BTreeMap::new();
@@ -55,7 +55,8 @@ impl HintPublisher<'_> {
                 let (fingerprint, profile) = (*fingerprint, &used.profile);
                 demanded.insert(fingerprint);
                 let last = sent.get(&fingerprint);
-                if last.is_some_and(|(_, at)| now.since(*at) < self.ctx.config.available_capacity_interval) {
+                let interval = self.ctx.config.available_capacity_interval;
+                if last.is_some_and(|(_, at)| !all || now.since(*at) < interval) {
                     continue;
                 }
                 let matching = hints.matching.entry(fingerprint).or_default();
