@@ -78,6 +78,8 @@ impl<'a> Cluster<'a> {
             let other = finish(&mut again, &job.left);
             let rank = |attempt: &Attempt<'_>, left: &Pods| {
                 let kinds = attempt.bins[attempt.inherited..].iter().filter_map(|bin| job.kind(bin.class));
+                // Steered pods keep their old tolerations, so they move only to make room.
+                let kinds = kinds.filter(|_| !job.demand.steered);
                 (job.catalog.worth(left), kinds.map(|kind| job.catalog.kind(kind).cost).sum::<Cost>())
             };
             if rank(&again, &other) < rank(&kept, &left) {

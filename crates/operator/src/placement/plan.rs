@@ -153,6 +153,7 @@ impl Placement {
             movable: disruption.offered()[0],
             is_replacing: disruption.is_replacing(),
             is_due: &|node| self.due.reason(node).is_some(),
+            steering: &self.steering,
             settled,
             tick,
         };

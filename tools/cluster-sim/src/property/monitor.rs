@@ -58,6 +58,8 @@ struct Memory {
     /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
     unschedulable: usize,
     unused_machines: usize,
+    /// Whether a machine with a taint has been released. The cluster cannot know the taint before it has had one.
+    knows_taint: bool,
     /// The merges that were cancelled in this phase. Each leaves its new machine unused.
     cancelled_merges: usize,
     /// The most pods that reservations have asked for in this phase.
@@ -257,8 +259,10 @@ impl Monitor {
                     .slots
                     .get(machine.as_str())
                     .is_some_and(|slot| slot.class.name == "dedicated");
-                let is_excused =
-                    maybe_due.contains(&node) || (!maybe_due.is_empty() && (is_overtaken || is_tainted));
+                let is_first_taint = is_tainted && !std::mem::replace(&mut memory.knows_taint, true);
+                let is_excused = is_first_taint
+                    || maybe_due.contains(&node)
+                    || (!maybe_due.is_empty() && (is_overtaken || is_tainted));
                 memory.unused_machines +=
                     usize::from(!is_excused && memory.joined.get(&node).is_some_and(|(_, used)| !used));
             }

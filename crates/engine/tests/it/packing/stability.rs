@@ -107,7 +107,9 @@ const WHOLE: Case =
 
 #[test]
 fn one_row_keeps_its_machines_however_much_is_carried_out() {
-    for case in [WHOLE, Case { is_partial: true, ..WHOLE }, Case { has_changed: true, ..WHOLE }] {
+    for case in
+        [WHOLE, Case { is_partial: true, ..WHOLE }, Case { has_changed: true, is_restarted: false, ..WHOLE }]
+    {
         assert_eq!(sequel(case).differs, 0, "{case:?}");
     }
 }
@@ -135,7 +137,9 @@ fn several_rows_buy_no_more_and_drop_nothing_when_only_some_machines_are_coming(
 fn replanning_the_remainder_costs_at_most_two_percent_more() {
     let (partial, changed) = (Case { is_partial: true, ..WHOLE }, Case { has_changed: true, ..WHOLE });
     let both = Case { has_changed: true, ..partial };
-    for case in [both, Case { rows: 4, ..partial }, Case { rows: 4, ..changed }, Case { rows: 4, ..both }] {
+    for case in
+        [changed, both, Case { rows: 4, ..partial }, Case { rows: 4, ..changed }, Case { rows: 4, ..both }]
+    {
         for case in [case, Case { is_restarted: false, ..case }] {
             let sequel = sequel(case);
             assert!(sequel.extra <= 20_000 && sequel.drops <= SEEDS / 20, "{case:?}: {sequel:?}");

@@ -13,7 +13,7 @@ use crate::placement::model::machines::{Health, Machines};
 use crate::placement::model::supply::Supply;
 
 /// The most room that is added for one loss, in sizes of the lost node.
-const PADDING_PER_LOSS: i64 = 2;
+const PADDING_PER_LOSS: i64 = 4;
 
 #[derive(Debug, Default)]
 struct Record {
@@ -106,7 +106,8 @@ impl Destinations {
     /// Finds the pods whose machine has joined without room for them.
     ///
     /// The scheduler tries the pods with the fewest attempts first. While pods keep arriving, an old one therefore loses
-    /// each node that has room only for it. So its next machine also gets room for the newer pods.
+    /// each node that has room only for it. So its next machine also gets room for the other waiting pods, whose
+    /// own machines then take the pods that arrive.
     pub(crate) fn find_losses(&mut self, cluster: &Cluster, machines: &Machines, outcomes: &Outcomes<'_>) {
         self.pods.retain(|uid, _| cluster.pending.contains(uid));
         self.padded.take_if(|(uid, _)| !cluster.pending.contains(uid));
@@ -136,11 +137,9 @@ impl Destinations {
                 continue;
             }
             let size = &node.status.allocatable;
-            let rivals = cluster
-                .pods_on(node)
-                .chain(cluster.pending_pods())
-                .filter(is_newer)
-                .map(|other| &other.pod.spec.requests);
+            let others = cluster.pending_pods().filter(|other| other.pod.uid != *uid);
+            let rivals =
+                cluster.pods_on(node).filter(is_newer).chain(others).map(|other| &other.pod.spec.requests);
             let all = rivals
                 .filter(|requests| size.covers(requests))
                 .fold(Resources::EMPTY, |sum, one| sum.add(one));

@@ -21,9 +21,11 @@ use crate::placement::model::objects::Pod;
 
 /// How long a node waits for its pods: the scheduler's longest back-off, and half as much again.
 const OPENS_AFTER: Duration = Duration::from_secs(15);
-/// A write that the watch has not shown by then is repeated.
+/// A node's patch that the watch has not shown by then is repeated.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// The most tolerations that are being written at once.
+/// The same for a toleration. It is the timeout of an API call, because a repeated patch adds the toleration twice.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The most tolerations that are being written at once. While writes fail, it is one.
 const MAX_WRITES: usize = 400;
 /// Tolerations cannot be removed, so a pod whose machines keep failing gets no more than this.
 const MAX_TOLERATIONS: usize = 16;
@@ -104,6 +106,10 @@ impl Steering {
         self.tolerated.get(pod).is_some_and(|values| values.contains(&value_of(machine)))
     }
 
+    pub(crate) fn is_closed(&self, node: &str) -> bool {
+        self.closed.contains_key(node)
+    }
+
     pub(crate) fn has_closed_nodes(&self) -> bool {
         !self.closed.is_empty()
     }
@@ -122,7 +128,7 @@ impl Steering {
     ) {
         self.tolerated.retain(|uid, _| cluster.pending.contains(uid));
         self.writes.retain(|uid, _| cluster.pending.contains(uid));
-        self.is_failing |= self.writes.extract_if(|_, at| now.since(*at) >= RETRY_AFTER).count() > 0;
+        self.is_failing |= self.writes.extract_if(|_, at| now.since(*at) >= WRITE_TIMEOUT).count() > 0;
         self.closed.retain(|name, _| cluster.node(name).is_some());
         self.machines.clear();
         // The values of the taints that pods still wait behind.
@@ -146,7 +152,8 @@ impl Steering {
             let may_add = tolerated.len() < MAX_TOLERATIONS;
             *steer =
                 if may_add && !self.is_failing && *steer != Steer::No { Steer::NotYet } else { Steer::No };
-            if may_add && self.writes.len() < MAX_WRITES && !self.writes.contains_key(uid) {
+            let most = if self.is_failing { 1 } else { MAX_WRITES };
+            if may_add && self.writes.len() < most && !self.writes.contains_key(uid) {
                 self.writes.insert(uid.clone(), now);
                 let (uid, namespace, name) = (uid.clone(), spec.namespace.clone(), name.to_string());
                 effects.push(Effect::Tolerate(PodToleration { uid, namespace, name, value }));

@@ -14,6 +14,7 @@ use crate::placement::model::reservations::{Held, PodSet, Reservations};
 use crate::placement::model::templates::Template;
 use crate::placement::provisioning::assign::{Outcome, Outcomes, by_size, largest_first};
 use crate::placement::provisioning::scale_up::Listed;
+use crate::placement::provisioning::steering::Steering;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
@@ -26,6 +27,7 @@ pub(crate) struct Inputs<'a, 'p> {
     pub(crate) reservations: &'a Reservations,
     pub(crate) config: &'p Config,
     pub(crate) machines: &'p Machines,
+    pub(crate) steering: &'p Steering,
     pub(crate) outcomes: &'p Outcomes<'a>,
     pub(crate) assigned: &'p ByNode<Importance>,
     /// The nodes with pods that are offered for removal.

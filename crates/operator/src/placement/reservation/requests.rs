@@ -75,6 +75,11 @@ pub(super) fn plan<'a>(
     let is_atomic = object.class == ATOMIC;
     match missing(&parts) {
         _ if booked.is_some() => {}
+        // Its pods could not use a steered node yet.
+        0 if parts
+            .iter()
+            .flat_map(|part| &part.nodes)
+            .any(|node| planner.inputs.steering.is_closed(&node.name)) => {}
         0 => {
             let reason = if is_atomic { "CapacityIsProvisioned" } else { "CapacityIsFound" };
             let message = format!(
