@@ -246,6 +246,7 @@ impl Placement {
         match Saved::parse(text) {
             Ok(saved) if self.last_plan.is_none() => {
                 self.types = saved.instance_types.clone();
+                self.cluster.daemon_sets.restore(&saved.daemon_sets);
                 let (setbacks, pacing) = self.disruption.memory();
                 (*setbacks, pacing.backoffs) = (saved.setbacks.clone(), saved.backoffs.clone());
                 self.due.revisions.clone_from(&saved.revisions);

@@ -229,7 +229,13 @@ impl Placement {
     fn save(&mut self) {
         let bootstrap = &self.config.bootstrap_fingerprint;
         let (setbacks, pacing) = self.disruption.memory();
-        let saved = Saved::of(&self.types, &self.pending, (setbacks, pacing), bootstrap, &self.due.revisions);
+        let saved = Saved::of(
+            (&self.types, &self.cluster.daemon_sets),
+            &self.pending,
+            (setbacks, pacing),
+            bootstrap,
+            &self.due.revisions,
+        );
         if saved.is_same(&self.saved) {
             return;
         }

@@ -66,6 +66,22 @@ fn a_failed_device_on_one_node_does_not_shrink_its_type() {
 }
 
 #[test]
+fn a_restarted_operator_remembers_what_a_limit_range_adds_to_a_daemon_set() {
+    let mut sim = Sim::on(&[MachineClass::default()]);
+    let limits = json!({"limits": [{"type": "Container", "defaultRequest": {"cpu": "2"}}]});
+    let range =
+        json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "defaults"}, "spec": limits});
+    sim.world.apply(0, &[range]).unwrap();
+    sim.apply(&Workload::daemon_set("agent", "0").container("resources", json!({})));
+    sim.apply(&Workload::deployment("work", 1, "7"));
+    sim.wait(900);
+    sim.expect("machines==0 joins==1");
+    sim.restart(Process::Operator(0));
+    sim.wait(300);
+    sim.expect("joins==1");
+}
+
+#[test]
 fn a_daemon_set_takes_no_room_in_a_pool_that_it_avoids() {
     let mut sim = Sim::on(&[MachineClass { labels: one("pool", "batch"), ..MachineClass::default() }]);
     sim.apply(&Workload::daemon_set("agent", "2").node_affinity(&[("pool", "NotIn", &["batch"])]));

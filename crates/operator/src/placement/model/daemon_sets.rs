@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{Resources, UnixNanos};
+use serde::{Deserialize, Serialize};
 
 use super::confirmed::Confirmed;
 use super::objects::{Pod, PodSpec};
+use super::quantities::parse;
 use super::templates::with_slot;
 use crate::io::Uid;
 
@@ -15,6 +17,17 @@ use crate::io::Uid;
 struct Newest {
     created: UnixNanos,
     requests: Resources,
+    confirmed: Confirmed,
+    /// For a pod from the stored state: the requests of its template, which may have changed since.
+    template: Option<Resources>,
+}
+
+/// The stored form of a pod that requests more than its template.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Raised {
+    template: BTreeMap<String, String>,
+    pod: BTreeMap<String, String>,
     confirmed: Confirmed,
 }
 
@@ -50,6 +63,34 @@ impl DaemonSets {
             self.changed |= newest.requests != pod.spec.requests;
             (newest.created, newest.requests) = (pod.created, pod.spec.requests.clone());
             newest.confirmed.renew(now);
+            newest.template = None;
+        }
+    }
+
+    fn newest(&self, uid: &Uid, template: &PodSpec) -> Option<&Newest> {
+        self.newest
+            .get(uid)
+            .filter(|newest| newest.template.as_ref().is_none_or(|was| *was == template.requests))
+    }
+
+    /// What a restarted operator could learn again only by buying a machine, by uid.
+    pub(crate) fn raised(&self) -> BTreeMap<String, Raised> {
+        let raised = |(uid, template): (&Uid, &Arc<PodSpec>)| {
+            let newest =
+                self.newest(uid, template).filter(|newest| !template.requests.covers(&newest.requests))?;
+            let (template, pod) = (template.requests.to_strings(), newest.requests.to_strings());
+            Some((uid.to_string(), Raised { template, pod, confirmed: newest.confirmed }))
+        };
+        self.templates.iter().filter_map(raised).collect()
+    }
+
+    /// Takes the result of [`Self::raised`] for the sets that have shown no pod.
+    pub(crate) fn restore(&mut self, raised: &BTreeMap<String, Raised>) {
+        for (uid, Raised { template, pod, confirmed }) in raised {
+            let (requests, template) = (parse(pod).unwrap_or_default(), parse(template));
+            let newest = Newest { requests, template, confirmed: *confirmed, ..Newest::default() };
+            self.newest.entry(uid.as_str().into()).or_insert(newest);
+            self.changed = true;
         }
     }
 
@@ -76,7 +117,9 @@ impl DaemonSets {
         let sets = self.templates.iter().filter(|(_, template)| runs(template));
         sets.fold(Resources::EMPTY, |sum, (uid, template)| {
             let size = with_slot(&template.requests);
-            sum.add(&self.newest.get(uid).map_or_else(|| size.clone(), |newest| size.max(&newest.requests)))
+            sum.add(
+                &self.newest(uid, template).map_or_else(|| size.clone(), |newest| size.max(&newest.requests)),
+            )
         })
     }
 }

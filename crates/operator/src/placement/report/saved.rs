@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::placement::disruption::pacing::{Backoffs, Pacing};
 use crate::placement::disruption::setbacks::Setbacks;
+use crate::placement::model::daemon_sets::{DaemonSets, Raised};
 use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::revisions::Revisions;
 use crate::placement::provisioning::attempts::Failures;
@@ -32,11 +33,13 @@ pub(crate) struct Saved {
     pub(crate) revisions: Revisions,
     #[serde(skip_serializing_if = "Backoffs::is_empty")]
     pub(crate) backoffs: Backoffs,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) daemon_sets: BTreeMap<String, Raised>,
 }
 
 impl Saved {
     pub(crate) fn of(
-        types: &InstanceTypes,
+        (types, daemon_sets): (&InstanceTypes, &DaemonSets),
         pending: &Pending,
         (setbacks, pacing): (&Setbacks, &Pacing),
         bootstrap: &str,
@@ -51,6 +54,7 @@ impl Saved {
             bootstrap: bootstrap.to_owned(),
             revisions: revisions.clone(),
             backoffs: pacing.backoffs.clone(),
+            daemon_sets: daemon_sets.raised(),
         }
     }
 
@@ -58,7 +62,7 @@ impl Saved {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (&self.instance_types, &self.workloads, &self.losses, &self.setbacks)
             == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
-            && self.backoffs == other.backoffs
+            && (&self.backoffs, &self.daemon_sets) == (&other.backoffs, &other.daemon_sets)
             && ((&self.bootstrap, &self.revisions) == (&other.bootstrap, &other.revisions)
                 || (self.instance_types.types.is_empty() && !self.revisions.has_changed()))
     }
