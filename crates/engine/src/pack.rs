@@ -26,6 +26,7 @@ mod shared_supply;
 mod single;
 mod source;
 mod supply;
+mod tier;
 mod tiers;
 
 pub(crate) use self::cache::PlanCache;

@@ -5,7 +5,7 @@
 
 use super::bin::{Bin, Load};
 use super::cluster::Cluster;
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::model::step::Step;
 use crate::pass::Pass;
 

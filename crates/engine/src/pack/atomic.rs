@@ -7,7 +7,7 @@ use super::attempt::Attempt;
 use super::cluster::Cluster;
 use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::fleet::Member;
 use crate::pass::Allowance;
 

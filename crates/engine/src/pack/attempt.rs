@@ -11,7 +11,8 @@ use super::limited::{Limited, Stock};
 use super::offer::Offers;
 use super::plan::{Plan, Pods};
 use super::source::{Availability, Source};
-use super::tiers::{self, Inventory, Tier};
+use super::tier::Tier;
+use super::tiers::{self, Inventory};
 use crate::base::index::Slot;
 use crate::pass::Allowance;
 

@@ -3,7 +3,7 @@
 use smallvec::SmallVec;
 
 use super::job::Job;
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::index::{ClassIx, Slot};
 use crate::model::resource_vector::ResourceVector;
 

@@ -13,7 +13,7 @@ use super::job::Job;
 use super::offer::Offers;
 use super::plan::{Plan, Pods};
 use super::source::Availability;
-use super::tiers::Tier;
+use super::tier::Tier;
 
 /// A job's unserved pods, and those of its companions.
 pub(super) struct Companions {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::groups::Layout;
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::KeyedMap;
 use crate::base::index::KeyIx;
 use crate::pass::Pass;

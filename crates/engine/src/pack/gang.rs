@@ -10,7 +10,8 @@ use super::cluster::Cluster;
 use super::cost::Cost;
 use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
-use super::tiers::{TIERS, Tier};
+use super::tier::Tier;
+use super::tiers::TIERS;
 use crate::base::index::{ClassIx, KeyIx};
 use crate::pass::Allowance;
 

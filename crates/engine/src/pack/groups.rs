@@ -4,7 +4,7 @@
 
 use smallvec::SmallVec;
 
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, KeyIx, PlaceIx, PoolIx, ProfileIx, ValueIx};
 use crate::pass::Pass;

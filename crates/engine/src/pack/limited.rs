@@ -9,7 +9,8 @@ use super::cache::PlanCache;
 use super::catalog::Catalog;
 use super::cost::Cost;
 use super::plan::{Batch, Plan, Pods};
-use super::tiers::{self, Inventory, Tier};
+use super::tier::Tier;
+use super::tiers::{self, Inventory};
 use crate::base::index::Slot;
 use crate::pass::{Allowance, Pass};
 

@@ -13,7 +13,7 @@ use super::kept::IdleHolds;
 use super::result::{Footprint, Machines, Packed};
 use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, Slot};
 use crate::fleet::Member;

@@ -8,7 +8,7 @@ use super::bin::{Bin, Load};
 use super::cluster::Cluster;
 use super::job::Job;
 use super::offer::PODS;
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, Slot};
 use crate::model::decision::{Packing, Placed, UnitPacking, Unserved};

@@ -12,7 +12,7 @@ use super::cache::PlanCache;
 use super::domains::Domains;
 use super::groups::{Groups, Profiles, SHARED};
 use super::source::{Availability, Source};
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, KeyIx, PoolIx, ProfileIx, Slot};
 use crate::pass::Pass;

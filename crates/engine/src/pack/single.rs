@@ -10,7 +10,7 @@ use super::cost::Cost;
 use super::plan::Pods;
 use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::Slot;
 use crate::fleet::Member;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, PoolIx, Slot};
 use crate::pass::Pass;

@@ -7,7 +7,7 @@ use super::groups::Profiles;
 use super::job::Job;
 use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
-use super::tiers::Tier;
+use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{AttributionIx, ClassIx, PoolIx, Slot};
 use crate::fleet::Member;

@@ -13,23 +13,7 @@ use super::cache::PlanCache;
 use super::catalog::Catalog;
 use super::cost::Cost;
 use super::plan::Plan;
-
-/// Where a machine comes from, in the order of use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Tier {
-    /// Unreported, and bound to the cluster or being created for it.
-    Joining,
-    /// Being created for an unknown Need.
-    Unowned,
-    Idle,
-    Speculative,
-    /// Joining, but acquired for a row that has not been served yet in this pass.
-    Borrowed,
-    /// Preempted in an earlier pass.
-    Draining,
-    /// To be preempted. Victims are chosen by harm, so they are in no [`Inventory`].
-    Victim,
-}
+use super::tier::Tier;
 
 /// How many tiers a [`Inventory`] has.
 pub(super) const TIERS: usize = Tier::Victim as usize;

@@ -215,8 +215,7 @@ impl Out<'_> {
     fn replacements(&mut self, stats: &placement::Stats) -> fmt::Result {
         let help = "Nodes that the operator began to empty, by reason";
         self.family("disruptions", help, "reason", &stats.disruptions)?;
-        let help =
-            "Steered nodes that were opened to all pods, by cause: their pods were bound, or a timeout";
+        let help = "Steered nodes that were opened to all pods, by cause: bound or timeout";
         self.family("steered_nodes", help, "cause", &stats.steered_nodes)?;
         let help = "Times that the provider announced the interruption of every spot machine at once";
         self.counter("mass_interruptions", help, stats.mass_interruptions)?;

@@ -17,7 +17,7 @@ const ROUNDS: usize = 8;
 /// The most machines that are planned again together.
 const PART: u64 = 8;
 /// Planning parts ends after this many tries without a gain for each batch, up to [`PART`] batches.
-const TRIES_PER_BATCH: u64 = 6;
+const TRIES_PER_BATCH: u64 = 3;
 /// A part begins with the least efficient of this many random batches.
 const DRAWS: usize = 4;
 /// The share by which values are varied for a part.
