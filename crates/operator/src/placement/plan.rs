@@ -123,7 +123,7 @@ impl Placement {
         let (outcomes, mut listed) = pending.plan(
             now,
             &mut simulation,
-            (builder, machines, &self.reservations),
+            (builder, machines, &self.reservations, &self.steering),
             settled,
             (moving.clone(), disruption.offered()),
         );

@@ -102,10 +102,12 @@ pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
 
 /// Assigns every pending pod that fits. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
 /// `planned` gives the node that was bought for a pod. It is tried first, because a search can miss a tight packing.
+/// `is_kept_off` tells whether steering keeps a pod off another node.
 pub(crate) fn run<'a>(
     simulation: &mut Simulation<'a>,
     scope: Scope<'_>,
     planned: impl Fn(&PodState) -> Option<&'a NodeState>,
+    is_kept_off: impl Fn(&PodState, &NodeState) -> bool,
 ) -> Outcomes<'a> {
     let cluster = simulation.cluster;
     let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();
@@ -123,7 +125,11 @@ pub(crate) fn run<'a>(
     outcomes.retain(|(pod, _)| !pod.template.is_per_node());
     assign_planned(simulation, &mut outcomes, |pod| planned(pod).filter(|node| scope.usable(pod)(node)));
     for replicas in outcomes.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
-        let usable = scope.usable(replicas[0].0);
+        let Some((first, _)) = replicas.iter().find(|(_, outcome)| *outcome == Outcome::Waiting) else {
+            continue;
+        };
+        let (first, is_ready) = (*first, scope.usable(first));
+        let usable = |node: &NodeState| is_ready(node) && !is_kept_off(first, node);
         // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
         // so restart the shard's timer, whenever the cluster creates a pod.
         if !replicas[0].0.pod.unschedulable && scope.offered.iter().any(|nodes| !nodes.is_empty()) {

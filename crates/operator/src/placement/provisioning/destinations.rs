@@ -41,6 +41,11 @@ impl Destinations {
         self.pods.get(pod)?.machine.as_ref()
     }
 
+    /// Whether a pod's machine has yet to join.
+    pub(crate) fn awaits_machine(&self, pod: &str, machines: &Machines) -> bool {
+        self.machine(pod).is_some_and(|id| is_coming(machines, id))
+    }
+
     /// The node of a pod's machine, once it exists.
     pub(crate) fn node<'a>(
         &self,

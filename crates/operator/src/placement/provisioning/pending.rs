@@ -17,9 +17,10 @@ use super::explanation::Explainer;
 use super::losses::Losses;
 use super::notices::{self, Notices};
 use super::scale_up::{self, Inputs, Listed};
+use super::steering::Steering;
 use super::unreported::{Absence, Unreported};
 use crate::io::Uid;
-use crate::placement::model::cluster::{ByNode, Cluster, PodState};
+use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
 use crate::placement::model::io::{Config, PodEvent};
 use crate::placement::model::listing::Listing;
 use crate::placement::model::machines::{Health, Machines};
@@ -87,7 +88,12 @@ impl Pending {
         &mut self,
         now: UnixNanos,
         simulation: &mut Simulation<'a>,
-        (builder, machines, reservations): (RequirementBuilder<'a>, &Machines, &Reservations),
+        (builder, machines, reservations, steering): (
+            RequirementBuilder<'a>,
+            &Machines,
+            &Reservations,
+            &Steering,
+        ),
         settled: &[MachineId],
         (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
     ) -> (Outcomes<'a>, Listed) {
@@ -95,7 +101,11 @@ impl Pending {
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
         let scope = Scope { now, machines, attempts: &self.attempts, offered };
         let planned = |pod: &PodState| self.destinations.node(&pod.pod.uid, cluster, machines);
-        let mut outcomes = assign::run(simulation, scope, planned);
+        // Otherwise the shard would give the pod's room to another, while the pod can still go only there.
+        let is_kept_off = |pod: &PodState, node: &NodeState| {
+            steering.is_closed(&node.name) && self.destinations.awaits_machine(&pod.pod.uid, machines)
+        };
+        let mut outcomes = assign::run(simulation, scope, planned, is_kept_off);
         claims::hold_back(simulation, reservations, &mut outcomes);
         self.record_purchase_results(now, simulation, (builder, machines), settled, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);

@@ -21,6 +21,8 @@ use crate::placement::model::objects::Pod;
 
 /// How long a node waits for its pods: the scheduler's longest back-off, and half as much again.
 const OPENS_AFTER: Duration = Duration::from_secs(15);
+/// How long it waits while the scheduler works through a backlog of steered pods.
+const OPENS_AT_LAST: Duration = Duration::from_mins(1);
 /// A node's patch that the watch has not shown by then is repeated.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// The same for a toleration. It is the timeout of an API call, because a repeated patch adds the toleration twice.
@@ -58,6 +60,8 @@ pub(crate) struct Steering {
     writes: HashMap<Uid, UnixNanos>,
     /// A write has timed out, and none has succeeded since. No machine then waits for tolerations.
     is_failing: bool,
+    /// When a steered pod last stopped waiting.
+    last_bound: UnixNanos,
     closed: ByNode<Closed>,
     /// As of the last plan, for the machines that have planned pods.
     machines: BTreeMap<MachineId, Steer>,
@@ -126,7 +130,9 @@ impl Steering {
         destinations: &Destinations,
         effects: &mut Vec<Effect>,
     ) {
-        self.tolerated.retain(|uid, _| cluster.pending.contains(uid));
+        if self.tolerated.extract_if(|uid, _| !cluster.pending.contains(uid)).count() > 0 {
+            self.last_bound = now;
+        }
         self.writes.retain(|uid, _| cluster.pending.contains(uid));
         self.is_failing |= self.writes.extract_if(|_, at| now.since(*at) >= WRITE_TIMEOUT).count() > 0;
         self.closed.retain(|name, _| cluster.node(name).is_some());
@@ -165,8 +171,10 @@ impl Steering {
                 closed.usable_since.get_or_insert(now);
             }
             let is_awaited = awaited.contains(&closed.value);
-            let is_due =
-                !is_awaited || closed.deadline(config, cluster, node, object).is_some_and(|at| at <= now);
+            let is_due = !is_awaited
+                || closed
+                    .deadline(self.last_bound, config, cluster, (node, object))
+                    .is_some_and(|at| at <= now);
             if is_due && closed.opened.is_none_or(|at| now.since(at) >= RETRY_AFTER) {
                 if closed.opened.replace(now).is_none() {
                     *self.opened.entry(if is_awaited { "timeout" } else { "bound" }).or_default() += 1;
@@ -187,10 +195,10 @@ impl Closed {
     /// When the node is opened although pods wait for it.
     fn deadline(
         &self,
+        last_bound: UnixNanos,
         config: &Config,
         cluster: &Cluster,
-        node: &NodeState,
-        object: &Node,
+        (node, object): (&NodeState, &Node),
     ) -> Option<UnixNanos> {
         let taint: Taint = (STEERING_TAINT.to_owned(), self.value.clone(), "NoSchedule".to_owned());
         let mut sets = cluster.daemon_sets.templates().filter(|set| matching::selects_node(set, object));
@@ -199,6 +207,7 @@ impl Closed {
             let ready = node.status.ready_changed.filter(|_| object.ready);
             ready.map_or(node.status.created.after(config.startup_taint_timeout), |at| at.after(OPENS_AFTER))
         });
-        self.usable_since.map(|at| at.after(OPENS_AFTER)).into_iter().chain(without_daemon).min()
+        let end = |at: UnixNanos| at.max(last_bound).after(OPENS_AFTER).min(at.after(OPENS_AT_LAST));
+        self.usable_since.map(end).into_iter().chain(without_daemon).min()
     }
 }
