@@ -57,7 +57,8 @@ impl<'a> Cluster<'a> {
         for bin in kept.bins.extract_if(start.inherited.., |bin| bin.loads.is_empty()) {
             kept.allowance.give_back(pass, bin.slot);
         }
-        if has_changed {
+        // A steered pod keeps its toleration, so it would have two machines after a move.
+        if has_changed && !job.demand.steered {
             let mut again = Attempt { sources: self.own_sources(availability, number, &is_open), ..start };
             let is_unused = |member: &Member| is_open(member) && !places.contains_key(&member.slot);
             kept.sources = self.own_sources(availability, number, is_unused);
@@ -78,8 +79,6 @@ impl<'a> Cluster<'a> {
             let other = finish(&mut again, &job.left);
             let rank = |attempt: &Attempt<'_>, left: &Pods| {
                 let kinds = attempt.bins[attempt.inherited..].iter().filter_map(|bin| job.kind(bin.class));
-                // Steered pods keep their old tolerations, so they move only to make room.
-                let kinds = kinds.filter(|_| !job.demand.steered);
                 (job.catalog.worth(left), kinds.map(|kind| job.catalog.kind(kind).cost).sum::<Cost>())
             };
             if rank(&again, &other) < rank(&kept, &left) {
