@@ -80,7 +80,7 @@ pub fn report(cluster: &Cluster, catalogue: &Catalogue, options: &Options) -> Re
     Ok(Report::new(&today, &machines, [&kept, &unchanged], unplaced, assumptions))
 }
 
-/// Drops the machines of each group whose nodes cost less today, because BigFleet replaces no node by a dearer one.
+/// Drops the machines of each group whose nodes cost less today, because BigFleet replaces no node by a costlier one.
 /// Returns the nodes that stay for that reason.
 fn keep_cheaper_groups<'a>(
     today: &Today<'a>,

@@ -41,7 +41,7 @@ impl Greedy<'_> {
         Filler::new(self.catalog, values, pods, &self.work)
     }
 
-    /// The kinds that a plan for some pods begins with, in ascending order. None is dearer than one machine for all pods.
+    /// The kinds that a plan for some pods begins with, in ascending order. None costs more than one machine for all pods.
     pub(super) fn candidates(&self, tops: &[usize], stock: &Stock<'_>, pods: &[u64]) -> Vec<usize> {
         let mut kinds = self.catalog.kinds.best(tops.iter().copied(), |kind| stock.has(kind));
         self.work.set(self.work.get() + kinds.len() as u64);

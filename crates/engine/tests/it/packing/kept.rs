@@ -91,8 +91,8 @@ fn an_idle_machine_whose_pods_are_gone_is_free_at_once() {
 fn avoided_slots_are_taken_last_and_the_least_avoided_first() {
     let avoided = |id, price, level| slot(id, 8, price).label(keys::AVOIDED, level);
     let mut scene =
-        Scene::new(&[avoided("twice", 0.1, "2"), avoided("once", 0.5, "1"), slot("dear", 8, 9.0)]);
-    for (count, claimed) in (1..).zip([&["dear"][..], &["dear", "once"], &["dear", "once", "twice"]]) {
+        Scene::new(&[avoided("twice", 0.1, "2"), avoided("once", 0.5, "1"), slot("costly", 8, 9.0)]);
+    for (count, claimed) in (1..).zip([&["costly"][..], &["costly", "once"], &["costly", "once", "twice"]]) {
         scene.want("a", &row(0, ""), &[pods(count, "cpu=8")]).decide();
         assert_eq!(scene.claimed(), claimed);
     }
