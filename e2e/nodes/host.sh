@@ -60,7 +60,7 @@ make_disk() (
     umask 022
     cp -r --no-preserve=mode "$here/disk" "$host/disk"
     cd "$host/disk"
-    mkdir -p usr dev proc sys run root opt/{node,bin} var/{log,lib} etc/{default,cni/net.d,kubernetes/manifests}
+    mkdir -p usr dev devices proc sys run root opt/{node,bin} var/{log,lib} etc/{default,cni/net.d,kubernetes/manifests}
     mkdir -m 1777 tmp
     ln -s usr/{bin,sbin,lib,lib64} .
     ln -s ../run var/run
@@ -147,6 +147,12 @@ mount)
     mount --bind -o ro /usr "$host/disk/usr"
     mount --bind -o ro "$lab/../node" "$host/disk/opt/node"
     mount --bind "$lab/logs/$number" "$host/disk/var/log"
+    # Devices of its own, so that it does not depend on the modes of the machine's.
+    mount -t tmpfs -o mode=755 dev "$host/disk/devices"
+    for device in null zero full random urandom tty; do
+        cp -a /dev/$device "$host/disk/devices"
+        chmod 666 "$host/disk/devices/$device"
+    done
     mount --rbind "$host/disk" /srv
     cd /
     exec nsenter -t "$1" --user unshare --mount --net --uts --ipc --cgroup --pid --fork --kill-child \

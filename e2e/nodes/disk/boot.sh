@@ -7,9 +7,9 @@ mount -t proc proc proc
 mount -t sysfs sys sys
 mount -t tmpfs -o mode=755 run run
 mount -t tmpfs -o mode=755 dev dev
-for device in null zero full random urandom tty; do
-    : >dev/$device
-    mount --bind /dev/$device dev/$device
+for device in devices/*; do
+    : >"dev/${device#*/}"
+    mount --bind "$device" "dev/${device#*/}"
 done
 mkdir dev/pts dev/shm
 mount -t devpts -o newinstance,ptmxmode=666 pts dev/pts

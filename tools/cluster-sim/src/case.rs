@@ -1,25 +1,28 @@
-//! Case files: Kubernetes manifests with a comment header that lists the steps and the expected result.
+//! Plays case files.
+
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use bigfleet_case_file::{Expectation, Header, Step};
 use bigfleet_input::Limits;
 use serde_json::Value;
 
 use crate::class::MachineClass;
+use crate::history::Event;
 use crate::settings::Settings;
 use crate::time::seconds;
 use crate::world::{Process, World};
 
-/// How long `running`, `reach` and `settle` steps may take.
-const STEP_LIMIT_SECONDS: u64 = 300;
+/// How long `running`, `reach`, `told` and `settle` steps may take.
+const STEP_LIMIT: Duration = seconds(300);
+/// The runner for real control planes waits until every process is ready.
+const START_UP: Duration = seconds(4);
 
 /// A parsed case file.
 #[derive(Debug, Clone)]
 pub struct Case {
     settings: Settings,
-    flags: Vec<String>,
-    disruption: String,
-    steps: Vec<String>,
-    expect: String,
+    header: Header,
     manifests: Vec<Value>,
 }
 
@@ -29,21 +32,13 @@ impl Case {
     /// # Errors
     /// A line is malformed, or names a flag that the simulator does not have.
     pub fn parse(text: &str) -> Result<Self> {
-        let header = |prefix: &'static str| text.lines().filter_map(move |line| line.strip_prefix(prefix));
-        let class = |line: &str| MachineClass::parse(line).with_context(|| format!("# fleet: {line}"));
-        let settings =
-            Settings { fleet: header("# fleet: ").map(class).collect::<Result<_>>()?, ..Settings::default() };
-        let flags: Vec<String> = header("# flags: ").map(str::to_owned).collect();
-        set_flags(&mut World::new(Settings::default())?, &flags)?;
-        Ok(Self {
-            settings,
-            flags,
-            disruption: header("# disruption: ").next().unwrap_or("{}").to_owned(),
-            steps: header("# step: ").map(str::to_owned).collect(),
-            expect: header("# expect: ").next().context("the case has no `# expect:` line")?.to_owned(),
-            manifests: bigfleet_input::manifests(text, Limits::SETTINGS)
-                .context("the manifests cannot be read")?,
-        })
+        let header = Header::parse(text)?;
+        let fleet =
+            header.fleet.iter().map(MachineClass::of_case).collect::<Result<_>>().context("# fleet")?;
+        set_flags(&mut World::new(Settings::default())?, &header.flags)?;
+        let manifests =
+            bigfleet_input::manifests(text, Limits::SETTINGS).context("the manifests cannot be read")?;
+        Ok(Self { settings: Settings { fleet, ..Settings::default() }, header, manifests })
     }
 
     /// Plays the case with the delays of one seed. Even seeds use `--pod-demand`, and odd ones the pod controller.
@@ -52,81 +47,84 @@ impl Case {
     /// A step failed or the expectation does not hold. The message begins with the timeline.
     pub fn play(&self, seed: u64) -> Result<()> {
         let mut world = World::new(Settings { seed, ..self.settings.clone() })?;
-        set_flags(&mut world, &self.flags)?;
-        world.set_disruption_file(&self.disruption)?;
+        set_flags(&mut world, &self.header.flags)?;
+        world.set_disruption_file(self.header.disruption.as_deref().unwrap_or("{}"))?;
         world.set_pod_demand(seed.is_multiple_of(2));
-        let played = self.steps.iter().try_for_each(|step| self.step(&mut world, step).context(step.clone()));
-        played
-            .and_then(|()| world.expect(0, &self.expect))
-            .with_context(|| format!("{}{}seed {seed}", world.timeline(), world.summary()))
+        let outcome = Step::Check(self.header.expect.clone());
+        let mut steps = self.header.steps.iter().chain([&outcome]);
+        let played =
+            steps.try_for_each(|step| self.step(&mut world, step).with_context(|| format!("{step:?}")));
+        played.with_context(|| format!("{}{}seed {seed}", world.timeline(), world.summary()))
     }
 
-    fn step(&self, world: &mut World, step: &str) -> Result<()> {
-        let limit = seconds(STEP_LIMIT_SECONDS);
-        match step.split_once(' ').unwrap_or((step, "")) {
-            ("start", "") => {
+    fn step(&self, world: &mut World, step: &Step) -> Result<()> {
+        match step {
+            Step::Start => {
                 world.start_all();
-                // The runner for real control planes waits until every process is ready.
-                world.run_for(seconds(4))
+                world.run_for(START_UP)?;
             }
-            ("apply", stage) => {
-                let staged = self.manifests.iter().filter(|one| one["metadata"]["labels"]["stage"] == stage);
-                world.apply(0, &staged.cloned().collect::<Vec<_>>())
+            Step::Apply(stage) => {
+                let staged = self.manifests.iter().filter(|one| one["metadata"]["labels"]["stage"] == *stage);
+                world.apply(0, &staged.cloned().collect::<Vec<_>>())?;
             }
-            ("running", count) => {
-                let count: usize = count.parse()?;
-                world.run_until(limit, |world| world.running(0) == count)
-            }
-            ("settle", time) => world.settle(seconds(time.parse()?), limit),
-            ("wait", time) => world.run_for(seconds(time.parse()?)),
-            ("reach", expectation) => world.run_until(limit, |world| {
+            Step::Running(count) => world.run_until(STEP_LIMIT, |world| world.running(0) == *count)?,
+            Step::Settle(time) => world.settle(*time, STEP_LIMIT)?,
+            Step::Wait(time) => world.run_for(*time)?,
+            Step::Reach(test) => world.run_until(STEP_LIMIT, |world| {
                 // On the real control plane, a machine counts until its Node is gone.
-                holds(world, expectation) && world.node_objects(0).count() == world.nodes(0).len()
-            }),
-            ("until", arguments) => {
-                let (expectation, time) =
-                    arguments.split_once(' ').context("write `until NAME==N SECONDS`")?;
+                holds(world, test) && world.node_objects(0).count() == world.nodes(0).len()
+            })?,
+            Step::Until(test, time) => {
                 // The time may pass, because only the `# expect:` line decides.
-                let end = world.now.after(seconds(time.parse()?));
-                while !holds(world, expectation) && world.step(end)? {}
-                Ok(())
+                let end = world.now.after(*time);
+                while !holds(world, test) && world.step(end)? {}
             }
-            ("track", app) => {
-                world.track(0, app);
-                Ok(())
+            Step::Check(tests) => {
+                world.expect(0, &Vec::from_iter(tests.iter().map(ToString::to_string)).join(" "))?
             }
-            ("outage", zone) => {
-                world.fail_zone(zone);
-                Ok(())
+            Step::Mark => world.mark(0),
+            Step::Told(app, words) => world.run_until(STEP_LIMIT, |world| is_told(world, app, words))?,
+            Step::Track(app) => world.track(0, app),
+            Step::Outage(zone) => world.fail_zone(zone),
+            Step::Interrupt => {
+                world.announce_interruption(world.nodes(0).first().context("there is no Node")?)
             }
-            ("interrupt", "") => {
-                world.announce_interruption(world.nodes(0).first().context("there is no Node")?);
-                Ok(())
-            }
-            ("restart", arguments) => restart(world, arguments),
-            ("kubectl", command) => {
+            Step::Restart(program, flags) => restart(world, program, flags)?,
+            Step::Kubectl(words) => {
                 let first = world.nodes(0).into_iter().next().unwrap_or_default();
-                world.kubectl(0, &command.replace("NODE", &first))
+                world.kubectl(
+                    0,
+                    &shlex::try_join(words.iter().map(String::as_str))?.replace("NODE", &first),
+                )?;
             }
-            _ => bail!("there is no such step"),
         }
+        Ok(())
     }
 }
 
-fn holds(world: &World, expectation: &str) -> bool {
-    world.figure(0).expect(expectation).is_ok()
+fn holds(world: &World, test: &Expectation) -> bool {
+    test.holds(&world.figure(0).0)
 }
 
-/// Each line is a program's name followed by its flags.
-fn set_flags(world: &mut World, lines: &[String]) -> Result<()> {
-    lines.iter().try_for_each(|line| {
-        let (program, flags) = line.split_once(' ').unwrap_or((line, ""));
-        world.set_flags(program, flags)
+fn is_told(world: &World, app: &str, words: &[String]) -> bool {
+    let machine = world.nodes(0).first().and_then(|node| world.machine_of(node)).map(|one| one.id.as_str());
+    let words = || words.iter().map(|word| machine.filter(|_| word == "MACHINE").unwrap_or(word));
+    let is_of_app = |name: &str| {
+        let pod = world.sites[0].cluster.pods.get(name);
+        pod.is_some_and(|pod| pod.labels().get("app").is_some_and(|label| label == app))
+    };
+    world.history().iter().any(|entry| {
+        matches!(&entry.event, Event::Told { object, .. } if is_of_app(object))
+            && words().all(|word| entry.event.to_string().contains(word))
     })
 }
 
-fn restart(world: &mut World, arguments: &str) -> Result<()> {
-    let (program, flags) = arguments.split_once(' ').unwrap_or((arguments, ""));
+/// Each line is a program's name followed by its flags.
+fn set_flags(world: &mut World, lines: &[Vec<String>]) -> Result<()> {
+    lines.iter().try_for_each(|line| world.set_flags(&line[0], &line[1..].join(" ")))
+}
+
+fn restart(world: &mut World, program: &str, flags: &[String]) -> Result<()> {
     let process = match program {
         "shard" => Process::Shard,
         "operator" => Process::Operator(0),
@@ -134,9 +132,9 @@ fn restart(world: &mut World, arguments: &str) -> Result<()> {
         _ => bail!("the simulator cannot restart {program}"),
     };
     if !flags.is_empty() {
-        world.set_flags(program, flags)?;
+        world.set_flags(program, &flags.join(" "))?;
     }
     world.kill(process);
     world.start(process);
-    world.run_for(seconds(4))
+    world.run_for(START_UP)
 }

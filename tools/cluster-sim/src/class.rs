@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, anyhow};
+use bigfleet_case_file::Class;
 use bigfleet_types::{
     CapacityType, Machine, MachineId, MachineState, NanoDollars, Probability, Resources, Rounding,
 };
@@ -15,6 +16,8 @@ use crate::kube::amounts::milli;
 use crate::kube::objects::{ATTACH_LIMIT, GPU, GPU_MODEL, HOSTNAME, Labels};
 
 const OS: &str = "kubernetes.io/os";
+/// The resources that the provider does not declare.
+const UNDECLARED: [&str; 2] = ["pods", "ephemeral-storage"];
 
 /// Machines of one kind, as in the `# fleet:` line of a case file.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -75,14 +78,25 @@ impl MachineClass {
         }
     }
 
-    /// Reads a `# fleet:` line, which may also have `attach_limit` and `gpu_model`.
-    pub(crate) fn parse(line: &str) -> Result<Self> {
-        let mut fields: serde_json::Map<_, _> = serde_json::from_str(line)?;
-        let drivers = [("attach_limit", ATTACH_LIMIT), ("gpu_model", GPU_MODEL)].map(|(field, label)| {
-            Some((label.to_owned(), fields.remove(field)?.to_string().replace('"', "")))
-        });
+    /// The machines of a `# fleet:` line.
+    pub(crate) fn of_case(given: &Class) -> Result<Self> {
+        let mut fields = given.declared.as_object().cloned().unwrap_or_default();
+        fields.retain(|key, value| key != "instance_type" || *value != given.declared["name"]);
         let mut class: Self = serde_json::from_value(fields.into())?;
-        class.node_labels.extend(drivers.into_iter().flatten());
+        class.node_taints = serde_json::from_value(given.taints.clone().into())?;
+        class.node_labels.clone_from(&given.labels);
+        class
+            .node_labels
+            .extend(given.attach_limit.map(|limit| (ATTACH_LIMIT.to_owned(), limit.to_string())));
+        class.node_labels.extend(given.gpu_model.clone().map(|model| (GPU_MODEL.to_owned(), model)));
+        for (name, amount) in serde_json::from_value::<BTreeMap<String, String>>(given.allocatable.clone())? {
+            let missing = if UNDECLARED.contains(&name.as_str()) { &amount } else { "0" };
+            let all = class.resources.entry(name.clone()).or_insert_with(|| missing.to_owned());
+            if *all != amount {
+                // It is negative for a Node that has more than its provider declares.
+                class.reserved.insert(name, format!("{}m", milli(all) - milli(&amount)));
+            }
+        }
         Ok(class)
     }
 
@@ -104,7 +118,7 @@ impl MachineClass {
     /// The provider's records of this class, before any host exists.
     pub(crate) fn machines(&self) -> Result<Vec<Machine>> {
         let declared = self.resources.iter().map(|(name, amount)| (name.as_str(), amount.as_str()));
-        let declared = declared.filter(|(name, _)| !["pods", "ephemeral-storage"].contains(name));
+        let declared = declared.filter(|(name, _)| !UNDECLARED.contains(name));
         let resources = Resources::parse(declared, Rounding::Down)
             .map_err(|(name, error)| anyhow!("resources.{name} {error}"))?;
         let capacity_type = (1..=4)

@@ -1,38 +1,22 @@
 //! The counts that cases and tests assert on.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
+use bigfleet_case_file::{Count, Expectation};
 
 use crate::history::{Call, Event};
-use crate::kube::objects::{Node, Phase, Pod};
+use crate::kube::objects::{Node, Phase, Pod, ZONE};
 use crate::kube::others::has_condition;
 use crate::provider::Slot;
 use crate::time::seconds;
 use crate::world::World;
 
-/// Counts by name. DaemonSet pods are never counted.
-///
-/// | Name | Counts |
-/// |---|---|
-/// | `running` | pods that have started on Ready nodes and are not being deleted |
-/// | `pending` | Pending pods |
-/// | `untold` | Pending pods without a Warning from BigFleet |
-/// | `machines` | machines bound to the cluster; Nodes that were left behind do not count |
-/// | `cordoned` | cordoned Nodes, again without those left behind |
-/// | `upcoming` | UpcomingNodes |
-/// | `joins` | kubelet registrations |
-/// | `creates`, `deletes` | Create and Delete calls, in the whole fleet |
-/// | `evictions` | accepted evictions |
-/// | `killed` | pods that still ran when their host was stopped |
-/// | `grace_cut` | pods that got less than their termination grace period |
-/// | `provisioned`, `failed` | ProvisioningRequests with that condition |
-/// | `cents` | the hourly price of the bound machines |
-/// | `fewest_ready` | after [`World::track`], the lowest number of the app's Ready pods |
+/// The counts of a case file's `# expect:` line, which CONTRIBUTING.md defines.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Figure(BTreeMap<&'static str, usize>);
+pub struct Figure(pub(crate) bigfleet_case_file::Figure);
 
 impl Figure {
     /// Checks expectations such as `running==10 machines<=3`.
@@ -40,21 +24,8 @@ impl Figure {
     /// # Errors
     /// An expectation is malformed or does not hold.
     pub fn expect(&self, expectations: &str) -> Result<()> {
-        for expectation in expectations.split_whitespace() {
-            let malformed = || format!("{expectation:?} is not a known name, one of == <= >=, and a number");
-            let at = expectation.find(['=', '<', '>']).with_context(malformed)?;
-            let (name, rest) = expectation.split_at(at);
-            let (operator, bound) = rest.split_at_checked(2).with_context(malformed)?;
-            let value = *self.0.get(name).with_context(malformed)?;
-            let bound: usize = bound.parse().with_context(malformed)?;
-            let holds = match operator {
-                "==" => value == bound,
-                "<=" => value <= bound,
-                ">=" => value >= bound,
-                _ => bail!(malformed()),
-            };
-            ensure!(holds, "expected {expectations}, found {:?}", self.0);
-        }
+        let tests = Expectation::parse_all(expectations)?;
+        ensure!(tests.iter().all(|test| test.holds(&self.0)), "expected {expectations}, found {}", self.0);
         Ok(())
     }
 }
@@ -78,25 +49,50 @@ impl World {
                 .filter(|(_, one)| has_condition(one, condition))
                 .count()
         };
-        let mut counts = BTreeMap::from([
-            ("provisioned", requests("Provisioned")),
-            ("failed", requests("Failed")),
-            ("cents", self.provider.bound_to(cluster).map(Slot::cents).sum()),
-            ("running", self.running(cluster)),
-            ("pending", self.pending_pods(cluster).count()),
-            ("untold", self.pending_pods(cluster).filter(|pod| pod.warned.is_none()).count()),
-            ("machines", self.provider.bound_to(cluster).count()),
-            ("cordoned", self.nodes_in_use(cluster).filter(|node| node.is_cordoned()).count()),
-            ("upcoming", self.sites[cluster].stored.upcoming.len()),
-            ("joins", count(|event| matches!(event, Event::Joined { .. }))),
-            ("creates", count(|event| matches!(event, Event::Called { call: Call::Create, .. }))),
-            ("deletes", count(|event| matches!(event, Event::Called { call: Call::Delete, .. }))),
-            ("evictions", count(|event| matches!(event, Event::Evicted { .. }))),
-            ("killed", count(|event| matches!(event, Event::Killed { .. }))),
-            ("grace_cut", cut.collect::<BTreeSet<_>>().len()),
+        let here = &self.sites[cluster].cluster;
+        let mut counts = Vec::from([
+            (
+                Count::Old,
+                here.nodes.values().filter_map(uid).filter(|uid| self.marked.contains(*uid)).count(),
+            ),
+            (Count::Requests, here.requests.len()),
+            (
+                Count::Daemons,
+                self.running_pods_and_daemons(cluster).filter(|pod| pod.is_owned_by("DaemonSet")).count(),
+            ),
+            (Count::DaemonsKilled, here.daemons_killed),
+            (Count::Provisioned, requests("Provisioned")),
+            (Count::Failed, requests("Failed")),
+            (Count::Cents, self.provider.bound_to(cluster).map(Slot::cents).sum()),
+            (Count::Running, self.running(cluster)),
+            (Count::Pending, self.pending_pods(cluster).count()),
+            (Count::Untold, self.pending_pods(cluster).filter(|pod| pod.warned.is_none()).count()),
+            (Count::Machines, self.provider.bound_to(cluster).count()),
+            (Count::Cordoned, self.nodes_in_use(cluster).filter(|node| node.is_cordoned()).count()),
+            (Count::Upcoming, self.sites[cluster].stored.upcoming.len()),
+            (Count::Joins, count(|event| matches!(event, Event::Joined { .. }))),
+            (Count::Creates, count(|event| matches!(event, Event::Called { call: Call::Create, .. }))),
+            (Count::Deletes, count(|event| matches!(event, Event::Called { call: Call::Delete, .. }))),
+            (Count::Evictions, count(|event| matches!(event, Event::Evicted { .. }))),
+            (Count::Killed, count(|event| matches!(event, Event::Killed { .. }))),
+            (Count::GraceCut, cut.collect::<BTreeSet<_>>().len()),
         ]);
-        counts.extend(self.tracked.as_ref().map(|(.., fewest)| ("fewest_ready", *fewest)));
-        Figure(counts)
+        if let Some((_, app, fewest)) = &self.tracked {
+            let pods = self.running_pods(cluster).filter(|pod| pod.labels().get("app") == Some(app));
+            let hosts: BTreeSet<&str> = pods.filter_map(Pod::node).collect();
+            let zones: BTreeSet<_> = hosts.iter().map(|host| here.nodes[*host].label(ZONE)).collect();
+            counts.extend([
+                (Count::FewestReady, *fewest),
+                (Count::Hosts, hosts.len()),
+                (Count::Zones, zones.len()),
+            ]);
+        }
+        Figure(counts.into_iter().collect())
+    }
+
+    /// From now on, `old` counts how many of the present Nodes are left.
+    pub(crate) fn mark(&mut self, cluster: usize) {
+        self.marked = self.sites[cluster].cluster.nodes.values().filter_map(uid).cloned().collect();
     }
 
     /// From now on, `fewest_ready` follows the pods that have this value in their `app` label.
@@ -198,10 +194,13 @@ impl World {
     }
 
     fn running_pods(&self, cluster: usize) -> impl Iterator<Item = &Pod> {
+        self.running_pods_and_daemons(cluster).filter(|pod| pod.is_workload())
+    }
+
+    fn running_pods_and_daemons(&self, cluster: usize) -> impl Iterator<Item = &Pod> {
         let cluster = &self.sites[cluster].cluster;
         cluster.pods.values().filter(|pod| {
-            pod.is_workload()
-                && pod.phase == Phase::Running
+            pod.phase == Phase::Running
                 && pod.deletion.is_none()
                 && pod.ready_from.is_none_or(|at| at <= cluster.now)
                 && pod.node().and_then(|node| cluster.nodes.get(node)).is_some_and(Node::is_ready)
@@ -216,4 +215,8 @@ impl World {
             .values()
             .filter(move |node| node.kubelet_runs || bound.contains(node.name()))
     }
+}
+
+fn uid(node: &Node) -> Option<&String> {
+    node.object.metadata.uid.as_ref()
 }

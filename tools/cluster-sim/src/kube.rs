@@ -95,6 +95,8 @@ pub(crate) struct Cluster {
     /// The names of the nodes whose host runs its containers, with or without a kubelet.
     pub(crate) powered_on: BTreeSet<String>,
     pub(crate) requests: BTreeMap<String, CapacityRequest>,
+    /// The pods of DaemonSets that still ran when their host was stopped.
+    pub(crate) daemons_killed: usize,
     pub(crate) deployments: BTreeMap<String, Deployment>,
     pub(crate) replica_sets: BTreeMap<String, ReplicaSet>,
     pub(crate) stateful_sets: BTreeMap<String, StatefulSet>,
@@ -137,6 +139,7 @@ impl Cluster {
             powered_on: BTreeSet::new(),
             forbids_pod_patches: false,
             requests: BTreeMap::new(),
+            daemons_killed: 0,
             deployments: BTreeMap::new(),
             replica_sets: BTreeMap::new(),
             stateful_sets: BTreeMap::new(),

@@ -8,6 +8,8 @@
 
 mod case;
 mod class;
+#[doc(hidden)]
+pub mod coverage;
 mod figure;
 mod flags;
 mod history;

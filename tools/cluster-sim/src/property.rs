@@ -20,6 +20,7 @@ use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
 use self::settled::Costs;
 use crate::Call;
+use crate::coverage::{self, Excuse};
 use crate::history::Event;
 use crate::provider::Slot;
 use crate::settings::{Mode, Settings};
@@ -82,6 +83,19 @@ impl From<anyhow::Error> for Violation {
 
 fn violated(rule: Rule, message: String) -> Result<(), Violation> {
     Err(Violation { rule, message })
+}
+
+impl Rule {
+    /// Fails unless the check `holds`, or an excuse applies. Counts the outcome for [`coverage`].
+    fn require(
+        self,
+        check: &'static str,
+        holds: bool,
+        excuses: &[Excuse],
+        message: impl FnOnce() -> String,
+    ) -> Result<(), Violation> {
+        if coverage::passes(self, check, holds, excuses) { Ok(()) } else { violated(self, message()) }
+    }
 }
 
 /// Runs the scenario of a seed, and returns how often each kind of event happened in it. The guarantees are promised
@@ -201,12 +215,11 @@ impl Run {
             self.wait(seconds(20))?;
         }
         self.wait(AFTER_RESTARTS)?;
-        match self.world.history()[settled..].iter().find(|entry| entry.event.is_action()) {
-            Some(entry) if !is_retry(&entry.event) => {
-                violated(Rule::SteadyDemandIsQuiet, format!("after restarts alone: {entry}"))
-            }
-            _ => Ok(()),
-        }
+        let action = self.world.history()[settled..].iter().find(|entry| entry.event.is_action());
+        let excuse = (action.is_some_and(|entry| is_retry(&entry.event)), "a refused merge is retried");
+        Rule::SteadyDemandIsQuiet.require("restarts cause no action", action.is_none(), &[excuse], || {
+            format!("after restarts alone: {}", action.map(ToString::to_string).unwrap_or_default())
+        })
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
@@ -234,8 +247,12 @@ impl Run {
                 // A cluster without a node there, or whose machine never joins, must wait for the failure timeout.
                 let provider = &self.world.provider;
                 let can_tell = |at: &usize| {
-                    provider.failing_joins == 0
-                        && provider.bound_to(*at).any(|slot| &*slot.machine.zone == *zone)
+                    let has_node = provider.bound_to(*at).any(|slot| &*slot.machine.zone == *zone);
+                    let excuses = [
+                        (!has_node, "no node in the failed zone"),
+                        (provider.failing_joins > 0, "a machine never joins"),
+                    ];
+                    coverage::judges(Rule::PodsRun, "pods leave a failed zone", &excuses)
                 };
                 let clusters: Vec<_> = (0..self.world.sites.len()).filter(can_tell).collect();
                 self.world.fail_zone(zone);
@@ -333,6 +350,7 @@ impl Run {
                 is_final &= settled::check(&self.world, cluster, &self.monitor, &mut self.costs)?;
             }
         }
+        coverage::judges(Rule::SteadyDemandIsQuiet, "the clusters settle", &[]);
         self.monitor.end_phase()
     }
 

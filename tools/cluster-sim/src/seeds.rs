@@ -9,9 +9,12 @@ use std::sync::mpsc;
 
 use anyhow::Result;
 
+use crate::coverage::Coverage;
+
 const PROGRESS_EVERY: u64 = 100;
 
-/// Checks `count` seeds from `first` on all cores, and prints the failures and the sums of what `check` counts.
+/// Checks `count` seeds from `first` on all cores, and prints the failures, the coverage of each rule and the sums of
+/// what `check` counts.
 /// `name` is the subcommand of `cargo xtask sim`. Returns whether all passed.
 ///
 /// # Errors
@@ -25,6 +28,7 @@ pub fn run_seeds<N: AddAssign + Default + Send + std::fmt::Debug, E: Display>(
     let (next, check, cores) = (&AtomicU64::new(0), &check, std::thread::available_parallelism()?.get());
     let (sender, results) = mpsc::channel();
     let (mut events, mut failures) = (BTreeMap::<_, N>::new(), Vec::new());
+    let mut coverage = Coverage::default();
     std::thread::scope(|scope| {
         for sender in std::iter::repeat_n(sender, cores) {
             scope.spawn(move || {
@@ -32,11 +36,13 @@ pub fn run_seeds<N: AddAssign + Default + Send + std::fmt::Debug, E: Display>(
                 offsets.take_while(|offset| *offset < count).try_for_each(|offset| {
                     let seed = first.wrapping_add(offset);
                     let result = catch_unwind(|| check(seed).map_err(|violation| violation.to_string()));
-                    sender.send((seed, result.unwrap_or_else(|_| Err("the run panicked".to_owned()))))
+                    let result = result.unwrap_or_else(|_| Err("the run panicked".to_owned()));
+                    sender.send((seed, result, Coverage::take())).map_err(drop)
                 })
             });
         }
-        for (done, (seed, result)) in (1..).zip(results) {
+        for (done, (seed, result, covered)) in (1..).zip(results) {
+            coverage.add(covered);
             match result {
                 Ok(counts) => counts.into_iter().for_each(|(kind, n)| *events.entry(kind).or_default() += n),
                 Err(violation) => {
@@ -49,7 +55,7 @@ pub fn run_seeds<N: AddAssign + Default + Send + std::fmt::Debug, E: Display>(
             }
         }
     });
-    println!("{} of {count} seeds passed, with {events:?}", count - failures.len() as u64);
+    println!("{coverage}{} of {count} seeds passed, with {events:?}", count - failures.len() as u64);
     if let Some(seed) = failures.iter().min() {
         println!("for a timeline, run: cargo xtask sim {name} --seed {seed}");
     }

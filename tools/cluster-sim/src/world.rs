@@ -1,5 +1,6 @@
 //! Clusters, provider and processes on one virtual clock.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -60,6 +61,8 @@ pub struct World {
     pub(crate) flags: Flags,
     /// The cluster and app of [`World::track`], and the fewest Ready pods that it has had.
     pub(crate) tracked: Option<(usize, String, usize)>,
+    /// The uids of the Nodes at the last [`World::mark`].
+    pub(crate) marked: BTreeSet<String>,
     history: Vec<Entry>,
     steps_this_instant: u32,
     pub(crate) rng: Rng,
@@ -92,6 +95,7 @@ impl World {
             shard_settings: control::Settings::default(),
             flags: Flags::default(),
             tracked: None,
+            marked: BTreeSet::new(),
             history,
             steps_this_instant: 0,
             rng,

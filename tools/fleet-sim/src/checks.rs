@@ -11,6 +11,7 @@ use std::fmt;
 use std::time::Duration;
 
 use bigfleet_cluster_sim::World;
+use bigfleet_cluster_sim::coverage::{self, Excuse};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
 use self::cluster::{Cluster, Recent};
@@ -26,6 +27,9 @@ const DEMAND_LAG: Duration = Duration::from_secs(150);
 const POLICY_LAG: Duration = Duration::from_secs(35);
 /// From a Configure until other shards have listed it and their earlier calls have arrived.
 const LIST_LAG: Duration = Duration::from_secs(8);
+
+const SEEMS_NEW: &str = "the cluster was repointed at its first binding";
+pub(crate) const HAS_MOVED: &str = "a hand-over, abort or restore has moved machines";
 
 /// A guarantee of the fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,8 +76,29 @@ impl From<anyhow::Error> for Violation {
 }
 
 impl Rule {
-    pub(crate) fn require(self, holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
-        if holds { Ok(()) } else { Err(Violation { rule: self, detail: detail() }) }
+    /// Fails unless the check `holds`. Counts it for [`coverage`].
+    pub(crate) fn require(
+        self,
+        check: &'static str,
+        holds: bool,
+        detail: impl FnOnce() -> String,
+    ) -> Result<(), Violation> {
+        self.require_unless(check, holds, &[], detail)
+    }
+
+    /// Like [`Self::require`], but passes if an excuse applies.
+    pub(crate) fn require_unless(
+        self,
+        check: &'static str,
+        holds: bool,
+        excuses: &[Excuse],
+        detail: impl FnOnce() -> String,
+    ) -> Result<(), Violation> {
+        if coverage::passes(self, check, holds, excuses) { Ok(()) } else { Err(self.broken(detail())) }
+    }
+
+    pub(crate) fn broken(self, detail: String) -> Violation {
+        Violation { rule: self, detail }
     }
 }
 
@@ -173,13 +198,15 @@ impl Checks {
                 held.extend(machines.map(|machine| (machine.id.clone(), cluster_of(machine))));
             }
         }
-        // The earlier owner of such a cluster lists its machines until it is told, but has no session and leaves them alone.
-        held.retain(|(_, cluster)| cluster.is_none_or(|at| !self.clusters[at].may_seem_new));
         held.sort_unstable();
-        let Some([(id, cluster), _]) = held.array_windows().find(|[one, other]| one == other) else {
-            return Ok(());
-        };
-        Rule::SingleOwner
-            .require(false, || format!("{:?} all have {id}", self.holders(world, id, cluster.is_none())))
+        // The earlier owner of such a cluster lists its machines until it is told, but has no session and leaves them alone.
+        let may_seem_new = |cluster: &Option<usize>| cluster.is_some_and(|at| self.clusters[at].may_seem_new);
+        let shared = held.array_windows().filter(|[one, other]| one == other).map(|[one, _]| one);
+        let shared = shared.min_by_key(|(_, cluster)| may_seem_new(cluster));
+        let excuses = [(shared.is_some_and(|(_, cluster)| may_seem_new(cluster)), SEEMS_NEW)];
+        Rule::SingleOwner.require_unless("inventories are disjoint", shared.is_none(), &excuses, || {
+            let holders = shared.map(|(id, cluster)| (self.holders(world, id, cluster.is_none()), id));
+            holders.map(|(holders, id)| format!("{holders:?} all have {id}")).unwrap_or_default()
+        })
     }
 }

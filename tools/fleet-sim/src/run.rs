@@ -164,8 +164,9 @@ impl<'a> Run<'a> {
 
     fn play(&mut self) -> Result<(), Violation> {
         while !self.admin.is_set_up() {
-            Rule::NoDefect
-                .require(self.world.elapsed() < PATIENCE, || "the shards never register".to_owned())?;
+            Rule::NoDefect.require("the shards register", self.world.elapsed() < PATIENCE, || {
+                "the shards never register".to_owned()
+            })?;
             self.run_until(self.world.now().after(seconds(1)))?;
         }
         for (at, action) in &self.drill.scenario.actions {
@@ -198,15 +199,16 @@ impl<'a> Run<'a> {
             let (now, (activity, since, reported)) = (self.world.now(), mark);
             let verdict = if self.activity() != activity {
                 mark = (self.activity(), now, reports(self));
-                Rule::SteadyDemandIsQuiet.require(false, || "the fleet never comes to rest".to_owned())
+                Err(Rule::SteadyDemandIsQuiet.broken("the fleet never comes to rest".to_owned()))
             } else if now.since(since) < QUIET {
                 continue;
             } else {
                 let due = self.drill.scenario.shards as u64 * now.since(since).as_secs()
                     / REPORT_INTERVAL.as_secs();
                 let sent = (reports(self) - reported) as u64;
-                Rule::SteadyDemandIsQuiet
-                    .require(sent <= due * 3 / 2, || format!("{sent} reports, where {due} are due"))?;
+                Rule::SteadyDemandIsQuiet.require("reports are not early", sent <= due * 3 / 2, || {
+                    format!("{sent} reports, where {due} are due")
+                })?;
                 self.check_rest()
             };
             if verdict.is_ok() || now > deadline {
@@ -224,14 +226,20 @@ impl<'a> Run<'a> {
         let stuck = transfers.iter().find(|transfer| !["lent", "planned"].contains(&transfer.state.as_str()));
         let waiting = state.domains(None).find(|domain| !domain.reason.is_empty());
         let is_moving = state.is_held() || slices.iter().any(|slice| slice.incoming > 0);
-        Rule::SteadyDemandIsQuiet.require(stuck.is_none() && waiting.is_none() && !is_moving, || {
-            format!("something never ends: {stuck:?} {waiting:?} {slices:?}")
-        })?;
+        Rule::SteadyDemandIsQuiet.require(
+            "hand-overs and transfers end",
+            stuck.is_none() && waiting.is_none() && !is_moving,
+            || format!("something never ends: {stuck:?} {waiting:?} {slices:?}"),
+        )?;
         for Link { shard, status, .. } in &self.links {
-            Rule::SteadyDemandIsQuiet
-                .require(!status.is_recovering, || format!("s{shard} stays recovering"))?;
-            Rule::SteadyDemandIsQuiet
-                .require(status.refused_since.is_none(), || format!("s{shard} stays superseded"))?;
+            Rule::SteadyDemandIsQuiet.require("no shard stays recovering", !status.is_recovering, || {
+                format!("s{shard} stays recovering")
+            })?;
+            Rule::SteadyDemandIsQuiet.require(
+                "no shard stays superseded",
+                status.refused_since.is_none(),
+                || format!("s{shard} stays superseded"),
+            )?;
         }
         self.repeat_forgotten_moves();
         let shards: Vec<_> =
@@ -263,11 +271,11 @@ impl<'a> Run<'a> {
             self.admin.destinations.get(&cluster).copied().unwrap_or(cluster % self.drill.scenario.shards);
         let bound = self.coordinator.state().binding(&cluster_id(cluster)).map(|id| index_of(id.as_str()));
         let connected = self.world.connected_shard(cluster);
-        Rule::SteadyDemandIsQuiet.require([bound, connected] == [Some(wanted); 2], || {
+        Rule::SteadyDemandIsQuiet.require("a cluster is with its shard", [bound, connected] == [Some(wanted); 2], || {
             format!("c{cluster} should be with s{wanted}, but is bound to {bound:?} and connected to {connected:?}")
         })?;
         let step = self.coordinator.leader.move_step(self.coordinator.state(), &cluster_id(cluster));
-        Rule::SteadyDemandIsQuiet.require(matches!(step, Some(("done", _))), || {
+        Rule::SteadyDemandIsQuiet.require("a move ends", matches!(step, Some(("done", _))), || {
             format!("the move of c{cluster} stays at {step:?}")
         })?;
         Ok(wanted)
@@ -374,7 +382,8 @@ impl<'a> Run<'a> {
 
     fn check_quota(&self) -> Result<(), Violation> {
         let (total, given) = (total_quota(&self.coordinator), self.admin.quota);
-        Rule::QuotaIsConserved.require(total == given || self.admin.awaits_restore, || {
+        let excuses = [(self.admin.awaits_restore, "the coordinator awaits a restore")];
+        Rule::QuotaIsConserved.require_unless("the slices add up", total == given, &excuses, || {
             format!("the slices add up to {total}, not {given}")
         })
     }

@@ -49,18 +49,27 @@ fn repository(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Writes the executable, an archive of it, the image, the SBOM and their checksums.
-///
-/// # Errors
-/// This is not Linux on amd64 or arm64, the build fails, a file cannot be written, or the push fails.
-pub(crate) fn run(options: &Options) -> Result<()> {
-    let architecture = match (std::env::consts::OS, std::env::consts::ARCH) {
+fn architecture() -> Result<&'static str> {
+    Ok(match (std::env::consts::OS, std::env::consts::ARCH) {
         ("linux", "x86_64") => "amd64",
         ("linux", "aarch64") => "arm64",
         (os, arch) => bail!(
             "releases are built on Linux for amd64 or arm64, not on {os} for {arch}; use the Dockerfile"
         ),
-    };
+    })
+}
+
+/// The name of the executable, with which the names of the other files begin.
+pub(crate) fn release_name() -> Result<String> {
+    Ok(format!("bigfleet-v{VERSION}-linux-{}", architecture()?))
+}
+
+/// Writes the executable, an archive of it, the image, the SBOM and their checksums.
+///
+/// # Errors
+/// This is not Linux on amd64 or arm64, the build fails, a file cannot be written, or the push fails.
+pub(crate) fn run(options: &Options) -> Result<()> {
+    let architecture = architecture()?;
     if options.push.is_some() {
         // Before the build, which takes minutes.
         workspace::output(Command::new("skopeo").arg("--version"))
@@ -78,7 +87,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let folder = if options.profile == "dev" { "debug" } else { &options.profile };
     let built = metadata.target_directory.join(folder).join("bigfleet");
 
-    let name = format!("bigfleet-v{VERSION}-linux-{architecture}");
+    let name = release_name()?;
     let (executable, created) = (std::fs::read(&built)?, commit_time()?);
     let files = [
         (format!("{name}.oci.tar"), image::archive(&executable, architecture, &format!("v{VERSION}"))?),

@@ -9,14 +9,11 @@ pub(crate) mod boot;
 pub(crate) mod cases;
 mod certs;
 mod fleet;
-mod http;
 pub(crate) mod install;
 mod kubebox;
 mod kubectl;
 pub(crate) mod nodes;
 mod plane;
-mod process;
-mod program;
 mod suite;
 pub(crate) mod upgrade;
 mod watch;
@@ -27,12 +24,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use bigfleet_harness::tail;
 use clap::Args;
 
 use crate::workspace::{self, cargo};
 use kubebox::Kubebox;
 use plane::{Plane, Timing};
-use process::{Reaper, tail};
 use suite::Step;
 use world::World;
 
@@ -63,6 +60,9 @@ pub(crate) struct Options {
     /// Also run the slow measurement with 25,000 CapacityRequests.
     #[arg(long)]
     long: bool,
+    /// Run only the steps from the installation to running pods.
+    #[arg(long, conflicts_with = "long")]
+    short: bool,
     /// Use this `bigfleet` instead of building one.
     #[arg(long, value_name = "PATH")]
     bigfleet: Option<PathBuf>,
@@ -84,6 +84,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         let long: Vec<Step> = steps.extract_if(.., |step| step.long).collect();
         long.iter().for_each(|step| println!("e2e: only with --long: {}", step.name));
     }
+    steps.retain(|step| step.short || !options.short);
     if options.list {
         steps.iter().for_each(|step| println!("{}", step.name));
         return Ok(());
@@ -100,9 +101,8 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let scripted_shard = take_along(&scripted_shard, &folder, "scripted-shard")?;
     take_along(&std::env::current_exe()?, &folder, "xtask")?;
     std::os::unix::fs::symlink(kubebox.program("kubectl"), folder.join("kubectl"))?;
-    let reaper = Reaper::start()?;
     let start = Instant::now();
-    let plane = match Plane::start(&kubebox, &folder, &reaper, Timing::Default) {
+    let plane = match Plane::start(&kubebox, &folder, Timing::Default) {
         Ok(plane) => plane,
         Err(error) => {
             print_logs(&folder)?;
@@ -115,7 +115,6 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         executable,
         scripted_shard,
         kubebox,
-        reaper: reaper.clone(),
         plane,
         fleet: None,
         recorder: None,
@@ -128,9 +127,9 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         print_logs(&folder)?;
     }
     if options.keep {
-        keep(world, &reaper)?;
+        keep(world)?;
     } else {
-        let stopped = world.fleet.as_mut().map_or(Ok(()), fleet::Fleet::stop);
+        let stopped = world.fleet.as_mut().map_or(Ok(()), |fleet| fleet.programs.stop(""));
         world.plane.stop()?;
         if result.is_ok() {
             stopped?;
@@ -205,6 +204,17 @@ pub(crate) fn build() -> Result<()> {
     workspace::run(&mut cargo(how.into_iter().chain(what)))
 }
 
+/// Builds what the suites share, so that those which run side by side need not.
+pub(crate) fn prepare() -> Result<()> {
+    if workspace::is_on_path("go") {
+        let kubebox = Kubebox::find_or_build()?;
+        if nodes::machine::check().is_ok() {
+            nodes::machine::image(&kubebox)?;
+        }
+    }
+    build()
+}
+
 pub(crate) fn built(name: &str) -> Result<PathBuf> {
     let program = workspace::target()?.join("debug").join(name);
     if !program.is_file() {
@@ -259,10 +269,11 @@ fn print_logs(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-fn keep(mut world: World, reaper: &Reaper) -> Result<()> {
-    let ours = world.fleet.as_mut().map(fleet::Fleet::let_go).unwrap_or_default();
-    let ids: Vec<String> = ours.into_iter().chain(world.plane.let_go()).map(|id| id.to_string()).collect();
-    reaper.let_go()?;
+fn keep(mut world: World) -> Result<()> {
+    let ours =
+        world.fleet.take().into_iter().flat_map(|fleet| fleet.programs.0).map(|it| it.process.let_go());
+    let ids: Vec<String> = ours.chain(world.plane.let_go()).map(|id| id.to_string()).collect();
+    bigfleet_harness::reaper::let_go()?;
     let folder = world.folder.display();
     std::fs::write(world.folder.join("pids"), ids.join(" "))?;
     println!("\nThe cluster stays up. Look at it with\n");

@@ -3,6 +3,8 @@
 mod bench;
 mod book;
 mod certify;
+mod checks;
+mod concurrent;
 mod console_blocks;
 mod dashboard;
 mod dist;
@@ -47,7 +49,14 @@ enum Command {
         /// Runs only this part.
         #[arg(long, value_enum)]
         only: Option<test_executables::Part>,
+        /// Runs only a few tests of each suite.
+        #[arg(long)]
+        short: bool,
     },
+    /// Runs a short story of each real part, side by side, and names those that this machine cannot run.
+    CheckStories,
+    /// Runs all checks of a release. A second run continues with those that the same sources have not passed.
+    CheckRelease(checks::Options),
     /// Checks crate dependencies, module cycles, I/O in cores, file lengths and the docs.
     Guards,
     /// Builds the manual and checks its links (needs mdBook).
@@ -154,7 +163,9 @@ fn main() -> ExitCode {
     let result = match Args::parse().command {
         Command::Test => test::run(),
         Command::Lint => test::lint(),
-        Command::TestSlow { only } => test_executables::run_slow(only),
+        Command::TestSlow { only, short } => test_executables::run_slow(only, short),
+        Command::CheckStories => checks::stories(),
+        Command::CheckRelease(options) => checks::release(&options),
         Command::Guards => guards::run(),
         Command::Book => book::run(),
         Command::Charts => dist::charts::run(),
@@ -210,6 +221,13 @@ mod tests {
         ] {
             let parses = |count| Args::try_parse_from(format!("xtask {line} {count}").split(' ')).is_ok();
             assert!(parses(1) && !parses(0), "{line}");
+        }
+    }
+
+    #[test]
+    fn the_commands_of_all_checks_exist() {
+        for line in checks::commands().filter(|line| line.starts_with("xtask ")) {
+            Args::try_parse_from(line.replace("SEED", "1").split(' ')).unwrap();
         }
     }
 }

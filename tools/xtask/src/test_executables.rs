@@ -5,11 +5,11 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Mutex;
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
+use crate::concurrent;
 use crate::workspace::{self, cargo};
 
 const SEED: &str = "PROPTEST_RNG_SEED";
@@ -28,6 +28,15 @@ const SLOW_CLI: [&str; 8] = [
     "fleet_processes::",
     "a_new_provider_compiles",
     "released_scaffold_builds",
+];
+
+/// The tests of `--short`: a package, and a part of their names.
+const SHORT: [(&str, &str); 5] = [
+    ("tools/cluster-sim", "cases::"),
+    ("tools/fleet-sim", "random_drills"),
+    ("crates/sim", "trace"),
+    ("crates/cli", "drills::"),
+    ("crates/cli", "the_fleet_survives_kills"),
 ];
 
 /// A part of the slow suites.
@@ -62,9 +71,12 @@ pub(crate) fn run() -> Result<()> {
 ///
 /// # Errors
 /// The build or a test fails.
-pub(crate) fn run_slow(only: Option<Part>) -> Result<()> {
+pub(crate) fn run_slow(only: Option<Part>, short: bool) -> Result<()> {
     let mut slow = split(build()?).1;
     slow.retain(|one| only.is_none_or(|part| one.part() == part));
+    if short {
+        slow = slow.iter().flat_map(Executable::shortened).collect();
+    }
     run_all(&slow)
 }
 
@@ -113,14 +125,8 @@ fn run_all(executables: &[Executable]) -> Result<()> {
     if executables.is_empty() {
         bail!("cargo reported no test executable");
     }
-    let queue = Mutex::new(executables.iter());
-    let next = || queue.lock().ok()?.next();
-    let work = || Vec::from_iter(std::iter::from_fn(next).filter_map(|executable| executable.run().err()));
-    let failures: Vec<String> = std::thread::scope(|scope| {
-        let workers = Vec::from_iter((0..CONCURRENT).map(|_| scope.spawn(work)));
-        let results = workers.into_iter().map(|worker| worker.join());
-        results.flat_map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-    });
+    let failures =
+        Vec::from_iter(concurrent::map(executables, CONCURRENT, |one| one.run().err()).into_iter().flatten());
     if !failures.is_empty() {
         bail!("{}", failures.join("; "));
     }
@@ -130,6 +136,12 @@ fn run_all(executables: &[Executable]) -> Result<()> {
 impl Executable {
     fn is_suite(&self) -> bool {
         Path::new(&self.name).starts_with(self.folder.join("tests"))
+    }
+
+    /// One executable for each filter, so that a filter which matches nothing fails.
+    fn shortened(&self) -> impl Iterator<Item = Self> {
+        let filters = SHORT.iter().filter(|(folder, _)| self.folder.ends_with(folder));
+        filters.map(|(_, filter)| Self { filters: vec![(*filter).to_owned()], ..self.clone() })
     }
 
     fn part(&self) -> Part {

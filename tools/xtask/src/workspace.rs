@@ -56,6 +56,12 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
     Ok(out.into_owned())
 }
 
+/// Whether a program is on the `PATH`, or is the path of a file.
+pub(crate) fn is_on_path(program: &str) -> bool {
+    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
+        .any(|folder| folder.join(program).is_file())
+}
+
 /// Files of the repository relative to `root`: committed ones and new ones that are not ignored.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let mut git = Command::new("git");

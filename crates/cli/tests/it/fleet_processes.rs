@@ -6,7 +6,7 @@ use bigfleet_load::cluster::Need;
 use bigfleet_load::fleet::{Fleet, Setup, Size};
 use bigfleet_load::operator::{self, Operator};
 
-use crate::process::{PATIENCE, Program, STOP_WITHIN, eventually, lasting_port, metric};
+use crate::process::{PATIENCE, Program, STOP_WITHIN, eventually, lasting_address, metric};
 
 #[tokio::test]
 async fn a_shard_serves_5000_sessions_and_at_sigterm_ends_them_without_touching_a_machine() {
@@ -37,7 +37,7 @@ async fn a_shard_serves_5000_sessions_and_at_sigterm_ends_them_without_touching_
 fn joins_that_a_provider_crash_interrupts_are_completed_or_replaced_and_the_shard_goes_on() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
-    let (addr, state, data) = (format!("127.0.0.1:{}", lasting_port()), path("state"), path("data"));
+    let (addr, state, data) = (lasting_address().to_string(), path("state"), path("data"));
     let start = |name: &str, args: &[&str]| {
         Program::start(&[args, &["--metrics-addr", "127.0.0.1:0"]].concat(), &dir.path().join(name))
     };

@@ -20,7 +20,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use crate::kill9::{from_environment, some_seed};
-use crate::process::{PATIENCE, Program, lasting_port};
+use crate::process::{PATIENCE, Program, lasting_address};
 
 const POINTS: u64 = 5;
 const MACHINES: usize = 16;
@@ -225,7 +225,7 @@ async fn kill9_of_a_loaded_provider() {
 }
 
 fn start(folder: &Path, state: &Path) -> (Program, SocketAddr) {
-    let addr = SocketAddr::from(([127, 0, 0, 1], lasting_port()));
+    let addr = lasting_address();
     let (flag, listen) = (format!("--state={}", state.display()), format!("--addr={addr}"));
     let seeds = format!("--seed-count={MACHINES}");
     let args = [

@@ -135,7 +135,7 @@ async fn all_succeeded(client: &mut Client) {
     }
 }
 
-fn ask_to_stop(program: &Program) {
+fn ask_to_stop(program: &mut Program) {
     program.ask_to_stop();
     eventually("it waits for work", || program.logged().contains("waiting for operations").then_some(()));
 }
@@ -184,7 +184,7 @@ async fn a_planned_restart_loses_no_work() {
         let site = Site::new(backend);
         let (mut program, mut client) = site.start(&[]);
         site.begin_every_kind(&mut client).await;
-        ask_to_stop(&program);
+        ask_to_stop(&mut program);
         assert_eq!(client.create("seed-3").await.unwrap_err().code(), Code::Unavailable, "{backend:?}");
         assert_eq!(client.get("seed-0").await.state, i32::from(Configuring.number()), "reads go on");
         // The provider waits for Drain, Delete and Create only if the back end cannot resume them.
@@ -247,9 +247,9 @@ async fn a_back_end_that_cannot_resume_is_judged_by_its_description() {
 #[tokio::test]
 async fn a_second_signal_ends_the_wait() {
     let site = Site::new(Backend::PlainExec);
-    let (program, mut client) = site.start(&[]);
+    let (mut program, mut client) = site.start(&[]);
     site.begin_every_kind(&mut client).await;
-    ask_to_stop(&program);
+    ask_to_stop(&mut program);
     drop(client);
     assert!(tokio::task::spawn_blocking(|| program.terminate()).await.unwrap().0.success());
     assert!(!site.file(0, "ended").exists());

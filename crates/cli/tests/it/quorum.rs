@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::ctl::ctl;
-use crate::process::{Program, eventually, lasting_port};
+use crate::process::{Program, eventually, lasting_address};
 
 /// The long election timeout keeps the leader's lease alive on an overloaded machine.
 const COMMON: [&str; 4] = ["coordinator", "--bootstrap", "--metrics-addr=0", "--election-timeout=3s"];
@@ -32,9 +32,9 @@ fn id(ordinal: usize) -> String {
 impl Quorum {
     /// Chooses addresses for `size` replicas, and starts none.
     pub(crate) fn new(folder: &Path, size: usize, flags: &'static [&'static str]) -> Self {
-        let address = || SocketAddr::from(([127, 0, 0, 1], lasting_port()));
-        let replicas =
-            (0..size).map(|_| Replica { grpc: address(), raft: address(), program: None }).collect();
+        let replicas = (0..size)
+            .map(|_| Replica { grpc: lasting_address(), raft: lasting_address(), program: None })
+            .collect();
         Self { folder: folder.to_owned(), flags, replicas, tls: Default::default() }
     }
 

@@ -1,6 +1,7 @@
-//! Backward compatibility with release 0.1.0 (commit 83f6eb6): its stored data and its interfaces.
+//! Backward compatibility with the releases: their stored data and their interfaces.
 
 mod interfaces;
+mod shard_0_2;
 mod stored;
 
 use std::collections::BTreeSet;
@@ -8,6 +9,11 @@ use std::path::{Path, PathBuf};
 
 fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/released-83f6eb6").join(name)
+}
+
+/// A file of release 0.2.0.
+fn fixture_0_2(name: &str) -> PathBuf {
+    fixture("../released-d45e4b1").join(name)
 }
 
 fn read(name: &str) -> String {

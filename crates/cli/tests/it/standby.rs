@@ -11,7 +11,7 @@ use bigfleet_proto::v1alpha1::MachineState;
 use rustix::process::Signal;
 
 use crate::peers::needs;
-use crate::process::{PATIENCE, Program, eventually, get, lasting_port, metric, run, stderr};
+use crate::process::{PATIENCE, Program, eventually, get, lasting_address, metric, run, stderr};
 use fleet::{Fleet, HIGH, LEASE, LOW, count};
 
 /// A fleet in which two clusters have two machines each.
@@ -30,8 +30,8 @@ fn local_epoch(fleet: &Fleet, process: usize) -> i64 {
 #[test]
 fn a_standby_replaces_a_frozen_shard_which_does_nothing_and_exits_when_it_continues() {
     let mut fleet = serving();
-    let audit = fleet.read(0, "audit").matches("Provision").count();
-    fleet.signal(0, Signal::STOP);
+    let audit = fleet.read(0, "data.jsonl").matches("Provision").count();
+    fleet.shard(0).signal(Signal::STOP);
     // This demand waits in the frozen process's sockets, and a second purchase for it would be a duplicate.
     fleet.add_pods(HIGH, 3);
     fleet.settle();
@@ -39,10 +39,10 @@ fn a_standby_replaces_a_frozen_shard_which_does_nothing_and_exits_when_it_contin
     let epoch = fleet.leases.epoch();
     assert!(epoch == local_epoch(&fleet, 1) && epoch > local_epoch(&fleet, 0));
 
-    fleet.signal(0, Signal::CONT);
+    fleet.shard(0).signal(Signal::CONT);
     assert_eq!(fleet.shard(0).ended(PATIENCE).code(), Some(1));
-    assert!(fleet.read(0, "log").contains("the Lease fleet/shard-0-leader was lost"));
-    assert_eq!(fleet.read(0, "audit").matches("Provision").count(), audit);
+    assert!(fleet.read(0, "data.log").contains("the Lease fleet/shard-0-leader was lost"));
+    assert_eq!(fleet.read(0, "data.jsonl").matches("Provision").count(), audit);
     fleet.add_pods(LOW, 1);
     fleet.settle();
     assert_eq!((fleet.holder(), fleet.leases.epoch()), (Some(1), epoch));
@@ -108,7 +108,7 @@ fn a_standby_passes_connections_on_until_a_graceful_stop_releases_the_lease_to_i
     let views =
         eventually("an answer through the standby", || fleet.runtime.block_on(needs(fleet.addresses[1]))).1;
     assert_eq!(views.len(), 2);
-    fleet.signal(1, Signal::HUP);
+    fleet.shard(1).signal(Signal::HUP);
 
     fleet.shard(0).ask_to_stop();
     assert_eq!(fleet.shard(0).ended(PATIENCE).code(), Some(0));
@@ -167,7 +167,7 @@ fn invalid_settings_stop_a_standby_at_its_start() {
     std::fs::write(path("policy.yaml"), "format: bigfleet.policy/v1\ndefaults: {limit: 5}\n").unwrap();
     let common = format!(
         "shard --listen=127.0.0.1:0 --metrics-addr=0 --provider-addr=127.0.0.1:{} --kubeconfig={}",
-        lasting_port(),
+        lasting_address().port(),
         path("kubeconfig")
     );
     let data = format!("--data-dir={}", path("data"));

@@ -74,6 +74,7 @@ impl Cluster {
             });
         let harm: Vec<Event> = harm.collect();
         self.events.extend(harm);
+        self.daemons_killed += self.pods_on(name).filter(|pod| !pod.is_workload() && pod.is_active()).count();
         self.stop_kubelet(name);
     }
 

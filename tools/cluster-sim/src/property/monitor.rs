@@ -11,6 +11,7 @@ use super::replicas::Evictions;
 use super::reservations::{self, Room};
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
+use crate::coverage;
 use crate::history::{Call, Event};
 use crate::kube::objects::{Node, Pod, annotation};
 use crate::provider::Slot;
@@ -25,6 +26,9 @@ const RACE: Duration = seconds(3);
 const EMPTY_LIMIT: Duration = seconds(180);
 /// How long a node stays after a cancelled scale-down.
 pub(super) const HOLD: Duration = seconds(3660);
+
+const DISPLACED: &str = "an Unschedulable successor of an evicted pod needs no new node";
+const PROCESS_WAS_DOWN: &str = "a process was down";
 
 /// The monitor's state for one cluster.
 #[derive(Debug, Default, Clone)]
@@ -124,6 +128,7 @@ impl Monitor {
             (0..self.clusters.len()).try_for_each(|cluster| self.look(world, cluster))?;
         }
         for entry in entries {
+            coverage::judges(Rule::NoDefect, "an event is no defect", &[]);
             match &entry.event {
                 Event::Defect(text) => return violated(Rule::NoDefect, text.clone()),
                 Event::Told { .. } => {}
@@ -149,11 +154,17 @@ impl Monitor {
             let (unused, pods) =
                 (std::mem::take(&mut memory.unused_machines), std::mem::take(&mut memory.unschedulable));
             let pods = pods + std::mem::replace(&mut memory.reserved_pods, memory.reserved.0);
-            if unused > 2 * pods + 1 + std::mem::take(&mut memory.cancelled_merges) {
-                let message =
-                    format!("c{cluster} released {unused} unused machines for {pods} Unschedulable pods");
-                return violated(Rule::PurchasesAreBounded, message);
-            }
+            let cancelled = std::mem::take(&mut memory.cancelled_merges);
+            let excuses = [
+                (unused <= 2 * pods + 1, "two for each Pending pod, and one more"),
+                (unused <= 2 * pods + 1 + cancelled, "a cancelled merge"),
+            ];
+            Rule::PurchasesAreBounded.require(
+                "a phase has no unused machine",
+                unused == 0,
+                &excuses,
+                || format!("c{cluster} released {unused} unused machines for {pods} Unschedulable pods"),
+            )?;
         }
         Ok(())
     }
@@ -188,8 +199,15 @@ impl Monitor {
             }
         }
 
+        let is_disturbed = |evicted: &UnixNanos| memory.disturbed.after(STALENESS) >= *evicted;
         memory.displaced.retain(|pod, evicted| {
-            cluster.pods.contains_key(pod) && memory.disturbed.after(STALENESS) < *evicted
+            let stays = cluster.pods.contains_key(pod) && !is_disturbed(evicted);
+            if !stays {
+                let excuses =
+                    [(is_disturbed(evicted), "another pod changed meanwhile"), (true, "the pod was deleted")];
+                coverage::judges(Rule::ScaleDownIsHarmless, DISPLACED, &excuses);
+            }
+            stays
         });
         for pod in memory.displaced.keys().filter_map(|name| cluster.pods.get(name)) {
             // A replacement may have to wait until its predecessor has terminated.
@@ -240,10 +258,10 @@ impl Monitor {
                 }
                 let (joined, used) = memory.joined.entry(node.clone()).or_default();
                 *used = true;
-                if memory.displaced.remove(pod).is_some_and(|evicted| *joined > evicted) {
-                    let message =
-                        format!("after an eviction, {pod} was Pending until the new node {node} came");
-                    return violated(Rule::ScaleDownIsHarmless, message);
+                if let Some(evicted) = memory.displaced.remove(pod) {
+                    Rule::ScaleDownIsHarmless.require(DISPLACED, *joined <= evicted, &[], || {
+                        format!("after an eviction, {pod} was Pending until the new node {node} came")
+                    })?;
                 }
             }
             Event::Called { call: Call::Drain, machine } => {
@@ -260,11 +278,15 @@ impl Monitor {
                     .get(machine.as_str())
                     .is_some_and(|slot| slot.class.name == "dedicated");
                 let is_first_taint = is_tainted && !std::mem::replace(&mut memory.knows_taint, true);
-                let is_excused = is_first_taint
-                    || maybe_due.contains(&node)
-                    || (!maybe_due.is_empty() && (is_overtaken || is_tainted));
+                let excuses = [
+                    (is_first_taint, "the cluster's first tainted machine"),
+                    (maybe_due.contains(&node), "it may have become due"),
+                    (!maybe_due.is_empty() && (is_overtaken || is_tainted), "it was bought during a drift"),
+                ];
+                let is_used = memory.joined.get(&node).is_none_or(|(_, used)| *used);
+                let check = "an unused machine counts against its phase";
                 memory.unused_machines +=
-                    usize::from(!is_excused && memory.joined.get(&node).is_some_and(|(_, used)| !used));
+                    usize::from(!is_used && coverage::judges(Rule::PurchasesAreBounded, check, &excuses));
             }
             Event::Called { call: Call::Configure, machine } => {
                 memory.configured.insert(machine.clone(), now);
@@ -289,17 +311,23 @@ impl Monitor {
             {
                 reservations::check_provisioned(&world.sites[at].cluster)
             }
-            // Such a pod tolerates the cordon, and may have come when the drain could no longer be cancelled.
-            Event::Evicted { pod, .. } | Event::GraceCut { pod, .. } | Event::Killed { pod, .. }
-                if self.clusters[at].intruders.contains(pod) =>
+            Event::Evicted { pod, node } | Event::GraceCut { pod, node } | Event::Killed { pod, node }
+                if !self.is_preempted(world, node) =>
             {
-                Ok(())
-            }
-            Event::Evicted { pod, node } if !self.is_preempted(world, node) => {
-                self.judge_eviction(world, at, pod, node)
-            }
-            Event::GraceCut { node, .. } | Event::Killed { node, .. } if !self.is_preempted(world, node) => {
-                violated(Rule::ScaleDownIsHarmless, event.to_string())
+                // Such a pod tolerates the cordon, and may have come when the drain could no longer be cancelled.
+                let intruder = (self.clusters[at].intruders.contains(pod), "it was bound to a cordoned node");
+                match event {
+                    _ if !coverage::judges(
+                        Rule::ScaleDownIsHarmless,
+                        "a pod ends gracefully",
+                        &[intruder],
+                    ) =>
+                    {
+                        Ok(())
+                    }
+                    Event::Evicted { .. } => self.judge_eviction(world, at, pod, node),
+                    _ => violated(Rule::ScaleDownIsHarmless, event.to_string()),
+                }
             }
             _ => Ok(()),
         }
@@ -331,10 +359,11 @@ impl Monitor {
             .values()
             .chain(&self.clusters[at].reserved.1)
             .any(|seen| world.now.since(*seen) <= STALENESS);
-        if was_wanted || may_replace || self.knowledge_may_be_old(world) {
-            return Ok(());
-        }
-        violated(Rule::PurchasesAreBounded, format!("{machine} joins c{at}, where no pod needs it"))
+        let excuses =
+            [(may_replace, "it may replace a node"), (self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
+        Rule::PurchasesAreBounded.require("a pod needs the machine", was_wanted, &excuses, || {
+            format!("{machine} joins c{at}, where no pod needs it")
+        })
     }
 
     /// A forced drain is acceptable only for a broken or empty node, or if a higher-priority pod is waiting.
@@ -348,16 +377,13 @@ impl Monitor {
             cluster.pods_on(&node).filter(|pod| pod.is_workload() && pod.is_active()).filter(is_known);
         let Some(highest) = victims.map(Pod::priority).max() else { return Ok(()) };
         let mut waiting = self.clusters.iter().flat_map(|memory| &memory.pending);
-        if waiting.any(|(priority, seen)| *priority > highest && world.now.since(*seen) <= STALENESS)
-            || !cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs)
-            || self.knowledge_may_be_old(world)
-        {
-            return Ok(());
-        }
-        violated(
-            Rule::ScaleDownIsHarmless,
-            format!("{machine} is preempted, but no pod above priority {highest} waits"),
-        )
+        let is_right = waiting
+            .any(|(priority, seen)| *priority > highest && world.now.since(*seen) <= STALENESS)
+            || !cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs);
+        let excuses = [(self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
+        Rule::ScaleDownIsHarmless.require("a forced drain has a reason", is_right, &excuses, || {
+            format!("{machine} is preempted, but no pod above priority {highest} waits")
+        })
     }
 
     fn judge_eviction(&mut self, world: &World, at: usize, name: &str, node: &str) -> Result<(), Violation> {
@@ -386,12 +412,13 @@ impl Monitor {
         });
         let is_merging =
             memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned));
-        match skipped.filter(|_| self.renewals.maybe_due.is_empty() && !is_merging) {
-            Some((empty, _)) => {
-                violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted while {empty} is empty"))
-            }
-            None => Ok(()),
-        }
+        let excuses = [
+            (!self.renewals.maybe_due.is_empty(), "a node has been due"),
+            (is_merging, "a merge is under way"),
+        ];
+        Rule::ScaleDownIsHarmless.require("empty nodes go first", skipped.is_none(), &excuses, || {
+            format!("{name} is evicted while {} is empty", skipped.map_or("", |(empty, _)| empty))
+        })
     }
 }
 

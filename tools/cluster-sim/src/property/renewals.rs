@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::scenario::{Scenario, Step};
-use super::{Rule, Violation, violated};
+use super::{Rule, Violation};
 use crate::history::{Call, Event};
 use crate::kube::objects::Pod;
 use crate::provider::Slot;
@@ -72,9 +72,9 @@ impl Renewals {
                     cluster.pods_on(node).any(|pod| Pod::is_workload(pod) && pod.is_active())
                 };
                 let nodes: Vec<_> = self.emptying.iter().filter(has_pods).collect();
-                if nodes.len() > BUDGET {
-                    return violated(Rule::ScaleDownIsHarmless, format!("{nodes:?} are replaced at once"));
-                }
+                Rule::ScaleDownIsHarmless.require("the budget holds", nodes.len() <= BUDGET, &[], || {
+                    format!("{nodes:?} are replaced at once")
+                })?;
             }
             _ => {}
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::awkward::{NEVER, STOPS_IN};
-use super::{Rule, Violation, violated};
+use super::{Rule, Violation};
 use crate::kube::matching::{affinity_terms, term_matches};
 use crate::kube::objects::{self, Pod, annotation};
 use crate::kube::{CRASHES, Cluster};
@@ -23,18 +23,20 @@ impl Evictions {
         let Some((workload, replicas)) = cluster.scale_of(pod) else { return Ok(()) };
         let evictions = self.0.entry(workload.to_owned()).or_default();
         *evictions += 1;
-        let problem = if *evictions > EVICTIONS_PER_REPLICA * replicas.max(1) {
-            format!("its workload of {replicas} has had {evictions} evictions")
-        } else if is_racing {
-            return Ok(());
-        } else if is_last_ready(cluster, pod) {
-            format!("it is the last Ready one of {replicas} replicas")
-        } else if lacks_pods(cluster, pod) {
-            "its controller cannot create pods".to_owned()
-        } else {
-            return Ok(());
-        };
-        violated(Rule::ScaleDownIsHarmless, format!("{} is evicted although {problem}", pod.name()))
+        let (rule, name) = (Rule::ScaleDownIsHarmless, pod.name());
+        rule.require(
+            "evictions are bounded",
+            *evictions <= EVICTIONS_PER_REPLICA * replicas.max(1),
+            &[],
+            || format!("{name} is evicted although its workload of {replicas} has had {evictions} evictions"),
+        )?;
+        let race = [(is_racing, "the workload has just changed")];
+        rule.require("a Ready replica remains", !is_last_ready(cluster, pod), &race, || {
+            format!("{name} is evicted although it is the last Ready one of {replicas} replicas")
+        })?;
+        rule.require("an evicted pod can be recreated", !lacks_pods(cluster, pod), &race, || {
+            format!("{name} is evicted although its controller cannot create pods")
+        })
     }
 }
 

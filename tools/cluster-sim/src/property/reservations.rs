@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 
 use super::scenario::{Scenario, Step};
-use super::{Rule, Violation, violated};
+use super::{Rule, Violation};
 use crate::class::MachineClass;
 use crate::kube::Cluster;
 use crate::kube::amounts::milli;
@@ -126,13 +126,10 @@ impl Room {
 pub(super) fn check_provisioned(cluster: &Cluster) -> Result<(), Violation> {
     // The operator takes a terminating pod for stuck only 30 s after its grace period.
     let mut ends = cluster.pods.values().filter_map(|pod| pod.deletion);
-    if ends.any(|end| end < cluster.now && cluster.now.since(end).as_secs() < 35) {
-        return Ok(());
-    }
-    match Room::of_request(cluster).map(|room| room.surplus(cluster)) {
-        Some(surplus @ ..0) => {
-            violated(Rule::PodsRun, format!("a provisioned request lacks room for {} pods", -surplus))
-        }
-        _ => Ok(()),
-    }
+    let is_late = ends.any(|end| end < cluster.now && cluster.now.since(end).as_secs() < 35);
+    let surplus = Room::of_request(cluster).map_or(0, |room| room.surplus(cluster));
+    let excuses = [(is_late, "a pod has just overrun its grace period")];
+    Rule::PodsRun.require("a provisioned request has room", surplus >= 0, &excuses, || {
+        format!("a provisioned request lacks room for {} pods", -surplus)
+    })
 }

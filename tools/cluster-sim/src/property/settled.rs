@@ -13,6 +13,7 @@ use super::replicas;
 use super::reservations::Room;
 use super::scenario::HOPELESS;
 use super::{QUIET, Rule, Violation, violated};
+use crate::coverage;
 use crate::history::Event;
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
@@ -33,6 +34,8 @@ const OUTAGE_LIMIT: Duration = seconds(270);
 
 /// From the last new pod until a node that was kept for growth is gone: a quarter of an hour, and the timers of a reclaim.
 const GROWTH_ENDS: Duration = seconds(1200);
+
+const NO_CHEAPER: &str = "no machine at half the price holds a node's pods";
 
 /// The hourly price of settled nodes, in cents.
 #[derive(Debug, Default, Clone, Copy)]
@@ -117,9 +120,12 @@ pub(super) fn check(
     let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
     let offers = offers(cluster, &available);
     let view = View::of(cluster);
+    let has_idle = world.provider.slots.values().any(|slot| slot.machine.state == MachineState::Idle);
     // A pod that was bound to a dead node stays Pending there, and has been replaced.
     for pod in world.pending_pods(at).filter(|pod| pod.node().is_none()) {
         check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod))?;
+        let hidden = (has_idle && monitor.had_fault, "Idle machines are ignored after a fault");
+        coverage::judges(Rule::PodsRun, "no machine could run a Pending pod", &[hidden]);
         check_told(pod, monitor)?;
     }
     check_headroom(cluster, &view, &offers)?;
@@ -153,9 +159,11 @@ pub(super) fn check(
             } else if !monitor.renewals.due.is_empty() && world.now.since(monitor.busy_until) < 2 * QUIET {
                 // A rollout waits ten minutes for an evicted pod's successor, and keeps its new nodes for three more.
                 is_final = false;
-            } else if !monitor.renewals.maybe_due.contains(name) {
-                let message = format!("{name} ({old}) stays, but {new} holds its pods at half the price");
-                violated(Rule::WasteIsReleased, message)?;
+            } else {
+                let excuses = [(monitor.renewals.maybe_due.contains(name), "it may be due")];
+                Rule::WasteIsReleased.require(NO_CHEAPER, false, &excuses, || {
+                    format!("{name} ({old}) stays, but {new} holds its pods at half the price")
+                })?;
             }
         }
     }
@@ -173,6 +181,9 @@ fn may_be_growing(world: &World, at: usize) -> bool {
 }
 
 fn check_headroom<'a>(cluster: &Cluster, view: &View<'a>, offers: &'a [Offer<'a>]) -> Result<(), Violation> {
+    if Room::of_buffer(cluster).is_some() {
+        coverage::judges(Rule::PodsRun, "a buffer has its room", &[]);
+    }
     // The pod of a periodic Job may have just taken room.
     let Some(room) = Room::of_buffer(cluster)
         .filter(|room| room.surplus(cluster) < -i64::from(!cluster.cron_jobs.is_empty()))
@@ -248,18 +259,16 @@ fn check_cannot_run<'a>(
 }
 
 fn check_told(pod: &Pod, monitor: &Monitor) -> Result<(), Violation> {
-    let Some(warned) = pod.warned else {
-        return violated(Rule::UserIsTold, format!("{} is Pending without a Warning", pod.name()));
-    };
-    // Other pods may first wait for machines that are on their way, so only these have a known deadline.
+    Rule::UserIsTold.require("a Pending pod has a Warning", pod.warned.is_some(), &[], || {
+        format!("{} is Pending without a Warning", pod.name())
+    })?;
+    let warned = pod.warned.unwrap_or_default();
     let waited = warned.since(pod.unschedulable_since.unwrap_or(warned).max(monitor.down_until));
-    if pod.name().starts_with(HOPELESS) && waited > WARNING_LIMIT {
-        return violated(
-            Rule::UserIsTold,
-            format!("{} got its Warning after {} s", pod.name(), waited.as_secs()),
-        );
-    }
-    Ok(())
+    // Other pods may first wait for machines that are on their way, so only these have a known deadline.
+    let excuses = [(!pod.name().starts_with(HOPELESS), "some machine could help the pod")];
+    Rule::UserIsTold.require("the Warning is prompt", waited <= WARNING_LIMIT, &excuses, || {
+        format!("{} got its Warning after {} s", pod.name(), waited.as_secs())
+    })
 }
 
 /// Checks that the node is still needed. Returns an available machine that should replace it, if any.
@@ -283,36 +292,35 @@ fn check_needed<'a>(
         let mut taints = view.nodes[other].node.taints().iter();
         other != at && taints.all(|taint| taint.effect == "PreferNoSchedule")
     };
-    if !cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open) {
-        // The periodic Job needs a node.
-        return Ok(None);
-    }
     // Whether pods could move around a buffer depends on where the operator has put it, so only empty nodes are judged.
-    if Room::of_buffer(cluster).is_some_and(|room| {
+    let may_hold_buffer = Room::of_buffer(cluster).is_some_and(|room| {
         !pods.is_empty()
             || room.surplus(cluster).max(0)
                 < room.on(cluster, &view.nodes[at]) + i64::from(!cluster.cron_jobs.is_empty())
-    }) {
+    });
+    let is_protected = |pod: &&Pod| protection(pod).is_some() || cluster.disruptions_allowed(pod) == Some(0);
+    let excuses = [
+        (!cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open), "the periodic Job needs it"),
+        (may_hold_buffer, "the cluster has a buffer"),
+        (pods.iter().any(is_protected), "a pod is protected"),
+        (pods.iter().any(|pod| replicas::may_stay(cluster, pod)), "a workload is unhealthy"),
+    ];
+    if !coverage::judges(Rule::WasteIsReleased, "a node is needed", &excuses) {
         return Ok(None);
     }
     if pods.is_empty() {
         violated(Rule::WasteIsReleased, format!("{name} is empty and stays"))?;
     }
-    if pods.iter().any(|pod| {
-        protection(pod).is_some()
-            || cluster.disruptions_allowed(pod) == Some(0)
-            || replicas::may_stay(cluster, pod)
-    }) {
-        return Ok(None);
-    }
-    if certainly_fit(view, at, &pods, |other| {
+    let is_certain = certainly_fit(view, at, &pods, |other| {
         let name = view.nodes[other].node.name();
         other != at && !cluster.awaits_daemon(name) && !renewals.requested.contains(name)
-    }) {
-        violated(Rule::WasteIsReleased, format!("the pods of {name} fit on other nodes, and it stays"))?;
-    } else if may_fit(view, at, &pods) {
-        costs.excused += slot.cents();
-    }
+    });
+    let fits = is_certain || may_fit(view, at, &pods);
+    let excuses = [(!is_certain, "the fit is not certain")];
+    Rule::WasteIsReleased.require("a node's pods fit on no others", !fits, &excuses, || {
+        format!("the pods of {name} fit on other nodes, and it stays")
+    })?;
+    costs.excused += if fits { slot.cents() } else { 0 };
     let is_half = |offer: &Offer<'_>| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour;
     for offer in offers.iter().filter(|offer| renewals.due.contains(name) || is_half(offer)) {
         let (view, new) = offer.added_to(view);
@@ -320,6 +328,7 @@ fn check_needed<'a>(
             return Ok(Some(offer.slot));
         }
     }
+    coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &[]);
     Ok(None)
 }
 

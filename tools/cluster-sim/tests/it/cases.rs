@@ -50,6 +50,7 @@ cases! {
     daemonset_overhead
     daemonset_preempts
     dead_kubelet
+    describe_pod
     do_not_disrupt
     dra_claim
     dra_devices
@@ -57,6 +58,7 @@ cases! {
     drift_past_blocked_node
     drift_to_unusable_nodes
     expiry
+    finished_job
     fragmentation
     gang_grows
     gang_mixed
@@ -88,6 +90,7 @@ cases! {
     tainted_pool
     tolerates_everything
     unbound_claim
+    undeclared_node
     unhealthy_condition
     unready_under_budget
     workflow_step

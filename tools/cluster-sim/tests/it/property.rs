@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_cluster_sim::Mode;
+use bigfleet_cluster_sim::coverage::{self, Coverage};
 use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
@@ -33,6 +34,32 @@ fn the_guarantees_hold_on_random_scenarios() {
         assert!(sums.contains_key(kind), "the scenarios have no {kind}");
     }
     property::check_excused_cost(&sums).unwrap();
+    let coverage = Coverage::take();
+    println!("{coverage}");
+    for rule in [
+        Rule::PodsRun,
+        Rule::UserIsTold,
+        Rule::ScaleDownIsHarmless,
+        Rule::PurchasesAreBounded,
+        Rule::SteadyDemandIsQuiet,
+        Rule::WasteIsReleased,
+        Rule::NoDefect,
+    ] {
+        let (judged, excused) = coverage.of_rule(rule);
+        assert!(judged > excused, "{rule:?} is judged {judged} times, and excused {excused} times");
+    }
+}
+
+#[test]
+fn an_excuse_counts_only_where_the_check_needs_it() {
+    let passes =
+        |holds, applies| coverage::passes(Rule::PodsRun, "a check", holds, &[(applies, "an excuse")]);
+    assert_eq!([passes(true, true), passes(false, true), passes(false, false)], [true, true, false]);
+    let mut coverage = Coverage::take();
+    coverage.add(coverage.clone());
+    assert_eq!(coverage.of_rule(Rule::PodsRun), (4, 2));
+    assert!(coverage.to_string().contains("2   33.3 %      an excuse"), "{coverage}");
+    assert_eq!(Coverage::take().of_rule(Rule::PodsRun), (0, 0));
 }
 
 /// In this scenario the scheduler prefers the machine that was bought for one node when it places the pod of another.

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use bigfleet_cluster_sim::coverage::Excuse;
 use bigfleet_cluster_sim::{Attempt, Call, World};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
-use super::{Checks, LIST_LAG, Rule, Violation, cluster_of, has_host, machines_of};
+use super::{Checks, HAS_MOVED, LIST_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::scenario::{index_of, shard_id};
 
@@ -23,9 +24,11 @@ impl Checks {
         let cluster = world.provider_machines().find(|one| one.id == *machine).and_then(cluster_of);
         if owner.is_none() && *is_accepted {
             let others = self.holders(world, machine, true);
-            Rule::SingleOwner.require(others.iter().all(|other| other == shard), || {
-                format!("{shard} calls {call:?} for {machine}, which belongs to {others:?}")
-            })?;
+            Rule::SingleOwner.require(
+                "a call is for an own machine",
+                others.iter().all(|other| other == shard),
+                || format!("{shard} calls {call:?} for {machine}, which belongs to {others:?}"),
+            )?;
         }
         if let Some(cluster) = cluster {
             self.acts_for(cluster, attempt)?;
@@ -51,7 +54,7 @@ impl Checks {
         let shards = &mut self.clusters[cluster].shards;
         let position = shards.iter().position(|one| *one == index_of(shard));
         shards.drain(..position.unwrap_or(0));
-        Rule::SingleOwner.require(position.is_some(), || {
+        Rule::SingleOwner.require("a call is for an own cluster", position.is_some(), || {
             format!("{shard} calls {call:?} for {machine} of c{cluster}, which belongs to s{}", shards[0])
         })
     }
@@ -77,39 +80,45 @@ impl Checks {
         let share = if is_bought { self.loosest(world.now(), |policy| policy.share) } else { usize::MAX };
         let mut is_held = |id| world.shard(shard).is_some_and(|control| control.machine(id).is_some());
         let own = self.buyers.iter().filter(|(id, buyer)| **buyer == shard && is_held(id)).count();
-        let require = |hosts: usize, name: &str, bound: usize| {
-            Rule::QuotaIsConserved.require(hosts <= bound, || {
-                format!("{} creates {machine} as host {hosts}, with {name} of {bound}", shard_id(shard))
+        let require = |check, hosts: usize, bound: usize, excuses: &[Excuse]| {
+            Rule::QuotaIsConserved.require_unless(check, hosts <= bound, excuses, || {
+                format!("{} creates {machine} as host {hosts}, but {check} is {bound}", shard_id(shard))
             })
         };
-        require(own, "a share", share)?;
-        if admin.has_moved_domains {
-            return Ok(());
-        }
+        require("the shard's share", own, share, &[])?;
         // A shard keeps the hosts that it bought under a higher share, and that does not lower the share of another.
         let highest =
             self.policy.within(UnixNanos(0), Duration::ZERO).map(|one| one.share.unwrap_or(u32::MAX)).max();
         let highest = highest.filter(|_| is_bought).map_or(usize::MAX, |share| share as usize);
-        require(self.buyers.len(), "a fleet limit", highest.saturating_mul(self.shards))?;
-        require(self.buyers.len(), "a quota", admin.most_hosts())
+        let moved = [(admin.has_moved_domains, HAS_MOVED)];
+        require("the fleet's limit", self.buyers.len(), highest.saturating_mul(self.shards), &moved)?;
+        require("the sum of the slices", self.buyers.len(), admin.most_hosts(), &moved)
     }
 
     /// A machine that arrives while a Create is under way may be used first; only a new Create is one too many.
     fn check_purchase(&self, world: &mut World, shard: usize, machine: &MachineId) -> Result<(), Violation> {
         let creating = world.shard(shard).map_or(0, |control| control.machines_in(MachineState::Creating));
-        let (mut missing, mut allowed) = (0, 0);
+        let (mut missing, mut allowed, mut unlisted) = (0, 0, 0);
         for (at, cluster) in self.clusters.iter().enumerate().filter(|(_, one)| one.shards.contains(&shard)) {
             let (pods, limit) =
                 (cluster.most_pods(world.now()), self.loosest(world.now(), |p| p.rules(at).limit));
-            let is_unlisted = cluster.may_seem_new && world.now().since(cluster.first_bound) < LIST_LAG;
-            let staying = if is_unlisted { 0 } else { self.staying(world, at) };
+            let staying = self.staying(world, at);
             missing += pods.saturating_sub(staying);
             allowed += pods.min(limit).saturating_sub(staying);
+            if cluster.may_seem_new && world.now().since(cluster.first_bound) < LIST_LAG {
+                unlisted += staying.min(pods);
+            }
         }
-        let detail =
-            |count, what| format!("with {machine}, s{shard} creates {creating} machines for {count} {what}");
-        Rule::NoDoublePurchase.require(creating <= missing, || detail(missing, "pods without one"))?;
-        Rule::QuotaIsConserved.require(creating <= allowed, || detail(allowed, "pods within the limits"))
+        let require = |rule: Rule, check, count: usize| {
+            rule.require_unless(
+                check,
+                creating <= count,
+                &[(creating <= count + unlisted, SEEMS_NEW)],
+                || format!("with {machine}, s{shard} creates {creating} machines for {count} {check}"),
+            )
+        };
+        require(Rule::NoDoublePurchase, "pods without a machine", missing)?;
+        require(Rule::QuotaIsConserved, "pods within the limits", allowed)
     }
 
     fn check_binding(&mut self, world: &World, cluster: usize, machine: &MachineId) -> Result<(), Violation> {
@@ -117,7 +126,7 @@ impl Checks {
         self.preempted.remove(machine);
         self.review_buyers(world);
         let (staying, pods) = (self.staying(world, cluster), self.clusters[cluster].most_pods(world.now()));
-        Rule::NoDoublePurchase.require(staying <= pods, || {
+        Rule::NoDoublePurchase.require("a cluster has a pod for each machine", staying <= pods, || {
             format!("with {machine}, c{cluster} has {staying} machines for {pods} pods")
         })?;
         let all = machines_of(world, cluster).count();
@@ -125,7 +134,7 @@ impl Checks {
             self.clusters[cluster].first_bound = world.now();
         }
         let limit = self.loosest(world.now(), |policy| policy.rules(cluster).limit);
-        Rule::QuotaIsConserved.require(all <= limit, || {
+        Rule::QuotaIsConserved.require("the cluster's limit", all <= limit, || {
             format!("with {machine}, c{cluster} has {all} machines and a limit of {limit}")
         })
     }
@@ -135,7 +144,7 @@ impl Checks {
         let pods = self.clusters[cluster].fewest_pods(world.now());
         let is_justified =
             left >= pods || self.preempted.contains(machine) || self.may_preempt(world, cluster);
-        Rule::NoHarmfulEviction.require(is_justified, || {
+        Rule::NoHarmfulEviction.require("a drain has a reason", is_justified, || {
             format!("the drain of {machine} leaves c{cluster} {left} machines for {pods} pods, and nobody may preempt")
         })
     }

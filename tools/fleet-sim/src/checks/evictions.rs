@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bigfleet_cluster_sim::{Event, World};
+use bigfleet_cluster_sim::{Event, World, coverage};
 use bigfleet_types::{MachineState, UnixNanos};
 
 use super::{Checks, DEMAND_LAG, POLICY_LAG, Rule, Violation, machines_of};
@@ -17,6 +17,7 @@ impl Checks {
     pub(crate) fn history(&mut self, world: &World) -> Result<(), Violation> {
         for entry in &world.history()[self.checked..] {
             let cluster = entry.cluster.unwrap_or(0);
+            coverage::judges(Rule::NoDefect, "an event is no defect", &[]);
             match &entry.event {
                 Event::Instructed { machine, proposal: false } => {
                     self.leaving.entry(machine.clone()).or_insert(world.now());
@@ -30,12 +31,15 @@ impl Checks {
                     }
                 }
                 Event::Evicted { node, .. } => {
-                    self.check_preemption(world, cluster, node).or_else(|why| {
-                        Rule::NoHarmfulEviction.require(false, || format!("{}, {why}", entry.event))
-                    })?
+                    let why = self.check_preemption(world, cluster, node).err();
+                    Rule::NoHarmfulEviction.require(
+                        "an eviction is a rightful preemption",
+                        why.is_none(),
+                        || format!("{}, {}", entry.event, why.unwrap_or_default()),
+                    )?;
                 }
-                Event::Killed { .. } => Rule::NoHarmfulEviction.require(false, || entry.event.to_string())?,
-                Event::Defect(text) => Rule::NoDefect.require(false, || text.clone())?,
+                Event::Killed { .. } => return Err(Rule::NoHarmfulEviction.broken(entry.event.to_string())),
+                Event::Defect(text) => return Err(Rule::NoDefect.broken(text.clone())),
                 _ => {}
             }
         }

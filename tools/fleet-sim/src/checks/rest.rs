@@ -1,9 +1,9 @@
 //! Checks the fleet once it is at rest.
 
-use bigfleet_cluster_sim::World;
+use bigfleet_cluster_sim::{World, coverage};
 use bigfleet_types::Machine;
 
-use super::{Checks, Rule, Violation, cluster_of, has_host, machines_of};
+use super::{Checks, HAS_MOVED, Rule, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::link::Link;
 use crate::scenario::{index_of, shard_id};
@@ -25,7 +25,9 @@ impl Checks {
             let holders = self.holders(world, &machine.id, false);
             let owner = cluster_of(machine).map(|cluster| shard_id(shards[cluster]));
             let is_right = holders.len() == 1 && owner.iter().all(|owner| *owner == holders[0]);
-            Rule::SingleOwner.require(is_right, || format!("at rest, {holders:?} have {}", machine.id))?;
+            Rule::SingleOwner.require("at rest a machine has one owner", is_right, || {
+                format!("at rest, {holders:?} have {}", machine.id)
+            })?;
             hosts[index_of(&holders[0])] += usize::from(has_host(machine));
         }
         let policy = &self.policy.latest;
@@ -37,12 +39,23 @@ impl Checks {
             let usable = machines.iter().find(is_free).or_else(victim).map(|machine| machine.id.to_string());
             let limit = policy.rules(at).limit.map_or(usize::MAX, |limit| limit as usize);
             let (running, pods) = (world.running(at), cluster.pods.latest.total().min(limit));
-            Rule::DemandIsServed.require(running >= pods || usable.is_none(), || {
-                format!(
-                    "{running} of {pods} pods run in c{at}, which could have {}",
-                    usable.unwrap_or_default()
-                )
-            })?;
+            if running < pods && is_below_share {
+                let excuses = [
+                    (admin.has_moved_domains || self.clusters.iter().any(|one| one.has_moved), HAS_MOVED),
+                    (self.clusters.len() > 2, "there are more than two clusters"),
+                ];
+                coverage::judges(Rule::DemandIsServed, "waiting pods could preempt no machine", &excuses);
+            }
+            Rule::DemandIsServed.require(
+                "at rest no machine is free for a waiting pod",
+                running >= pods || usable.is_none(),
+                || {
+                    format!(
+                        "{running} of {pods} pods run in c{at}, which could have {}",
+                        usable.unwrap_or_default()
+                    )
+                },
+            )?;
         }
         Ok(())
     }

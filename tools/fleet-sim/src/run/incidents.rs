@@ -121,7 +121,8 @@ impl Run<'_> {
         self.may_twin_win |= self.admin.awaits_restore
             || incumbent.status.is_recovering
             || self.world.now().since(incumbent.heard_at) >= REPORT_INTERVAL * 3;
-        Rule::SingleOwner.require(self.may_twin_win || !twin.status.has_set, || {
+        let excuses = [(self.may_twin_win, "its shard was silent, or data was lost")];
+        Rule::SingleOwner.require_unless("a twin gets no domains", !twin.status.has_set, &excuses, || {
             format!("a twin gets the domains of s{}, which still reports", twin.shard)
         })
     }
@@ -129,8 +130,15 @@ impl Run<'_> {
     pub(super) fn check_caller(&self, attempt: &Attempt, epoch: i64) -> Result<(), Violation> {
         let is_caller = |link: &&Link| link.epoch() == epoch && link.shard == index_of(&attempt.shard);
         let refused = self.links.iter().filter(is_caller).find_map(|link| link.status.refused_since);
-        Rule::SingleOwner.require(refused.is_none_or(|at| self.world.now().since(at) <= SLOWEST_CALL), || {
-            format!("a refused process of {} calls {:?} for {}", attempt.shard, attempt.call, attempt.machine)
-        })
+        Rule::SingleOwner.require(
+            "a refused process makes no call",
+            refused.is_none_or(|at| self.world.now().since(at) <= SLOWEST_CALL),
+            || {
+                format!(
+                    "a refused process of {} calls {:?} for {}",
+                    attempt.shard, attempt.call, attempt.machine
+                )
+            },
+        )
     }
 }

@@ -5,11 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use bigfleet_harness::{Process, http};
 use serde_json::Value;
 
-use super::http;
 use super::kubectl::Kubectl;
-use super::process::{Process, Reaper};
 
 /// The API server behind one `kubectl proxy`: starting kubectl for each request would cost more CPU than the cluster.
 #[derive(Debug)]
@@ -20,9 +19,9 @@ pub(super) struct Api {
 
 impl Api {
     /// Starts the proxy, with its log in `folder`.
-    pub(super) fn start(kubectl: &Kubectl, folder: &Path, reaper: &Reaper) -> Result<Self> {
+    pub(super) fn start(kubectl: &Kubectl, folder: &Path) -> Result<Self> {
         let command = kubectl.command(&["proxy", "--address", "127.0.0.1", "--port", "0"]);
-        let mut proxy = Process::start("kubectl-proxy", command, folder, reaper)?;
+        let mut proxy = Process::start("kubectl-proxy", command, folder)?;
         let address = proxy.line_after("Starting to serve on ", Duration::from_secs(120))?;
         Ok(Self { address, proxy })
     }

@@ -4,10 +4,8 @@
 //! is kept after a failure.
 
 mod burst;
-mod catalogue;
 mod cluster;
 mod fields;
-mod figure;
 mod file;
 mod hosts;
 mod play;
@@ -18,39 +16,22 @@ mod terminating;
 mod testbed;
 mod tracker;
 pub(crate) mod trial;
-mod upgrade;
 
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
 use super::kubebox::Kubebox;
-use super::process::Reaper;
-use crate::workspace;
+use crate::{concurrent, workspace};
 use file::Case;
 use scenarios::Scenario;
 use setup::Setup;
 
-/// The default selection, which CI runs: one case of each kind whose outcome is the same on a slow machine.
-/// The longest come first.
-const SELECTION: [&str; 13] = [
-    "drift",
-    "steering",
-    "replicas-on-one-node",
-    "two-clusters",
-    "consolidation",
-    "switch-to-pod-demand",
-    "busy-not-empty",
-    "anti-affinity-shrink",
-    "oversized-pod",
-    "daemonset-overhead",
-    "fragmentation",
-    "adoption",
-    "old-rights",
-];
+/// The default selection, which CI runs: replacement, preemption, scale-down and scale-up. Their outcome is the same on a
+/// slow machine. The longest come first.
+const SELECTION: [&str; 4] = ["drift", "two-clusters", "consolidation", "describe-pod"];
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -63,7 +44,7 @@ pub(crate) struct Options {
     /// A case file outside e2e/cases; may be repeated.
     #[arg(long = "file", value_name = "PATH")]
     files: Vec<PathBuf>,
-    /// Upgrade from this older `bigfleet` and roll back to it, one program at a time.
+    /// First run `e2e-upgrade --released PATH`.
     #[arg(long, value_name = "PATH")]
     upgrade_from: Option<PathBuf>,
     /// How many run at once. Each control plane takes about 1 GiB of memory.
@@ -91,7 +72,6 @@ pub(crate) struct Options {
 enum Job {
     Case(Case),
     Scenario(Scenario),
-    Upgrade(PathBuf),
 }
 
 impl Job {
@@ -99,7 +79,6 @@ impl Job {
         match self {
             Self::Case(case) => &case.name,
             Self::Scenario(scenario) => scenario.name,
-            Self::Upgrade(_) => "upgrade",
         }
     }
 }
@@ -114,39 +93,34 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         jobs.iter().for_each(|job| println!("{}", job.name()));
         return Ok(());
     }
+    if let Some(released) = &options.upgrade_from {
+        super::upgrade::run_from(released, options.bigfleet.clone(), options.keep_logs)?;
+        if jobs.is_empty() {
+            return Ok(());
+        }
+    }
     let kubebox = Kubebox::find_or_build()?;
     let executable = super::executable(options.bigfleet.as_deref())?;
     let programs = tempfile::Builder::new().prefix("bigfleet-e2e-").tempdir()?;
     let executable = super::take_along(&executable, programs.path(), "bigfleet")?;
-    let reaper = Reaper::start()?;
     let start = Instant::now();
-    let (queue, failed) = (Mutex::new(jobs.iter()), Mutex::new(Vec::new()));
-    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
     let attempt = |job: &Job| {
         let folder = super::working_folder()?;
         let setup = Setup {
             kubebox: &kubebox,
             executable: &executable,
-            reaper: &reaper,
             folder: &folder,
             speed: options.speed,
             pod_demand: matches!(job, Job::Case(_)) && !options.pod_controller,
         };
         run_job(job, &setup, options.keep_logs)
     };
-    std::thread::scope(|scope| {
-        for _ in 0..options.jobs {
-            scope.spawn(|| {
-                while let Some(job) = next() {
-                    if let Err(error) = attempt(job) {
-                        println!("e2e-cases: FAIL {}: {error:#}", job.name());
-                        failed.lock().unwrap_or_else(PoisonError::into_inner).push(job.name());
-                    }
-                }
-            });
-        }
-    });
-    let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let fails = |job: &Job| {
+        let error = attempt(job).err()?;
+        println!("e2e-cases: FAIL {}: {error:#}", job.name());
+        Some(job.name().to_owned())
+    };
+    let failed = Vec::from_iter(concurrent::map(&jobs, options.jobs as usize, fails).into_iter().flatten());
     if !failed.is_empty() {
         bail!("{} of {} failed: {}", failed.len(), jobs.len(), failed.join(", "));
     }
@@ -159,7 +133,6 @@ fn run_job(job: &Job, setup: &Setup<'_>, keep_logs: bool) -> Result<()> {
     let result = match job {
         Job::Case(case) => play::run(case, setup),
         Job::Scenario(scenario) => (scenario.run)(setup),
-        Job::Upgrade(old) => upgrade::run(old, setup),
     };
     // Keeps the lines of one run together.
     let _stdout = std::io::stdout().lock();
@@ -181,15 +154,19 @@ fn run_job(job: &Job, setup: &Setup<'_>, keep_logs: bool) -> Result<()> {
 
 fn select(options: &Options) -> Result<Vec<Job>> {
     let folder = workspace::root().join("e2e/cases");
-    let mut jobs = Vec::from_iter(options.upgrade_from.clone().map(Job::Upgrade));
+    let mut jobs = Vec::new();
     if options.all {
         jobs.extend(scenarios::ALL.map(Job::Scenario));
         let mut cases =
             case_files(&folder)?.iter().map(|path| Case::read(path)).collect::<Result<Vec<_>>>()?;
-        cases.sort_by_key(|case| std::cmp::Reverse(case.waits(options.speed)));
+        cases.sort_by_key(|case| std::cmp::Reverse(case.header.waits(options.speed)));
         jobs.extend(cases.into_iter().map(Job::Case));
     }
-    let names: Vec<&str> = if !jobs.is_empty() || !options.names.is_empty() || !options.files.is_empty() {
+    let names: Vec<&str> = if options.all
+        || options.upgrade_from.is_some()
+        || !options.names.is_empty()
+        || !options.files.is_empty()
+    {
         options.names.iter().map(String::as_str).collect()
     } else {
         SELECTION.to_vec()

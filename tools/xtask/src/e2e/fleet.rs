@@ -2,13 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
+use bigfleet_harness::{Invocation, Launcher, Program, Programs, free_address};
 use serde_json::{Value, json};
 
 use super::boot::CATALOGUE;
-use super::plane::{Plane, free_ports};
-use super::process::Reaper;
-use super::program::{Launcher, Program, stop, wait_ready};
+use super::plane::Plane;
 
 /// The cluster's id.
 pub(super) const CLUSTER: &str = "e2e";
@@ -42,21 +41,16 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: e2e-host
 subjects: [{kind: ServiceAccount, name: host, namespace: bigfleet-system}]
 ";
 
-/// BigFleet's programs. A program that is not running is `None`.
+/// BigFleet's programs.
 #[derive(Debug)]
 pub(super) struct Fleet {
-    folder: PathBuf,
     launcher: Launcher,
     provider_addr: String,
     shard_addr: String,
-    /// The metrics addresses of the provider, the shard and the pod controller.
-    metrics: [String; 3],
     operator_config: PathBuf,
     controller_config: PathBuf,
-    pub(super) provider: Option<Program>,
-    pub(super) shard: Option<Program>,
-    pub(super) controller: Option<Program>,
-    pub(super) operators: Vec<Program>,
+    pub(super) programs: Programs,
+    /// How many operators have been started.
     started: u32,
 }
 
@@ -85,22 +79,16 @@ impl Fleet {
     ///
     /// # Errors
     /// The API server refuses, or a file cannot be written.
-    pub(super) fn prepare(plane: &Plane, executable: &Path, folder: &Path, reaper: &Reaper) -> Result<Self> {
+    pub(super) fn prepare(plane: &Plane, executable: &Path, folder: &Path) -> Result<Self> {
         admit_hosts(plane, folder)?;
         std::fs::write(folder.join(CATALOGUE), serde_json::to_string_pretty(&catalogue())?)?;
-        let [provider, shard, a, b, c] = free_ports()?.map(|port: u16| format!("127.0.0.1:{port}"));
         Ok(Self {
-            folder: folder.to_owned(),
-            launcher: Launcher::new(executable, folder, reaper),
-            provider_addr: provider,
-            shard_addr: shard,
-            metrics: [a, b, c],
+            launcher: Launcher::new(executable, folder),
+            provider_addr: free_address()?.to_string(),
+            shard_addr: free_address()?.to_string(),
             operator_config: plane.service_account(OPERATOR, NAMESPACE)?,
             controller_config: plane.service_account(CONTROLLER, NAMESPACE)?,
-            provider: None,
-            shard: None,
-            controller: None,
-            operators: Vec::new(),
+            programs: Programs::default(),
             started: 0,
         })
     }
@@ -112,87 +100,55 @@ impl Fleet {
 
     /// Like [`Self::start`], with more flags for the operator.
     pub(super) fn start_with(&mut self, operator_flags: &[&str]) -> Result<()> {
-        if self.provider.is_none() {
-            self.start_provider()?;
-        }
-        if self.shard.is_none() {
-            self.start_shard()?;
-        }
-        if self.controller.is_none() {
-            self.start_controller()?;
-        }
-        if self.operators.is_empty() {
-            let addr = self.shard_addr.clone();
-            self.start_operator(&addr, operator_flags, true)?;
+        // Without the latency a host boots before the operator writes its status, and the order cannot be checked.
+        let provider = booting_provider(&self.provider_addr)?.flag("configure-latency", "500ms");
+        // All safety limits keep their defaults, except the delay before a reclaim, which would only slow the test.
+        let shard = Invocation::shard("shard", &self.shard_addr)?.flag("reclaim-after", "3s");
+        self.ensure_running(provider)?;
+        self.ensure_running(shard.flag("provider-addr", &self.provider_addr))?;
+        self.start_controller()?;
+        if self.operator().is_err() {
+            self.start_operator(&self.shard_addr(), operator_flags, true)?;
         }
         Ok(())
     }
 
-    fn start_provider(&mut self) -> Result<()> {
-        let boot = format!("{} e2e-boot {}", self.folder.join("xtask").display(), self.folder.display());
-        if boot.split_whitespace().count() != 3 {
-            bail!("a path with blanks cannot be part of a boot command: {boot}");
+    fn ensure_running(&mut self, invocation: Invocation) -> Result<()> {
+        if self.programs.get(&invocation.name).is_err() {
+            self.programs.0.push(self.launcher.run(invocation)?);
         }
-        let state = self.folder.join("provider-state");
-        let catalogue = self.folder.join(CATALOGUE);
-        let addr = self.provider_addr.clone();
-        // Without this delay a host boots before the operator writes its status, and the order cannot be
-        // checked.
-        let slow = ["--configure-latency", "500ms"];
-        let args = ["provider", "fakecloud", "--addr", &addr, "--boot-command", &boot, slow[0], slow[1]];
-        let paths = [("--state", state), ("--archetypes", catalogue)];
-        self.provider = Some(self.launcher.run("provider", &args, &paths, self.metrics[0].clone())?);
         Ok(())
     }
 
-    fn start_shard(&mut self) -> Result<()> {
-        let (listen, provider) = (self.shard_addr.clone(), self.provider_addr.clone());
-        // All safety limits keep their defaults, except the delay before a reclaim, which would only slow the
-        // test.
-        let args = ["shard", "--listen", &listen, "--provider-addr", &provider, "--reclaim-after", "3s"];
-        let paths = [
-            ("--data-dir", self.folder.join("shard-data")),
-            ("--audit-log", self.folder.join("audit.jsonl")),
-        ];
-        self.shard = Some(self.launcher.run("shard", &args, &paths, self.metrics[1].clone())?);
-        Ok(())
-    }
-
-    /// Starts the pod controller.
+    /// Starts the pod controller, unless it is already running.
     pub(super) fn start_controller(&mut self) -> Result<()> {
-        let paths = [("--kubeconfig", self.controller_config.clone())];
-        let program =
-            self.launcher.run("pod-controller", &["pod-controller"], &paths, self.metrics[2].clone())?;
-        self.controller = Some(program);
-        Ok(())
+        self.ensure_running(Invocation::pod_controller("pod-controller", &self.controller_config)?)
     }
 
     /// Starts another operator that connects to `shard`, and waits until it is ready if `ready` is set. A
     /// second replica may not become ready while the first is running.
     pub(super) fn start_operator(&mut self, shard: &str, flags: &[&str], ready: bool) -> Result<()> {
-        let mut program = self.operator(shard, flags)?;
-        if ready {
-            wait_ready(&mut program)?;
-        }
-        self.operators.push(program);
+        self.started += 1;
+        let name = format!("operator-{}", self.started);
+        let operator = Invocation::operator(&name, CLUSTER, shard, &self.operator_config)?;
+        let operator = operator.flag("bootstrap-template-file", "bootstrap.tmpl").with(flags);
+        self.programs.0.push(if ready {
+            self.launcher.run(operator)
+        } else {
+            self.launcher.spawn(operator)
+        }?);
         Ok(())
     }
 
-    fn operator(&mut self, shard: &str, more: &[&str]) -> Result<Program> {
-        let [port] = free_ports()?;
-        self.started += 1;
-        let settings = ["--cluster-id", CLUSTER, "--shard-addr", shard];
-        let args = [&["operator"], &settings[..], more].concat();
-        let paths = [
-            ("--kubeconfig", self.operator_config.clone()),
-            ("--bootstrap-template-file", self.folder.join("bootstrap.tmpl")),
-        ];
-        self.launcher.spawn(&format!("operator-{}", self.started), &args, &paths, format!("127.0.0.1:{port}"))
+    /// The oldest operator that runs.
+    pub(super) fn operator(&mut self) -> Result<&mut Program> {
+        self.programs.get("operator")
     }
 
     /// Stops the operators and the pod controller gracefully. Each must exit with status 0.
     pub(super) fn stop_cluster_side(&mut self) -> Result<()> {
-        std::mem::take(&mut self.operators).into_iter().chain(self.controller.take()).try_for_each(stop)
+        self.programs.stop("operator")?;
+        self.programs.stop("pod-controller")
     }
 
     /// The address that operators connect to.
@@ -200,42 +156,17 @@ impl Fleet {
         self.shard_addr.clone()
     }
 
-    /// Kills all of BigFleet's programs with SIGKILL.
-    pub(super) fn kill(&mut self) -> Result<()> {
-        let operators = std::mem::take(&mut self.operators);
-        let rest = [self.controller.take(), self.shard.take(), self.provider.take()];
-        operators.into_iter().chain(rest.into_iter().flatten()).try_for_each(|p| p.process.kill())
-    }
-
-    /// Stops all of BigFleet's programs gracefully. Each must exit with status 0.
-    pub(super) fn stop(&mut self) -> Result<()> {
-        let operators = std::mem::take(&mut self.operators);
-        let rest = [self.controller.take(), self.shard.take(), self.provider.take()];
-        for program in operators.into_iter().chain(rest.into_iter().flatten()) {
-            stop(program)?;
-        }
-        Ok(())
-    }
-
-    /// Fails if a program has exited unexpectedly.
-    pub(super) fn check(&mut self) -> Result<()> {
-        let rest = [&mut self.controller, &mut self.shard, &mut self.provider];
-        let mut all = self.operators.iter_mut().chain(rest.into_iter().flatten());
-        all.try_for_each(|program| program.process.check())
-    }
-
-    /// Detaches the programs so that they keep running, and returns their process ids.
-    pub(super) fn let_go(&mut self) -> Vec<u32> {
-        let operators = std::mem::take(&mut self.operators);
-        let rest = [self.controller.take(), self.shard.take(), self.provider.take()];
-        operators.into_iter().chain(rest.into_iter().flatten()).map(|p| p.process.let_go()).collect()
-    }
-
     /// Runs `bigfleet ctl` and parses its JSON output.
     pub(super) fn ctl(&self, args: &[&str]) -> Result<Vec<Value>> {
         let args = [&["--output", "json"], args].concat();
         Ok(serde_json::from_str(&self.launcher.ctl(&self.shard_addr, &self.provider_addr, &args)?)?)
     }
+}
+
+/// A provider of the machines in [`CATALOGUE`], whose hosts are simulated by the copy of xtask in its folder.
+pub(super) fn booting_provider(address: &str) -> Result<Invocation> {
+    let provider = Invocation::fakecloud("provider", address)?.flag("archetypes", CATALOGUE);
+    Ok(provider.flag("boot-command", "./xtask e2e-boot ."))
 }
 
 /// Creates the hosts' ServiceAccount, and writes `bootstrap.tmpl` with its token into `folder`.

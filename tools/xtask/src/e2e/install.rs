@@ -17,13 +17,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use clap::Args;
 
 use super::kubebox::Kubebox;
 use super::kubectl::Kubectl;
 use super::plane::{Plane, Timing};
-use super::process::Reaper;
 use crate::workspace;
 use charts::Helm;
 use pods::Pods;
@@ -98,7 +97,6 @@ fn unpack(archive: &Path, folder: &Path) -> Result<()> {
 /// The state that the steps share.
 struct Installation {
     folder: PathBuf,
-    reaper: Reaper,
     plane: Plane,
     kubectl: Kubectl,
     helm: Helm,
@@ -110,16 +108,9 @@ struct Installation {
 impl Installation {
     /// Retries `look` while keeping the pods' processes running.
     fn until<T>(&mut self, what: &str, mut look: impl FnMut(&Self) -> Result<T>) -> Result<T> {
-        let start = Instant::now();
-        loop {
-            self.plane.check()?;
-            self.pods.sync()?;
-            match look(self) {
-                Ok(found) => return Ok(found),
-                Err(error) if start.elapsed() > TIMEOUT => bail!("timed out waiting for {what}: {error:#}"),
-                Err(_) => std::thread::sleep(Duration::from_millis(500)),
-            }
-        }
+        let keep_running = |it: &mut Self| it.plane.check().and_then(|()| it.pods.sync());
+        keep_running(self)?;
+        bigfleet_harness::retry(self, what, Instant::now() + TIMEOUT, keep_running, |it| look(it))
     }
 
     /// Runs a command as a reader of the guides would.
@@ -142,19 +133,17 @@ impl Installation {
 /// Requests a path of the dashboard's API. Any status but success is an error.
 fn read_dashboard(token: &str, path: &str) -> Result<serde_json::Value> {
     let url = format!("http://127.0.0.1:{DASHBOARD_PORT}/api/v1/{path}");
-    Ok(serde_json::from_str(&super::http::get_with_token(&url, token)?)?)
+    Ok(serde_json::from_str(&bigfleet_harness::http::get_with_token(&url, token)?)?)
 }
 
 fn run_steps(kubebox: &Kubebox, folder: &Path) -> Result<()> {
     guide::prepare(folder, kubebox, &workspace::root().join("deploy"))?;
-    let reaper = Reaper::start()?;
-    let plane = Plane::start(kubebox, folder, &reaper, Timing::Default)?;
+    let plane = Plane::start(kubebox, folder, Timing::Default)?;
     let kubectl = plane.admin().clone();
     let mut installation = Installation {
         helm: Helm::new(kubebox.program("helm"), kubectl.kubeconfig()),
-        pods: Pods::new(&plane, folder, &reaper),
+        pods: Pods::new(&plane, folder),
         folder: folder.to_owned(),
-        reaper,
         plane,
         kubectl,
         bootstrap_token: None,

@@ -8,7 +8,7 @@ pub(crate) mod backend;
 mod cluster;
 mod host;
 mod lab;
-mod machine;
+pub(crate) mod machine;
 mod registry;
 mod run;
 mod scenes;
@@ -16,21 +16,20 @@ mod tokens;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use bigfleet_harness::Process;
 use clap::Args;
 
 use super::kubebox::Kubebox;
-use super::process::{Process, Reaper};
-use crate::workspace;
+use crate::{concurrent, workspace};
 use lab::Lab;
 use run::Run;
 use scenes::Scene;
 
 /// The default selection, which CI runs.
-const SELECTION: [&str; 3] = ["first-node", "move", "rejoin"];
+const SELECTION: [&str; 1] = ["first-node"];
 /// Every wait of a scene has a limit of its own. This one ends a scene that hangs in a command.
 const SCENE_LIMIT: Duration = Duration::from_hours(1);
 
@@ -90,35 +89,25 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 }
 
 fn play_all(scenes: &[Scene], run: &Run, options: &Options) -> Result<()> {
-    let (start, reaper) = (Instant::now(), Reaper::start()?);
-    let (queue, passed) = (Mutex::new(scenes.iter()), Mutex::new(Vec::new()));
-    let next = || queue.lock().unwrap_or_else(PoisonError::into_inner).next();
-    std::thread::scope(|scope| {
-        for _ in 0..options.jobs {
-            scope.spawn(|| {
-                while let Some(scene) = next() {
-                    match play(scene, run, options, &reaper) {
-                        Ok(()) => passed.lock().unwrap_or_else(PoisonError::into_inner).push(scene.name),
-                        Err(error) => println!("e2e-nodes: FAIL {}: {error:#}", scene.name),
-                    }
-                }
-            });
-        }
-    });
-    let passed = passed.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let failed = Vec::from_iter(scenes.iter().map(|scene| scene.name).filter(|name| !passed.contains(name)));
+    let start = Instant::now();
+    let fails = |scene: &Scene| {
+        let error = play(scene, run, options).err()?;
+        println!("e2e-nodes: FAIL {}: {error:#}", scene.name);
+        Some(scene.name)
+    };
+    let failed = Vec::from_iter(concurrent::map(scenes, options.jobs as usize, fails).into_iter().flatten());
     if !failed.is_empty() {
         bail!("{} of {} failed: {}", failed.len(), scenes.len(), failed.join(", "));
     }
-    if passed.is_empty() {
+    if scenes.is_empty() {
         bail!("no scene ran");
     }
-    println!("e2e-nodes: all {} passed in {:.0} s", passed.len(), start.elapsed().as_secs_f64());
+    println!("e2e-nodes: all {} passed in {:.0} s", scenes.len(), start.elapsed().as_secs_f64());
     Ok(())
 }
 
 /// Plays one scene in new namespaces, and prints its checks.
-fn play(scene: &Scene, run: &Run, options: &Options, reaper: &Reaper) -> Result<()> {
+fn play(scene: &Scene, run: &Run, options: &Options) -> Result<()> {
     let (start, folder) = (Instant::now(), run.folder().join(scene.name));
     std::fs::create_dir(&folder)?;
     // The kernel kills `unshare` when this thread ends, and with it every process of the scene.
@@ -127,12 +116,9 @@ fn play(scene: &Scene, run: &Run, options: &Options, reaper: &Reaper) -> Result<
     command.arg(host::script("lab.sh")).arg(run.folder().join("programs/xtask"));
     command.args(["e2e-nodes", scene.name, "--inside"]).arg(&folder);
     command.args(options.default_timers.then_some("--default-timers"));
-    let mut process = Process::start("transcript", command, &folder, reaper)?;
-    while process.ended()?.is_none() && start.elapsed() < SCENE_LIMIT {
-        std::thread::sleep(Duration::from_millis(200));
-    }
-    let (has_passed, transcript) =
-        (process.ended()?.is_some_and(|status| status.success()), process.printed()?);
+    let mut process = Process::start("transcript", command, &folder)?;
+    let has_passed = process.wait(SCENE_LIMIT).is_ok_and(|status| status.success());
+    let transcript = process.printed()?;
     process.kill()?;
 
     // Keeps the lines of one scene together.

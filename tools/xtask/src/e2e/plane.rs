@@ -2,23 +2,20 @@
 
 pub(super) mod stages;
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::Read as _;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
+use bigfleet_harness::{Process, free_ports, http, retry};
 use serde_json::json;
 
+use super::certs;
 use super::kubebox::Kubebox;
 use super::kubectl::Kubectl;
-use super::process::{Process, Reaper};
-use super::{certs, http};
 
 /// The annotation of Nodes whose kubelet kwok simulates. Other Nodes never become Ready.
 pub(super) const KWOK: (&str, &str) = ("kwok.x-k8s.io/node", "fake");
@@ -54,7 +51,6 @@ pub(super) enum Timing {
 pub(super) struct Plane {
     folder: PathBuf,
     kubebox: Kubebox,
-    reaper: Reaper,
     ports: Ports,
     timing: Timing,
     /// The address at which real hosts reach the API server, if there are any.
@@ -79,8 +75,8 @@ impl Plane {
     ///
     /// # Errors
     /// A component fails to start or times out.
-    pub(super) fn start(kubebox: &Kubebox, folder: &Path, reaper: &Reaper, timing: Timing) -> Result<Self> {
-        Self::start_on(kubebox, folder, reaper, timing, None)
+    pub(super) fn start(kubebox: &Kubebox, folder: &Path, timing: Timing) -> Result<Self> {
+        Self::start_on(kubebox, folder, timing, None)
     }
 
     /// Like [`Self::start`]. With `bridge`, real kubelets can join at that address. The API server then listens on all
@@ -88,7 +84,6 @@ impl Plane {
     pub(super) fn start_on(
         kubebox: &Kubebox,
         folder: &Path,
-        reaper: &Reaper,
         timing: Timing,
         bridge: Option<&'static str>,
     ) -> Result<Self> {
@@ -98,7 +93,6 @@ impl Plane {
         let mut plane = Self {
             folder: folder.to_owned(),
             kubebox: kubebox.clone(),
-            reaper: reaper.clone(),
             ports: Ports { api, etcd, peer, scheduler, controllers, kwok },
             timing,
             bridge,
@@ -197,7 +191,7 @@ impl Plane {
     /// Kills the API server.
     pub(super) fn stop_api_server(&mut self) -> Result<()> {
         let at = self.running.iter().position(|(name, _)| *name == "kube-apiserver");
-        let (_, process) = self.running.remove(at.context("the API server does not run")?);
+        let (_, mut process) = self.running.remove(at.context("the API server does not run")?);
         // After SIGTERM it would wait a minute for watches to end.
         process.kill()
     }
@@ -303,27 +297,18 @@ impl Plane {
     fn run(&mut self, name: &'static str, mut command: Command) -> Result<()> {
         // Collect garbage less often during start-up: CPU is scarcer here than memory.
         command.current_dir(&self.folder).env("GOGC", "200");
-        let process = Process::start(name, command, &self.folder, &self.reaper)?;
+        let process = Process::start(name, command, &self.folder)?;
         self.running.push((name, process));
         Ok(())
     }
 
     fn until<T>(&mut self, what: &str, mut look: impl FnMut(&Self) -> Result<T>) -> Result<()> {
-        let start = Instant::now();
-        loop {
-            let Err(error) = look(self) else { return Ok(()) };
-            self.check()?;
-            if start.elapsed() > UP_WITHIN {
-                bail!("waited {} s for {what}: {error:#}", UP_WITHIN.as_secs());
-            }
-            // Most checks start a kubectl, which takes CPU from the component that is starting.
-            std::thread::sleep(Duration::from_millis(400));
-        }
+        retry(self, what, Instant::now() + UP_WITHIN, Self::check, |it| look(it)).map(drop)
     }
 
     /// Stops everything, last started first.
     pub(super) fn stop(mut self) -> Result<()> {
-        while let Some((name, process)) = self.running.pop() {
+        while let Some((name, mut process)) = self.running.pop() {
             // Kill the API server: its state is discarded, and a graceful stop takes a minute.
             if name == "kube-apiserver" { process.kill()? } else { process.stop().map(|_| ())? }
         }
@@ -334,29 +319,6 @@ impl Plane {
     pub(super) fn let_go(self) -> Vec<u32> {
         self.running.into_iter().map(|(_, process)| process.let_go()).collect()
     }
-}
-
-/// Returns free loopback ports below the ephemeral range, so that a restarted API server can bind its port
-/// again.
-pub(super) fn free_ports<const N: usize>() -> Result<[u16; N]> {
-    // A port looks free until its program listens, so remember it to keep other threads from choosing it.
-    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    let mut given = GIVEN.lock().unwrap_or_else(PoisonError::into_inner);
-    let (low, high) = (10_000u16, 32_000u16);
-    let mut seed = [0; 2];
-    File::open("/dev/urandom")?.read_exact(&mut seed)?;
-    let start = u16::from_le_bytes(seed) % (high - low);
-    let mut ports = Vec::new();
-    for n in 0..(high - low) {
-        if ports.len() == N {
-            break;
-        }
-        let port = low + (start + n) % (high - low);
-        if given.insert(port) && TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            ports.push(port);
-        }
-    }
-    ports.try_into().map_err(|_| anyhow::anyhow!("{N} free ports on loopback cannot be found"))
 }
 
 fn random_token() -> Result<String> {

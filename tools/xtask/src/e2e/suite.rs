@@ -5,7 +5,6 @@ mod away;
 mod budget;
 mod capacity;
 mod crds;
-mod describe;
 mod documents;
 mod pods;
 mod rights;
@@ -28,21 +27,23 @@ pub(super) struct Step {
     pub(super) within: Duration,
     /// Whether the step runs only with `--long`.
     pub(super) long: bool,
+    /// Whether the step runs with `--short`.
+    pub(super) short: bool,
     pub(super) run: fn(&mut World) -> Result<()>,
 }
 
 /// Returns all steps. A step may depend on the state that earlier steps left.
 pub(super) fn steps() -> Vec<Step> {
     let minutes = |minutes: u64| Duration::from_secs(60 * minutes);
-    let step = |name, within, run| Step { name, within, long: false, run };
+    let step = |name, within, run| Step { name, within, long: false, short: false, run };
+    let short = |name, within, run| Step { short: true, ..step(name, within, run) };
     vec![
-        step("custom resources: established, checked and shown as promised", minutes(3), crds::run),
-        step("rights: what we ship is enough to start and no more", minutes(3), rights::ship),
+        short("custom resources: established, checked and shown as promised", minutes(3), crds::run),
+        short("rights: what we ship is enough to start and no more", minutes(3), rights::ship),
         step("pod arithmetic: 2,000 pods as the scheduler adds them up", minutes(12), arithmetic::run),
-        step("fifty pods of six shapes get machines and run", minutes(6), pods::fifty),
-        step("order: Registered, Node Ready, CONFIGURED, UpcomingNode Ready", minutes(2), pods::order),
-        step("each CapacityRequest is acknowledged once", minutes(2), pods::acknowledged_once),
-        step("finished Jobs and deleted pods free capacity", minutes(4), capacity::freed),
+        short("fifty pods of six shapes get machines and run", minutes(6), pods::fifty),
+        short("order: Registered, Node Ready, CONFIGURED, UpcomingNode Ready", minutes(2), pods::order),
+        short("each CapacityRequest is acknowledged once", minutes(2), pods::acknowledged_once),
         step("a second operator replica takes over", minutes(4), away::second_replica),
         step(
             "dropped watches: a real compaction behind a sleeping operator",
@@ -61,7 +62,6 @@ pub(super) fn steps() -> Vec<Step> {
             budget::run,
         ),
         Step { long: true, ..step("25,000 CapacityRequests in one cluster", minutes(60), scale::run) },
-        step("describe pod says which machine is coming, or why none is", minutes(5), describe::run),
         step("rights: every one used, none missing, no foreign Node touched", minutes(2), rights::used),
         step("docs/on-your-cluster.md, word by word", minutes(5), documents::on_your_cluster),
     ]

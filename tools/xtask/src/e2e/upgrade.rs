@@ -71,6 +71,16 @@ impl Order {
     }
 }
 
+/// Runs every step, from this executable of an earlier release.
+pub(super) fn run_from(released: &Path, bigfleet: Option<PathBuf>, keep_logs: bool) -> Result<()> {
+    run(&Options {
+        released: Some(released.to_owned()),
+        bigfleet,
+        order: vec![Order::ProvidersFirst],
+        keep_logs,
+    })
+}
+
 /// Runs every step.
 ///
 /// # Errors

@@ -10,7 +10,6 @@ use super::fleet::Fleet;
 use super::kubebox::Kubebox;
 use super::kubectl::Kubectl;
 use super::plane::Plane;
-use super::process::Reaper;
 use super::watch::Recorder;
 
 /// The running components and their paths.
@@ -23,7 +22,6 @@ pub(super) struct World {
     /// The path of `scripted-shard`, which sends the messages that a step scripts.
     pub(super) scripted_shard: PathBuf,
     pub(super) kubebox: Kubebox,
-    pub(super) reaper: Reaper,
     pub(super) plane: Plane,
     pub(super) kubectl: Kubectl,
     /// `None` until the first RBAC step has prepared it.
@@ -50,25 +48,12 @@ impl World {
     /// Fails if a program has exited unexpectedly.
     pub(super) fn check(&mut self) -> Result<()> {
         self.plane.check()?;
-        self.fleet.as_mut().map_or(Ok(()), Fleet::check)
+        self.fleet.as_mut().map_or(Ok(()), |fleet| fleet.programs.check())
     }
 
     /// Retries `look` until it succeeds. At the step's deadline, fails with the last error of `look`.
-    pub(super) fn until<T>(&mut self, what: &str, mut look: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
-        let start = Instant::now();
-        loop {
-            let looked = Instant::now();
-            let error = match look(self) {
-                Ok(found) => return Ok(found),
-                Err(error) => error,
-            };
-            self.check()?;
-            if Instant::now() > self.deadline {
-                bail!("expected {what}, waited {:.0} s in vain: {error:#}", start.elapsed().as_secs_f64());
-            }
-            // Listing thousands of objects without a pause would take a core from the work that is awaited.
-            std::thread::sleep(looked.elapsed().clamp(Duration::from_millis(200), Duration::from_secs(5)));
-        }
+    pub(super) fn until<T>(&mut self, what: &str, look: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
+        bigfleet_harness::retry(self, what, self.deadline, Self::check, look)
     }
 
     /// Sleeps for `time`, and fails if a program exits meanwhile.

@@ -14,7 +14,7 @@ const MANIFEST: &str = "docs/commands.txt";
 /// How a command is tested.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum How {
-    /// `.ci/run` runs it.
+    /// `.ci/run` or `check-release` runs it.
     Ci,
     /// The named function runs it, or covers part of its code. The guard checks only that the function exists.
     Test { file: String, function: String },
@@ -98,7 +98,9 @@ fn exercise(root: &Path, command: &str, how: &How) -> Result<Option<String>> {
             // A step is written as `step "NAME" COMMAND`.
             let steps = ci.lines().filter_map(|line| line.trim().strip_prefix("step \"")?.split_once("\" "));
             let runs = steps.map(|(_, run)| run.trim_end_matches(" &&")).any(|run| run == command);
-            (!runs).then(|| format!(".ci/run has no step `{command}`"))
+            let runs =
+                runs || crate::checks::commands().any(|line| command.strip_prefix("cargo ") == Some(line));
+            (!runs).then(|| format!(".ci/run has no step `{command}`, and no check runs it"))
         }
         How::Test { file, function } => {
             let text = std::fs::read_to_string(root.join(file)).unwrap_or_default();

@@ -9,8 +9,8 @@ use crate::workspace;
 
 /// The workspace crates by level. A crate may depend on lower levels; its tests may also use its own level.
 const LEVELS: &[&[&str]] = &[
-    &["bigfleet-types"],
-    &["bigfleet-proto", "bigfleet-input", "bigfleet-engine", "bigfleet-real-data"],
+    &["bigfleet-types", "bigfleet-harness"],
+    &["bigfleet-proto", "bigfleet-input", "bigfleet-engine", "bigfleet-real-data", "bigfleet-case-file"],
     &["bigfleet-net", "bigfleet-oracle", "bigfleet-decide"],
     &["bigfleet-provider-kit", "bigfleet-shard", "bigfleet-operator", "bigfleet-consensus"],
     &["bigfleet-coordinator-client", "bigfleet-inspect"],

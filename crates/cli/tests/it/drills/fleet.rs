@@ -1,18 +1,18 @@
 //! A provider, a coordinator, shards and scripted clusters, with short timers. Every machine has 2 CPUs.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::sync::Arc;
 
+use bigfleet_harness::Invocation;
 use bigfleet_proto::v1alpha1::{CapacityNeed, Machine, MachineState};
 use bigfleet_types::keys::ZONE;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::peers::{self, RawOperator};
-use crate::process::{Program, eventually, get, lasting_port};
+use crate::process::{Folder, Program, eventually, get, lasting_address};
 use crate::quorum::Quorum;
 
 const INSTANCE_TYPE: &str = "small";
@@ -34,16 +34,7 @@ pub(super) struct Fleet {
     pub(super) link: Vec<String>,
     provider: (Program, SocketAddr),
     pub(super) runtime: Runtime,
-    folder: TempDir,
-}
-
-impl Drop for Fleet {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.folder.disable_cleanup(true);
-            println!("logs and state are kept in {}", self.folder.path().display());
-        }
-    }
+    pub(super) folder: Arc<Folder>,
 }
 
 /// Pods that fill `machines` machines.
@@ -54,8 +45,7 @@ pub(super) fn need(machines: u32, priority: i32) -> CapacityNeed {
 impl Fleet {
     /// Starts a provider with so many machines in each zone.
     pub(super) fn without_coordinator(supply: Supply, zones: &[(&str, u32)]) -> Self {
-        let (folder, is_idle) =
-            (TempDir::with_prefix("bigfleet-drill-").unwrap(), supply == Supply::BareMetal);
+        let (folder, is_idle) = (Arc::new(Folder::new()), supply == Supply::BareMetal);
         let class = |(zone, count): &(&str, u32)| {
             json!({
                 "name": zone, "count": count, "zones": [zone], "idle": is_idle, "instance_type": INSTANCE_TYPE,
@@ -63,12 +53,8 @@ impl Fleet {
                 "capacity_type": if is_idle { "bare-metal" } else { "on-demand" }, "price_per_hour": u8::from(!is_idle),
             })
         };
-        let catalogue = folder.path().join("catalogue.json");
-        std::fs::write(&catalogue, Value::from_iter(zones.iter().map(class)).to_string()).unwrap();
-        let args = ["provider", "fakecloud", "--addr=127.0.0.1:0", "--metrics-addr=0", "--archetypes"];
-        let args = [&args[..], &[catalogue.to_str().unwrap()]].concat();
-        let mut provider = Program::start(&args, &folder.path().join("provider.log"));
-        let address = provider.ready("provider");
+        let (address, catalogue) = (lasting_address(), Value::from_iter(zones.iter().map(class)));
+        let provider = folder.start(&folder.fakecloud(address, &catalogue.to_string()));
         Self {
             coordinator: Quorum::new(folder.path(), 0, &[]),
             link: Vec::new(),
@@ -92,24 +78,15 @@ impl Fleet {
     }
 
     pub(super) fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).display().to_string()
+        self.folder.file(name).display().to_string()
     }
 
     /// Prepares a process. `name` selects its files and may differ from its `id`.
     pub(super) fn process(&self, name: &str, id: &str, flags: &[&str]) -> Shard {
-        let [address, metrics] = [(); 2].map(|()| SocketAddr::from(([127, 0, 0, 1], lasting_port())));
-        let mut args = vec![
-            "shard".to_owned(),
-            "--cycle-interval=200ms".to_owned(),
-            format!("--id={id}"),
-            format!("--listen={address}"),
-            format!("--metrics-addr={metrics}"),
-            format!("--provider-addr={}", self.provider.1),
-            format!("--data-dir={}", self.path(name)),
-            format!("--audit-log={}.jsonl", self.path(name)),
-        ];
-        args.extend(self.link.iter().cloned().chain(flags.iter().copied().map(str::to_owned)));
-        Shard { address, metrics, args, data_dir: self.path(name).into(), program: None }
+        let address = lasting_address();
+        let shard = Invocation::shard(name, address).unwrap().flag("id", id).flag("cycle-interval", "200ms");
+        let invocation = shard.flag("provider-addr", self.provider.1).with(&self.link).with(flags);
+        Shard { address, invocation, program: None, folder: self.folder.clone() }
     }
 
     pub(super) fn shard(&self, id: &str, flags: &[&str]) -> Shard {
@@ -183,20 +160,16 @@ impl Fleet {
 /// A shard process whose addresses and disk outlast a restart.
 pub(super) struct Shard {
     pub(super) address: SocketAddr,
-    metrics: SocketAddr,
-    pub(super) args: Vec<String>,
-    data_dir: PathBuf,
+    pub(super) invocation: Invocation,
     program: Option<Program>,
+    folder: Arc<Folder>,
 }
 
 impl Shard {
     /// Starts the process, after SIGKILL if it is running.
     pub(super) fn start(&mut self) {
         self.kill();
-        let args = Vec::from_iter(self.args.iter().map(String::as_str));
-        let program = self.program.insert(Program::start(&args, &self.data_dir.with_extension("log")));
-        program.ready("shard");
-        program.ready("shard-metrics");
+        self.program = Some(self.folder.start(&self.invocation));
     }
 
     pub(super) fn kill(&mut self) {
@@ -205,13 +178,13 @@ impl Shard {
 
     pub(super) fn restart_with_an_empty_disk(&mut self) {
         self.kill();
-        std::fs::remove_dir_all(&self.data_dir).unwrap();
+        std::fs::remove_dir_all(self.folder.file(&self.invocation.name)).unwrap();
         self.start();
     }
 
     /// The sum of a metric's series. `name` lacks the prefix, and may end with its first labels.
     pub(super) fn metric(&self, name: &str) -> f64 {
-        let (name, (_, page)) = (format!("bigfleet_shard_{name}"), get(self.metrics, "/metrics"));
+        let (name, (_, page)) = (format!("bigfleet_shard_{name}"), get(self.invocation.metrics, "/metrics"));
         let series = page.lines().filter_map(|line| line.strip_prefix(&name));
         let series = series.filter(|rest| rest.starts_with([' ', '{', ',', '}']));
         series.map(|rest| rest.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::fleet::{Fleet, NO_REBALANCING, Supply, need};
 use crate::ctl::{assert_has, ctl};
-use crate::process::{eventually, run, stderr, stdout};
+use crate::process::{PATIENCE, eventually, run, stderr, stdout};
 
 /// Its error is in line 4.
 const INVALID: &str = "defaults:\n  limits:\n    machines: many";
@@ -116,11 +116,10 @@ fn a_reload_raises_a_limit_ignores_an_invalid_file_and_evicts_nothing() {
 fn an_invalid_file_stops_the_start_and_fails_the_check_with_its_line_and_field() {
     let fleet = Fleet::without_coordinator(Supply::Cloud, &[("a", 1)]);
     let (flag, path) = (write_policy(&fleet, "policy.yaml", INVALID), fleet.path("policy.yaml"));
-    let args = fleet.process("shard-a", "shard-a", &[&flag]).args;
-    let started = run(&Vec::from_iter(args.iter().map(String::as_str)));
-    assert_eq!(started.status.code(), Some(2), "{}", stderr(&started));
+    let mut started = fleet.folder.spawn(&fleet.process("shard-a", "shard-a", &[&flag]).invocation);
+    assert_eq!(started.ended(PATIENCE).code(), Some(2), "{}", started.logged());
     let check: &[&str] = &["policy", "--check", &path];
-    for message in [stderr(&started), ctl(2, &[check])] {
+    for message in [started.logged(), ctl(2, &[check])] {
         assert_has(&message, &["line 4", "defaults.limits.machines"]);
     }
     assert_has(&ctl(2, &[&["policy", "--check", &fleet.path("absent")]]), &["absent: cannot be read"]);
@@ -161,7 +160,7 @@ fn a_misspelt_name_a_missing_share_and_differing_files_are_found_across_shards()
     let b = &mut shards[1];
     b.kill();
     assert_has(&fleet.coordinator.ctl(1, "policy"), &["asking shard shard-b", "Connection refused"]);
-    b.args.retain(|arg| *arg != flag);
+    b.invocation.args.retain(|arg| *arg != flag);
     b.start();
     assert_has(
         &doctor(0, &coordinator),

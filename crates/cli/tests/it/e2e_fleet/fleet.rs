@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use bigfleet_harness::Invocation;
 use bigfleet_operator::memory::{Deployment, PodPhase, PodSpec};
 use bigfleet_proto::v1alpha1::Machine;
 use bigfleet_types::keys;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::history::History;
 use crate::clusters::{Cluster, start_hosts};
 use crate::peers;
-use crate::process::{Program, eventually, lasting_port};
+use crate::process::{Folder, Program, eventually, lasting_address};
 use crate::quorum::Quorum;
 
 /// A cluster and its shard, as an index.
@@ -67,16 +67,7 @@ pub(super) struct Fleet {
     has_west_moved: bool,
     stop: DropGuard,
     pub(super) runtime: Runtime,
-    folder: TempDir,
-}
-
-impl Drop for Fleet {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.folder.disable_cleanup(true);
-            println!("e2e-fleet: logs and state are kept in {}", self.folder.path().display());
-        }
-    }
+    folder: Folder,
 }
 
 fn catalogue() -> Value {
@@ -109,28 +100,16 @@ fn deployment(side: usize, instance_type: &str, replicas: u32) -> Deployment {
 impl Fleet {
     /// Starts the provider, both clusters and east's shard.
     pub(super) fn start() -> Self {
-        let (folder, runtime) =
-            (TempDir::with_prefix("bigfleet-e2e-fleet-").unwrap(), Runtime::new().unwrap());
-        let (ports, stop) = ([lasting_port(), lasting_port()], CancellationToken::new());
+        let (folder, runtime) = (Folder::new(), Runtime::new().unwrap());
+        let (ports, stop) = ([lasting_address().port(), lasting_address().port()], CancellationToken::new());
         let (clusters, boot_command) = runtime.block_on(async {
             let clusters = [EAST, WEST].map(|side| Cluster::start(CLUSTERS[side], ports[side], 1, &stop));
             let boot_command = start_hosts(folder.path(), &clusters, 1, &stop).await;
             (clusters, boot_command)
         });
-        let archetypes = folder.path().join("catalogue.json");
-        std::fs::write(&archetypes, catalogue().to_string()).unwrap();
-        let args = [
-            "provider",
-            "fakecloud",
-            "--addr=127.0.0.1:0",
-            "--metrics-addr=0",
-            "--create-latency=200ms",
-            &format!("--state={}", folder.path().join("provider").display()),
-            &format!("--archetypes={}", archetypes.display()),
-            &format!("--boot-command={boot_command}"),
-        ];
-        let mut provider = Program::start(&args, &folder.path().join("provider.log"));
-        let address = provider.ready("provider");
+        let address = lasting_address();
+        let provider = folder.fakecloud(address, &catalogue().to_string()).flag("create-latency", "200ms");
+        let provider = folder.start(&provider.flag("boot-command", boot_command));
         let mut fleet = Self {
             coordinators: Quorum::new(folder.path(), 3, &COORDINATOR_TIMERS),
             history: History::default(),
@@ -148,26 +127,18 @@ impl Fleet {
     }
 
     pub(super) fn path(&self, name: &str) -> String {
-        self.folder.path().join(name).display().to_string()
+        self.folder.file(name).display().to_string()
     }
 
     /// Starts the shard, after SIGKILL if it is running.
     pub(super) fn start_shard(&mut self, side: usize, coordinators: Option<&str>) {
         self.stop_shard(side);
         let id = SHARDS[side];
-        let mut flags = vec![
-            format!("--id={id}"),
-            format!("--listen=127.0.0.1:{}", self.ports[side]),
-            format!("--provider-addr={}", self.provider.1),
-            format!("--data-dir={}", self.path(id)),
-            format!("--audit-log={}", self.path(&format!("{id}.jsonl"))),
-        ];
-        flags.extend(coordinators.map(|addresses| format!("--coordinator-addr={addresses}")));
-        flags.extend((self.has_west_moved && side == EAST).then(|| "--adopt-machines-of=shard-b".to_owned()));
-        let flags = Vec::from_iter(flags.iter().map(String::as_str));
-        let args = [&["shard", "--metrics-addr=0"], &SHARD_TIMERS[..], &flags].concat();
-        let log = self.folder.path().join(format!("{id}.log"));
-        self.shards[side].insert(Program::start(&args, &log)).ready("shard");
+        let shard = Invocation::shard(id, format!("127.0.0.1:{}", self.ports[side])).unwrap();
+        let shard = (shard.flag("id", id).flag("provider-addr", self.provider.1).with(SHARD_TIMERS))
+            .with(coordinators.map(|addresses| format!("--coordinator-addr={addresses}")))
+            .with((self.has_west_moved && side == EAST).then_some("--adopt-machines-of=shard-b"));
+        self.shards[side] = Some(self.folder.start(&shard));
     }
 
     pub(super) fn stop_shard(&mut self, side: usize) {
@@ -287,7 +258,7 @@ impl Fleet {
             }
         }
         let logs = SHARDS.map(|id| {
-            let log = std::fs::read_to_string(self.path(&format!("{id}.jsonl"))).unwrap();
+            let log = self.folder.read(&format!("{id}.jsonl"));
             let whole_lines = log.split_inclusive('\n').filter(|line| line.ends_with('\n'));
             whole_lines.map(|line| serde_json::from_str(line).unwrap()).collect()
         });

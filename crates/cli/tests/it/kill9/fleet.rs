@@ -1,22 +1,23 @@
 //! The programs and clusters of the test, and the checks of the state that the fleet must reach.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use bigfleet_harness::Invocation;
 use bigfleet_operator::core::Order;
 use bigfleet_operator::memory::{Disruption, DisruptionReason};
 use bigfleet_proto::v1alpha1::{Machine, MachineState, NeedView};
-use tempfile::TempDir;
 use tokio::task::block_in_place;
 
 use super::demand::{Demand, Moving, Workload, YIELDING_PRIORITY};
 use super::ledger::{Ledger, failed};
-use super::programs::{catalogue, contested, local, start_provider, start_shard};
+use super::programs::{contested, provider, shard};
 use super::settled::Snapshot;
 use super::world::World;
 use crate::clusters::Cluster;
 use crate::peers::{machines, needs};
-use crate::process::{Program, lasting_port};
+use crate::process::{Folder, Program, lasting_address};
 
 /// The timeout for the fleet to settle. Only a failing test should reach it.
 const REST_WITHIN: Duration = Duration::from_secs(240);
@@ -55,31 +56,46 @@ pub(super) struct Standing {
 
 /// The shard, the provider and the clusters under test.
 pub(super) struct Fleet {
-    folder: TempDir,
     seed: u64,
-    ports: (u16, u16),
+    shard_addr: SocketAddr,
+    provider_addr: SocketAddr,
+    /// Of the shard, and of the provider.
+    invocations: (Invocation, Invocation),
     shard: Program,
     provider: Program,
     provider_kills: usize,
     world: World,
     demand: Demand,
     ledger: Ledger,
+    folder: Folder,
 }
 
 impl Fleet {
     /// Starts everything. The only initial demand is `Yielding`'s, for all contested machines.
     pub(super) async fn start(points: u64, seed: u64) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("catalogue.yaml"), catalogue(points)).unwrap();
-        let ports = (lasting_port(), lasting_port());
-        let world = World::start(folder.path(), ports.0, seed).await;
-        let provider = start_provider(&folder, ports, &world);
-        let shard = start_shard(&folder, ports);
+        let (folder, shard_addr, provider_addr) = (Folder::new(), lasting_address(), lasting_address());
+        let world = World::start(folder.path(), shard_addr.port(), seed).await;
+        let invocations =
+            (shard(shard_addr, provider_addr), provider(&folder, provider_addr, points, &world));
+        let [provider, shard] =
+            block_in_place(|| [&invocations.1, &invocations.0].map(|it| folder.start(it)));
         let demand = Demand::default();
         let pods = u32::try_from(contested(points)).unwrap();
         demand.set(&world.home(Workload::Yielding).memory, Workload::Yielding, pods);
-        let ledger = Ledger::start(local(ports.1), demand.clone());
-        Self { folder, seed, ports, shard, provider, provider_kills: 0, world, demand, ledger }
+        let ledger = Ledger::start(provider_addr, demand.clone());
+        Self {
+            folder,
+            seed,
+            shard_addr,
+            provider_addr,
+            invocations,
+            shard,
+            provider,
+            provider_kills: 0,
+            world,
+            demand,
+            ledger,
+        }
     }
 
     pub(super) fn move_demand(&self, seed: u64) -> Moving {
@@ -96,7 +112,7 @@ impl Fleet {
     /// Waits until the provider lists a machine in transition.
     pub(super) async fn until_a_machine_changes(&self) {
         let deadline = Instant::now() + REST_WITHIN;
-        while !machines(local(self.ports.1)).await.unwrap_or_default().iter().any(is_in_transition) {
+        while !machines(self.provider_addr).await.unwrap_or_default().iter().any(is_in_transition) {
             assert!(Instant::now() < deadline, "no machine follows the demand: {}", self.story());
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
@@ -118,10 +134,10 @@ impl Fleet {
 
     pub(super) fn restart(&mut self, victim: Victim) {
         if victim.hits_shard() {
-            self.shard = start_shard(&self.folder, self.ports);
+            self.shard = block_in_place(|| self.folder.start(&self.invocations.0));
         }
         if victim.hits_provider() {
-            self.provider = start_provider(&self.folder, self.ports, &self.world);
+            self.provider = block_in_place(|| self.folder.start(&self.invocations.1));
         }
     }
 
@@ -162,7 +178,7 @@ impl Fleet {
         for (name, runs) in [("shard", self.shard.runs()), ("provider", self.provider.runs())] {
             assert!(runs, "the {name} ended by itself: {}", self.story());
         }
-        let Some(machines) = machines(local(self.ports.1)).await else {
+        let Some(machines) = machines(self.provider_addr).await else {
             return vec!["the provider does not answer".into()];
         };
         let mut found =
@@ -176,7 +192,7 @@ impl Fleet {
             ));
         }
         let rows = self.demand.rows();
-        match needs(local(self.ports.0)).await {
+        match needs(self.shard_addr).await {
             None => found.push("the shard does not answer".into()),
             Some((cycle, views)) => {
                 if views.len() != rows {
@@ -199,7 +215,7 @@ impl Fleet {
 
     /// Checks the invariants over the whole run, and panics with all violations.
     pub(super) async fn check_history(&self) {
-        let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
+        let machines = machines(self.provider_addr).await.expect("a provider at rest answers");
         let mut wrongs: Vec<String> = self.ledger.wrongs().into_iter().collect();
         for machine in machines.iter().filter(|m| m.state() == MachineState::Failed) {
             if !machine.last_error.contains(INTERRUPTED) || self.provider_kills == 0 {
@@ -223,7 +239,7 @@ impl Fleet {
     /// Checks that one machine was bought for each `Growing` pod, and one for each that a kill broke. No pod
     /// may be left on a Failed machine.
     pub(super) async fn check_purchases(&self) {
-        let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
+        let machines = machines(self.provider_addr).await.expect("a provider at rest answers");
         let mut wrongs: Vec<String> = self.ledger.wrongs().into_iter().collect();
         let (bought, broken) = (self.ledger.bought(), failed(&machines, Workload::Growing));
         let wanted = usize::try_from(self.demand.total(Workload::Growing)).unwrap();
@@ -241,7 +257,7 @@ impl Fleet {
         let events = cluster.memory.view().events.into_iter();
         let mut nodes: BTreeSet<String> =
             events.filter(|event| event.reason == "BigFleetReclaim").map(|event| event.about.1).collect();
-        let audit = std::fs::read_to_string(self.folder.path().join("audit.jsonl")).unwrap_or_default();
+        let audit = self.folder.read("shard.jsonl");
         for line in audit.lines() {
             // A kill may have truncated a line.
             let record: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
@@ -255,7 +271,7 @@ impl Fleet {
 
     /// Removes the nodes of Failed machines, with their pods.
     pub(super) async fn clear_failed_hosts(&self) {
-        let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
+        let machines = machines(self.provider_addr).await.expect("a provider at rest answers");
         let failed: BTreeSet<&str> =
             machines.iter().filter(|m| m.state() == MachineState::Failed).map(|m| m.id.as_str()).collect();
         for cluster in &self.world.clusters {
@@ -269,7 +285,7 @@ impl Fleet {
 
     /// Captures the state that a kill must not change.
     pub(super) async fn standing(&self) -> Standing {
-        let machines = machines(local(self.ports.1)).await.expect("a provider at rest answers");
+        let machines = machines(self.provider_addr).await.expect("a provider at rest answers");
         let bound = machines
             .into_iter()
             .filter(|m| !m.cluster.is_empty() || m.state() == MachineState::Failed)
@@ -290,7 +306,7 @@ impl Fleet {
         let mut first = None;
         loop {
             let connected = self.world.clusters.iter().all(|c| c.operator.session_stats().connected);
-            if let Some((cycle, _)) = needs(local(self.ports.0)).await
+            if let Some((cycle, _)) = needs(self.shard_addr).await
                 && connected
                 && cycle >= *first.get_or_insert(cycle) + 5
             {

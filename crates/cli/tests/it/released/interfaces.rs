@@ -34,6 +34,7 @@ fn every_subcommand_and_flag_still_exists() {
     let mut found = BTreeSet::new();
     collect_flags(&[], &mut found);
     assert_eq!(missing("flags.txt", &found), [""; 0]);
+    assert_eq!(missing("../released-d45e4b1/flags.txt", &found), [""; 0]);
 }
 
 /// An API server with one CapacityRequest, whose watches stay silent. Some metrics appear only once there is demand.
@@ -118,6 +119,11 @@ fn every_metric_keeps_its_name_and_type() {
     let reference = std::fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
     let quiet = read("metrics-quiet.txt").replace(' ', "").replace("_fakecloud_", "_NAME_");
     assert_eq!(Vec::from_iter(quiet.lines().filter(|name| !reference.contains(name))), [""; 0]);
+    for line in read("../released-d45e4b1/metrics.txt").replace("_fakecloud_", "_NAME_").lines() {
+        let (name, kind) = line.split_once(' ').unwrap().1.split_once(' ').unwrap();
+        let row = |suffix| reference.contains(&format!("| `{name}{suffix}` | {kind} |"));
+        assert!(row("") || row("_total"), "gone or changed: {line}");
+    }
 }
 
 #[tokio::test]

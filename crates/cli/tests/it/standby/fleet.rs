@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bigfleet_harness::Invocation;
 use bigfleet_net::clock::SystemClock;
 use bigfleet_operator::memory::{self, Deployment, MemoryCluster, PodPhase, PodSpec};
 use bigfleet_operator::template::Template;
@@ -13,20 +14,20 @@ use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
 use bigfleet_operator::{placement, service};
 use bigfleet_proto::v1alpha1::{Machine, MachineState};
 use bigfleet_types::ClusterId;
-use rustix::process::{Pid, Signal, kill_process};
-use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
 use super::leases::Leases;
 use crate::clusters::{Cluster, start_hosts};
 use crate::peers::machines;
-use crate::process::{PATIENCE, Program, eventually, lasting_port};
+use crate::process::{Folder, PATIENCE, Program, eventually, lasting_address};
 use crate::quorum::Quorum;
 
 pub(super) const DEFAULT_LEASE: Duration = Duration::from_secs(15);
 /// Short, but long enough for a renewal on an overloaded machine.
 pub(super) const LEASE: Duration = Duration::from_secs(5);
+const SHARD_FLAGS: &str = "--leader-elect --kubeconfig=kubeconfig --coordinator-heartbeat-interval=1s --require-assignment \
+                           --cycle-interval=1s --reclaim-after=1s --reclaim-cap-fraction=0 --policy-file=policy.yaml";
 /// The clusters' indexes. Their pods' priorities rise in this order.
 pub(super) const LOW: usize = 0;
 pub(super) const HIGH: usize = 2;
@@ -44,15 +45,14 @@ pub(super) struct Fleet {
     pods: [u32; 3],
     stop: CancellationToken,
     pub(super) runtime: Runtime,
-    folder: TempDir,
+    folder: Folder,
 }
 
 impl Fleet {
     /// Makes process 0 active and process 1 its standby. The shard owns zone a; zone b has cheaper slots.
     pub(super) fn start(lease: Duration, slots: u64, create_latency: &str) -> Self {
-        let (folder, runtime, stop) =
-            (tempfile::tempdir().unwrap(), Runtime::new().unwrap(), CancellationToken::new());
-        let addresses = [(); 2].map(|()| SocketAddr::from(([127, 0, 0, 1], lasting_port())));
+        let (folder, runtime, stop) = (Folder::new(), Runtime::new().unwrap(), CancellationToken::new());
+        let addresses = [(); 2].map(|()| lasting_address());
         let inside = runtime.enter();
         let clusters = [("low", 100), ("middle", 1_000), ("high", 1_000_000)].map(|(name, priority)| {
             let (id, clock) = (ClusterId::trusted(name), Arc::new(SystemClock::start()));
@@ -75,27 +75,16 @@ impl Fleet {
                  capacity_type: on-demand, price_per_hour: {price}, resources: {{cpu: '4'}}}}\n"
             )
         };
-        let catalogue = folder.path().join("catalogue.yaml");
-        std::fs::write(&catalogue, class("a", slots, 2) + &class("b", 5, 1)).unwrap();
         let boot = runtime.block_on(start_hosts(folder.path(), &clusters, 1, &stop));
-        let (catalogue, latency) =
-            (format!("--archetypes={}", catalogue.display()), format!("--create-latency={create_latency}"));
-        let args = [
-            "provider",
-            "fakecloud",
-            "--addr=127.0.0.1:0",
-            "--metrics-addr=0",
-            &catalogue,
-            &latency,
-            "--boot-command",
-            &boot,
-        ];
-        let mut provider = Program::start(&args, &folder.path().join("provider.log"));
+        let provider_addr = lasting_address();
+        let provider = folder.fakecloud(provider_addr, &(class("a", slots, 2) + &class("b", 5, 1)));
+        let provider =
+            folder.start(&provider.flag("create-latency", create_latency).flag("boot-command", boot));
         let mut fleet = Self {
             shards: [None, None],
             addresses,
             coordinator: Quorum::new(folder.path(), 1, &[]),
-            provider_addr: provider.ready("provider"),
+            provider_addr,
             _provider: provider,
             leases: Leases::start(&folder.path().join("kubeconfig")),
             lease,
@@ -125,7 +114,7 @@ impl Fleet {
         .unwrap();
     }
 
-    /// A file of a process. Its data directory is `data`.
+    /// A file of a process. Its data directory is `data`, with `data.log` and the audit log `data.jsonl` beside it.
     pub(super) fn path(&self, process: usize, name: &str) -> PathBuf {
         self.folder.path().join(process.to_string()).join(name)
     }
@@ -135,34 +124,16 @@ impl Fleet {
     }
 
     pub(super) fn start_shard(&mut self, process: usize) -> &mut Program {
-        let dir = self.path(process, "");
-        std::fs::create_dir_all(&dir).unwrap();
-        let line = format!(
-            "shard --leader-elect --leader-elect-lease-duration={}s --kubeconfig={2}/../kubeconfig --listen={} \
-             --metrics-addr=127.0.0.1:0 --data-dir={2}/data --audit-log={2}/audit --provider-addr={3} \
-             --coordinator-addr={4} --coordinator-heartbeat-interval=1s --require-assignment --cycle-interval=1s \
-             --reclaim-after=1s --reclaim-cap-fraction=0 --policy-file={2}/../policy.yaml",
-            self.lease.as_secs(),
-            self.addresses[process],
-            dir.display(),
-            self.provider_addr,
-            self.coordinator.addresses(),
-        );
-        // The shell writes the process id for `signal`.
-        let pid = dir.join("pid").display().to_string();
-        let shell = ["-c", r#"echo $$ > "$0"; exec "$@""#, &pid, env!("CARGO_BIN_EXE_bigfleet")];
-        let args = Vec::from_iter(shell.into_iter().chain(line.split(' ')));
-        self.shards[process].insert(Program::start_as(Path::new("sh"), &args, &dir.join("log")))
+        std::fs::create_dir_all(self.path(process, "")).unwrap();
+        let shard = Invocation::shard(&format!("{process}/data"), self.addresses[process]).unwrap();
+        let shard = (shard.with(SHARD_FLAGS.split(' ')).flag("provider-addr", self.provider_addr))
+            .flag("leader-elect-lease-duration", format!("{}s", self.lease.as_secs()))
+            .flag("coordinator-addr", self.coordinator.addresses());
+        self.shards[process].insert(self.folder.spawn(&shard))
     }
 
     pub(super) fn shard(&mut self, process: usize) -> &mut Program {
         self.shards[process].as_mut().unwrap()
-    }
-
-    pub(super) fn signal(&mut self, process: usize, signal: Signal) {
-        assert!(self.shard(process).runs(), "process {process} has ended: {}", self.story());
-        let pid = self.read(process, "pid").trim().parse().unwrap();
-        kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
     }
 
     /// The process that the Lease names.
@@ -234,7 +205,7 @@ impl Fleet {
     }
 
     pub(super) fn assert_no_drains(&self) {
-        let audit = self.read(0, "audit") + &self.read(1, "audit");
+        let audit = self.read(0, "data.jsonl") + &self.read(1, "data.jsonl");
         assert!(audit.contains(r#""Provision""#), "{audit}");
         let drain = audit.lines().find(|line| line.contains(r#""Preempt""#) || line.contains(r#""Reclaim""#));
         assert_eq!(drain, None, "{}", self.story());
@@ -242,7 +213,7 @@ impl Fleet {
 
     fn story(&self) -> String {
         let tail = |process| {
-            let log = self.read(process, "log");
+            let log = self.read(process, "data.log");
             let lines: Vec<&str> = log.lines().collect();
             format!("\n--- process {process}\n{}", lines[lines.len().saturating_sub(40)..].join("\n"))
         };

@@ -48,14 +48,14 @@ impl Ramp {
         for process in 0..2 {
             if !self.fleet.shard(process).runs() {
                 // On an overloaded machine, a process can miss its renewals.
-                assert!(self.fleet.read(process, "log").ends_with("start it again as a standby\n"));
+                assert!(self.fleet.read(process, "data.log").ends_with("start it again as a standby\n"));
                 println!("standby: process {process} lost its Lease without a fault");
                 self.fleet.start_shard(process).ready("standby");
                 self.grow_for(2 * self.lease);
             }
         }
         let victim = self.fleet.holder().unwrap();
-        self.fleet.signal(victim, signal);
+        self.fleet.shard(victim).signal(signal);
         let start = Instant::now();
         let is_killed = signal == Signal::KILL;
         if is_killed {
@@ -77,7 +77,7 @@ impl Ramp {
         self.grow_until("the next bind", |bought| bought.iter().any(is_new));
         let took = start.elapsed();
         if !is_killed {
-            self.fleet.signal(victim, Signal::CONT);
+            self.fleet.shard(victim).signal(Signal::CONT);
             assert_eq!(self.fleet.shard(victim).ended(PATIENCE).code(), Some(1));
         }
         if !restarts_at_once {

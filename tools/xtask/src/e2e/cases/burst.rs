@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use bigfleet_case_file::{Class, Count};
+use bigfleet_harness::{Invocation, free_ports};
 use serde_json::json;
 
-use super::super::plane::free_ports;
 use super::super::suite::deployment;
 use super::super::world::ensure;
-use super::catalogue::Class;
 use super::fields::node_of;
 use super::setup::Setup;
 use super::testbed::{OPERATOR_RIGHTS, Testbed};
@@ -28,16 +28,24 @@ pub(super) fn run(setup: &Setup<'_>) -> Result<String> {
             bed.restart("shard")?;
             bed.wait(Duration::from_secs(100))?;
             let figure = bed.figure(0)?;
-            ensure((figure.running, figure.joins, figure.evictions, figure.cordoned) == (8, 4, 0, 0), || {
-                format!("expected a start without one provider to change nothing: {figure}")
-            })
+            ensure(
+                (
+                    figure[Count::Running],
+                    figure[Count::Joins],
+                    figure[Count::Evictions],
+                    figure[Count::Cordoned],
+                ) == (8, 4, 0, 0),
+                || format!("expected a start without one provider to change nothing: {figure}"),
+            )
         })?;
         bed.clusters[0].track("web")?;
         scale(bed, "batch", 0, "the pods to move to the racks", [4, 0, 0])?;
-        bed.until("the cloud machines to be released", |bed| Ok(bed.figure(0)?.machines == 2))?;
+        bed.until("the cloud machines to be released", |bed| Ok(bed.figure(0)?[Count::Machines] == 2))?;
         let figure = bed.figure(0)?;
         ensure(
-            figure.killed + figure.grace_cut == 0 && figure.evictions <= 4 && figure.fewest_ready >= Some(2),
+            figure[Count::Killed] + figure[Count::GraceCut] == 0
+                && figure[Count::Evictions] <= 4
+                && figure[Count::FewestReady] >= 2,
             || format!("expected each pod to move once, and half of them to stay Ready: {figure}"),
         )?;
         bed.check_rights()?;
@@ -63,11 +71,12 @@ fn start(bed: &mut Testbed, setup: &Setup<'_>, class: &Class) -> Result<()> {
             (json!([class.declared]), vec!["fakecloud", "--archetypes", &file, "--boot-command", &boot])
         };
         std::fs::write(setup.folder.join(&file), content.to_string())?;
-        bed.launch(name, &[&["provider"], &args[..], &["--addr", &address, "--state", name]].concat(), &[])?;
+        let provider = Invocation::new(name, [&["provider"], &args[..]].concat())?;
+        bed.launch(provider.flag("addr", &address).flag("state", name), &[])?;
         flags.push(format!("--provider={name}={address}"));
     }
     bed.operator_args.push("--providers=racks,cheap,dear");
-    bed.start_on(&Vec::from_iter(flags.iter().map(String::as_str)), &[])
+    bed.start_on(&flags, &[])
 }
 
 /// Scales a Deployment whose pods take half a machine, and waits until each provider's nodes run this many pods.

@@ -6,16 +6,15 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::Result;
+use bigfleet_harness::Launcher;
 use serde_json::Value;
 
 use super::super::api::{Api, audited, forbidden};
 use super::super::fleet::{CONTROLLER, NAMESPACE, OPERATOR};
 use super::super::kubectl::Kubectl;
 use super::super::plane::{Plane, Timing};
-use super::super::process::Reaper;
-use super::super::program::Launcher;
 use super::super::world::name;
-use super::fields::{is_ready, node_of, uid};
+use super::fields::{is_daemon, is_ready, node_of, uid};
 use super::setup::Setup;
 use super::tracker::Tracker;
 use crate::workspace;
@@ -29,11 +28,12 @@ pub(super) struct Cluster {
     /// As of the last [`Self::refresh`], in all namespaces.
     pub(super) pods: Vec<Value>,
     pub(super) nodes: Vec<Value>,
-    upcoming: Vec<Value>,
+    pub(super) upcoming: Vec<Value>,
+    /// The uids of the Nodes at the last [`Self::mark`].
+    marked: BTreeSet<String>,
     tracker: Option<Tracker>,
     has_reservations: bool,
     folder: PathBuf,
-    reaper: Reaper,
     plane: Plane,
 }
 
@@ -51,7 +51,7 @@ impl Cluster {
         let _turn = STARTING.lock().unwrap_or_else(PoisonError::into_inner);
         let folder = setup.folder.join(id);
         std::fs::create_dir(&folder)?;
-        let plane = Plane::start(setup.kubebox, &folder, setup.reaper, Timing::Shortened)?;
+        let plane = Plane::start(setup.kubebox, &folder, Timing::Shortened)?;
         let kubectl = plane.admin();
         launcher.output(&["crds", "install", "--kubeconfig", &kubectl.kubeconfig().to_string_lossy()])?;
         for manifest in [operator_rights, "deploy/rbac/pod-controller.yaml"] {
@@ -59,16 +59,16 @@ impl Cluster {
         }
         Ok(Self {
             id,
-            api: Api::start(kubectl, &folder, setup.reaper)?,
+            api: Api::start(kubectl, &folder)?,
             operator_config: plane.service_account(OPERATOR, NAMESPACE)?,
             controller_config: plane.service_account(CONTROLLER, NAMESPACE)?,
             pods: Vec::new(),
             nodes: Vec::new(),
             upcoming: Vec::new(),
+            marked: BTreeSet::new(),
             tracker: None,
             has_reservations: false,
             folder,
-            reaper: setup.reaper.clone(),
             plane,
         })
     }
@@ -109,7 +109,7 @@ impl Cluster {
     /// Starts to count the Ready pods labelled `app`, in place of any app tracked before.
     pub(super) fn track(&mut self, app: &str) -> Result<()> {
         self.tracker = None;
-        self.tracker = Some(Tracker::start(self.kubectl(), app, &self.folder, &self.reaper)?);
+        self.tracker = Some(Tracker::start(self.kubectl(), app, &self.folder)?);
         Ok(())
     }
 
@@ -118,22 +118,50 @@ impl Cluster {
         self.tracker.as_ref().map(Tracker::fewest)
     }
 
+    /// The Nodes on which pods of the tracked app run.
+    pub(super) fn tracked_nodes(&self) -> Vec<&Value> {
+        let app = self.tracker.as_ref().map(|tracker| tracker.app.as_str());
+        let pods =
+            self.running().filter(|pod| app.is_some_and(|app| pod["metadata"]["labels"]["app"] == app));
+        BTreeSet::from_iter(pods.map(node_of)).into_iter().filter_map(|node| self.node(node)).collect()
+    }
+
+    pub(super) fn mark(&mut self) {
+        self.marked = self.nodes.iter().map(|node| uid(node).to_owned()).collect();
+    }
+
+    /// How many Nodes are left of those at the last [`Self::mark`].
+    pub(super) fn marked_nodes(&self) -> usize {
+        self.nodes.iter().filter(|node| self.marked.contains(uid(node))).count()
+    }
+
+    pub(super) fn capacity_requests(&self) -> Result<usize> {
+        Ok(self.api.list("/apis/bigfleet.lucy.sh/v1alpha1/capacityrequests")?.len())
+    }
+
     pub(super) fn node(&self, wanted: &str) -> Option<&Value> {
         self.nodes.iter().find(|node| name(node) == wanted)
     }
 
     /// The pods that no DaemonSet owns.
     fn workload(&self) -> impl Iterator<Item = &Value> {
-        self.pods.iter().filter(|pod| pod["metadata"]["ownerReferences"][0]["kind"] != "DaemonSet")
+        self.pods.iter().filter(|pod| !is_daemon(pod))
     }
 
-    /// Workload pods that run on a Ready node and are not terminating.
+    /// Whether a pod runs on a Ready node and is not terminating.
+    fn runs(&self, pod: &Value) -> bool {
+        pod["status"]["phase"] == "Running"
+            && pod["metadata"]["deletionTimestamp"].is_null()
+            && self.node(node_of(pod)).is_some_and(is_ready)
+    }
+
     pub(super) fn running(&self) -> impl Iterator<Item = &Value> {
-        self.workload().filter(|pod| {
-            pod["status"]["phase"] == "Running"
-                && pod["metadata"]["deletionTimestamp"].is_null()
-                && self.node(node_of(pod)).is_some_and(is_ready)
-        })
+        self.workload().filter(|pod| self.runs(pod))
+    }
+
+    /// The pods of DaemonSets that run.
+    pub(super) fn daemons(&self) -> impl Iterator<Item = &Value> {
+        self.pods.iter().filter(|pod| is_daemon(pod) && self.runs(pod))
     }
 
     pub(super) fn pending(&self) -> impl Iterator<Item = &Value> {

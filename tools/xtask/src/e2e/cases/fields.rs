@@ -16,3 +16,7 @@ pub(super) fn node_of(pod: &Value) -> &str {
 pub(super) fn uid(object: &Value) -> &str {
     object["metadata"]["uid"].as_str().unwrap_or_default()
 }
+
+pub(super) fn is_daemon(pod: &Value) -> bool {
+    pod["metadata"]["ownerReferences"][0]["kind"] == "DaemonSet"
+}

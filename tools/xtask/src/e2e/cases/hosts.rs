@@ -10,14 +10,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use bigfleet_case_file::Class;
 use serde_json::{Value, json};
 
 use super::super::boot::stays;
 use super::super::plane::{KWOK, OFF};
 use super::super::world::name;
-use super::catalogue::Class;
 use super::cluster::Cluster;
-use super::fields::node_of;
+use super::fields::{is_daemon, node_of};
 use super::terminating::Terminating;
 
 /// The provider's boot command. It appends its call to the cluster's journal, and at Drain waits for the shutdown.
@@ -82,6 +82,8 @@ pub(super) struct Hosts {
     pub(super) joins: usize,
     /// Pods that still ran when their host shut down, unless their grace period was over.
     pub(super) killed: usize,
+    /// Pods of DaemonSets that still ran when their host shut down.
+    pub(super) daemons_killed: usize,
 }
 
 impl Hosts {
@@ -96,16 +98,8 @@ impl Hosts {
             terminating: Terminating::default(),
             joins: 0,
             killed: 0,
+            daemons_killed: 0,
         }
-    }
-
-    /// How many purchases the shard's audit log has.
-    pub(super) fn creates(&self) -> usize {
-        let log = std::fs::read_to_string(self.folder.join("audit.jsonl")).unwrap_or_default();
-        log.lines()
-            .filter_map(|line| serde_json::from_str::<Value>(line).ok())
-            .filter(|record| record["kind"] == "Provision")
-            .count()
     }
 
     /// How many hosts are powered on.
@@ -149,8 +143,14 @@ impl Hosts {
             let node = format!("node-{machine}");
             let state = match host.state {
                 State::Booting(at, object) if at <= now => {
-                    if let Some(spec) = &host.class.csi_node {
-                        publish(cluster, ("storage.k8s.io/v1", "CSINode"), &node, spec)?;
+                    if let Some(count) = host.class.attach_limit {
+                        let driver = json!({"name": "disk.example", "nodeID": "host", "allocatable": {"count": count}});
+                        publish(
+                            cluster,
+                            ("storage.k8s.io/v1", "CSINode"),
+                            &node,
+                            &json!({"drivers": [driver]}),
+                        )?;
                     }
                     register(cluster, &node, &object)?;
                     State::Registered(now + BOOT_STAGE / self.speed)
@@ -160,9 +160,8 @@ impl Hosts {
                     State::Ready(now + BOOT_STAGE)
                 }
                 State::Ready(at) if at <= now => {
-                    if let Some(mut spec) = host.class.slice.clone() {
-                        spec["nodeName"] = node.as_str().into();
-                        spec["pool"] = json!({"name": node, "generation": 1, "resourceSliceCount": 1});
+                    if let Some(model) = &host.class.gpu_model {
+                        let spec = slice(&host.class, model, &node)?;
                         publish(cluster, ("resource.k8s.io/v1", "ResourceSlice"), &node, &spec)?;
                     }
                     State::Up
@@ -170,10 +169,15 @@ impl Hosts {
                 State::Draining(deadline) => {
                     let alive = cluster.node(&node).is_some_and(has_kubelet);
                     let on_node = cluster.pods.iter().filter(|pod| alive && node_of(pod) == node);
-                    let left =
-                        on_node.filter(|pod| stays(pod) && !self.terminating.is_overdue(pod, now)).count();
+                    let left = on_node
+                        .clone()
+                        .filter(|pod| stays(pod) && !self.terminating.is_overdue(pod, now))
+                        .count();
                     if left == 0 || deadline <= now {
                         self.killed += left;
+                        self.daemons_killed += on_node
+                            .filter(|pod| is_daemon(pod) && pod["status"]["phase"] == "Running")
+                            .count();
                         shut_down(cluster, &node)?;
                         std::fs::remove_file(self.folder.join(format!("{machine}.host")))?;
                         continue;
@@ -226,6 +230,18 @@ impl Hosts {
 }
 
 const MACHINE_ID: &str = "bigfleet.lucy.sh/machine-id";
+const GPU: &str = "example.com/gpu";
+
+/// The `spec` of the ResourceSlice with a node's GPUs.
+fn slice(class: &Class, model: &str, node: &str) -> Result<Value> {
+    let count = class.allocatable[GPU].as_str().and_then(|count| count.parse().ok());
+    let count: u32 = count.with_context(|| format!("gpu_model needs a whole number of {GPU}"))?;
+    let device = |at| json!({"name": format!("gpu-{at}"), "attributes": {"model": {"string": model}}});
+    Ok(json!({
+        "driver": "gpu.example", "nodeName": node, "devices": Vec::from_iter((0..count).map(device)),
+        "pool": {"name": node, "generation": 1, "resourceSliceCount": 1},
+    }))
+}
 
 fn node_object(machine: &str, class: &Class, call: &Value) -> Result<Value> {
     let name = format!("node-{machine}");
@@ -236,6 +252,11 @@ fn node_object(machine: &str, class: &Class, call: &Value) -> Result<Value> {
     for (key, value) in call["blob"]["labels"].as_object().context("the bootstrap blob has no labels")? {
         labels[key] = value.clone();
     }
+    for (key, value) in &class.labels {
+        labels[key] = value.replace("{zone}", call["zone"].as_str().unwrap_or_default()).into();
+    }
+    let mut allocatable = class.allocatable.as_object().cloned().unwrap_or_default();
+    allocatable.retain(|resource, _| resource != GPU || class.gpu_model.is_none());
     let mut taints = class.taints.clone();
     taints.extend(
         call["blob"]["taints"]
@@ -250,7 +271,7 @@ fn node_object(machine: &str, class: &Class, call: &Value) -> Result<Value> {
         "metadata": {"name": name, "labels": labels, "annotations": {KWOK.0: KWOK.1, OFF: "yes"}},
         "spec": {"providerID": format!("fakecloud:///host-{machine}"), "taints": taints},
         "status": {
-            "allocatable": class.allocatable, "capacity": class.declared["resources"],
+            "allocatable": allocatable, "capacity": class.declared["resources"],
             "conditions": [not_ready()],
         },
     }))

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use bigfleet_case_file::{Class, Count};
 use serde_json::{Value, json};
 
 use super::super::kubectl::list;
 use super::super::world::{ensure, name};
-use super::catalogue::Class;
 use super::cluster::Cluster;
 use super::fields::{node_of, uid};
 use super::setup::Setup;
@@ -53,7 +53,8 @@ fn freed_machine_serves_the_other_cluster(bed: &mut Testbed) -> Result<String> {
     let bought = hosts(bed)?;
     bed.clusters[A].kubectl().run(&["delete", "deployment", "first"])?;
     bed.until("the machine to be Idle", |bed| {
-        Ok(bed.figure(A)?.machines == 0 && machines(bed)?.iter().any(|machine| machine["state"] == "Idle"))
+        Ok(bed.figure(A)?[Count::Machines] == 0
+            && machines(bed)?.iter().any(|machine| machine["state"] == "Idle"))
     })?;
     let reused = deploy(bed, B, "low-with-guest", "7", 0)?;
     let now = hosts(bed)?;
@@ -80,16 +81,17 @@ fn least_harmful_node_is_preempted(bed: &mut Testbed) -> Result<String> {
     ensure(taken == victim, || format!("{taken} was preempted; {victim} runs only a pod of priority 0"))?;
     bed.until("a Warning on the pod that lost its machine", |bed| {
         let figure = bed.figure(B)?;
-        Ok(figure.pending == 1 && figure.untold == 0)
+        Ok(figure[Count::Pending] == 1 && figure[Count::Untold] == 0)
     })?;
     let described = bed.clusters[B].kubectl().run(&["describe", "pod", "-l", "app=low"])?;
     ensure(described.lines().any(|line| line.contains("Warning") && line.contains("bigfleet")), || {
         format!("`kubectl describe pod` does not say why no machine is coming:\n{described}")
     })?;
     let figure = bed.figure(B)?;
-    ensure(before.len() == 3 && bystanders(&bed.clusters[B]) == before && figure.evictions <= 1, || {
-        format!("expected the three other pods of cluster b to stay: {figure}")
-    })?;
+    ensure(
+        before.len() == 3 && bystanders(&bed.clusters[B]) == before && figure[Count::Evictions] <= 1,
+        || format!("expected the three other pods of cluster b to stay: {figure}"),
+    )?;
     Ok(victim)
 }
 
@@ -99,7 +101,7 @@ fn returning_machine_is_schedulable(bed: &mut Testbed, node: &str) -> Result<()>
     bed.clusters[A].kubectl().run(&["delete", "deployment", "urgent"])?;
     let back = node_running(bed, B, "low")?;
     let figure = bed.figure(B)?;
-    ensure(back == node && figure.running == 4 && figure.joins == 4, || {
+    ensure(back == node && figure[Count::Running] == 4 && figure[Count::Joins] == 4, || {
         format!("expected the pod back on {node} after one more join; it is on {back}: {figure}")
     })
 }
@@ -118,7 +120,7 @@ fn old_rights(setup: &Setup<'_>) -> Result<String> {
             format!("no line of the operator's log names one of {forbidden:?} and deploy/rbac")
         })?;
         bed.clusters[A].kubectl().run(&["delete", "deployment", "web"])?;
-        bed.until("the machine to be released", |bed| Ok(bed.figure(A)?.machines == 0))?;
+        bed.until("the machine to be released", |bed| Ok(bed.figure(A)?[Count::Machines] == 0))?;
         Ok(format!("a machine came and went; the log names `{verb} {resource}`"))
     })
 }

@@ -3,14 +3,12 @@
 use std::path::Path;
 
 use super::super::kubebox::Kubebox;
-use super::super::process::Reaper;
 
 /// The executables, folder and speed of one run.
 #[derive(Debug)]
 pub(super) struct Setup<'a> {
     pub(super) kubebox: &'a Kubebox,
     pub(super) executable: &'a Path,
-    pub(super) reaper: &'a Reaper,
     /// Empty, and for this run only.
     pub(super) folder: &'a Path,
     /// The factor by which timers and waits are shortened.

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use bigfleet_case_file::{Class, Count};
 use serde_json::{Value, json};
 
 use super::super::suite::deployment;
 use super::super::world::{ensure, name};
-use super::catalogue::Class;
 use super::setup::Setup;
 use super::testbed::{OPERATOR_RIGHTS, Testbed};
 
@@ -50,7 +50,8 @@ fn check_counted_once(bed: &mut Testbed) -> Result<()> {
     let needs = state["demand"][0]["rollup"]["needs"].as_array().cloned().unwrap_or_default();
     let figure = bed.figure(0)?;
     let is_right = needs.len() == 1 && needs[0]["aggregateResources"]["cpu"] == "14";
-    ensure(is_right && (figure.running, figure.joins, figure.evictions) == (2, 2, 0), || {
-        format!("expected one Need of 14 CPUs, on the same two machines: {figure}: {needs:?}")
-    })
+    ensure(
+        is_right && (figure[Count::Running], figure[Count::Joins], figure[Count::Evictions]) == (2, 2, 0),
+        || format!("expected one Need of 14 CPUs, on the same two machines: {figure}: {needs:?}"),
+    )
 }

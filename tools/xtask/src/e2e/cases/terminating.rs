@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use bigfleet_case_file::KUBELET;
 use bigfleet_types::duration;
 use serde_json::Value;
 
-use super::super::plane::stages::KUBELET;
 use super::super::world::name;
 use super::fields::uid;
 

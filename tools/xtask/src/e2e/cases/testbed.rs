@@ -1,24 +1,24 @@
 //! A testbed of clusters, their hosts and BigFleet's programs, with functions that wait for conditions.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use bigfleet_case_file::{Class, Count, Figure};
+use bigfleet_harness::{Invocation, Launcher, Program, Programs, free_ports};
 use serde_json::Value;
 
-use super::super::plane::free_ports;
-use super::super::program::{self, Launcher, Program};
 use super::super::world::ensure;
-use super::catalogue::Class;
 use super::cluster::Cluster;
-use super::figure::Figure;
 use super::hosts::{BOOT_SCRIPT, Hosts, TEMPLATE};
 use super::setup::Setup;
 
 /// The operator's RBAC manifest as shipped.
 pub(super) const OPERATOR_RIGHTS: &str = "deploy/rbac/operator.yaml";
+const ZONE: &str = "topology.kubernetes.io/zone";
 /// The polling interval.
 const TICK: Duration = Duration::from_millis(500);
 /// The timeout for one condition. Generous, so that a slow machine does not fail a case.
@@ -37,22 +37,13 @@ const TIMERS: [(&str, &str, u32, u32); 8] = [
     ("operator", "--node-failure-timeout", 600, 60),
 ];
 
-/// A program, and how it was started.
-#[derive(Debug)]
-struct Launched {
-    program: Program,
-    name: String,
-    /// The subcommand and the flags that connect it to the testbed.
-    args: Vec<String>,
-    /// The case's flags and the shortened timers.
-    more: Vec<String>,
-}
-
 /// The clusters and processes of one run. Dropping it kills the processes.
 #[derive(Debug)]
 pub(super) struct Testbed {
-    /// In start order. Dropped first, so that their logs do not end in connection errors.
-    programs: Vec<Launched>,
+    /// Dropped first, so that their logs do not end in connection errors.
+    programs: Programs,
+    /// By name: each program without the case's flags and the shortened timers.
+    plain: BTreeMap<String, Invocation>,
     pub(super) clusters: Vec<Cluster>,
     /// One for each cluster.
     hosts: Vec<Hosts>,
@@ -88,14 +79,15 @@ impl Testbed {
         std::fs::write(folder.join("machines.json"), serde_json::to_string_pretty(&declared)?)?;
         std::fs::write(folder.join("boot.sh"), BOOT_SCRIPT)?;
         std::fs::write(folder.join("bootstrap.tmpl"), TEMPLATE)?;
-        let launcher = Launcher::new(setup.executable, folder, setup.reaper);
+        let launcher = Launcher::new(setup.executable, folder);
         let clusters = ids
             .iter()
             .map(|id| Cluster::start(id, setup, &launcher, operator_rights))
             .collect::<Result<_>>()?;
         let [provider, shard] = free_ports()?.map(|port: u16| format!("127.0.0.1:{port}"));
         Ok(Self {
-            programs: Vec::new(),
+            programs: Programs::default(),
+            plain: BTreeMap::new(),
             clusters,
             hosts: ids.iter().map(|_| Hosts::new(folder, classes, setup.speed)).collect(),
             launcher,
@@ -122,69 +114,39 @@ impl Testbed {
     /// Starts the provider, the shard, and each cluster's operator and any pod controller. Each of `flags` is a
     /// program followed by more flags for it.
     pub(super) fn start(&mut self, flags: &[Vec<String>]) -> Result<()> {
-        let provider = self.provider.clone();
-        let hosts =
-            ["--boot-command", "sh boot.sh", "--archetypes", "machines.json", "--state", "provider-state"];
-        self.launch(
-            "provider",
-            &[&["provider", "fakecloud", "--addr", &provider], &hosts[..]].concat(),
-            flags,
-        )?;
-        self.start_on(&["--provider-addr", &provider], flags)
+        let provider = Invocation::fakecloud("provider", &self.provider)?;
+        self.launch(provider.flag("boot-command", "sh boot.sh").flag("archetypes", "machines.json"), flags)?;
+        self.start_on(&[format!("--provider-addr={}", self.provider)], flags)
     }
 
     /// [`Self::start`] without the provider. `providers` are the shard's flags for those that the caller has launched.
-    pub(super) fn start_on(&mut self, providers: &[&str], flags: &[Vec<String>]) -> Result<()> {
-        let shard = self.shard.clone();
-        let files = ["--data-dir", "shard-data", "--audit-log", "audit.jsonl"];
-        let args = [&["shard", "--listen", &shard], providers, &files[..]].concat();
-        self.launch("shard", &args, flags)?;
-        // Without leader election: on a busy machine a program could lose its Lease, and would then have to exit.
+    pub(super) fn start_on(&mut self, providers: &[String], flags: &[Vec<String>]) -> Result<()> {
+        self.launch(Invocation::shard("shard", &self.shard)?.with(providers), flags)?;
         for at in 0..self.clusters.len() {
             let Cluster { id, operator_config, controller_config, .. } = &self.clusters[at];
-            let id = *id;
-            let [operator, controller] =
-                [operator_config, controller_config].map(|file| format!("--kubeconfig={}", file.display()));
-            let mut demand = Vec::new();
+            let mut operator =
+                Invocation::operator(&format!("operator-{id}"), id, &self.shard, operator_config)?
+                    .without_leader_election()
+                    .flag("bootstrap-template-file", "bootstrap.tmpl")
+                    .with(&self.operator_args);
             if self.pod_demand {
-                demand = more_flags("pod-controller", flags, self.speed);
-                demand.push("--pod-demand".to_owned());
+                operator =
+                    operator.with(more_flags("pod-controller", flags, self.speed)).with(["--pod-demand"]);
             } else {
-                let args = ["pod-controller", "--leader-elect=false", &controller];
-                self.launch(&format!("pod-controller-{id}"), &args, flags)?;
+                let controller =
+                    Invocation::pod_controller(&format!("pod-controller-{id}"), controller_config)?;
+                self.launch(controller.without_leader_election(), flags)?;
             }
-            let template = "--bootstrap-template-file=bootstrap.tmpl";
-            let args = [
-                "operator",
-                "--leader-elect=false",
-                "--cluster-id",
-                id,
-                "--shard-addr",
-                &shard,
-                template,
-                &operator,
-            ];
-            let args: Vec<&str> = args
-                .into_iter()
-                .chain(self.operator_args.clone())
-                .chain(demand.iter().map(String::as_str))
-                .collect();
-            self.launch(&format!("operator-{id}"), &args, flags)?;
+            self.launch(operator, flags)?;
         }
         Ok(())
     }
 
-    /// Starts a program and waits until it is ready. `args` begins with its subcommand.
-    pub(super) fn launch(&mut self, name: &str, args: &[&str], flags: &[Vec<String>]) -> Result<()> {
-        let more = more_flags(args[0], flags, self.speed);
-        self.run_program(name.to_owned(), args.iter().map(|arg| (*arg).to_owned()).collect(), more)
-    }
-
-    fn run_program(&mut self, name: String, args: Vec<String>, more: Vec<String>) -> Result<()> {
-        let [port] = free_ports()?;
-        let words: Vec<&str> = args.iter().chain(&more).map(String::as_str).collect();
-        let program = self.launcher.run(&name, &words, &[], format!("127.0.0.1:{port}"))?;
-        self.programs.push(Launched { program, name, args, more });
+    /// Starts a program with those of `flags` that are meant for it, and waits until it is ready.
+    pub(super) fn launch(&mut self, invocation: Invocation, flags: &[Vec<String>]) -> Result<()> {
+        let more = more_flags(&invocation.args[0], flags, self.speed);
+        self.plain.insert(invocation.name.clone(), invocation.clone());
+        self.programs.0.push(self.launcher.run(invocation.with(more))?);
         Ok(())
     }
 
@@ -196,25 +158,22 @@ impl Testbed {
     /// Like [`Self::restart`], and runs `steps` while the program is down.
     pub(super) fn without(&mut self, name: &str, steps: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
         self.log(&format!("restart {name}"))?;
-        let at = self.programs.iter().position(|launched| launched.name == name);
-        let Launched { program, name, args, more } =
-            self.programs.remove(at.context("no program has this name")?);
-        program::stop(program)?;
+        let invocation = self.programs.take(name)?.stop()?;
         steps(self)?;
-        self.run_program(name, args, more)
+        self.programs.0.push(self.launcher.run(invocation)?);
+        Ok(())
     }
 
     /// Kills the first program with this subcommand and starts it again. Any `flags` replace those that the case
     /// gave it.
     pub(super) fn kill_and_restart(&mut self, subcommand: &str, flags: &[String]) -> Result<()> {
-        let at = self.programs.iter().position(|launched| launched.args[0] == subcommand);
-        let Launched { program, name, args, mut more } =
-            self.programs.remove(at.context("BigFleet has not been started")?);
-        program.process.kill()?;
-        if !flags.is_empty() {
-            more = more_flags(subcommand, &[[&args[..1], flags].concat()], self.speed);
+        let Program { mut process, invocation } = self.programs.take(subcommand)?;
+        process.kill()?;
+        if flags.is_empty() {
+            self.programs.0.push(self.launcher.run(invocation)?);
+            return Ok(());
         }
-        self.run_program(name, args, more)
+        self.launch(self.plain[&invocation.name].clone(), &[[&invocation.args[..1], flags].concat()])
     }
 
     /// Kills the kubelets in a zone, and keeps its new hosts from booting.
@@ -236,10 +195,10 @@ impl Testbed {
     }
 
     /// Sleeps for one tick, refreshes every cluster, and advances the hosts.
-    fn tick(&mut self) -> Result<()> {
+    pub(super) fn tick(&mut self) -> Result<()> {
         let start = Instant::now();
         std::thread::sleep(TICK);
-        self.programs.iter_mut().try_for_each(|launched| launched.program.process.check())?;
+        self.programs.check()?;
         for at in 0..self.clusters.len() {
             self.clusters[at].refresh()?;
             self.hosts[at].advance(&self.clusters[at])?;
@@ -307,30 +266,42 @@ impl Testbed {
     pub(super) fn figure(&self, at: usize) -> Result<Figure> {
         let (cluster, hosts) = (&self.clusters[at], &self.hosts[at]);
         let cordoned = |node: &&Value| node["spec"]["unschedulable"] == true && !hosts.is_left_behind(node);
-        Ok(Figure {
-            running: cluster.running().count(),
-            pending: cluster.pending().count(),
-            untold: cluster.untold()?,
-            machines: hosts.count(),
-            joins: hosts.joins,
-            deletes: self.deletes(),
-            evictions: cluster.evictions()?,
-            killed: hosts.killed,
-            grace_cut: hosts.terminating.grace_cut(),
-            cordoned: cluster.nodes.iter().filter(cordoned).count(),
-            cents: hosts.cents()?,
-            creates: hosts.creates(),
-            provisioned: cluster.requests_with("Provisioned")?,
-            failed: cluster.requests_with("Failed")?,
-            fewest_ready: cluster.fewest_ready(),
-        })
+        let tracked = cluster.tracked_nodes();
+        let zones = BTreeSet::from_iter(tracked.iter().map(|node| node["metadata"]["labels"][ZONE].as_str()));
+        let counts = [
+            (Count::Running, cluster.running().count()),
+            (Count::Pending, cluster.pending().count()),
+            (Count::Untold, cluster.untold()?),
+            (Count::Machines, hosts.count()),
+            (Count::Cordoned, cluster.nodes.iter().filter(cordoned).count()),
+            (Count::Old, cluster.marked_nodes()),
+            (Count::Upcoming, cluster.upcoming.len()),
+            (Count::Requests, cluster.capacity_requests()?),
+            (Count::Cents, hosts.cents()?),
+            (Count::Joins, hosts.joins),
+            (Count::Creates, self.audited(|record| record["kind"] == "Provision")),
+            (
+                Count::Deletes,
+                self.audited(|record| record["kind"] == "Delete" && record["outcome"] == "success"),
+            ),
+            (Count::Evictions, cluster.evictions()?),
+            (Count::Killed, hosts.killed),
+            (Count::GraceCut, hosts.terminating.grace_cut()),
+            (Count::Daemons, cluster.daemons().count()),
+            (Count::DaemonsKilled, hosts.daemons_killed),
+            (Count::Provisioned, cluster.requests_with("Provisioned")?),
+            (Count::Failed, cluster.requests_with("Failed")?),
+        ];
+        let of_app = cluster.fewest_ready().map(|fewest| {
+            [(Count::FewestReady, fewest), (Count::Hosts, tracked.len()), (Count::Zones, zones.len())]
+        });
+        Ok(counts.into_iter().chain(of_app.into_iter().flatten()).collect())
     }
 
-    /// How many hosts the shard has deleted.
-    fn deletes(&self) -> usize {
-        let log = std::fs::read_to_string(self.folder.join("audit.jsonl")).unwrap_or_default();
-        let records = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-        records.filter(|record| record["kind"] == "Delete" && record["outcome"] == "success").count()
+    /// How many records of the shard's audit log are `wanted`.
+    fn audited(&self, wanted: impl Fn(&Value) -> bool) -> usize {
+        let log = std::fs::read_to_string(self.folder.join("shard.jsonl")).unwrap_or_default();
+        log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()).filter(wanted).count()
     }
 
     /// Fails if RBAC denied any of BigFleet's requests.

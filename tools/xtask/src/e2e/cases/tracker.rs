@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use bigfleet_harness::Process;
 use serde_json::Value;
 
 use super::super::kubectl::Kubectl;
-use super::super::process::{Process, Reaper};
 use super::fields::{is_ready, uid};
 
 #[derive(Debug)]
 pub(super) struct Tracker {
+    pub(super) app: String,
     /// Prints one watch event on each line.
     watch: Process,
     /// How many of its lines have been handled.
@@ -23,15 +24,15 @@ pub(super) struct Tracker {
 
 impl Tracker {
     /// Starts to watch the pods labelled `app`, with the log in `folder`.
-    pub(super) fn start(kubectl: &Kubectl, app: &str, folder: &Path, reaper: &Reaper) -> Result<Self> {
+    pub(super) fn start(kubectl: &Kubectl, app: &str, folder: &Path) -> Result<Self> {
         let path = format!("/api/v1/pods?labelSelector=app%3D{app}");
         let list: Value = serde_json::from_str(&kubectl.run(&["get", "--raw", &path])?)?;
         let revision = list["metadata"]["resourceVersion"].as_str().context("a list without revision")?;
         let pods = list["items"].as_array().into_iter().flatten();
         let ready: BTreeSet<String> = pods.filter(|pod| serves(pod)).map(|pod| uid(pod).to_owned()).collect();
         let path = format!("{path}&watch=true&resourceVersion={revision}&timeoutSeconds=86400");
-        let watch = Process::start("track", kubectl.command(&["get", "--raw", &path]), folder, reaper)?;
-        Ok(Self { watch, handled: 0, fewest: ready.len(), ready })
+        let watch = Process::start("track", kubectl.command(&["get", "--raw", &path]), folder)?;
+        Ok(Self { app: app.to_owned(), watch, handled: 0, fewest: ready.len(), ready })
     }
 
     /// Handles the new events. Fails if the watch has ended.

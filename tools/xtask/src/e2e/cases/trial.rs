@@ -7,15 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use bigfleet_case_file::{Class, Count};
+use bigfleet_harness::{Invocation, Process, free_ports, http, reaper, tail};
 use clap::Args;
 use serde_json::json;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use super::super::kubebox::Kubebox;
-use super::super::plane::free_ports;
-use super::super::process::{Process, Reaper, tail};
-use super::super::{built, executable, http, working_folder};
-use super::catalogue::Class;
+use super::super::{built, executable, working_folder};
 use super::setup::Setup;
 use super::testbed::{OPERATOR_RIGHTS, Testbed};
 use crate::console_blocks;
@@ -79,21 +78,15 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         signal_hook::flag::register_conditional_default(signal, Arc::clone(&stopping))?;
         signal_hook::flag::register(signal, Arc::clone(&stopping))?;
     }
-    let (folder, reaper) = (working_folder()?, Reaper::start()?);
-    reaper.remove_at_exit(Some(&folder))?;
-    let setup = Setup {
-        kubebox: &kubebox,
-        executable: &executable,
-        reaper: &reaper,
-        folder: &folder,
-        speed: SPEED,
-        pod_demand: true,
-    };
+    let folder = working_folder()?;
+    reaper::remove_at_exit(Some(&folder))?;
+    let setup =
+        Setup { kubebox: &kubebox, executable: &executable, folder: &folder, speed: SPEED, pod_demand: true };
     let result = serve(&setup, options.check, &stopping);
     // Ctrl-C also reaches a kubectl that is running, whose failure is then no fault.
     let is_stopped = stopping.load(Ordering::Relaxed);
     if result.is_err() && !is_stopped {
-        reaper.remove_at_exit(None)?;
+        reaper::remove_at_exit(None)?;
         return result
             .with_context(|| format!("the trial has stopped; its logs are in {}", folder.display()));
     }
@@ -110,7 +103,10 @@ fn serve(setup: &Setup<'_>, is_check: bool, stopping: &AtomicBool) -> Result<()>
     bed.start(&[["shard", "--reclaim-cap-fraction=0.5"].map(str::to_owned).to_vec()])?;
     let ([port], shard) = (free_ports()?, bed.shard.clone());
     let dashboard = format!("127.0.0.1:{port}");
-    bed.launch("dashboard", &["dashboard", "--listen", &dashboard, "--shard-addr", &shard], &[])?;
+    bed.launch(
+        Invocation::new("dashboard", ["dashboard", "--listen", &dashboard, "--shard-addr", &shard])?,
+        &[],
+    )?;
 
     let kubeconfig = bed.clusters[0].kubectl().kubeconfig().to_owned();
     let enter = write_environment(setup, &kubeconfig, &shard)?;
@@ -157,7 +153,7 @@ fn check(
 ) -> Result<()> {
     let mut bash = Command::new("bash");
     bash.args(["-exc", script]).current_dir(workspace::root());
-    let mut shell = Process::start("commands", bash, setup.folder, setup.reaper)?;
+    let mut shell = Process::start("commands", bash, setup.folder)?;
     let (mut most_pods, mut most_nodes) = (0, 0);
     let waited = bed.until("the commands to end", |bed| {
         let cluster = &bed.clusters[0];
@@ -171,7 +167,7 @@ fn check(
     let succeeded = shell.ended()?.is_some_and(|status| status.success());
     ensure!(succeeded, "{DOCUMENT}: a command failed:\n{}", tail(&printed, 5));
     ensure!(most_pods >= 12 && most_nodes > 0, "only {most_pods} pods ran, on {most_nodes} nodes");
-    ensure!(bed.figure(0)?.killed == 0, "a host was shut down while it ran pods");
+    ensure!(bed.figure(0)?[Count::Killed] == 0, "a host was shut down while it ran pods");
     let clusters = http::get(dashboard, "/api/v1/clusters")?;
     ensure!(clusters.contains("\"trial\""), "the dashboard does not list the cluster: {clusters}");
     bed.check_rights()?;

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
+use bigfleet_harness::http;
 
-use super::super::http;
 use super::super::world::name;
 use super::{ADMIN, DASHBOARD_TOKEN, Installation, NAMESPACE, host, read_dashboard};
 

@@ -5,10 +5,9 @@ use std::fmt::Write as _;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use bigfleet_harness::{Process, http};
 use serde_json::{Value, json};
 
-use super::super::http;
-use super::super::process::Process;
 use super::super::world::ensure;
 use super::Installation;
 use super::charts::{self, OPERATOR, SERVERS};
@@ -54,7 +53,7 @@ pub(super) fn start(it: &Installation) -> Result<Process> {
         ADDRESS,
     ]);
     command.current_dir(&it.folder);
-    Process::start("prometheus", command, &it.folder, &it.reaper)
+    Process::start("prometheus", command, &it.folder)
 }
 
 /// The series that an instant query returns.

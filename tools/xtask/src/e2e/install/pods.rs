@@ -7,12 +7,11 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 use base64::Engine as _;
+use bigfleet_harness::{Process, http};
 use serde_json::Value;
 
-use super::super::http;
 use super::super::kubectl::Kubectl;
 use super::super::plane::Plane;
-use super::super::process::{Process, Reaper};
 use super::super::world::name;
 use super::NAMESPACE;
 
@@ -30,7 +29,6 @@ struct Running {
 pub(in crate::e2e) struct Pods {
     kubectl: Kubectl,
     folder: PathBuf,
-    reaper: Reaper,
     server: String,
     running: BTreeMap<String, Running>,
 }
@@ -44,9 +42,9 @@ fn text(value: &Value) -> &str {
 }
 
 impl Pods {
-    pub(in crate::e2e) fn new(plane: &Plane, folder: &Path, reaper: &Reaper) -> Self {
+    pub(in crate::e2e) fn new(plane: &Plane, folder: &Path) -> Self {
         let (kubectl, server) = (plane.admin().clone(), plane.server());
-        Self { kubectl, folder: folder.to_owned(), reaper: reaper.clone(), server, running: BTreeMap::new() }
+        Self { kubectl, folder: folder.to_owned(), server, running: BTreeMap::new() }
     }
 
     /// Starts the pods that the scheduler has bound, and kills those that are gone. Fails when a process has ended.
@@ -73,7 +71,7 @@ impl Pods {
                     Err(error) if error.to_string().contains("(NotFound): secrets") => continue,
                     command => command?,
                 };
-                let process = Process::start(name(&pod), command, &self.folder, &self.reaper)?;
+                let process = Process::start(name(&pod), command, &self.folder)?;
                 self.running.insert(uid, Running { process, pod });
             }
         }

@@ -139,6 +139,33 @@ mod tests {
         whole_schema(chart)["properties"].as_object().unwrap().clone()
     }
 
+    /// Whether `schema`, a part of `whole`, describes the value at a path such as `a.*.b[].c`.
+    fn describes(whole: &Value, schema: &Value, path: &str) -> bool {
+        let referred = schema["$ref"].as_str().and_then(|to| whole.pointer(to.strip_prefix('#')?));
+        let options = ["allOf", "anyOf", "oneOf"].into_iter().filter_map(|key| schema[key].as_array());
+        let fields = schema["properties"].as_object().into_iter().flatten();
+        let mut steps = fields
+            .map(|(key, inner)| (format!(".{key}"), inner))
+            .chain([("[]".to_owned(), &schema["items"]), (".*".to_owned(), &schema["additionalProperties"])]);
+        path.is_empty()
+            || options.flatten().chain(referred).any(|option| describes(whole, option, path))
+            || steps.any(|(step, inner)| {
+                !inner.is_null() && path.strip_prefix(&step).is_some_and(|rest| describes(whole, inner, rest))
+            })
+    }
+
+    #[test]
+    fn every_released_value_is_still_in_its_schema() {
+        let list = std::fs::read_to_string(workspace::root().join("e2e/charts/released-values.txt")).unwrap();
+        let is_kept = |line: &str| {
+            let (chart, path) = line.split_once(' ').unwrap();
+            let schema = whole_schema(chart);
+            describes(&schema, &schema, &format!(".{path}"))
+        };
+        assert_eq!(Vec::from_iter(list.lines().filter(|line| !is_kept(line))), [""; 0]);
+        assert!(!is_kept("bigfleet shard.policy.clusters.*.ceiling"));
+    }
+
     /// Helm's schemas cannot refer to another file.
     #[test]
     fn the_schemas_agree_on_the_values_that_they_share() {

@@ -1,9 +1,9 @@
 //! The chart values for named providers, the fleet policy and standby shards.
 
 use anyhow::{Context, Result};
+use bigfleet_harness::http;
 use serde_json::{Value, json};
 
-use super::super::http;
 use super::super::plane::KWOK;
 use super::super::world::{ensure, name};
 use super::charts::{SERVERS, STACK};

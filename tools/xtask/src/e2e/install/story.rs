@@ -153,7 +153,7 @@ fn quotas_cover_the_pods(it: &Installation) -> Result<()> {
 }
 
 fn shard_metric(name: &str, labels: &[&str]) -> Result<f64> {
-    Ok(super::super::http::metric(SHARD_METRICS, name, labels)?.unwrap_or_default())
+    Ok(bigfleet_harness::http::metric(SHARD_METRICS, name, labels)?.unwrap_or_default())
 }
 
 fn running_workload(it: &Installation) -> Result<Value> {
@@ -239,7 +239,7 @@ fn switch_to_pod_demand(it: &mut Installation) -> Result<()> {
         it.documented(value)?;
         it.until("the new operator to report", |it| {
             it.pods.ready(PODS + 1)?;
-            let reports = super::super::http::metric(
+            let reports = bigfleet_harness::http::metric(
                 OPERATOR_METRICS,
                 "bigfleet_operator_rollup_duration_seconds_count",
                 &[],

@@ -11,7 +11,6 @@ use super::super::certs::KUBELET_CLIENT;
 use super::super::kubebox::Kubebox;
 use super::super::kubectl::Kubectl;
 use super::super::plane::{Plane, Timing};
-use super::super::process::Reaper;
 use super::super::watch::condition;
 use super::super::world::{ensure, name};
 use super::app::App;
@@ -29,16 +28,10 @@ pub(super) struct Cluster {
 
 impl Cluster {
     /// Starts a control plane in a subfolder of the scene's. `index` selects the pod network.
-    pub(super) fn start(
-        id: &'static str,
-        index: usize,
-        kubebox: &Kubebox,
-        scene: &Path,
-        reaper: &Reaper,
-    ) -> Result<Self> {
+    pub(super) fn start(id: &'static str, index: usize, kubebox: &Kubebox, scene: &Path) -> Result<Self> {
         let (folder, range) = (scene.join(id), format!("10.{}", 101 + index));
         std::fs::create_dir(&folder)?;
-        let plane = Plane::start_on(kubebox, &folder, reaper, Timing::Default, Some(BRIDGE))?;
+        let plane = Plane::start_on(kubebox, &folder, Timing::Default, Some(BRIDGE))?;
         let kubectl = plane.admin();
         let kubeadm = |args: &str| {
             let mut command = Command::new(scene.join("../node/real/kubeadm"));
@@ -58,7 +51,7 @@ impl Cluster {
             "subjects": [{"kind": "User", "name": KUBELET_CLIENT}],
         });
         kubectl.call(&["create", "--validate=false", "-f", "-"], &format!("{network}---\n{binding}"))?;
-        Ok(Self { id, range, api: Api::start(kubectl, &folder, reaper)?, plane })
+        Ok(Self { id, range, api: Api::start(kubectl, &folder)?, plane })
     }
 
     pub(super) fn kubectl(&self) -> &Kubectl {

@@ -7,13 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use bigfleet_harness::{Launcher, Programs};
 use serde_json::Value;
 
 use super::super::fleet::NAMESPACE;
 use super::super::install::pods::Pods;
 use super::super::kubebox::Kubebox;
-use super::super::process::Reaper;
-use super::super::program::{Launcher, Program};
 use super::super::world::ensure;
 use super::backend;
 use super::cluster::Cluster;
@@ -40,14 +39,13 @@ impl std::fmt::Display for Final {
 pub(super) struct Lab {
     pub(super) folder: PathBuf,
     pub(super) kubebox: Kubebox,
-    pub(super) reaper: Reaper,
     pub(super) default_timers: bool,
     /// The flags with which `bigfleet ctl` reaches the shard.
     pub(super) ctl_flags: &'static [&'static str],
     /// The processes of the charts' pods in the first cluster, if the scene installs the charts.
     pub(super) pods: Option<Pods>,
     /// Dropped before the clusters, so that their logs do not end in connection errors.
-    programs: Vec<Program>,
+    programs: Programs,
     clusters: Vec<Cluster>,
     launcher: Launcher,
     tokens: Tokens,
@@ -58,16 +56,14 @@ pub(super) struct Lab {
 impl Lab {
     /// An empty lab in a scene's folder.
     pub(super) fn new(folder: &Path, default_timers: bool) -> Result<Self> {
-        let reaper = Reaper::start()?;
         Ok(Self {
             folder: folder.to_owned(),
             kubebox: Kubebox::find_or_build()?,
-            launcher: Launcher::new(&folder.with_file_name("programs/bigfleet"), folder, &reaper),
-            reaper,
+            launcher: Launcher::new(&folder.with_file_name("programs/bigfleet"), folder),
             default_timers,
             ctl_flags: &[],
             pods: None,
-            programs: Vec::new(),
+            programs: Programs::default(),
             clusters: Vec::new(),
             tokens: Tokens::watch(),
             began: Instant::now(),
@@ -91,13 +87,7 @@ impl Lab {
 
     /// Starts a control plane without BigFleet.
     pub(super) fn add_cluster(&mut self, id: &'static str) -> Result<()> {
-        self.clusters.push(Cluster::start(
-            id,
-            self.clusters.len(),
-            &self.kubebox,
-            &self.folder,
-            &self.reaper,
-        )?);
+        self.clusters.push(Cluster::start(id, self.clusters.len(), &self.kubebox, &self.folder)?);
         Ok(())
     }
 
@@ -171,7 +161,7 @@ impl Lab {
     /// Sleeps for one tick. Fails if a program has exited.
     fn tick(&mut self) -> Result<()> {
         std::thread::sleep(TICK);
-        self.programs.iter_mut().try_for_each(|program| program.process.check())?;
+        self.programs.check()?;
         for cluster in &mut self.clusters {
             cluster.plane.check()?;
             cluster.api.check()?;

@@ -30,16 +30,15 @@ const TOOLS: [(&str, &str); 12] = [
 ///
 /// # Errors
 /// A requirement is not met. The message names it.
-pub(super) fn check() -> Result<Vec<PathBuf>> {
+pub(crate) fn check() -> Result<Vec<PathBuf>> {
     if !cfg!(target_os = "linux") {
         bail!("the hosts are Linux namespaces; use a Debian machine");
     }
     if !rustix::process::geteuid().is_root() {
         bail!("only root can make the hosts' cgroups and user mappings; run it as root");
     }
-    let path = std::env::var_os("PATH").unwrap_or_default();
     for (tool, package) in TOOLS {
-        if !std::env::split_paths(&path).any(|folder| folder.join(tool).is_file()) {
+        if !workspace::is_on_path(tool) {
             bail!("{tool} is missing; install the Debian package {package}");
         }
     }
@@ -70,7 +69,7 @@ fn cgroups(listing: &str) -> Result<Vec<PathBuf>> {
 }
 
 /// Finds or builds the folder that every host has as `/opt/node`.
-pub(super) fn image(kubebox: &Kubebox) -> Result<PathBuf> {
+pub(in crate::e2e) fn image(kubebox: &Kubebox) -> Result<PathBuf> {
     let (nodebox, recipe) = (kubebox.nodebox()?, script("image.sh"));
     let folder = nodebox.with_file_name(format!("image-{}", &sha256(&std::fs::read(&recipe)?)[..16]));
     if !folder.is_dir() {

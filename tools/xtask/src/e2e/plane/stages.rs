@@ -1,11 +1,9 @@
 //! Adapts kwok's stages, which decide how simulated kubelets change Nodes and pods.
 
 use anyhow::{Result, ensure};
+use bigfleet_case_file::KUBELET;
 
 use super::{OFF, Timing};
-
-/// The prefix of the pod annotations that control a pod's simulated containers.
-pub(in super::super) const KUBELET: &str = "kubelet.example/";
 
 const SEPARATOR: &str = "---\n";
 

@@ -42,10 +42,11 @@ pub(super) fn second_replica(world: &mut World) -> Result<()> {
     world.pass(std::time::Duration::from_secs(5))?;
     ensure(holder(world)? == first, || "the second operator took the lease from a living one".to_owned())?;
     let up = |world: &mut World, at: usize| {
-        world.fleet()?.operators[at].metric("bigfleet_operator_session_up", &[])
+        let mut operators = world.fleet()?.programs.0.iter().filter(|it| it.invocation.args[0] == "operator");
+        operators.nth(at).context("the operator does not run")?.metric("bigfleet_operator_session_up", &[])
     };
     ensure(up(world, 0)? == 1.0 && up(world, 1)? == 0.0, || "not the first alone has a session".to_owned())?;
-    world.fleet()?.operators.remove(0).process.kill()?;
+    world.fleet()?.programs.take("operator")?.process.kill()?;
     world.until("the second operator to hold the lease and a session", |world| {
         let now = holder(world)?;
         ensure(now != first, || format!("{now} still holds the lease"))?;
@@ -101,7 +102,7 @@ pub(super) fn silence(world: &mut World) -> Result<()> {
     // Change demand while BigFleet is down. The pods that fit on no existing node stay Pending.
     let before = before(world)?;
     world.kubectl.apply(&pods::deployment("load", "waiting", 2, &load).to_string())?;
-    world.fleet()?.kill()?;
+    world.fleet()?.programs.0.clear();
     // An in-flight call may still arrive, and an in-flight drain may have cordoned its Node or may still
     // delete it. Nodes that exist and are not cordoned after this pause must stay untouched.
     world.pass(std::time::Duration::from_secs(3))?;
@@ -122,7 +123,7 @@ pub(super) fn silence(world: &mut World) -> Result<()> {
     world.fleet()?.start()?;
     world.until_running("load", 4)?;
     world.until("the operator's session", |world| {
-        let up = world.fleet()?.operators[0].metric("bigfleet_operator_session_up", &[])?;
+        let up = world.fleet()?.operator()?.metric("bigfleet_operator_session_up", &[])?;
         ensure(up == 1.0, || "it is down".to_owned())
     })?;
     // Wait for several roll-ups and cycles, which is longer than the shard needs to start a reclaim.

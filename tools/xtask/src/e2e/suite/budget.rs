@@ -8,12 +8,11 @@ use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
+use bigfleet_harness::{Process, free_ports};
 use serde_json::{Value, json};
 
 use super::super::fleet::{AGGREGATE, CLUSTER};
-use super::super::plane::{KWOK, free_ports};
-use super::super::process::Process;
-use super::super::program::stop;
+use super::super::plane::KWOK;
 use super::super::watch::condition;
 use super::super::world::{World, ensure};
 use super::pods;
@@ -51,25 +50,20 @@ impl Shard {
 pub(super) fn run(world: &mut World) -> Result<()> {
     // Stop the operators, but keep the pod controller running.
     let fleet = world.fleet()?;
-    for operator in std::mem::take(&mut fleet.operators) {
-        stop(operator)?;
-    }
-    if fleet.controller.is_none() {
-        fleet.start_controller()?;
-    }
+    fleet.programs.stop("operator")?;
+    fleet.start_controller()?;
     let [port] = free_ports()?;
     let address = format!("127.0.0.1:{port}");
     let path = world.folder.join("script.jsonl");
     let script = File::options().create(true).append(true).open(&path)?;
     let mut command = Command::new(&world.scripted_shard);
     command.arg(&address).arg(&path);
-    let process = Process::start("scripted-shard", command, &world.folder, &world.reaper)?;
+    let process = Process::start("scripted-shard", command, &world.folder)?;
     let mut shard = Shard { process, script };
     shard.process.ready("shard", Duration::from_secs(60))?;
     let result = story(world, &mut shard, &address);
     // Stop the operators that are connected to the scripted shard, so that later steps can start their own.
-    let operators = std::mem::take(&mut world.fleet()?.operators);
-    operators.into_iter().try_for_each(stop)?;
+    world.fleet()?.programs.stop("operator")?;
     result?;
     world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
     world.kubectl.run(&["delete", "node", "node-s1", "node-s2"])?;
@@ -105,21 +99,21 @@ fn story(world: &mut World, shard: &mut Shard, address: &str) -> Result<()> {
     // Pods without a budget are evicted. Pods that the budget protects stay.
     phase(world, "s2", "Drained")?;
     world.until("evictions that the budget refuses", |world| {
-        let refused = world.fleet()?.operators[0].metric("bigfleet_operator_eviction_total", &["refused"])?;
+        let refused = world.fleet()?.operator()?.metric("bigfleet_operator_eviction_total", &["refused"])?;
         ensure(refused >= 1.0, || format!("{refused} were refused"))
     })?;
     held_pods_run(world)?;
     let deadline = deadline(world)?;
 
     let hellos = shard.heard("hello")?.len();
-    world.fleet()?.operators.remove(0).process.kill()?;
+    world.fleet()?.programs.take("operator")?.process.kill()?;
     world.fleet()?.start_operator(address, AGGREGATE, false)?;
     world.until("a second session", |_| {
         let now = shard.heard("hello")?.len();
         ensure(now > hellos, || format!("{now} sessions so far"))
     })?;
     world.until("the second operator to go on with the drain", |world| {
-        let active = world.fleet()?.operators[0].metric("bigfleet_operator_drain_active", &[])?;
+        let active = world.fleet()?.operator()?.metric("bigfleet_operator_drain_active", &[])?;
         ensure(active >= 1.0, || format!("{active} drains are on"))
     })?;
     ensure(self::deadline(world)? == deadline, || "the deadline moved".to_owned())?;

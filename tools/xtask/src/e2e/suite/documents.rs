@@ -3,9 +3,9 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+use bigfleet_harness::{Process, tail};
 
 use super::super::fleet::CONTROLLER;
-use super::super::process::{Process, tail};
 use super::super::world::{World, ensure, name};
 use crate::{console_blocks, workspace};
 
@@ -14,7 +14,7 @@ const DOCUMENT: &str = "docs/on-your-cluster.md";
 /// Runs every command of the document in order, in one shell, against the test cluster. Afterwards nothing of
 /// BigFleet may be left in the cluster.
 pub(super) fn on_your_cluster(world: &mut World) -> Result<()> {
-    world.fleet()?.stop()?;
+    world.fleet()?.programs.stop("")?;
     // The document uses neither the pod controller nor the DaemonSet overhead option of earlier steps.
     world.kubectl.run(&["delete", "clusterrole,clusterrolebinding", CONTROLLER])?;
     let more = workspace::root().join("deploy/rbac/operator-daemonset-overhead.yaml").display().to_string();
@@ -33,7 +33,7 @@ pub(super) fn on_your_cluster(world: &mut World) -> Result<()> {
     let mut bash = Command::new("bash");
     bash.args(["-c", &script]).current_dir(workspace::root());
     bash.env("PATH", std::env::join_paths(paths)?).env("KUBECONFIG", world.kubectl.kubeconfig());
-    let mut process = Process::start("documents", bash, &world.folder, &world.reaper)?;
+    let mut process = Process::start("documents", bash, &world.folder)?;
     let status = world.until("the commands to end", |_| {
         process.ended()?.context("they have not; the log tells which is on")
     })?;

@@ -76,11 +76,15 @@ pub(super) fn fifty(world: &mut World) -> Result<()> {
     let pods = world.until_running(NAMESPACE, COUNT)?;
     placed_by_the_scheduler(world, &pods)?;
     // The operator falls back to aggregate mode when a permission is missing.
-    let active = world.fleet()?.operators[0].metric("bigfleet_operator_placement_active", &[])?;
+    let active = world.fleet()?.operator()?.metric("bigfleet_operator_placement_active", &[])?;
     ensure(active == 1.0, || "the operator is not in pods mode".to_owned())?;
     let requests = world.kubectl.list(&["capacityrequests", "-n", NAMESPACE])?;
     ensure(requests.len() == COUNT, || {
         format!("expected one CapacityRequest a pod, there are {}", requests.len())
+    })?;
+    // The RBAC step expects this write.
+    world.until("the operator to save what it learned of the instance types", |world| {
+        world.kubectl.get(&["configmap", "bigfleet-operator-state", "-n", super::super::fleet::NAMESPACE])
     })?;
     world.until("every Need to be satisfied", |world| {
         let needs = world.fleet()?.ctl(&["needs", "--cluster", CLUSTER])?;

@@ -74,7 +74,7 @@ pub(super) fn ship(world: &mut World) -> Result<()> {
             {"name": "c", "image": "x:1", "resources": {"requests": {"cpu": "1"}}}]},
     });
     world.kubectl.call(&["create", "-f", "-"], &pod.to_string())?;
-    world.fleet = Some(Fleet::prepare(&world.plane, &world.executable, &world.folder, &world.reaper)?);
+    world.fleet = Some(Fleet::prepare(&world.plane, &world.executable, &world.folder)?);
     Ok(())
 }
 

@@ -57,7 +57,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
     let start = Instant::now();
     world.kubectl.run(&["delete", "namespace", NAMESPACE, "--wait=false"])?;
     world.until("the operator to know that all are gone", |world| {
-        let left = world.fleet()?.operators[0].metric("bigfleet_operator_crs", &[])?;
+        let left = world.fleet()?.operator()?.metric("bigfleet_operator_crs", &[])?;
         ensure(left == 0.0, || format!("it counts {left}"))
     })?;
     println!("       all deleted in {:.0} s", start.elapsed().as_secs_f64());
@@ -68,7 +68,7 @@ pub(super) fn run(world: &mut World) -> Result<()> {
 
 fn acknowledged(world: &mut World, before: &Measured, count: usize) -> Result<()> {
     world.until("every request to be acknowledged", |world| {
-        let operator = &world.fleet()?.operators[0];
+        let operator = world.fleet()?.operator()?;
         let done = operator.metric("bigfleet_operator_acknowledged_total", &[])? - before.acknowledged;
         let count = f64::from(u32::try_from(count)?);
         ensure(done >= count, || format!("{done} of {count} are"))
@@ -98,7 +98,7 @@ impl Measured {
             .partition(|r| {
                 r["objectRef"]["resource"] == "capacityrequests" && r["objectRef"]["subresource"] == "status"
             });
-        let operator = &world.fleet()?.operators[0];
+        let operator = world.fleet()?.operator()?;
         let metric = |name: &str| operator.metric(&format!("bigfleet_operator_{name}"), &[]);
         let id = operator.process.id();
         Ok(Self {

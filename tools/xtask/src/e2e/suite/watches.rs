@@ -34,9 +34,9 @@ fn story(world: &mut World) -> Result<()> {
         ensure(cpu_rows(world)? == 1, || "it does not".to_owned())
     })?;
     let lists = lists(world)?;
-    world.fleet()?.operators[0].process.signal(Signal::STOP)?;
+    world.fleet()?.operator()?.process.signal(Signal::STOP)?;
     let result = miss(world, &request);
-    world.fleet()?.operators[0].process.signal(Signal::CONT)?;
+    world.fleet()?.operator()?.process.signal(Signal::CONT)?;
     result?;
     world.until("the new request to be acknowledged", |world| {
         let comes = world.kubectl.get(&["cr", "comes", "-n", "default"])?;

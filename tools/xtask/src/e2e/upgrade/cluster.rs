@@ -8,7 +8,6 @@ use serde_json::{Value, json};
 use super::super::api::{Api, audited, forbidden};
 use super::super::kubebox::Kubebox;
 use super::super::plane::{Plane, Timing};
-use super::super::process::Reaper;
 use super::super::suite::deployment;
 use super::super::world::name;
 
@@ -29,15 +28,10 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn start(
-        side: &'static str,
-        kubebox: &Kubebox,
-        folder: &Path,
-        reaper: &Reaper,
-    ) -> Result<Self> {
+    pub(super) fn start(side: &'static str, kubebox: &Kubebox, folder: &Path) -> Result<Self> {
         std::fs::create_dir(folder)?;
-        let plane = Plane::start(kubebox, folder, reaper, Timing::Default)?;
-        Ok(Self { side, api: Api::start(plane.admin(), folder, reaper)?, plane, lasting: None })
+        let plane = Plane::start(kubebox, folder, Timing::Default)?;
+        Ok(Self { side, api: Api::start(plane.admin(), folder)?, plane, lasting: None })
     }
 
     /// Creates the workload of `step`, and deletes the previous one unless it is that of step 0.

@@ -5,15 +5,12 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use bigfleet_harness::{Invocation, Launcher, Program, Programs, free_ports, retry};
 use serde_json::Value;
 
-use super::super::boot::CATALOGUE;
-use super::super::fleet::{CONTROLLER, NAMESPACE, OPERATOR, admit_hosts};
+use super::super::fleet::{CONTROLLER, NAMESPACE, OPERATOR, admit_hosts, booting_provider};
 use super::super::kubebox::Kubebox;
-use super::super::plane::free_ports;
-use super::super::process::Reaper;
-use super::super::program::{self, Launcher, Program};
 use super::super::take_along;
 use super::cluster::Cluster;
 use crate::{releases, workspace};
@@ -56,7 +53,8 @@ impl fmt::Display for Component {
 
 pub(super) struct Fleet {
     /// Dropped first, so that the logs do not end in connection errors.
-    running: BTreeMap<Component, (Version, Vec<Program>)>,
+    programs: Programs,
+    versions: BTreeMap<Component, Version>,
     pub(super) clusters: Vec<Cluster>,
     pub(super) folder: PathBuf,
     /// By version, like `sources`.
@@ -75,19 +73,19 @@ fn addresses<const N: usize>() -> Result<[String; N]> {
 impl Fleet {
     /// Starts the control planes, and none of BigFleet's programs.
     pub(super) fn new(kubebox: &Kubebox, old: &Path, new: &Path, folder: &Path) -> Result<Self> {
-        let reaper = Reaper::start()?;
         take_along(&std::env::current_exe()?, folder, "xtask")?;
         std::os::unix::fs::symlink(kubebox.program("kubectl"), folder.join("kubectl"))?;
         let executables =
             [take_along(old, folder, "bigfleet-old")?, take_along(new, folder, "bigfleet-new")?];
-        let start = |side| Cluster::start(side, kubebox, &folder.join(side), &reaper);
+        let start = |side| Cluster::start(side, kubebox, &folder.join(side));
         let [provider] = addresses()?;
         Ok(Self {
-            running: BTreeMap::new(),
+            programs: Programs::default(),
+            versions: BTreeMap::new(),
             sources: [releases::check_out(releases::LAST)?, workspace::root()],
             clusters: SIDES.into_iter().map(start).collect::<Result<_>>()?,
             folder: folder.to_owned(),
-            launchers: executables.map(|executable| Launcher::new(&executable, folder, &reaper)),
+            launchers: executables.map(|executable| Launcher::new(&executable, folder)),
             provider,
             shards: addresses()?,
             coordinators: addresses()?,
@@ -97,63 +95,42 @@ impl Fleet {
 
     /// Starts a component without waiting for it: the first coordinator is not ready before the others run.
     pub(super) fn start(&mut self, component: Component, version: Version) -> Result<()> {
-        let (name, provider, coordinators) =
-            (component.to_string(), &self.provider, self.coordinators.join(","));
-        let run = |name: &str, line: &str, paths: &[(&str, PathBuf)]| {
-            let [metrics] = addresses()?;
-            self.launchers[version as usize].spawn(name, &Vec::from_iter(line.split(' ')), paths, metrics)
-        };
-        let programs = match component {
-            Component::Provider => {
-                let line =
-                    format!("provider fakecloud --addr={provider} --state={name} --archetypes={CATALOGUE}");
-                vec![run(&name, &line, &[("--boot-command", "./xtask e2e-boot .".into())])?]
-            }
+        let (name, coordinators) = (component.to_string(), self.coordinators.join(","));
+        let invocations = match component {
+            Component::Provider => vec![booting_provider(&self.provider)?],
             Component::Coordinator(at) => {
                 let line = format!(
                     "coordinator --bootstrap --id={name} --data-dir={name} --listen={} --raft-bind={} \
                      --join-addr={coordinators} {COORDINATOR_TIMERS}",
                     self.coordinators[at], self.raft[at]
                 );
-                vec![run(&name, &line, &[])?]
+                vec![Invocation::new(&name, line.split(' '))?]
             }
             Component::Shard(at) => {
-                let line = format!(
-                    "shard --id={} --listen={} --data-dir={name} --audit-log={name}.jsonl \
-                     --provider-addr={provider} --coordinator-addr={coordinators} {SHARD_TIMERS}",
-                    SIDES[at], self.shards[at]
-                );
-                vec![run(&name, &line, &[])?]
+                let shard = Invocation::shard(&name, &self.shards[at])?.flag("id", SIDES[at]);
+                let shard =
+                    shard.flag("provider-addr", &self.provider).flag("coordinator-addr", coordinators);
+                vec![shard.with(SHARD_TIMERS.split(' '))]
             }
             Component::Operator(at) => {
                 self.apply_manifests(at, version)?;
-                let (side, plane) = (SIDES[at], &self.clusters[at].plane);
-                // Without leader election: on a busy machine a program could lose its Lease, and would exit.
-                let operator = format!(
-                    "operator --leader-elect=false --cluster-id={side} --shard-addr={} --rollup-interval=1s \
-                     --reconnect-max-backoff=2s --bootstrap-template-file={side}/bootstrap.tmpl",
-                    self.shards[at]
-                );
-                let account =
-                    |name| plane.service_account(name, NAMESPACE).map(|file| [("--kubeconfig", file)]);
-                vec![
-                    run(&name, &operator, &account(OPERATOR)?)?,
-                    run(
-                        &format!("pod-controller-{side}"),
-                        "pod-controller --leader-elect=false",
-                        &account(CONTROLLER)?,
-                    )?,
-                ]
+                let account = |name| self.clusters[at].plane.service_account(name, NAMESPACE);
+                let operator = Invocation::operator(&name, SIDES[at], &self.shards[at], &account(OPERATOR)?)?
+                    .with(["--rollup-interval=1s", "--reconnect-max-backoff=2s"])
+                    .flag("bootstrap-template-file", format!("{}/bootstrap.tmpl", SIDES[at]));
+                let controller = Invocation::pod_controller(&format!("{name}-pods"), &account(CONTROLLER)?)?;
+                [operator, controller].map(Invocation::without_leader_election).into()
             }
         };
-        self.running.insert(component, (version, programs));
+        for invocation in invocations {
+            self.programs.0.push(self.launchers[version as usize].spawn(invocation)?);
+        }
+        self.versions.insert(component, version);
         Ok(())
     }
 
     pub(super) fn wait_ready(&mut self) -> Result<()> {
-        self.running.iter_mut().try_for_each(|(component, (_, programs))| {
-            programs.iter_mut().try_for_each(program::wait_ready).context(*component)
-        })
+        self.programs.0.iter_mut().try_for_each(Program::wait_ready)
     }
 
     /// Gives a cluster the definitions and permissions of `version`, as `helm upgrade` and `helm rollback` do.
@@ -175,8 +152,7 @@ impl Fleet {
 
     /// Stops a component with SIGTERM. It must exit with status 0.
     pub(super) fn stop(&mut self, component: Component) -> Result<()> {
-        let (_, programs) = self.running.remove(&component).context("the component does not run")?;
-        programs.into_iter().try_for_each(program::stop)
+        self.programs.stop(&component.to_string())
     }
 
     /// Waits until all replicas are reachable voters, and returns the leader.
@@ -198,7 +174,7 @@ impl Fleet {
         let mut all = (0..self.coordinators.len()).map(Component::Coordinator);
         let follower =
             all.find(|one| ![leader, replica].contains(one)).context("there is no third replica")?;
-        let [of_leader, of_follower] = [leader, follower].map(|one| self.running[&one].0);
+        let [of_leader, of_follower] = [leader, follower].map(|one| self.versions[&one]);
         self.stop(follower)?;
         self.register(of_leader, "missed")?;
         self.ctl(of_leader, "remove-provider --name missed")?;
@@ -251,16 +227,11 @@ impl Fleet {
 
     /// Retries `look` until it succeeds. Fails at once if a process has exited.
     pub(super) fn until<T>(&mut self, what: &str, look: impl Fn(&Self) -> Result<T>) -> Result<T> {
-        let start = Instant::now();
-        loop {
-            self.clusters.iter_mut().try_for_each(|cluster| cluster.plane.check())?;
-            let mut programs = self.running.values_mut().flat_map(|(_, programs)| programs);
-            programs.try_for_each(|program| program.process.check())?;
-            match look(self) {
-                Ok(found) => return Ok(found),
-                Err(error) if start.elapsed() > TIMEOUT => bail!("timed out waiting for {what}: {error:#}"),
-                Err(_) => std::thread::sleep(Duration::from_secs(1)),
-            }
-        }
+        let check = |fleet: &mut Self| {
+            fleet.clusters.iter_mut().try_for_each(|cluster| cluster.plane.check())?;
+            fleet.programs.check()
+        };
+        check(self)?;
+        retry(self, what, Instant::now() + TIMEOUT, check, |fleet| look(fleet))
     }
 }

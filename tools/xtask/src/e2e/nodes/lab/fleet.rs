@@ -1,13 +1,13 @@
 //! Starts BigFleet's programs as processes, with the rights and the kubeadm template of the charts.
 
 use anyhow::Result;
+use bigfleet_harness::Invocation;
 
 use super::Lab;
 use crate::e2e::fleet::{CONTROLLER, NAMESPACE, OPERATOR};
 use crate::e2e::install::charts::Helm;
 use crate::e2e::nodes::backend::Catalogue;
-use crate::e2e::plane::free_ports;
-use crate::e2e::program;
+use crate::e2e::nodes::cluster::Cluster;
 
 const PROVIDER: &str = "127.0.0.1:9000";
 const SHARD: &str = "127.0.0.1:7780";
@@ -35,10 +35,7 @@ impl Lab {
         operator_flags: &[&str],
     ) -> Result<()> {
         self.start_provider(catalogue, &[])?;
-        self.launch(
-            "shard",
-            &["shard", "--listen", SHARD, "--provider-addr", PROVIDER, "--data-dir", "shard"],
-        )?;
+        self.launch(Invocation::shard("shard", SHARD)?.flag("provider-addr", PROVIDER))?;
         for (index, id) in clusters.iter().enumerate() {
             self.add_cluster(id)?;
             self.start_in_cluster(index, operator_flags)?;
@@ -55,7 +52,7 @@ impl Lab {
         let (xtask, folder) = (self.shared("programs/xtask"), self.folder.to_string_lossy());
         let backend = shlex::try_join([&*xtask.to_string_lossy(), "e2e-nodes-backend", &folder])?;
         let args = ["provider", "exec", "--command", &backend, "--addr", PROVIDER, "--state", "provider"];
-        self.launch("provider", &[&args, flags].concat())
+        self.launch(Invocation::new("provider", args)?.with(flags))
     }
 
     /// The flags that shorten a program's timers. An older `bigfleet` gets only those that it knows.
@@ -98,41 +95,32 @@ impl Lab {
     ) -> Result<()> {
         let file = self.folder.join(format!("{}.tmpl", self.a().id));
         std::fs::write(&file, edit(&std::fs::read_to_string(&file)?))?;
-        self.programs.pop().into_iter().try_for_each(program::stop)?;
+        self.programs.stop("operator")?;
         self.start_operator(0, operator_flags)
     }
 
     fn start_operator(&mut self, index: usize, operator_flags: &[&str]) -> Result<()> {
-        let cluster = &self.clusters[index];
-        let id = cluster.id;
-        let kubeconfig = |account| {
-            let file = cluster.plane.service_account(account, NAMESPACE)?;
-            anyhow::Ok(format!("--kubeconfig={}", file.display()))
-        };
-        let (operator, controller) = (kubeconfig(OPERATOR)?, kubeconfig(CONTROLLER)?);
-
-        // Without leader election: on a busy machine a program could lose its Lease, and would then have to exit.
-        let demand: &[&str] = if self.launcher.output(&["operator", "--help"])?.contains("--pod-demand") {
-            &["--pod-demand"]
+        let Cluster { id, plane, .. } = &self.clusters[index];
+        let [operator, controller] =
+            [OPERATOR, CONTROLLER].map(|name| plane.service_account(name, NAMESPACE));
+        let mut operator = Invocation::operator(&format!("operator-{id}"), id, SHARD, &operator?)?
+            .without_leader_election()
+            .flag("bootstrap-template-file", format!("{id}.tmpl"))
+            .flag("bootstrap-token-groups", "system:bootstrappers:kubeadm:default-node-token")
+            .with(["--mint-bootstrap-tokens"]);
+        if self.launcher.output(&["operator", "--help"])?.contains("--pod-demand") {
+            operator = operator.with(["--pod-demand"]);
         } else {
             // An older `bigfleet`.
-            self.launch(
-                &format!("pod-controller-{id}"),
-                &["pod-controller", "--leader-elect=false", &controller],
-            )?;
-            &[]
-        };
-        let template = format!("--bootstrap-template-file={id}.tmpl");
-        let group = "--bootstrap-token-groups=system:bootstrappers:kubeadm:default-node-token";
-        let args = ["operator", "--leader-elect=false", "--cluster-id", id, "--shard-addr", SHARD, &operator];
-        let joining = [&template, "--mint-bootstrap-tokens", group];
-        self.launch(&format!("operator-{id}"), &[&args[..], &joining, demand, operator_flags].concat())
+            let controller = Invocation::pod_controller(&format!("pod-controller-{id}"), &controller?)?;
+            self.launch(controller.without_leader_election())?;
+        }
+        self.launch(operator.with(operator_flags))
     }
 
-    fn launch(&mut self, name: &str, args: &[&str]) -> Result<()> {
-        let (timers, [port]) = (self.timers(args[0])?, free_ports()?);
-        let args = Vec::from_iter(args.iter().copied().chain(timers.iter().map(String::as_str)));
-        self.programs.push(self.launcher.run(name, &args, &[], format!("127.0.0.1:{port}"))?);
+    fn launch(&mut self, invocation: Invocation) -> Result<()> {
+        let timers = self.timers(&invocation.args[0])?;
+        self.programs.0.push(self.launcher.run(invocation.with(timers))?);
         Ok(())
     }
 }

@@ -8,6 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 use base64::Engine as _;
+use bigfleet_harness::{Process, tail};
 use serde_json::{Value, json};
 
 use super::life::HETZNER_PREFIX;
@@ -18,7 +19,6 @@ use crate::e2e::nodes::backend::{Catalogue, HETZNER_CONFIGURE, HETZNER_DRAIN};
 use crate::e2e::nodes::host::Host;
 use crate::e2e::nodes::lab::{Final, Lab};
 use crate::e2e::plane::KWOK;
-use crate::e2e::process::{Process, tail};
 use crate::e2e::world::ensure;
 
 const PAGE: &str = "first-node.md";
@@ -41,8 +41,8 @@ pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
     prepare(lab)?;
     lab.ctl_flags =
         &["--tls-cert=readonly/tls.crt", "--tls-key=readonly/tls.key", "--tls-ca=readonly/ca.crt"];
-    lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder, &lab.reaper));
-    let mut shell = Process::start("document", shell(lab)?, &lab.folder, &lab.reaper)?;
+    lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder));
+    let mut shell = Process::start("document", shell(lab)?, &lab.folder)?;
     // Waits until the shell has printed `text`, or without one until it has ended.
     let mut follow = |lab: &mut Lab, what: &str, text: Option<&str>| {
         lab.until(what, |_| {

@@ -1,9 +1,9 @@
 //! A change of the kubelet's configuration replaces every node while a service is in use.
 
 use anyhow::{Result, anyhow};
+use bigfleet_harness::http;
 use serde_json::{Value, json};
 
-use crate::e2e::http;
 use crate::e2e::nodes::app::App;
 use crate::e2e::nodes::backend::Catalogue;
 use crate::e2e::nodes::host::Host;

@@ -16,12 +16,12 @@ static AGENT: LazyLock<Agent> = LazyLock::new(|| {
 });
 
 /// Sends a GET and returns the body of a successful response.
-pub(super) fn get(address: &str, path: &str) -> Result<String> {
+pub fn get(address: &str, path: &str) -> Result<String> {
     send(address, "GET", path, "")?.with_context(|| format!("GET http://{address}{path}: not found"))
 }
 
 /// Sends a GET with a bearer token and returns the body of a successful response.
-pub(super) fn get_with_token(url: &str, token: &str) -> Result<String> {
+pub fn get_with_token(url: &str, token: &str) -> Result<String> {
     let request = AGENT.get(url).header("authorization", format!("Bearer {token}"));
     let mut response = request.call().with_context(|| format!("GET {url}"))?;
     let (status, body) = (response.status(), response.body_mut().read_to_string()?);
@@ -32,13 +32,13 @@ pub(super) fn get_with_token(url: &str, token: &str) -> Result<String> {
 }
 
 /// Sends JSON in a POST and returns the body of a successful response.
-pub(super) fn post(address: &str, path: &str, json: &str) -> Result<String> {
+pub fn post(address: &str, path: &str, json: &str) -> Result<String> {
     send(address, "POST", path, json)?.with_context(|| format!("POST http://{address}{path}: not found"))
 }
 
 /// Sends JSON, which for PATCH is a merge patch. Returns the body of a successful response, or `None` for 404. A 429
 /// is retried.
-pub(super) fn send(address: &str, method: &str, path: &str, json: &str) -> Result<Option<String>> {
+pub fn send(address: &str, method: &str, path: &str, json: &str) -> Result<Option<String>> {
     let url = format!("http://{address}{path}");
     let start = Instant::now();
     loop {
@@ -55,7 +55,8 @@ pub(super) fn send(address: &str, method: &str, path: &str, json: &str) -> Resul
     }
 }
 
-fn exchange(method: &str, url: &str, json: &str) -> Result<(StatusCode, String)> {
+/// Sends one request, and returns the status and body of any response.
+pub fn exchange(method: &str, url: &str, json: &str) -> Result<(StatusCode, String)> {
     let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
     let request = Request::builder().method(method).uri(url).header("content-type", kind);
     let mut response =
@@ -66,7 +67,7 @@ fn exchange(method: &str, url: &str, json: &str) -> Result<(StatusCode, String)>
 }
 
 /// The sum of a metric's samples whose labels hold every one of `labels`; `None` when there is no such sample.
-pub(super) fn metric(address: &str, name: &str, labels: &[&str]) -> Result<Option<f64>> {
+pub fn metric(address: &str, name: &str, labels: &[&str]) -> Result<Option<f64>> {
     let page = get(address, "/metrics")?;
     sum(&page, name, labels).with_context(|| format!("{address}: a sample of {name} is not a number"))
 }
