@@ -46,5 +46,6 @@ spec:
       containers:
       - name: c
         image: app:1
+        command: [sleep, '1']
         resources:
           requests: {cpu: '8'}

@@ -18,6 +18,14 @@ impl Cluster {
         match words[..] {
             ["get", ..] => {}
             ["delete", "clusterrolebinding", "bigfleet-operator-steering"] => self.forbids_pod_patches = true,
+            ["delete", "deployment", selector] if flags == ["-l"] => {
+                let (key, value) = selector.split_once('=').context("-l needs KEY=VALUE")?;
+                let selected = self.deployments.iter().filter(|(_, one)| {
+                    objects::labels(&one.metadata).get(key).is_some_and(|own| own == value)
+                });
+                let names = Vec::from_iter(selected.map(|(name, _)| name.clone()));
+                names.iter().try_for_each(|name| self.delete("deployment", name))?;
+            }
             ["delete", kind, ref names @ ..] => names.iter().try_for_each(|name| self.delete(kind, name))?,
             ["scale", kind, ref names @ ..] => {
                 let replicas = flags.iter().find_map(|flag| flag.strip_prefix("--replicas="));

@@ -36,7 +36,7 @@ impl Kubectl {
     /// Builds a kubectl command without running it.
     pub(super) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
-        command.args(args).env("KUBECONFIG", &self.kubeconfig).env_remove("KUBERC");
+        command.args(args).env("KUBECONFIG", &self.kubeconfig).env("KUBERC", "off");
         // A call is short and mostly start-up. On one thread and without garbage collection it takes a quarter less CPU.
         command.env("GOMAXPROCS", "1").env("GOGC", "off").env("GOMEMLIMIT", "512MiB");
         // Cache discovery data next to the kubeconfig instead of in the user's home directory.

@@ -95,9 +95,11 @@ fn exercise(root: &Path, command: &str, how: &How) -> Result<Option<String>> {
     let fault = match how {
         How::Ci => {
             let ci = std::fs::read_to_string(root.join(".ci/run")).context("cannot read .ci/run")?;
-            // A step is written as `step "NAME" COMMAND`.
+            // A step is written as `step "NAME" COMMAND`, and may pass the script's arguments on.
             let steps = ci.lines().filter_map(|line| line.trim().strip_prefix("step \"")?.split_once("\" "));
-            let runs = steps.map(|(_, run)| run.trim_end_matches(" &&")).any(|run| run == command);
+            let runs = steps
+                .map(|(_, run)| run.trim_end_matches(" &&").trim_end_matches(r#" "${@:2}""#))
+                .any(|run| run == command);
             let runs =
                 runs || crate::checks::commands().any(|line| command.strip_prefix("cargo ") == Some(line));
             (!runs).then(|| format!(".ci/run has no step `{command}`, and no check runs it"))

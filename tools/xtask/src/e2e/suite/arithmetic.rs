@@ -20,12 +20,16 @@ const CPU: [&str; 8] = ["1", "100m", "250m", "1500m", "0.3", "2", "1e-1", "7"];
 const MEMORY: [&str; 8] = ["64Mi", "1Gi", "100M", "1.5Gi", "1500000", "1e8", "333Ki", "2G"];
 const STORAGE: [&str; 3] = ["1Gi", "5G", "100Mi"];
 
-pub(super) fn run(world: &mut World) -> Result<()> {
-    let mut objects = vec![json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})];
-    objects.extend(OVERHEADS.map(|(name, cpu, memory)| {
+pub(super) fn runtime_classes() -> [Value; 2] {
+    OVERHEADS.map(|(name, cpu, memory)| {
         json!({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": name},
                "handler": name, "overhead": {"podFixed": {"cpu": cpu, "memory": memory}}})
-    }));
+    })
+}
+
+pub(super) fn run(world: &mut World) -> Result<()> {
+    let mut objects = vec![json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})];
+    objects.extend(runtime_classes());
     world.kubectl.apply(&list(&objects))?;
     world.until("the namespace's ServiceAccount", |world| {
         world.kubectl.run(&["get", "sa", "default", "-n", NAMESPACE])

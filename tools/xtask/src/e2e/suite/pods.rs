@@ -43,6 +43,7 @@ fn container(name: &str, cpu: &str) -> Value {
 
 pub(super) fn fifty(world: &mut World) -> Result<()> {
     namespace(world, NAMESPACE)?;
+    world.kubectl.apply(&list(&super::arithmetic::runtime_classes()))?;
     world.fleet()?.start()?;
     let zone = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
         {"matchExpressions": [{"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["zone-b"]}]}]}}});
