@@ -7,10 +7,11 @@ use prost::Message as _;
 use tonic_prost_build::manual::{Builder, Method, Service};
 
 /// Order does not matter; a file that is not listed here is not part of the protocol.
-const FILES: [&str; 8] = [
+const FILES: [&str; 9] = [
     "capacity",
     "provider",
     "shard",
+    "shardadmin",
     "shardread",
     "shardinspect",
     "workloadinspect",

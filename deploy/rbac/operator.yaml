@@ -43,6 +43,11 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # Its UID tells the shard this cluster from another with the same id.
+  - apiGroups: [""]
+    resources: [namespaces]
+    resourceNames: [kube-system]
+    verbs: [list]
   # What decides where a pod fits and whether it may move. --rollup-mode=aggregate does without these four rules, except
   # that --daemonset-overhead=auto lists DaemonSets.
   - apiGroups: [""]

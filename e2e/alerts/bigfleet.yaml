@@ -51,6 +51,39 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="BigFleetShardDown"}', value: 1}
+  - name: BigFleetClusterDisconnected
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_cluster_dollars_per_hour{cluster="a"}', values: 10x90}
+      - {series: 'bigfleet_shard_cluster_dollars_per_hour{cluster="b"}', values: 10x90}
+      - {series: 'bigfleet_shard_problem{kind="cluster_disconnected",cluster="a"}', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetClusterDisconnected"}', value: 1}
+  - name: BigFleetRecordsDisagree
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_problem{kind="machines_disputed",cluster="a"}', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetRecordsDisagree"}', value: 1}
+  - name: BigFleetShardProblem
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bigfleet-shard"}', values: 1x90}
+      - {series: 'bigfleet_shard_problem{kind="state_not_saved"}', values: 1x90}
+      - {series: 'bigfleet_shard_problem{kind="failed_hosts"}', values: 1x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetShardProblem"}', value: 1}
   - name: BigFleetShardsMissing
     interval: 1m
     input_series:

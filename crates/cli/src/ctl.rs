@@ -26,6 +26,7 @@ mod nodes;
 pub(crate) mod output;
 mod policy;
 mod providers;
+mod release;
 mod sessions;
 mod status;
 mod time;
@@ -219,6 +220,7 @@ async fn dispatch(context: &Context, command: &str, flags: &ArgMatches) -> Outco
         "actions" => actions::run(context, flags).await,
         "sessions" => sessions::run(context, flags).await,
         "domains" => domains::run(context, flags).await,
+        "release-cluster" => release::run(context, flags).await,
         "status" => status::run(context).await,
         "audit" => audit::run(context, flags),
         "watch" => {

@@ -68,9 +68,10 @@ impl ScopedQuery for wire::GetHistoryRequest {}
 impl ScopedQuery for wire::ListDomainsRequest {}
 
 impl ScopedQuery for wire::GetStatusRequest {
-    fn redact(&self, status: &mut wire::GetStatusResponse, _: &Scope) {
+    fn redact(&self, status: &mut wire::GetStatusResponse, scope: &Scope) {
         (status.totals, status.sessions, status.policy) = (None, 0, None);
         status.breakers.retain(|breaker| SHARD_WIDE.contains(&&*breaker.cause));
+        status.problems.retain(|problem| scope.0.contains(&problem.cluster_id));
     }
 }
 

@@ -9,6 +9,7 @@
 
 mod daemon_sets;
 mod events;
+mod identity;
 mod metrics;
 mod placement;
 mod pods;
@@ -72,6 +73,7 @@ pub struct KubernetesShell {
     /// The caches and watches that `prime` started, kept until the operator starts reading inputs.
     primed: Mutex<Option<small::Small>>,
     first: Mutex<Vec<Input>>,
+    cluster_uid: Mutex<String>,
     /// The nodes among `first`, with the fields that only placement reads.
     primed_nodes: Mutex<Vec<Observation>>,
     writers: OnceLock<placement::Writers>,
@@ -182,6 +184,7 @@ impl KubernetesShell {
             inner: Arc::new(inner),
             primed: Mutex::default(),
             first: Mutex::default(),
+            cluster_uid: Mutex::default(),
             primed_nodes: Mutex::default(),
             writers: OnceLock::new(),
             reservations: Mutex::default(),
@@ -202,7 +205,7 @@ impl KubernetesShell {
         self.inner.pod_demand.send_replace(Some(demand));
     }
 
-    /// Reads the API server's version, the nodes, and BigFleet's `UpcomingNode` and `AvailableCapacity`
+    /// Reads the API server's version, the cluster's identity, the nodes, and BigFleet's `UpcomingNode` and `AvailableCapacity`
     /// objects.
     ///
     /// There is no timeout: handling a frame from the shard without these objects could overwrite the state
@@ -217,6 +220,8 @@ impl KubernetesShell {
         let mut first = vec![Input::ServerVersion(version)];
         first.extend(primed.into_iter().filter_map(sink::plain));
         *lock(&self.first) = first;
+        let cluster_uid = identity::cluster_uid(&self.inner.client).await;
+        *lock(&self.cluster_uid) = cluster_uid;
         *lock(&self.primed) = Some(small);
     }
 
@@ -304,6 +309,10 @@ async fn follow_version(inner: Arc<Inner>, sender: Sink) {
 impl ClusterShell for KubernetesShell {
     fn first_inputs(&self) -> Vec<Input> {
         std::mem::take(&mut *lock(&self.first))
+    }
+
+    fn cluster_uid(&self) -> String {
+        lock(&self.cluster_uid).clone()
     }
 
     fn inputs(&self) -> mpsc::Receiver<Input> {

@@ -12,6 +12,7 @@ mod cadence;
 mod counters;
 mod demand;
 mod drain;
+mod evidence;
 mod hints;
 mod leftovers;
 mod linking;
@@ -142,6 +143,8 @@ pub struct Core {
     /// The time of the first of the two resyncs that a large sweep requires.
     large_sweep: Option<UnixNanos>,
     housekeeping: UnixNanos,
+    /// Why the last session ended or could not be opened.
+    session_error: Arc<str>,
     /// `None` if placement is disabled, in which case roll-ups are plain aggregates.
     placement: Option<placement::State>,
 }
@@ -201,6 +204,7 @@ impl Core {
             called_off: BTreeSet::new(),
             large_sweep: None,
             housekeeping: UnixNanos(i64::MIN),
+            session_error: "it has not answered".into(),
             placement: None,
         }
     }
@@ -286,6 +290,7 @@ impl Core {
         let now = self.advance(now);
         let before = self.counters.rollups;
         self.poll_placement(now);
+        self.send_evidence(now);
         self.rollup_if_due(now);
         self.counters.rollups > before
     }
@@ -294,6 +299,7 @@ impl Core {
     pub fn poll(&mut self, now: UnixNanos) {
         let now = self.advance(now);
         self.poll_placement(now);
+        self.send_evidence(now);
         self.rollup_if_due(now);
         if std::mem::take(&mut self.nodes_changed) {
             self.update_links(now);
@@ -304,6 +310,7 @@ impl Core {
         if self.session.is_some() && self.housekeeping <= now {
             self.housekeeping = now.after(HOUSEKEEPING);
             self.housekeep(now);
+            self.send_evidence(now);
         }
         self.poll_leftovers(now);
         while let Some((key, write)) = self.may_write().then(|| self.writes.next(now)).flatten() {
@@ -346,6 +353,11 @@ impl Core {
     /// Removes and returns the queued outputs, which must be executed in order.
     pub fn drain_outputs(&mut self) -> Vec<Output> {
         std::mem::take(&mut self.outputs.list)
+    }
+
+    /// Records why a session ended or could not be opened, for the Events of pending pods.
+    pub fn set_session_error(&mut self, error: Arc<str>) {
+        self.session_error = error;
     }
 
     /// The current counters and gauges.
@@ -421,6 +433,7 @@ impl Core {
                 if let Some(session) = &mut self.session {
                     session.epoch = ack.shard_epoch;
                     session.placement = ack.placement;
+                    session.evidence = ack.node_evidence.then(evidence::Evidence::new);
                     session.cadence.hello(now);
                 }
                 self.on_shard_placement(ack.placement);
@@ -433,6 +446,7 @@ impl Core {
     }
 
     fn housekeep(&mut self, now: UnixNanos) {
+        self.review_evidence(true);
         if self.session.as_ref().is_some_and(|session| !session.resynced) {
             self.sweep_unconfirmed(now);
         } else {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use bigfleet_types::{keys, provider};
-use sha2::{Digest as _, Sha256};
 
 use crate::io::Node;
 
@@ -38,7 +37,7 @@ pub(crate) fn of_machine(id: &str) -> MachineLabel {
     if is_label_value(id) {
         (keys::MACHINE_ID, id.to_owned())
     } else {
-        (keys::MACHINE_HASH, hex::encode(&Sha256::digest(id)[..16]))
+        (keys::MACHINE_HASH, keys::machine_hash(id))
     }
 }
 

@@ -23,6 +23,7 @@ mod reservation;
 mod scheduling;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceList};
@@ -250,6 +251,7 @@ impl Placement {
                 let (setbacks, pacing) = self.disruption.memory();
                 (*setbacks, pacing.backoffs) = (saved.setbacks.clone(), saved.backoffs.clone());
                 self.due.revisions.clone_from(&saved.revisions);
+                self.machines.known_at_risk = saved.at_risk.clone().map(|ids| (now, ids));
                 if saved.is_outdated(&self.config.bootstrap_fingerprint)
                     || saved.revisions.ends_with_other(&self.config.revision())
                 {
@@ -338,6 +340,12 @@ impl Placement {
     pub(crate) fn set_prices(&mut self, list: PriceList) {
         self.supply.prices = Prices::new(list);
         self.invalidate();
+    }
+
+    /// Records why there is no session with the shard, or that there is one.
+    pub(crate) fn set_outage(&mut self, now: UnixNanos, error: Option<&Arc<str>>) {
+        let since = self.supply.outage.as_ref().map_or(now, |(since, _)| *since);
+        self.supply.outage = error.map(|error| (since, error.clone()));
     }
 
     pub(crate) fn set_server_version(&mut self, version: &str) {

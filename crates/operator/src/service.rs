@@ -39,6 +39,11 @@ pub trait ClusterShell: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// The UID of the namespace `kube-system`, which identifies the cluster. Empty if it is not known.
+    fn cluster_uid(&self) -> String {
+        String::new()
+    }
+
     /// Starts watching: sends every object, then [`Input::Synced`], then changes. A later call ends the
     /// earlier watch.
     fn inputs(&self) -> mpsc::Receiver<Input>;
@@ -213,7 +218,7 @@ fn launch<S: ClusterShell, I: Into<Observation> + Send + 'static>(
 ) -> Result<Handle, StartError> {
     let stop = stop.child_token();
     let (session, events, session_task) =
-        session::start_with_providers(options.session, providers, stop.clone())?;
+        session::start_as(options.session, (shell.cluster_uid(), providers), stop.clone())?;
     let (publish, counters) = watch::channel(Counters::default());
     let ack_concurrency = options.core.ack_concurrency;
     let (stats, placement) = watch::channel(placement::Stats::default());

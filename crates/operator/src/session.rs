@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bigfleet_net::{channel, limits};
-use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, OperatorMessage, operator_message::Payload};
+use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, Hello, OperatorMessage, operator_message::Payload};
 use bigfleet_types::ClusterId;
 use prost::Message as _;
 use tokio::sync::mpsc;
@@ -118,6 +118,8 @@ struct Counters {
     connected: AtomicBool,
     /// When the session came up.
     since: Mutex<Option<Instant>>,
+    /// Why the last session ended, until the core takes it.
+    error: Mutex<Option<String>>,
     reconnects: AtomicU64,
     /// Reconnects by reason, in the order of [`End::REASONS`].
     reconnects_by: [AtomicU64; End::REASONS.len()],
@@ -163,7 +165,7 @@ pub struct Handle {
     queues: Arc<Queues>,
     counters: Arc<Counters>,
     /// For Hello.
-    providers: Arc<[String]>,
+    hello: Arc<Hello>,
     max_rollup_bytes: usize,
 }
 
@@ -209,6 +211,10 @@ impl Handle {
         self.queues.drop_session(session, reason);
     }
 
+    pub(crate) fn take_error(&self) -> Option<String> {
+        self.counters.error.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
     /// Returns the current counters and gauges.
     #[must_use]
     pub fn stats(&self) -> Stats {
@@ -236,19 +242,25 @@ pub fn start(
     options: Options,
     stop: CancellationToken,
 ) -> Result<(Handle, mpsc::Receiver<Event>, tokio::task::JoinHandle<()>), channel::Error> {
-    start_with_providers(options, Vec::new(), stop)
+    start_as(options, (String::new(), Vec::new()), stop)
 }
 
-pub(crate) fn start_with_providers(
+/// [`start`], with the optional fields of Hello.
+pub(crate) fn start_as(
     options: Options,
-    providers: Vec<String>,
+    (cluster_uid, providers): (String, Vec<String>),
     stop: CancellationToken,
 ) -> Result<(Handle, mpsc::Receiver<Event>, tokio::task::JoinHandle<()>), channel::Error> {
     let addresses = Addresses::parse(&options.shard_addr, &options.channel)?;
     let handle = Handle {
         queues: Arc::new(Queues::default()),
         counters: Arc::new(Counters::default()),
-        providers: providers.into(),
+        hello: Arc::new(Hello {
+            cluster_id: options.cluster_id.to_string(),
+            protocol_version: PROTOCOL_VERSION.to_owned(),
+            providers,
+            cluster_uid,
+        }),
         max_rollup_bytes: options.max_rollup_bytes,
     };
     let (events, reader) = mpsc::channel(EVENTS);
@@ -297,6 +309,8 @@ async fn keep(
             handle.counters.reconnects_by[at].fetch_add(1, Ordering::Relaxed);
         }
         handle.counters.reconnects.fetch_add(1, Ordering::Release);
+        *handle.counters.error.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(format!("{address}: {}", outcome.end));
         report(&options, &address, &handle, &outcome, wait);
         tokio::select! {
             () = tokio::time::sleep(wait) => {}

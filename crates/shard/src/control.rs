@@ -11,6 +11,7 @@
 
 mod actions;
 mod api;
+mod clusters;
 mod cycle;
 mod driver;
 mod effects;
@@ -21,6 +22,7 @@ mod machines;
 mod policy;
 mod state;
 
+pub use clusters::ReleaseError;
 pub use driver::Control;
 pub(crate) use inspect::machines::{MachineStanding, Scope};
 pub(crate) use inspect::sessions::SessionQuery;

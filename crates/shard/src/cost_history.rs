@@ -7,6 +7,7 @@ mod file;
 mod ledger;
 mod rates;
 mod sheet;
+mod standby;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,11 +25,13 @@ pub(crate) struct CostHistory {
     ledger: Arc<Mutex<Ledger>>,
     /// `None` while an unreadable file is in the way. The lock also keeps two writes apart.
     file: Arc<Mutex<Option<(PathBuf, LogLimit)>>>,
+    /// Why the last save failed.
+    error: Arc<Mutex<Option<String>>>,
 }
 
 impl CostHistory {
     /// Reads the history in a data directory. A file that cannot be used is set aside.
-    pub(crate) fn open(data_dir: &Path) -> Self {
+    pub(crate) fn open(data_dir: &Path, has_standby: bool) -> Self {
         let path = data_dir.join("cost-history.json");
         let ledger = file::read(&path).or_else(|problem| match file::set_aside(&path) {
             Ok(aside) => {
@@ -48,7 +51,21 @@ impl CostHistory {
             }
         });
         let file = ledger.is_ok().then(|| (path, LogLimit::default()));
-        Self { ledger: Arc::new(Mutex::new(ledger.unwrap_or_default())), file: Arc::new(Mutex::new(file)) }
+        let mut ledger = ledger.unwrap_or_default();
+        if has_standby && let Some((path, _)) = &file {
+            standby::merge(&mut ledger, path);
+        }
+        Self { ledger: Arc::new(Mutex::new(ledger)), file: Arc::new(Mutex::new(file)), error: Arc::default() }
+    }
+
+    /// What the standby gets.
+    pub(crate) fn summary(&self) -> Option<Vec<u8>> {
+        let days = Some(self.ledger()).filter(|ledger| ledger.has_sampled())?.days.clone();
+        standby::summary(days)
+    }
+
+    pub(crate) fn save_error(&self) -> Option<String> {
+        self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn ledger(&self) -> MutexGuard<'_, Ledger> {
@@ -64,7 +81,9 @@ impl CostHistory {
         else {
             return;
         };
-        if let Err(error) = encoded.map_err(Into::into).and_then(|bytes| durable_file::replace(path, &bytes))
+        let error = encoded.map_err(Into::into).and_then(|bytes| durable_file::replace(path, &bytes)).err();
+        *self.error.lock().unwrap_or_else(PoisonError::into_inner) = error.as_ref().map(ToString::to_string);
+        if let Some(error) = error
             && let Some(suppressed) = log.pass()
         {
             tracing::error!(

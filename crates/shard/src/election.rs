@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use std::{fmt, fs, io};
 
 use crate::durable_file;
@@ -13,6 +13,9 @@ pub(crate) const ASSIGNMENTS: &str = "assignments.json";
 pub(crate) const EXTENSION: &str = "assignments-extension.json";
 pub(crate) const GROUP: &str = "coordinator-group";
 pub(crate) const PAUSE: &str = "PAUSE";
+
+/// A summary of the cost history. The shard can do without it, so it gives way if the state is too large.
+pub const COST_SUMMARY: &str = "cost-history-summary.json";
 
 /// The default of [`crate::control::Settings::reconnect_wait`] for a shard with an election.
 pub(crate) const RECONNECT_WAIT: Duration = Duration::from_secs(10);
@@ -25,7 +28,7 @@ pub trait Election: fmt::Debug + Send + Sync {
     /// Whether no other process can have taken over. It is asked before every provider call that changes a machine.
     fn is_leader(&self) -> bool;
 
-    /// Makes one of [`FILES`] available to the next leader; `None` deletes it. The shard repeats a call that fails.
+    /// Makes one of [`FILES`], or [`COST_SUMMARY`], available to the next leader; `None` deletes it. The shard repeats a call that fails.
     fn save(
         &self,
         file: &'static str,
@@ -44,15 +47,35 @@ pub fn stored(data_dir: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
     FILES.into_iter().filter_map(read).collect()
 }
 
-/// Replaces [`FILES`] by `files`, and deletes those that it lacks. Call it before the shard starts. Blocks on the disk.
+/// Replaces [`FILES`] by `files`, and deletes those that it lacks. A PAUSE file that no active process has seen stays.
+/// Call it before the shard starts. Blocks on the disk.
 ///
 /// # Errors
 /// The directory cannot be created or written.
 pub fn restore(data_dir: &Path, files: &BTreeMap<String, Vec<u8>>) -> io::Result<()> {
     fs::create_dir_all(data_dir)?;
-    FILES
-        .into_iter()
-        .try_for_each(|file| durable_file::set(&data_dir.join(file), files.get(file).map(Vec::as_slice)))
+    let pause = data_dir.join(PAUSE);
+    let is_new_pause = is_unreplicated(&pause);
+    for file in FILES.into_iter().chain([COST_SUMMARY]).filter(|file| *file != PAUSE || !is_new_pause) {
+        durable_file::set(&data_dir.join(file), files.get(file).map(Vec::as_slice))?;
+    }
+    if files.contains_key(PAUSE) {
+        mark_replicated(&pause);
+    }
+    Ok(())
+}
+
+/// Marks a PAUSE file as a copy of the replicated state, which an administrator may end on the other process's disk.
+/// The mark is its modification time, so that `touch` removes it.
+pub(crate) fn mark_replicated(pause: &Path) {
+    // Without the mark, the pause only lasts longer.
+    if is_unreplicated(pause) {
+        let _ = fs::File::open(pause).and_then(|file| file.set_modified(SystemTime::UNIX_EPOCH));
+    }
+}
+
+fn is_unreplicated(pause: &Path) -> bool {
+    fs::metadata(pause).and_then(|file| file.modified()).is_ok_and(|at| at != SystemTime::UNIX_EPOCH)
 }
 
 /// Writes the files that a standby needs.

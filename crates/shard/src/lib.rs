@@ -20,6 +20,7 @@ pub mod metrics;
 pub mod options;
 pub mod outbox;
 pub mod ownership;
+mod problem;
 pub mod provider_client;
 pub mod providers;
 mod published;

@@ -6,8 +6,10 @@
 //! epoch. A failure of the admin listener does not end it.
 
 mod assignments;
+mod commands;
 mod costs;
 mod decide;
+mod health;
 mod link;
 mod pause;
 mod pinned_group;
@@ -21,9 +23,10 @@ use std::time::{Duration, Instant};
 
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness, Supervised};
 use bigfleet_net::clock::SystemClock;
-use bigfleet_net::tls::access::{READERS, Rule};
+use bigfleet_net::tls::access::{ADMINS, READERS, Rule};
 use bigfleet_net::tls::{self, Access, Role};
 use bigfleet_net::{channel, grpc, ids, listen};
+use bigfleet_proto::v1alpha1::shard_admin_server::ShardAdminServer;
 use bigfleet_types::Clock;
 use prometheus_client::registry::Registry;
 use tokio::sync::{mpsc, watch};
@@ -58,6 +61,7 @@ const ADMIN_BOUND_WITHIN: Duration = Duration::from_secs(1);
 /// Who may call what under TLS. A session must also be for the certificate's own cluster.
 const ACCESS: &[Rule] = &[
     ("bigfleet.v1alpha1.Shard", &["Session"], &[Role::Cluster]),
+    ("bigfleet.v1alpha1.ShardAdmin", &["ReleaseCluster"], ADMINS),
     ("bigfleet.v1alpha1.ShardRead", &["InspectNeeds"], READERS),
     (
         "bigfleet.v1alpha1.ShardInspect",
@@ -222,11 +226,16 @@ impl Shard {
         let sessions = Sessions::new(metrics.clone());
         let (stops, ring) = (Stops::default(), Ring::default());
         let needs = ReadService::new(readers.clone()).with_placement(placement_readers);
+        let store = Store { data_dir: options.data_dir.clone(), election: settings.election.clone() };
         let (reports, data_dir, logged) =
             (WorkloadReports::default(), options.data_dir.clone(), span.clone());
-        let history = tokio::task::spawn_blocking(move || logged.in_scope(|| CostHistory::open(&data_dir)));
-        let history = history.await.unwrap_or_default();
+        let has_standby = store.election.is_some();
+        let open = move || logged.in_scope(|| CostHistory::open(&data_dir, has_standby));
+        let history = tokio::task::spawn_blocking(open).await.unwrap_or_default();
+        let certificates = entries.iter().filter_map(|entry| Some((entry.name.clone(), entry.tls.clone()?)));
+        let checks = health::check_regularly(certificates.collect(), history.clone(), inputs.clone());
         let sampler = Sampler {
+            store: store.clone(),
             history: history.clone(),
             reports: reports.clone(),
             metrics: CostMetrics::register(&mut registry),
@@ -252,11 +261,11 @@ impl Shard {
                     .checking(Access::new("shard", tls), metrics.session_identity_rejected.clone())
                     .into_server(options.max_rollup_bytes),
             )
+            .add_service(ShardAdminServer::new(commands::AdminService(inputs.clone())))
             .add_service(needs.into_server())
             .add_service(shard_inspect)
             .add_service(workload_inspect);
 
-        let store = Store { data_dir: options.data_dir.clone(), election: settings.election.clone() };
         let paused = pause::Poller::begin(&options, store.clone(), inputs.clone(), readers)
             .instrument(span.clone())
             .await;
@@ -291,6 +300,7 @@ impl Shard {
         let decided =
             shell.spawn(core, incoming, stops.decisions.clone(), span.clone()).map_err(StartError::Thread)?;
         tokio::spawn(paused.run(stops.decisions.clone()).instrument(span.clone()));
+        tokio::spawn(stops.decisions.clone().run_until_cancelled_owned(checks));
         if let Some(policy) = policy {
             tokio::spawn(policy.run(inputs.clone(), stops.decisions.clone()).instrument(span.clone()));
         }

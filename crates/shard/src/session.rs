@@ -6,7 +6,7 @@
 //! | End of a stream | Status |
 //! |---|---|
 //! | first frame is no usable Hello, or none within 10 s; a later Hello of another cluster | INVALID_ARGUMENT |
-//! | under TLS, a Hello for another cluster than the certificate's | PERMISSION_DENIED |
+//! | under TLS, a Hello for another cluster than the certificate's; a second cluster with one id | PERMISSION_DENIED |
 //! | unknown protocol version | UNIMPLEMENTED |
 //! | a newer session of the cluster | ABORTED |
 //! | too many sessions, a frame above the limit, an operator that does not read | RESOURCE_EXHAUSTED |
@@ -24,6 +24,7 @@ use bigfleet_net::grpc::Connection;
 use bigfleet_net::tls::{Access, Role};
 use bigfleet_proto::frames::shard_server::{Shard, ShardServer};
 use bigfleet_proto::frames::{OperatorFrame, Payload};
+use bigfleet_proto::v1alpha1::Hello;
 use bigfleet_proto::validate::{self, Problem};
 use bigfleet_types::ClusterId;
 use prometheus_client::metrics::counter::Counter;
@@ -36,7 +37,7 @@ use tracing::Instrument as _;
 use crate::control::Position;
 use crate::io::{Blob, Input, SessionId};
 use crate::outbox::{Outbox, Outgoing};
-pub(crate) use message::{Message, Query};
+pub(crate) use message::{Message, Query, ask};
 pub(crate) use registry::Sessions;
 use rollup::Mailbox;
 use workloads::Inbox;
@@ -117,7 +118,7 @@ impl SessionService {
         connection: Option<Connection>,
         outbox: &Outbox,
     ) -> Status {
-        let (cluster, providers) = match tokio::time::timeout(HELLO_WITHIN, hello(&mut stream)).await {
+        let (cluster, hello) = match tokio::time::timeout(HELLO_WITHIN, hello(&mut stream)).await {
             Ok(Ok(hello)) => hello,
             Ok(Err(status)) => return status,
             Err(_) => {
@@ -134,7 +135,13 @@ impl SessionService {
             self.identity_rejected.inc();
             return refusal;
         }
-        let installed = self.sessions.install(&cluster, providers, outbox, &self.inputs).await;
+        let (id, uid) = (cluster.clone(), hello.cluster_uid.clone());
+        match ask(&self.inputs, move |core, now| core.check_identity(now, &id, &uid)).await {
+            Some(Ok(())) => {}
+            Some(Err(refusal)) => return Status::permission_denied(refusal.message),
+            None => return stopping(),
+        }
+        let installed = self.sessions.install(&cluster, hello, outbox, &self.inputs).await;
         let (session, ended) = match installed {
             Ok(installed) => installed,
             Err(status) => return status,
@@ -161,8 +168,8 @@ impl SessionService {
     }
 }
 
-/// Reads the first frame: the cluster and its providers.
-async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<(ClusterId, Vec<String>), Status> {
+/// Reads and validates the first frame.
+async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<(ClusterId, Hello), Status> {
     let first = match stream.message().await {
         Ok(Some(OperatorFrame { payload })) => payload,
         Ok(None) => return Err(Status::invalid_argument("the session ended before it said Hello")),
@@ -171,14 +178,12 @@ async fn hello(stream: &mut Streaming<OperatorFrame>) -> Result<(ClusterId, Vec<
     let Some(Payload::Hello(hello)) = first else {
         return Err(Status::invalid_argument("the first frame of a session must be hello"));
     };
-    validate::session::hello(&hello).map(|cluster| (cluster, hello.providers)).map_err(|error| {
-        match error.problem {
-            Problem::UnknownVersion(_) => {
-                tracing::warn!(%error, "refused a session of an unknown protocol version");
-                Status::unimplemented(format!("hello.{error}; upgrade the shard before the operator"))
-            }
-            _ => Status::invalid_argument(format!("hello.{error}")),
+    validate::session::hello(&hello).map(|cluster| (cluster, hello)).map_err(|error| match error.problem {
+        Problem::UnknownVersion(_) => {
+            tracing::warn!(%error, "refused a session of an unknown protocol version");
+            Status::unimplemented(format!("hello.{error}; upgrade the shard before the operator"))
         }
+        _ => Status::invalid_argument(format!("hello.{error}")),
     })
 }
 
@@ -278,7 +283,9 @@ impl Reader<'_> {
                     self.cluster
                 )));
             }
-            Some(Payload::NodeObservation(observation)) if observation.released => {
+            Some(Payload::NodeObservation(observation))
+                if observation.released || observation.evidence.is_some() =>
+            {
                 Message::NodeObservation { session, observation }
             }
             Some(Payload::NodeObservation(_)) => return Ok(()),

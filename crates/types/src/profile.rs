@@ -31,6 +31,15 @@ pub mod keys {
     /// Replaces [`MACHINE_ID`] for an id that is not a valid label value: the first 32 hex digits of its
     /// SHA-256.
     pub const MACHINE_HASH: &str = "bigfleet.lucy.sh/machine-hash";
+
+    /// The value of [`MACHINE_HASH`] for a machine id.
+    #[must_use]
+    pub fn machine_hash(id: &str) -> String {
+        use sha2::Digest as _;
+        let digest = sha2::Sha256::digest(id);
+        format!("{:032x}", u128::from_be_bytes(std::array::from_fn(|at| digest[at])))
+    }
+
     /// The name of the machine's provider. The shard sets it, except on machines of the unnamed provider.
     pub const PROVIDER: &str = "bigfleet.lucy.sh/provider";
     /// Set with [`PROVIDER`], so that one requirement can exclude an instance type at one provider only.

@@ -118,6 +118,8 @@ shard:
     enabled: false
     # How long the standby waits for an active process that has stopped renewing its Lease. By default 15s.
     leaseDuration: ""
+    # Gives Lease renewals the API server's leader-election priority. It is cluster-scoped, and needs rbac.create.
+    flowSchema: true
   # The limit holds 500,000 machines. See docs/benchmarks.md.
   resources:
     requests: {cpu: 500m, memory: 512Mi}

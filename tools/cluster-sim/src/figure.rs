@@ -125,6 +125,12 @@ impl World {
         self.running_pods(cluster).count()
     }
 
+    /// Whether a pod runs on a node.
+    #[must_use]
+    pub fn has_pods(&self, cluster: usize, node: &str) -> bool {
+        self.running_pods(cluster).any(|pod| pod.node() == Some(node))
+    }
+
     /// The names of a cluster's Nodes, without those that were left behind.
     #[must_use]
     pub fn nodes(&self, cluster: usize) -> Vec<String> {

@@ -31,6 +31,7 @@ pub use class::MachineClass;
 pub use figure::Figure;
 pub use history::{Attempt, Call, Entry, Event};
 pub use packing::{Scheduled, schedule_workloads};
+pub use provider::lies::Lie;
 pub use seeds::run_seeds;
 pub use settings::{Mode, Settings};
 pub use time::{Rng, Timers};

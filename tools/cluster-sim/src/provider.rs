@@ -7,6 +7,8 @@
 //! ends before the host has booted, Configure and Drain fail on a host that they cannot reach, Drain leaves the
 //! kubelet and its containers running, and only a label links a machine to its Node.
 
+pub(crate) mod lies;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +16,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
-use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, Probability, UnixNanos};
+use bigfleet_types::provider::DEFAULT;
+use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, Probability, UnixNanos, keys};
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::class::{MachineClass, node_name};
@@ -34,7 +37,7 @@ const CONFIGURE_TIMEOUT: Duration = seconds(600);
 const READY_TIME: Duration = seconds(3);
 
 /// The actual state of a machine.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Slot {
     pub(crate) machine: Arc<Machine>,
     pub(crate) class: Arc<MachineClass>,
@@ -121,9 +124,12 @@ pub(crate) struct Provider {
     pub(crate) bootstrap_taints: Vec<Taint>,
     pub(crate) configure_time: Duration,
     pub(crate) real_hosts: bool,
+    /// Whether Nodes register with their machine's label even without `real_hosts`.
+    pub(crate) has_machine_labels: bool,
     /// Whether it notices lost hosts and releases Failed machines, as the provider kit does.
     pub(crate) has_extensions: bool,
     pub(crate) can_delete: bool,
+    pub(crate) lies: lies::Lies,
     boot_time: Duration,
     timers: Timers<(MachineId, u64, Stage)>,
     hosts: u64,
@@ -165,8 +171,10 @@ impl Provider {
             bootstrap_taints: Vec::new(),
             configure_time: OPERATION_TIME,
             real_hosts: false,
+            has_machine_labels: false,
             has_extensions: true,
             can_delete: true,
+            lies: lies::Lies::default(),
             boot_time,
             timers,
             hosts: 0,
@@ -179,12 +187,21 @@ impl Provider {
         self.slots.values().filter(move |slot| slot.cluster() == Some(cluster))
     }
 
-    pub(crate) fn list(&self, reader: &OwnIds) -> Vec<Reported> {
-        self.slots.values().map(|slot| slot.reported(reader)).collect()
+    /// The names of the providers that the machines belong to, in the order of a shard's. Empty if none has a name.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let named = self.slots.values().map(|slot| slot.machine.provider()).find(|name| *name != DEFAULT);
+        named.into_iter().flat_map(|name| [DEFAULT, name]).map(str::to_owned).collect()
+    }
+
+    /// The machines of the provider at this position.
+    pub(crate) fn list(&self, position: usize, reader: &OwnIds) -> Vec<Reported> {
+        let listed = self.lies.listed(self.slots.values()).into_iter();
+        let own = listed.filter(|slot| usize::from(slot.machine.provider() != DEFAULT) == position);
+        own.map(|slot| self.lies.distort(slot.reported(reader))).collect()
     }
 
     pub(crate) fn get(&self, id: &MachineId, reader: &OwnIds) -> Result<Reported, CallError> {
-        self.slots.get(id).map(|slot| slot.reported(reader)).ok_or(CallError::NotFound)
+        self.slots.get(id).map(|slot| self.lies.distort(slot.reported(reader))).ok_or(CallError::NotFound)
     }
 
     pub(crate) fn mutate(
@@ -194,6 +211,7 @@ impl Provider {
         id: &MachineId,
         mutation: Mutation,
     ) -> Result<Acknowledged, CallError> {
+        self.unbind_forgotten(id);
         let slot = self.slots.get_mut(id).ok_or(CallError::NotFound)?;
         let (call, during, stage) = match &mutation {
             Mutation::Create => (Call::Create, MachineState::Creating, Stage::Finish),
@@ -230,6 +248,8 @@ impl Provider {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 caller.clone_into(&mut slot.owner);
                 (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
+                let label = || (keys::MACHINE_HASH.to_owned(), keys::machine_hash(id.as_str()));
+                slot.labels.extend(self.has_machine_labels.then(label));
                 slot.taints.extend(self.bootstrap_taints.iter().cloned());
             }
             slot.operations += 1;
@@ -237,7 +257,10 @@ impl Provider {
             self.timers.set(now.after(self.rng.jitter(time)), (id.clone(), slot.operations, stage));
             self.events.push((slot.cluster(), Event::Called { call, machine: id.to_string() }));
         }
-        Ok(Acknowledged { operation_id: format!("{id}#{}", slot.operations), machine: slot.reported(reader) })
+        Ok(Acknowledged {
+            operation_id: format!("{id}#{}", slot.operations),
+            machine: self.lies.distort(slot.reported(reader)),
+        })
     }
 
     /// Forgets the metadata that the shard stored with its machines.

@@ -1,7 +1,7 @@
 //! Several shards on one provider. The caller creates their cores and simulates their disks and coordinator.
 
 use bigfleet_shard::control::Control;
-use bigfleet_types::{Machine, UnixNanos};
+use bigfleet_types::{Machine, MachineId, UnixNanos};
 
 use crate::history::Attempt;
 use crate::process::{Shard, ToOperator};
@@ -25,6 +25,50 @@ impl World {
         }
     }
 
+    /// Makes Nodes register with their machine's label, as they do with the shipped templates.
+    pub fn label_hosts(&mut self) {
+        self.provider.has_machine_labels = true;
+    }
+
+    /// Ends the binding of each host that the provider has forgotten, that was emptied, and that its shard has given up.
+    /// No Drain marks that moment.
+    pub fn unbind_emptied_hosts(&mut self) {
+        let is_emptied = |id: &&MachineId| {
+            let mut views =
+                self.shards.iter().flatten().filter_map(|shard| shard.control.machine(id)).peekable();
+            let is_given_up = views.peek().is_some() && views.all(|machine| machine.cluster.is_none());
+            is_given_up
+                && (0..self.sites.len()).all(|at| {
+                    let mut nodes = self
+                        .node_objects(at)
+                        .filter_map(|node| Some((node.metadata.name.as_deref()?, node.spec.as_ref())));
+                    nodes.all(|(name, spec)| {
+                        self.machine_of(name).is_none_or(|machine| machine.id != **id)
+                            || (spec.is_some_and(|spec| spec.unschedulable == Some(true))
+                                && !self.has_pods(at, name))
+                    })
+                })
+                && self.provider.has_joined(id)
+        };
+        for id in Vec::from_iter(self.provider.lies.forgotten().filter(is_emptied).cloned()) {
+            self.provider.unbind_forgotten(&id);
+        }
+    }
+
+    /// Whether the provider lists a Configured machine as Idle.
+    #[must_use]
+    pub fn is_forgotten(&self, id: &MachineId) -> bool {
+        self.provider.lies.forgotten().any(|one| one == id)
+    }
+
+    /// Starts the operator of the cluster `copy` with the id and the shard of `original`.
+    pub fn start_duplicate(&mut self, copy: usize, original: usize) {
+        self.kill(Process::Operator(copy));
+        let shard = self.connected_shard(original).unwrap_or(self.sites[original].shard);
+        (self.sites[copy].id, self.sites[copy].shard) = (original, shard);
+        self.start(Process::Operator(copy));
+    }
+
     /// The index of the shard with which a cluster's operator has a session.
     #[must_use]
     pub fn connected_shard(&self, cluster: usize) -> Option<usize> {
@@ -45,14 +89,16 @@ impl World {
     ) -> Result<(), E> {
         self.epoch += 1;
         let (control, rng) = (make(self.epoch.into())?, self.rng.fork());
-        self.shards[index] =
-            Some(Shard::around(control, id.to_owned(), self.now, self.epoch, &self.settings, rng));
+        let shard = Shard::around(control, id.to_owned(), self.now, self.epoch, &self.settings, rng);
+        self.shards[index].insert(shard).providers = self.provider.names();
         Ok(())
     }
 
     /// Kills the shard with this index, and closes its sessions.
     pub fn kill_shard(&mut self, index: usize) {
-        self.shards[index] = None;
+        if let Some(disk) = self.shards[index].take().and_then(|shard| shard.disk) {
+            self.disk = disk;
+        }
         for cluster in 0..self.sites.len() {
             if self.connected_shard(cluster) == Some(index)
                 && let Some(operator) = &mut self.sites[cluster].operator

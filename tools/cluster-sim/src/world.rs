@@ -16,6 +16,7 @@ use crate::kube::Cluster;
 use crate::kube::objects::ZONE;
 use crate::process::{Operator, PodController, Shard, Stored};
 use crate::provider::Provider;
+use crate::provider::lies::Lie;
 use crate::settings::{Flags, Settings};
 use crate::time::{Rng, START, earliest};
 
@@ -37,6 +38,8 @@ pub enum Process {
 pub(crate) struct Site {
     pub(crate) cluster: Cluster,
     pub(crate) stored: Stored,
+    /// The index of the cluster whose id its operator uses.
+    pub(crate) id: usize,
     /// The index of the shard that its operator is configured with.
     pub(crate) shard: usize,
     pub(crate) operator: Option<Operator>,
@@ -56,6 +59,8 @@ pub struct World {
     pub(crate) sites: Vec<Site>,
     pub(crate) provider: Provider,
     pub(crate) shards: Vec<Option<Shard>>,
+    /// What the lone shard had stored when it stopped.
+    pub(crate) disk: Option<Vec<u8>>,
     pub(crate) epoch: u32,
     shard_settings: control::Settings,
     pub(crate) flags: Flags,
@@ -76,7 +81,8 @@ impl World {
     pub fn new(settings: Settings) -> Result<Self> {
         let mut rng = Rng::new(settings.seed);
         let provider = Provider::new(&settings.fleet, settings.boot_time, rng.fork())?;
-        let site = |_| Site {
+        let site = |id| Site {
+            id,
             cluster: Cluster::new(rng.fork()),
             stored: Stored::default(),
             shard: 0,
@@ -91,6 +97,7 @@ impl World {
             sites,
             provider,
             shards: vec![None],
+            disk: None,
             epoch: 0,
             shard_settings: control::Settings::default(),
             flags: Flags::default(),
@@ -132,13 +139,16 @@ impl World {
             Process::Shard => {
                 self.epoch += 1;
                 let settings = (&self.settings, self.flags.shard.clone(), self.shard_settings.clone());
-                self.shards[0].get_or_insert_with(|| Shard::start(self.now, self.epoch, settings, rng));
+                self.shards[0].get_or_insert_with(|| {
+                    Shard::start(self.now, self.epoch, settings, self.disk.take(), rng)
+                });
             }
             Process::Operator(at) => {
                 let demand = self.pod_demand();
-                let Site { cluster, stored, operator, .. } = &mut self.sites[at];
+                let Site { cluster, stored, operator, id, .. } = &mut self.sites[at];
                 let setup = (self.settings.mode, self.provider.real_hosts, self.flags.operator.clone());
-                operator.get_or_insert_with(|| Operator::start(at, setup, demand, cluster, stored, rng));
+                operator
+                    .get_or_insert_with(|| Operator::start((at, *id), setup, demand, cluster, stored, rng));
             }
             Process::PodController(at) => {
                 let Site { cluster, controller, .. } = &mut self.sites[at];
@@ -298,6 +308,24 @@ impl World {
         self.sites[cluster].cluster.nodes.values().map(|node| &*node.object)
     }
 
+    /// Begins a fault of the provider, or ends it.
+    pub fn tell_lie(&mut self, lie: Option<Lie>) {
+        self.note(None, format!("the provider's fault is {lie:?}"));
+        self.provider.tell_lie(lie);
+    }
+
+    /// Changes the hourly price of an instance type.
+    pub fn set_price(&mut self, instance_type: &str, price: bigfleet_types::NanoDollars) {
+        self.note(None, format!("{instance_type} costs ${}", price.dollars()));
+        self.provider.set_price(instance_type, price);
+    }
+
+    /// The provider restarts without its store, and lists its Configured hosts as Idle.
+    pub fn lose_provider_store(&mut self) {
+        self.note(None, "the provider loses its store".to_owned());
+        self.provider.lose_store();
+    }
+
     /// The provider forgets the metadata that the shard stored with its machines.
     pub fn lose_provider_metadata(&mut self) {
         self.note(None, "the provider loses its metadata".to_owned());
@@ -381,7 +409,7 @@ impl World {
                 }
             }
         }
-        for Site { cluster, stored, shard, operator, controller } in &mut self.sites {
+        for Site { cluster, stored, shard, operator, controller, .. } in &mut self.sites {
             if let Some(controller) = controller {
                 controller.step(cluster);
             }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bigfleet_cluster_sim::World;
 use bigfleet_cluster_sim::coverage::{self, Excuse};
-use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
+use bigfleet_types::{Host, Machine, MachineId, MachineState, UnixNanos};
 
 use self::cluster::{Cluster, Recent};
 pub(crate) use self::cluster::{RUNAWAY_PRIORITY, priority};
@@ -114,6 +114,14 @@ pub(crate) struct Checks {
     uncordoned: BTreeMap<MachineId, UnixNanos>,
     /// By host: the shard that bought it. A host is dropped when a move may have taken it into a full slice or share.
     buyers: BTreeMap<MachineId, usize>,
+    /// The hosts that are or will be interrupted, by the name of their Node.
+    interrupted: BTreeMap<String, Option<Host>>,
+    /// Until when operators may take their nodes for far more expensive than they are.
+    pub(crate) prices_are_wrong_until: UnixNanos,
+    /// The shards that have lost a disk.
+    pub(crate) lost_disks: BTreeSet<usize>,
+    /// Whether Lists have omitted machines.
+    pub(crate) has_wrong_lists: bool,
     /// How much of the history has been checked.
     checked: usize,
 }
@@ -141,6 +149,10 @@ impl Checks {
             preempted: BTreeSet::new(),
             uncordoned: BTreeMap::new(),
             buyers: BTreeMap::new(),
+            interrupted: BTreeMap::new(),
+            prices_are_wrong_until: UnixNanos(0),
+            lost_disks: BTreeSet::new(),
+            has_wrong_lists: false,
             checked: 0,
         }
     }
@@ -169,6 +181,23 @@ impl Checks {
         let (now, is_empty) = (world.now(), machines_of(world, cluster).next().is_none());
         let cluster = &mut self.clusters[cluster];
         cluster.may_seem_new |= is_empty || now.since(cluster.first_bound) < LIST_LAG;
+    }
+
+    /// Chooses a Node of the cluster whose host is to be interrupted.
+    pub(crate) fn interrupt(&mut self, world: &World, cluster: usize) -> Option<String> {
+        let mut nodes = world.node_objects(cluster).filter_map(|node| node.metadata.name.clone());
+        let (node, machine) = nodes.find_map(|node| {
+            let machine = world
+                .machine_of(&node)
+                .filter(|one| one.state == MachineState::Configured && cluster_of(one) == Some(cluster))?;
+            (!self.interrupted.contains_key(&node)).then_some((node, machine))
+        })?;
+        self.interrupted.insert(node.clone(), machine.host.clone());
+        Some(node)
+    }
+
+    fn is_interrupted(&self, machine: &Machine) -> bool {
+        self.interrupted.values().any(|host| *host == machine.host)
     }
 
     /// The highest of a limit's recent values.

@@ -1,6 +1,6 @@
-//! Adds a fleet policy, losses of state, takeovers and moves of clusters to a scenario.
+//! Adds a fleet policy, losses of state, wrong answers of the provider, takeovers and moves of clusters to a scenario.
 
-use bigfleet_cluster_sim::Rng;
+use bigfleet_cluster_sim::{Lie, Rng};
 
 use crate::policy::Policy;
 use crate::scenario::{Action, EVENTFUL_SECONDS, Scenario};
@@ -26,6 +26,14 @@ pub enum Incident {
     SetPolicy(Policy),
     /// A `cluster` runs this many `pods` of a priority above all others from now on, besides its usual ones.
     Runaway { cluster: usize, pods: u32 },
+    /// The provider has a fault for `seconds`.
+    Lie { lie: Lie, seconds: u32 },
+    /// The provider restarts without its store, and lists its Configured hosts as Idle.
+    LoseStore,
+    /// An empty cluster runs an operator with the id of `cluster` for `seconds`.
+    Duplicate { cluster: usize, seconds: u32 },
+    /// A host of `cluster` vanishes. With `has_notice`, the provider says so two minutes earlier.
+    Interrupt { cluster: usize, has_notice: bool },
 }
 
 /// Like [`crate::Bug`], for the code that a [`Drill`] exercises.
@@ -57,18 +65,47 @@ pub struct Drill {
     pub incidents: Vec<(u32, Incident)>,
     /// The planted defect.
     pub defect: Option<Defect>,
+    /// The elastic machines are spot machines.
+    pub is_spot: bool,
+    /// Every second rack belongs to a named provider.
+    pub has_two_providers: bool,
 }
 
 impl Drill {
     /// The scenario and nothing else.
     #[must_use]
     pub fn new(scenario: Scenario) -> Self {
-        Self { clusters: scenario.shards, scenario, policy: None, incidents: Vec::new(), defect: None }
+        let (policy, incidents, defect, is_spot, has_two_providers) = Default::default();
+        Self { clusters: scenario.shards, scenario, policy, incidents, defect, is_spot, has_two_providers }
     }
 
-    /// The drill of a seed. One in ten is only its [`Scenario::random`].
+    /// The drill of a seed.
     #[must_use]
     pub fn random(seed: u64) -> Self {
+        let (mut this, rng) = (Self::truthful(seed), &mut Rng::new(seed.rotate_left(32) ^ 2));
+        for (_, incident) in &mut this.incidents {
+            // A twin can win after five minutes.
+            if let Incident::Twin { seconds, .. } = incident
+                && rng.percent(33)
+            {
+                *seconds *= 8;
+            }
+        }
+        if rng.percent(60) {
+            this.add_lies(rng);
+        }
+        this.sorted()
+    }
+
+    fn sorted(mut self) -> Self {
+        self.scenario.actions.sort_by_key(|(at, _)| *at);
+        self.incidents.sort_by_key(|(at, _)| *at);
+        self
+    }
+
+    /// The drill of a seed without wrong answers and long-lived twins. One in ten is only its [`Scenario::random`].
+    #[must_use]
+    pub fn truthful(seed: u64) -> Self {
         let (mut this, rng) = (Self::new(Scenario::random(seed)), &mut Rng::new(seed.rotate_left(32) ^ 1));
         if rng.percent(10) {
             return this;
@@ -88,9 +125,7 @@ impl Drill {
         for _ in 0..rng.range(1..=4) {
             this.add_fault(rng);
         }
-        this.scenario.actions.sort_by_key(|(at, _)| *at);
-        this.incidents.sort_by_key(|(at, _)| *at);
-        this
+        this.sorted()
     }
 
     fn add_policies(&mut self, rng: &mut Rng) {
@@ -133,6 +168,58 @@ impl Drill {
             _ => return self.add_moves(at, rng),
         };
         self.incidents.push((at, incident));
+    }
+
+    fn add_lies(&mut self, rng: &mut Rng) {
+        self.is_spot = self.scenario.elastic && rng.percent(40);
+        // A slice applies to one provider.
+        self.has_two_providers = self.scenario.slices.is_empty() && rng.percent(40);
+        for _ in 0..rng.range(1..=3) {
+            let (cluster, at, seconds) =
+                (rng.index(self.clusters), rng.range(30..=EVENTFUL_SECONDS), rng.range(5..=90));
+            let lies = [
+                Lie::EmptyList,
+                Lie::PartialList,
+                Lie::StaleList,
+                Lie::Prices(0),
+                Lie::Prices(100),
+                Lie::Outage,
+            ];
+            let incident = match rng.index(10) {
+                0..3 => Incident::LoseStore,
+                3 => Incident::Duplicate { cluster, seconds: seconds * 10 },
+                4..6 => Incident::Interrupt { cluster, has_notice: self.is_spot && rng.percent(70) },
+                _ => Incident::Lie { lie: lies[rng.index(5 + usize::from(self.has_two_providers))], seconds },
+            };
+            self.incidents.push((at, incident));
+            let (soon, seconds) = (at - 5 + rng.range(0..=20), rng.range(1..=30));
+            let crashes = [
+                Action::CrashShard { shard: cluster % self.scenario.shards, seconds },
+                Action::CrashOperator { shard: cluster, seconds },
+            ];
+            self.scenario
+                .actions
+                .extend(crashes.into_iter().filter(|_| rng.percent(35)).map(|crash| (soon, crash)));
+        }
+        if self.incidents.iter().any(|(_, incident)| *incident == Incident::LoseStore) {
+            self.keep_ownership();
+        }
+    }
+
+    /// After a lost store, nothing tells a shard that a host in its domain serves the cluster of another, or that it has
+    /// had machines before it lost its disk.
+    fn keep_ownership(&mut self) {
+        use Incident::{EmptyCoordinator, LoseDisk, Move, Repoint, Twin};
+        let moves = |action: &Action| {
+            matches!(action, Action::HandOver { .. } | Action::Restore { .. } | Action::AbortTransfer)
+        };
+        self.scenario.actions.retain(|(_, action)| !moves(action));
+        self.incidents.retain(|(_, one)| {
+            !matches!(
+                one,
+                LoseDisk { .. } | Twin { .. } | EmptyCoordinator { .. } | Move { .. } | Repoint { .. }
+            )
+        });
     }
 
     /// The epoch of a restore comes from the clock, and no real restore is done within seconds of another.

@@ -12,7 +12,9 @@ use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
 use bigfleet_shard::control::{self, Config, Control};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_shard::ownership::Settings;
+use bigfleet_shard::providers::ProviderEntry;
 use bigfleet_types::chance::Seeded;
+use bigfleet_types::provider::DEFAULT;
 use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::registry::Registry;
 
@@ -21,6 +23,7 @@ use crate::drill::{Defect, Drill};
 use crate::scenario::{Bug, index_of, shard_id};
 
 pub(crate) const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+pub(crate) const SECOND_PROVIDER: &str = "cloud";
 const REPORT_GAP: Duration = Duration::from_secs(1);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// As in a shard with an election.
@@ -70,6 +73,7 @@ pub(crate) struct Link {
     bug: Option<Bug>,
     defect: Option<Defect>,
     has_standby: bool,
+    has_two_providers: bool,
     /// The error of the clock from which it takes its epoch.
     pub(crate) clock_ahead: Duration,
     pub(crate) status: Status,
@@ -114,6 +118,7 @@ impl Link {
             bug: scenario.bug,
             defect: drill.defect,
             has_standby: false,
+            has_two_providers: drill.has_two_providers,
             clock_ahead: Duration::ZERO,
             status: Status::default(),
             heard_at: never,
@@ -163,6 +168,10 @@ impl Link {
             let metrics = Metrics::register(&mut Registry::default());
             let mut control =
                 Control::new(config, Box::new(Seeded::new(self.rng.bits())), metrics).with_settings(own);
+            if self.has_two_providers {
+                control = control
+                    .with_providers(&[DEFAULT, SECOND_PROVIDER].map(|name| ProviderEntry::new(name, name)));
+            }
             control.start_ownership(settings, self.disk.assignments.as_deref())?;
             self.load_policy(now, &mut control);
             Ok(control)
@@ -334,8 +343,11 @@ impl Link {
             self.disk.coordinator_group.clone_from(&ack.coordinator_group);
         }
         if cycle == self.latest.1 {
-            let refused_since = self.status.refused_since.take();
-            self.status.refused_since = (!ack.acknowledged).then(|| refused_since.unwrap_or(now));
+            let refused_since = self.status.refused_since;
+            // The shard ignores a deposed leader.
+            if ack.coordinator_term == self.highest_term {
+                self.status.refused_since = (!ack.acknowledged).then(|| refused_since.unwrap_or(now));
+            }
             parts.extend((ack.acknowledged && refused_since.is_some()).then(|| "acceptance".to_owned()));
             self.status.has_set |= ack.assignment.is_some();
             self.restored_loans += usize::from(!ack.restored_transfers.is_empty());

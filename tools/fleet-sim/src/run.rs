@@ -8,13 +8,13 @@ use std::time::Duration;
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Rng, Settings, Timers, Workload, World};
 use bigfleet_coordinator::leader::Event as LeaderEvent;
 use bigfleet_coordinator::state::State;
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{UnixNanos, keys};
 
 use crate::admin::{Admin, RACK, rack_name, total_quota};
 use crate::checks::{Checks, RUNAWAY_PRIORITY, Rule, Violation, priority};
 use crate::coordinator::Coordinator;
 use crate::drill::{Drill, Incident};
-use crate::link::{Link, REPORT_INTERVAL};
+use crate::link::{Link, REPORT_INTERVAL, SECOND_PROVIDER};
 use crate::policy::{CENTS_AN_HOUR, CPUS};
 use crate::scenario::{Action, Scenario, cluster_id, index_of, seconds};
 
@@ -47,6 +47,9 @@ enum Task {
         wakes_at: UnixNanos,
     },
     StopTwin,
+    EndLie,
+    StopDuplicate,
+    LoseHost(String),
     StartShard(usize),
     StartOperator(usize),
 }
@@ -106,26 +109,36 @@ impl<'a> Run<'a> {
     fn new(drill: &'a Drill, trace: bool) -> anyhow::Result<Self> {
         let scenario = &drill.scenario;
         let mut rng = Rng::new(!scenario.seed);
-        let fleet = scenario.racks.iter().enumerate().map(|(rack, count)| MachineClass {
-            capacity_type: if scenario.elastic { "on-demand" } else { "reserved" }.to_owned(),
-            labels: [(RACK.to_owned(), rack_name(rack))].into(),
-            ..MachineClass::new(
-                &rack_name(rack),
-                *count,
-                &CPUS.to_string(),
-                "32Gi",
-                f64::from(CENTS_AN_HOUR) / 100.0,
-            )
+        let elastic = if drill.is_spot { "spot" } else { "on-demand" };
+        let fleet = scenario.racks.iter().enumerate().map(|(rack, count)| {
+            let provider = (drill.has_two_providers && rack % 2 == 1).then_some(SECOND_PROVIDER);
+            let name = provider.map_or_else(|| rack_name(rack), |name| format!("{name}.{}", rack_name(rack)));
+            let label = provider.map(|name| (keys::PROVIDER.to_owned(), name.to_owned()));
+            MachineClass {
+                capacity_type: if scenario.elastic { elastic } else { "reserved" }.to_owned(),
+                labels: [(RACK.to_owned(), rack_name(rack))].into_iter().chain(label).collect(),
+                ..MachineClass::new(
+                    &name,
+                    *count,
+                    &CPUS.to_string(),
+                    "32Gi",
+                    f64::from(CENTS_AN_HOUR) / 100.0,
+                )
+            }
         });
         let settings = Settings {
             seed: rng.bits(),
             fleet: fleet.collect(),
-            clusters: drill.clusters,
+            // The last one is for a duplicate.
+            clusters: drill.clusters + 1,
             trace,
             ..Settings::default()
         };
         let mut world = World::new(settings)?;
         world.share_provider(scenario.shards + 1);
+        if drill.incidents.iter().any(|(_, incident)| *incident == Incident::LoseStore) {
+            world.label_hosts();
+        }
         let mut links: Vec<_> =
             (0..=scenario.shards).map(|at| Link::new(at, drill, Rng::new(rng.bits()))).collect();
         if let Some(policy) = &drill.policy {
@@ -287,6 +300,9 @@ impl<'a> Run<'a> {
             Task::Incident(incident) => self.begin(incident)?,
             Task::EndFreeze { shard, epoch, wakes_at } => self.end_freeze(shard, epoch, wakes_at)?,
             Task::StopTwin => self.stop_twin(),
+            Task::EndLie => self.world.tell_lie(None),
+            Task::StopDuplicate => self.world.kill(Process::Operator(self.drill.clusters)),
+            Task::LoseHost(node) => self.world.lose_host(&node),
             Task::StartShard(shard) => self.links[shard].start(&mut self.world)?,
             Task::StartOperator(cluster) => self.world.start(Process::Operator(cluster)),
         }
@@ -336,6 +352,7 @@ impl<'a> Run<'a> {
     /// Does what is due now, and checks what has changed.
     fn step(&mut self) -> Result<(), Violation> {
         let (now, commits) = (self.world.now(), self.coordinator.commits());
+        self.world.unbind_emptied_hosts();
         self.checks.history(&self.world)?;
         for (attempt, epoch) in self.world.take_attempts_with_epochs() {
             self.calls += 1;
@@ -344,7 +361,7 @@ impl<'a> Run<'a> {
             }
             self.world.note(None, format!("{} calls {:?} {}", attempt.shard, attempt.call, attempt.machine));
             self.check_caller(&attempt, epoch)?;
-            self.checks.call(&mut self.world, &self.admin, &attempt)?;
+            self.checks.call(&mut self.world, &self.admin, &self.links, &attempt)?;
         }
         for link in &mut self.links {
             link.step(&mut self.world, &mut self.coordinator)?;

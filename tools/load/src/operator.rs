@@ -108,6 +108,7 @@ impl Operator {
             cluster_id: cluster.clone(),
             protocol_version: "v1alpha1".into(),
             providers: providers.to_vec(),
+            cluster_uid: String::new(),
         }));
         let (needs, changes) = watch::channel(needs);
         let addr = addr.to_owned();

@@ -101,6 +101,14 @@ pub(crate) fn command() -> Command {
             Command::new("sessions")
                 .about("List each cluster's connection state, last report, pending pods and nodes")
                 .args([cluster(), switch("disconnected", "Show only clusters whose operator is not connected"), wide()]),
+            Command::new("release-cluster")
+                .about("Give back the machines of a deleted cluster, and admit another cluster with its id")
+                .after_help("Without --yes, it shows the machines and their cost, and exits with status 1. Under TLS it needs the admin identity.")
+                .args([
+                    option("cluster", "ID", "The cluster; its operator must not be connected").required(true),
+                    switch("yes", "Confirm the release, which ends any pod that still runs on the machines"),
+                    switch("keep-machines", "Only forget the cluster's identity, and stop holding Idle hosts for it"),
+                ]),
             Command::new("domains")
                 .about("Count machines and gangs by zone, rack or another topology label")
                 .arg(option("key", "LABEL", "Topology label to group by").default_value(bigfleet_types::keys::ZONE)),

@@ -263,6 +263,10 @@ impl Report {
             (Verdict::Fail, format!("halted: {}", status.halted))
         };
         self.add(result, "actions", message);
+        for problem in &status.problems {
+            let result = if problem.is_failure { Verdict::Fail } else { Verdict::Warn };
+            self.add(result, "health", format!("{}: {}; {}", problem.title, problem.cause, problem.remedy));
+        }
         for breaker in &status.breakers {
             if breaker.message != status.halted && breaker.cause != PROVIDER_DOWN {
                 let message = format!("{}; {}", breaker.message, remedy::for_obstacle(&breaker.cause));

@@ -6,4 +6,5 @@ mod fleet;
 mod identity;
 mod lost_state;
 mod moves;
+mod operations;
 mod policy;

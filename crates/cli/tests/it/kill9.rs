@@ -74,11 +74,11 @@ async fn the_fleet_survives_kills_while_demand_moves() {
     println!("kill9: demand is held; {}", fleet.summary());
 
     fleet.settle("after the kills").await;
-    fleet.check_history().await;
+    fleet.check_history();
     // Remove the nodes of Failed hosts, as their owner would. Their pods then need other machines.
     fleet.clear_failed_hosts().await;
     fleet.settle("after the broken hosts were taken away").await;
-    fleet.check_purchases().await;
+    fleet.check_purchases();
 
     let before = fleet.standing().await;
     for victim in [Victim::Shard, Victim::Provider, Victim::Both] {

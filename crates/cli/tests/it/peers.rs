@@ -52,6 +52,7 @@ impl RawOperator {
             cluster_id: cluster.into(),
             protocol_version: "v1alpha1".into(),
             providers: providers.iter().map(ToString::to_string).collect(),
+            cluster_uid: String::new(),
         };
         let hello = OperatorMessage { payload: Some(operator_message::Payload::Hello(hello)) };
         frames.send(hello).await.unwrap();

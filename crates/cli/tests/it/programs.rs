@@ -351,7 +351,10 @@ async fn all_in_one_serves_every_client_and_stops_on_sigterm() {
     assert_eq!(ctl(&shard, &provider, &["needs", "--no-headers"]).lines().count(), 1);
     assert_eq!(ctl(&shard, &provider, &["needs", "--cluster", "east", "--no-headers"]).lines().count(), 1);
 
-    let text = ctl(&shard, &provider, &["machines", "--output", "json"]);
+    // A new shard has no machine until its coordinator has answered.
+    let text = eventually("the machines", || {
+        Some(ctl(&shard, &provider, &["machines", "--output", "json"])).filter(|text| text.contains("Idle"))
+    });
     let machines: serde_json::Value = serde_json::from_str(&text).unwrap();
     let machines = machines.as_array().unwrap();
     assert_eq!(machines.len(), 16, "{text}");

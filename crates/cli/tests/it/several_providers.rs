@@ -106,6 +106,38 @@ impl Shard {
     }
 }
 
+#[test]
+fn after_a_start_without_one_provider_its_last_usage_counts_against_the_limit() {
+    let mut lab = Lab::start();
+    let policy = lab.folder.path().join("policy.yaml");
+    std::fs::write(&policy, "{format: bigfleet.policy/v1, fleet: {limits: {machines: 4}}}").unwrap();
+    let flags = format!(
+        "--provider-addr=ONE --provider=cloud=TWO --provider-failover-after=1s --policy-file={}",
+        policy.display()
+    );
+    let shard = lab.shard(None, &flags);
+    lab.serve(&shard, &["cloud"], [0, 2]);
+    shard.program.terminate();
+    lab.providers[1].0.kill();
+
+    let shard = lab.shard(None, &flags);
+    let _session = lab.runtime.block_on(async {
+        let operator = RawOperator::hello(shard.address, "other", &[]).await.unwrap();
+        operator.rollup(peers::rollup("other", 1, vec![peers::need("small", "6")])).await;
+        operator.spawn()
+    });
+    let bound = || {
+        let machines = lab.runtime.block_on(peers::machines(lab.providers[0].1)).unwrap();
+        machines.iter().filter(|one| one.cluster == "other").count()
+    };
+    eventually("two machines", || (bound() >= 2).then_some(()));
+    let cycles = || metric(shard.metrics, "bigfleet_shard_cycle_duration_seconds_count").unwrap();
+    let until = cycles() + 10.0;
+    eventually("ten cycles", || (cycles() >= until).then_some(()));
+    crate::ctl::assert_has(&shard.ctl(0, "needs --unmet --wide"), &["4 machines"]);
+    assert_eq!(bound(), 2);
+}
+
 /// `OLDER_BIGFLEET` names a release for the first shard.
 #[test]
 fn a_shard_with_bound_machines_gains_a_provider_without_an_action_and_loses_it_once_that_is_unused() {

@@ -5,11 +5,12 @@ mod leases;
 mod ramp;
 
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bigfleet_proto::v1alpha1::MachineState;
 use rustix::process::Signal;
 
+use crate::ctl::json;
 use crate::peers::needs;
 use crate::process::{PATIENCE, Program, eventually, get, lasting_address, metric, run, stderr};
 use fleet::{Fleet, HIGH, LEASE, LOW, count};
@@ -76,6 +77,52 @@ fn a_takeover_keeps_a_pause_and_the_last_valid_policy() {
     std::fs::remove_file(fleet.path(1, "data/PAUSE")).unwrap();
     fleet.until("one more machine", |_, bought| count(bought, MachineState::Configured) >= 5);
     assert_eq!(fleet.bought().len(), 5);
+}
+
+#[test]
+fn a_pause_that_was_set_while_both_processes_were_stopped_holds() {
+    let mut fleet = serving();
+    for process in [1, 0] {
+        fleet.shard(process).ask_to_stop();
+        fleet.shard(process).ended(PATIENCE);
+        std::fs::write(fleet.path(process, "data/PAUSE"), "").unwrap();
+    }
+    fleet.add_pods(LOW, 2);
+    let metrics = fleet.start_shard(1).ready("shard-metrics");
+    fleet.until("a session", |fleet, _| fleet.clusters[LOW].operator.session_stats().connected);
+    fleet.watch_for(Duration::from_secs(3));
+    assert_eq!((fleet.bought().len(), metric(metrics, "bigfleet_shard_actuation_paused")), (4, Some(1.0)));
+    std::fs::remove_file(fleet.path(1, "data/PAUSE")).unwrap();
+    fleet.settle();
+}
+
+#[test]
+fn the_cost_history_has_the_time_before_a_takeover_once() {
+    let (began, mut fleet) = (Instant::now(), serving());
+    let spent = |address: SocketAddr| {
+        let history = json(&[&["--shard", &address.to_string(), "cost", "--days=2"]]);
+        history["series"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|one| one["total_dollars"].as_f64().unwrap())
+            .sum::<f64>()
+    };
+    // Four machines at $2 an hour.
+    let per_second = 8.0 / 3600.0;
+    eventually("ten seconds of cost", || (spent(fleet.addresses[0]) > 10.0 * per_second).then_some(()));
+    for (old, new) in [(0, 1), (1, 0)] {
+        let before = spent(fleet.addresses[old]);
+        fleet.shard(old).ask_to_stop();
+        fleet.shard(old).ended(PATIENCE);
+        fleet.shard(new).ready("shard");
+        let after = spent(fleet.addresses[new]);
+        assert!(
+            (before..began.elapsed().as_secs_f64() * per_second).contains(&after),
+            "{before}, then {after}"
+        );
+        fleet.start_shard(old).ready("standby");
+    }
 }
 
 #[test]

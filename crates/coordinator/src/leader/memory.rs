@@ -122,6 +122,8 @@ pub(super) struct RecentMove {
     pub(super) to: ShardId,
     /// The ids of the pools that it may have drawn from, or of the quota allocation.
     pub(super) pools: Vec<u64>,
+    /// For a drain: the third shards that have lent to the donor, and to which its victims may return.
+    pub(super) lenders: BTreeSet<ShardId>,
     /// Empty for quota.
     pub(super) transfer: String,
     /// The machines that were asked for.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_types::{ShardId, UnixNanos};
 
 use super::answer::LASTING_CYCLES;
-use super::event::Event;
+use super::event::{Event, Tier};
 use super::memory::{Leader, Offer, Peer, RecentMove, Shortfall};
 use super::outcome::Outcome;
 use super::pass::Pass;
@@ -148,12 +148,14 @@ impl Leader {
 
     fn cooldowns(&self) -> Plan<'_> {
         let mut plan = Plan::default();
-        for recent @ RecentMove { from, to, pools, .. } in &self.recent {
+        for recent @ RecentMove { from, to, pools, lenders, .. } in &self.recent {
             let has_returned = self.peers.get(from).is_some_and(|donor| recent.has_returned_to(donor));
             for pool in pools {
                 plan.cooling.extend([(from, to, *pool), (to, from, *pool)]);
                 // The leader cannot name the machines that came back, so their whole pool rests.
                 plan.resting.extend(has_returned.then_some((from, *pool)));
+                // Otherwise a lower priority would borrow a victim before the recipient can ask for it.
+                plan.resting.extend(lenders.iter().map(|lender| (lender, *pool)));
             }
         }
         plan
@@ -168,7 +170,9 @@ impl Leader {
             self.planned += 1;
             transfer = format!("t-{}-{}", self.epoch, self.planned);
         }
+        let loans = self.incoming.get(from.as_str()).filter(|_| tier == Tier::Drain).into_iter().flatten();
         self.recent.push(RecentMove {
+            lenders: loans.map(|(lender, _)| lender.clone()).filter(|lender| *lender != to).collect(),
             from: from.clone(),
             to: to.clone(),
             pools,

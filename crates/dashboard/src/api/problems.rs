@@ -4,6 +4,7 @@ pub(super) mod finding;
 mod pending;
 mod policy;
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use bigfleet_inspect::remedy;
@@ -18,7 +19,7 @@ use super::shards::Shard;
 use super::workloads::Workload;
 use crate::ask::{Ask, SourceState};
 use crate::problem::Problem;
-use crate::values::format_time;
+use crate::values::{format_time, time};
 
 const SLOW_CYCLE_SECONDS: f64 = 5.0;
 const MAX_SKEW_SECONDS: f64 = 2.0;
@@ -88,19 +89,45 @@ fn of_shard(shard: &Shard) -> Vec<Finding> {
         let cause = format!("it differs from the dashboard's by {seconds} s, and so do the ages shown");
         found.push(finding(Info, "has another time", &cause, "synchronise the clocks"));
     }
-    if let Some(lost) = shard.audit_records_lost.filter(|lost| *lost > 0) {
-        let cause = format!("{lost} could not be written to its audit log");
-        found.push(finding(Warning, "has lost audit records", &cause, "check the disk of its --audit-log"));
-    }
+    found.extend(of_health_rules(shard));
     found.extend(shard.policy.iter().flat_map(|policy| policy::of_shard(&shard.pod, policy)));
+    found
+}
+
+/// The results of the shard's own rules, the first few of each kind.
+fn of_health_rules(shard: &Shard) -> Vec<Finding> {
+    let (mut found, mut counts) = (Vec::new(), BTreeMap::<&str, u32>::new());
+    // `of_machines` says more about these.
+    for problem in shard.problems.iter().filter(|problem| problem.kind != "failed_hosts") {
+        let count = counts.entry(&problem.kind).or_default();
+        *count += 1;
+        let severity = if problem.is_failure { Severity::Critical } else { Severity::Warning };
+        let (title, link) = match problem.cluster_id.as_str() {
+            _ if *count > NAMED => continue,
+            "" => (format!("{} ({})", problem.title, shard.pod), link("shard", &[("id", &shard.pod)])),
+            cluster => (problem.title.clone(), link("cluster", &[("id", cluster)])),
+        };
+        let finding = Finding::new(severity, title, &problem.cause, &problem.remedy, link);
+        found.push(finding.since(&time(problem.since_unix_nanos)));
+    }
+    found.extend(counts.into_iter().filter(|(_, count)| *count > NAMED).map(|(kind, count)| {
+        let title = format!("{} with the problem {kind}", counted((count - NAMED).into(), "more cluster"));
+        let cause = format!("shard {} reports them", shard.pod);
+        Finding::new(
+            Severity::Warning,
+            title,
+            cause,
+            "`bigfleet ctl doctor` lists all",
+            "clusters".to_owned(),
+        )
+    }));
     found
 }
 
 async fn of_clusters(ask: &Ask, shards: &[Shard]) -> Result<Vec<Finding>, Problem> {
     let (query, mut found) = (SessionsQuery { limit: Some(NAMED), ..SessionsQuery::default() }, Vec::new());
     if shards.iter().any(|shard| shard.held_rollups != Some(0)) {
-        for session in
-            clusters::sessions(ask.clone(), SessionsQuery { held: true, ..query.clone() }).await?.sessions
+        for session in clusters::sessions(ask.clone(), SessionsQuery { held: true, ..query }).await?.sessions
         {
             let (cluster, held, limit) = (&session.cluster, session.held_rollups, session.held_rollups_limit);
             found.push(Finding::new(
@@ -111,23 +138,6 @@ async fn of_clusters(ask: &Ask, shards: &[Shard]) -> Result<Vec<Finding>, Proble
                 link("cluster", &[("id", cluster)]),
             ));
         }
-    }
-    let silent = clusters::sessions(ask.clone(), SessionsQuery { disconnected: true, ..query }).await?;
-    let cause = "its last demand stays in force, and no machine can join or leave it";
-    let finding =
-        |title, link| Finding::new(Severity::Warning, title, cause, remedy::for_obstacle("no_session"), link);
-    for session in &silent.sessions {
-        let cluster = &session.cluster;
-        found.push(
-            finding(format!("Cluster {cluster} is disconnected"), link("cluster", &[("id", cluster)]))
-                .since(&session.since),
-        );
-    }
-    if let Some(more) = silent.total.map(|total| total - i64::from(NAMED)).filter(|more| *more > 0) {
-        found.push(finding(
-            format!("Disconnected: {}", counted(more, "more cluster")),
-            link("clusters", &[("disconnected", "true")]),
-        ));
     }
     Ok(found)
 }

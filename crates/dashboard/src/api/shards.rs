@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bigfleet_inspect::remedy;
-use bigfleet_proto::v1alpha1::{FleetTotals, GetStatusResponse, MachineCount};
+use bigfleet_proto::v1alpha1::{FleetTotals, GetStatusResponse, MachineCount, ShardProblem};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -47,6 +47,9 @@ pub(super) struct Shard {
     /// Why no action starts.
     halted: Option<String>,
     pub(super) breakers: Vec<Breaker>,
+    /// The overview lists them.
+    #[serde(skip)]
+    pub(super) problems: Vec<ShardProblem>,
     pub(super) limits: Option<SafetyLimits>,
     /// Null without a fleet policy, and for a limited reader.
     pub(super) policy: Option<ShardPolicy>,
@@ -152,6 +155,7 @@ impl Shard {
             dry_run: status.map(|status| status.dry_run),
             halted: status.and_then(|status| text(&status.halted)),
             breakers: status.into_iter().flat_map(breakers).collect(),
+            problems: status.map(|status| status.problems.clone()).unwrap_or_default(),
             limits: status.and_then(|status| status.limits).map(|limits| SafetyLimits {
                 reclaim_cap_fraction: limits.reclaim_cap_fraction,
                 reclaim_after_seconds: limits.reclaim_after_seconds,

@@ -33,6 +33,7 @@ pub struct Engine {
     pub(super) policy_input: Option<PolicyInput>,
     /// Of the last decision.
     pub(super) restraints: BTreeMap<NeedKey, Restraint>,
+    pub(super) replacement_limits: BTreeMap<NeedKey, Restraint>,
     /// A preemption rate restricted the last decision, so time alone can change the next one.
     awaits_refill: bool,
     pub(super) symbols: Symbols,
@@ -77,6 +78,7 @@ impl Engine {
             policy,
             policy_input: None,
             restraints: BTreeMap::new(),
+            replacement_limits: BTreeMap::new(),
             awaits_refill: false,
             symbols: Symbols::default(),
             fleet: Fleet::default(),
@@ -291,6 +293,7 @@ impl Engine {
 
         let actions = actions::of(&pass, &allocation.outcomes, &incremental.taken);
         self.restraints = restraints::of(&pass, &packer, &allocation.outcomes);
+        self.replacement_limits = restraints::of_replacements(&pass);
         self.awaits_refill = pass.budgets.awaits_refill;
         let packed = packer.results(&pass);
         let of_units =

@@ -47,4 +47,10 @@ impl Engine {
     pub fn restraints(&self) -> &BTreeMap<NeedKey, Restraint> {
         &self.restraints
     }
+
+    /// The limit that left no room for a further replacement after the last decision, if the Need asks for one.
+    #[must_use]
+    pub fn replacement_limit(&self, key: &NeedKey) -> Option<&Restraint> {
+        self.replacement_limits.get(key)
+    }
 }

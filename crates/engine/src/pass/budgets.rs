@@ -247,6 +247,18 @@ impl<'a> Budgets<'a> {
         self.with_figures(row.cluster, Refusal::ClusterLimit(at))
     }
 
+    /// A limit that leaves no room for a replacement in a cluster, not even as surge.
+    pub(crate) fn replacement_limit(&self, cluster: ClusterIx) -> Option<Restraint> {
+        let own = self.account(cluster)?;
+        let first_full = |rooms: &Rooms, holds_pods: bool| {
+            let may_surge = |room: &Room| own.rules.surge && !holds_pods && room.value > 0;
+            rooms.iter().position(|room| room.left < 0 || (room.left == 0 && !may_surge(room)))
+        };
+        let of_fleet = || first_full(&self.fleet, self.fleet_holds_pods).map(Refusal::FleetLimit);
+        let refusal = first_full(&own.limits, own.holds_pods).map(Refusal::ClusterLimit).or_else(of_fleet);
+        self.with_figures(cluster, refusal?)
+    }
+
     /// What held back a row of a cluster.
     pub(crate) fn restraint(&self, cluster: ClusterIx, row: RowIx) -> Option<Restraint> {
         self.with_figures(cluster, *self.refusals.get(&row)?)

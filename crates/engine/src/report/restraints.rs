@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_types::NeedKey;
 
 use crate::allocate::Outcome;
-use crate::demand::Row;
+use crate::demand::{Mode, Row};
 use crate::fleet_policy::Restraint;
 use crate::pack::Packer;
 use crate::pass::Pass;
@@ -26,6 +26,14 @@ pub(crate) fn of(pass: &Pass<'_>, packer: &Packer<'_>, outcomes: &[Outcome]) -> 
         Some((row.key(pass.symbols), restraint))
     };
     unmet.filter_map(restraint).collect()
+}
+
+/// For each row that asks for a replacement, the limit that leaves no room for one.
+pub(crate) fn of_replacements(pass: &Pass<'_>) -> BTreeMap<NeedKey, Restraint> {
+    let rows = pass.rows.iter().take_while(|_| pass.budgets.has_policy());
+    rows.filter(|row| row.mode() == Mode::Replacement && !row.is_headroom())
+        .filter_map(|row| Some((row.key(pass.symbols), pass.budgets.replacement_limit(row.cluster)?)))
+        .collect()
 }
 
 /// The ceiling, if the row's own priority would have found more victims.

@@ -31,6 +31,15 @@ impl Summary {
         Self { peer: Peer::of(Some(chain)), validity: chain.first().and_then(validity) }
     }
 
+    /// Whether less than a day is left, or less than both two weeks and a fifth of its lifetime.
+    #[must_use]
+    pub fn needs_renewal(&self) -> bool {
+        self.validity.is_some_and(|(begin, end)| {
+            let fifth = end.duration_since(begin).unwrap_or_default() / 5;
+            end < SystemTime::now() + fifth.clamp(Duration::from_hours(24), Duration::from_hours(14 * 24))
+        })
+    }
+
     /// Checks that the certificate has not expired and has one of `identities`. An empty list allows any.
     pub(super) fn check(&self, files: &Files, identities: &[Identity]) -> Result<(), Error> {
         let refuse = |text: String| Err(Error::file("tls-cert", &files.cert, &text));

@@ -13,6 +13,7 @@ use super::Core;
 use super::acks::Acks;
 use super::cadence::{Cadence, Due};
 use super::counters::bump;
+use super::evidence::Evidence;
 use crate::aggregate::{Aggregate, Skip, SkipReason};
 use crate::io::{CapacityRequest, Output, Uid};
 use crate::placement::Placement;
@@ -73,6 +74,10 @@ pub(super) struct Session {
     pub(super) epoch: i64,
     /// Whether the shard understands placement.
     pub(super) placement: bool,
+    /// `None` if the shard takes none.
+    pub(super) evidence: Option<Evidence>,
+    /// Whether the sweep after the replay waits for the evidence.
+    pub(super) awaits_sweep: bool,
     /// The version of the node report that the shard has confirmed.
     confirmed_report: Option<u64>,
     /// The same for the workload report.
@@ -102,6 +107,8 @@ impl Session {
             dropped: false,
             resynced: false,
             is_partial: false,
+            evidence: None,
+            awaits_sweep: false,
             epoch: 0,
             placement: false,
             confirmed_report: None,

@@ -377,6 +377,7 @@ impl Core {
                 ready: false,
                 observed_unix_nanos: now.0,
                 released: true,
+                evidence: None,
             };
             let payload = Some(Payload::NodeObservation(question));
             self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));

@@ -51,6 +51,8 @@ pub(super) struct Frame {
     pub(super) state: MachineState,
     /// Whether the machine is Failed and the shard can release it.
     pub(super) releasable: bool,
+    /// Whether the provider denies that the machine is in this cluster.
+    pub(super) is_disputed: bool,
     pub(super) labels: BTreeMap<String, String>,
     resources: BTreeMap<String, String>,
     taints: Vec<(String, String, String)>,
@@ -112,6 +114,7 @@ impl Core {
         let frame = Frame {
             state,
             releasable: update.releasable,
+            is_disputed: update.disputed,
             labels: update.labels,
             resources,
             taints,
@@ -119,9 +122,16 @@ impl Core {
             cost,
         };
         let before = machine.frame.as_ref().map(|(frame, _)| frame.state);
-        machine.frame = Some((frame, verdict));
+        let was_disputed =
+            machine.frame.replace((frame, verdict)).is_some_and(|(frame, _)| frame.is_disputed);
         self.machine_changed(&id);
         self.resolve(&id);
+        self.review_evidence(
+            update.disputed || (verdict == Verdict::Release && before != Some(MachineState::Draining)),
+        );
+        if update.disputed && !was_disputed {
+            self.warn_of_dispute(&id);
+        }
         match (state, verdict) {
             (_, Verdict::Release) => self.release(now, &id, state),
             // A new binding begins. A Node that the old one left behind is uncordoned once the machine is Configured.
@@ -282,22 +292,29 @@ impl Core {
         let Some(session) = &mut self.session else { return };
         session.resynced = is_complete;
         session.is_partial = !is_complete;
+        session.awaits_sweep = is_complete && session.evidence.is_some();
+        let sweeps_now = is_complete && !session.awaits_sweep;
+        self.review_evidence(true);
         // The end of the replay decides whether the machines that it omitted count.
         let omitted = self.machines.iter().filter(|(_, machine)| machine.frame.is_none());
         for id in omitted.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             self.machine_changed(&id);
         }
         self.cancel_superseded_drains();
-        if is_complete {
+        if sweeps_now {
             self.sweep_after_resync(now);
         }
     }
 
-    /// Deletes the objects of machines that the completed replay omitted. A large sweep waits for a second
-    /// resync.
-    fn sweep_after_resync(&mut self, now: UnixNanos) {
+    /// Deletes the objects of machines that the completed replay omitted, unless their node may run pods. A large sweep
+    /// waits for a second resync.
+    pub(super) fn sweep_after_resync(&mut self, now: UnixNanos) {
         let stored: Vec<&MachineId> = self.machines.keys().filter(|id| self.upcoming(id).is_some()).collect();
-        let unnamed = |id: &&&MachineId| self.machines.get(**id).is_some_and(|m| m.frame.is_none());
+        let evidence = self.session.as_ref().and_then(|session| session.evidence.as_ref());
+        let unnamed = |id: &&&MachineId| {
+            self.machines.get(**id).is_some_and(|m| m.frame.is_none())
+                && evidence.is_none_or(|evidence| !evidence.unbound.contains(**id))
+        };
         let stale: Vec<MachineId> = stored.iter().filter(unnamed).map(|id| (*id).clone()).collect();
         if stale.len() > LARGE_SWEEP && stale.len() * 2 > stored.len() {
             match self.large_sweep {

@@ -270,6 +270,8 @@ impl Core {
         for id in std::mem::take(&mut placement.changed_machines) {
             placement.model.sync_machine(now, &id, self.machine_view(&id));
         }
+        let has_shard = self.session.as_ref().is_some_and(|session| session.placement);
+        placement.model.set_outage(now, (!has_shard).then_some(&self.session_error));
         let urgent = placement.model.plan(now);
         let commands = placement.model.drain_commands();
         self.placement = Some(placement);

@@ -234,7 +234,7 @@ impl Placement {
             &self.pending,
             (setbacks, pacing),
             bootstrap,
-            &self.due.revisions,
+            (&self.due.revisions, &self.machines),
         );
         if saved.is_same(&self.saved) {
             return;

@@ -143,6 +143,9 @@ impl<S: ClusterShell> Runner<S> {
                 () = stop.cancelled() => return,
             }
             self.drain_pending_inputs(&mut inputs, &mut events);
+            if let Some(error) = self.session.take_error() {
+                self.core.set_session_error(error.into());
+            }
             let began = Instant::now();
             let build = self.core.poll_rollup(self.clock.now()).then(|| began.elapsed());
             self.core.poll(self.clock.now());

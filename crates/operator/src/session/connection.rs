@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 use super::delay::End;
-use super::{Event, Handle, Options, PROTOCOL_VERSION};
+use super::{Event, Handle, Options};
 use crate::io::Input;
 
 pub(super) struct Outcome {
@@ -54,7 +54,7 @@ pub(super) async fn run(
         .max_decoding_message_size(limits::OPERATOR_FRAME_BYTES)
         .max_encoding_message_size(usize::MAX);
     handle.queues.open(session);
-    let call = client.session(outgoing(options, handle, session, events));
+    let call = client.session(outgoing(handle, session, events));
     let mut frames = match tokio::time::timeout(options.channel.connect_timeout, call).await {
         Ok(Ok(response)) => response.into_inner(),
         Ok(Err(status)) => return down(End::Stopped).ended_by(&status),
@@ -87,7 +87,7 @@ pub(super) async fn run(
                     && ack.echo == "hello"
                 {
                     outcome.greeted = true;
-                    report_unknown_providers(&handle.providers, &ack.providers);
+                    report_unknown_providers(&handle.hello.providers, &ack.providers);
                 }
                 let input = Input::Frame(Box::new(frame));
                 if events.send(Event { session, input }).await.is_err() {
@@ -114,16 +114,11 @@ fn report_unknown_providers(wanted: &[String], known: &[String]) {
 /// The outgoing stream: Hello, then the queued frames. The transport pulls, so a roll-up can be replaced by a
 /// newer one until it is encoded.
 fn outgoing(
-    options: &Options,
     handle: &Handle,
     session: u64,
     events: &mpsc::Sender<Event>,
 ) -> impl Stream<Item = OperatorMessage> + Send + use<> {
-    let hello = Hello {
-        cluster_id: options.cluster_id.to_string(),
-        protocol_version: PROTOCOL_VERSION.to_owned(),
-        providers: handle.providers.to_vec(),
-    };
+    let hello = Hello::clone(&handle.hello);
     let hello = OperatorMessage { payload: Some(operator_message::Payload::Hello(hello)) };
     let (handle, events) = (handle.clone(), events.clone());
     let queued = stream::unfold((handle, events), move |(handle, events)| async move {

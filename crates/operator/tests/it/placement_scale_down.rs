@@ -97,9 +97,11 @@ fn a_replacement_without_room_gets_its_node_back_and_buys_nothing() {
     assert!(rig.take_writes().iter().any(|write| matches!(write, Write::Uncordon { .. })));
     rig.put_node(1, |_| {});
     rig.add_pod("new-large", &spec("large", "2"), Some("n-1"));
-    remove(&mut rig, "rival");
-    rig.seconds(3500);
+    rig.seconds(120);
     assert_eq!(rig.uses()[0], Use::Busy, "{:?}", rig.report());
+    remove(&mut rig, "rival");
+    rig.seconds(120);
+    assert_eq!(rig.uses()[0], Use::Movable, "{:?}", rig.report());
 }
 
 #[test]

@@ -5,13 +5,14 @@ use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 use crate::golden::fixture;
 
 /// Messages, enums and services that the public schema lacks. Everything else must match it field by field.
-const OURS: [&str; 30] = [
+const OURS: [&str; 31] = [
     "bigfleet.v1alpha1.AssignmentSet",
     "bigfleet.v1alpha1.ClusterOwner",
     "bigfleet.v1alpha1.LabelValues",
     "bigfleet.v1alpha1.MachineComing",
     "bigfleet.v1alpha1.MachineSelector",
     "bigfleet.v1alpha1.NamespaceUsage",
+    "bigfleet.v1alpha1.NodeEvidence",
     "bigfleet.v1alpha1.NodeLoad",
     "bigfleet.v1alpha1.NodeObservation",
     "bigfleet.v1alpha1.NodeReport",
@@ -50,6 +51,7 @@ fn is_public(subject: &Subject) -> bool {
 fn is_in_our_files(owner: &str) -> bool {
     let files = [
         include_str!("../../proto/bigfleet/v1alpha1/shardinspect.proto"),
+        include_str!("../../proto/bigfleet/v1alpha1/shardadmin.proto"),
         include_str!("../../proto/bigfleet/v1alpha1/workloadinspect.proto"),
         include_str!("../../proto/bigfleet/v1alpha1/coordinatoradmin.proto"),
     ];

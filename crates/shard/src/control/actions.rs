@@ -6,6 +6,7 @@ pub(super) mod bootstrap;
 pub(super) mod calls;
 pub(super) mod drain;
 pub(super) mod execute;
+pub(super) mod host_guard;
 pub(super) mod outcome;
 pub(super) mod policy_guard;
 pub(super) mod poll;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bigfleet_decide::State;
 use bigfleet_engine::{Engine, Event};
 use bigfleet_proto::v1alpha1::{
-    GetStatusResponse, ListSessionsResponse, NeedObstacle, ReportAck, ShardReport,
+    GetStatusResponse, ListSessionsResponse, NeedObstacle, ReportAck, ShardProblem, ShardReport,
 };
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos, provider};
@@ -15,10 +15,10 @@ use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixN
 use crate::control::driver::Control;
 use crate::control::inputs::coordinator::CoordinatorHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
-use crate::control::inputs::sessions::SessionHandler;
 use crate::control::inspect::engine_state::EngineStateView;
 use crate::control::inspect::export::Exporter;
 use crate::control::inspect::fleet_policy::PolicyView;
+use crate::control::inspect::health::HealthView;
 use crate::control::inspect::machines::{MachineScanner, Scanned, Scope};
 use crate::control::inspect::report::CoordinatorReporter;
 use crate::control::inspect::sessions::{SessionQuery, SessionView};
@@ -86,7 +86,7 @@ impl Control {
         cluster: &ClusterId,
         providers: Vec<String>,
     ) {
-        SessionHandler!(self).on_opened(now, session, cluster, providers);
+        self.handle_hello_from(now, session, (cluster, ""), providers);
     }
 
     /// Measures cycles and their phases with this clock. Without it, the cycle histograms stay empty.
@@ -230,7 +230,7 @@ impl Control {
 
     /// Reports that the write failed. [`Self::take_ownership_write`] returns the state again.
     pub fn ownership_write_failed(&mut self) {
-        self.ownership.writing = None;
+        (self.ownership.writing, self.ownership.is_write_failing) = (None, true);
         self.ownership.metrics.assignment_write_errors.inc();
     }
 
@@ -344,7 +344,19 @@ impl Control {
 
     /// The fields of the status that the core knows.
     pub(crate) fn status(&self, now: UnixNanos) -> GetStatusResponse {
-        GetStatusResponse { policy: Some(PolicyView!(self).status()), ..StatusView!(self).status(now) }
+        let (policy, problems) = (Some(PolicyView!(self).status()), self.problems(now));
+        GetStatusResponse { policy, problems, ..StatusView!(self).status(now) }
+    }
+
+    /// The results of the health rules, failures first.
+    #[must_use]
+    pub fn problems(&self, now: UnixNanos) -> Vec<ShardProblem> {
+        HealthView!(self).problems(now)
+    }
+
+    /// Replaces the problems that only the shell can find.
+    pub(crate) fn set_shell_problems(&mut self, problems: Vec<ShardProblem>) {
+        self.ctx.shell_problems = problems;
     }
 
     /// Why a Need was not getting its machines at the last cycle.

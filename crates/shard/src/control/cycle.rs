@@ -2,6 +2,7 @@
 
 pub(super) mod audits;
 pub(super) mod dispatch;
+pub(super) mod fleet_limit;
 pub(super) mod fleet_policy;
 pub(super) mod gauges;
 pub(super) mod hints;
@@ -11,4 +12,5 @@ pub(super) mod obstacles;
 pub(super) mod provider_access;
 pub(super) mod provider_faults;
 pub(super) mod quotas;
+pub(super) mod records;
 pub(super) mod verdicts;

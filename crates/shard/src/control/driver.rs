@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::Decisions;
-use bigfleet_proto::v1alpha1::{NodeObservation, ReclaimAck};
+use bigfleet_proto::v1alpha1::{NodeEvidence, NodeObservation, ReclaimAck};
 use bigfleet_proto::validate::rollup::{Heading, Ingest, Update};
 use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
@@ -20,6 +20,7 @@ use crate::control::actions::poll::PollHandler;
 use crate::control::actions::watchdog::Watchdog;
 use crate::control::cycle::audits::DecisionAuditor;
 use crate::control::cycle::dispatch::Dispatcher;
+use crate::control::cycle::fleet_limit::LimitReviewer;
 use crate::control::cycle::fleet_policy::UsageSync;
 use crate::control::cycle::gauges::GaugePublisher;
 use crate::control::cycle::hints::HintPublisher;
@@ -28,13 +29,17 @@ use crate::control::cycle::node_reports::NodeReportSync;
 use crate::control::cycle::obstacles::{Notes, ObstacleFinder};
 use crate::control::cycle::provider_access::AccessReviewer;
 use crate::control::cycle::quotas::QuotaReviewer;
+use crate::control::cycle::records::RecordKeeper;
 use crate::control::cycle::verdicts::VerdictPublisher;
 use crate::control::effects::reads::ProviderReader;
 use crate::control::inputs::arrival::ArrivalHandler;
+use crate::control::inputs::evidence::EvidenceHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::inputs::rollups::RollupHandler;
 use crate::control::inputs::sessions::SessionHandler;
 use crate::control::inspect::fleet_policy::PolicyView;
+use crate::control::inspect::health::HealthView;
+use crate::control::machines::disputes::DisputeHandler;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::failures::FailureHandler;
 use crate::control::machines::proposals::ProposalHandler;
@@ -139,7 +144,7 @@ impl Control {
                 }
             }
             Input::SessionOpened { session, cluster } => {
-                SessionHandler!(self).on_opened(now, session, &cluster, Vec::new())
+                SessionHandler!(self).on_opened(now, session, &cluster, ("", Vec::new()))
             }
             Input::HelloAgain { session } => SessionHandler!(self).on_repeated_hello(session),
             Input::SessionClosed { session } => SessionHandler!(self).on_closed(now, session),
@@ -222,6 +227,11 @@ impl Control {
         if self.sessions.cluster_of(session).is_some() {
             self.reconcile.host_queries.insert(session, observation);
         }
+    }
+
+    /// Applies what an operator says about its nodes.
+    pub fn handle_node_evidence(&mut self, now: UnixNanos, session: SessionId, evidence: &NodeEvidence) {
+        EvidenceHandler!(self).on_evidence(now, session, evidence);
     }
 
     /// Ends a call, and records whether it reached its provider.
@@ -358,7 +368,12 @@ impl Control {
         self.ctx.cycle += 1;
         self.schedule.last_cycle = Some(now);
         self.ctx.metrics.actuation_paused.set(i64::from(self.ctx.is_paused()));
+        EvidenceHandler!(self).apply_claims(now);
+        RecordKeeper!(self).review_unaccounted(now);
+        RecordKeeper!(self).update_records(now);
+        LimitReviewer!(self).apply_holds(now);
         NodeReportSync!(self).apply_reports(now);
+        DisputeHandler!(self).review_unreported(now);
         FailureHandler!(self).review_failures(now, &self.placement.proposals);
         if let Some(before) = LoanReviewer!(self).review_loans(now) {
             OwnershipHandler!(self).on_state_edited(now, &before);
@@ -389,6 +404,7 @@ impl Control {
         self.effects.timers.prune(is_in_transition);
         HintPublisher!(self).send_hints(now, is_sweep);
         QuotaReviewer!(self).find_oversized_gangs(now, &decisions.actions);
+        LimitReviewer!(self).review_limit(now);
         let notes = ObstacleFinder!(self).find_obstacles(now, decisions);
         VerdictPublisher!(self).publish_verdicts(now, &notes.by_need);
         ProposalHandler!(self).review_proposals(now, &decisions.actions);
@@ -425,6 +441,7 @@ impl Control {
         if self.effects.log_limiter.allows("unknown clusters", now, self.ctx.config.cycle_interval) {
             let unknown = PolicyView!(self).unknown_clusters().count();
             self.ctx.safety_metrics.policy_unknown_clusters.set(count(unknown));
+            HealthView!(self).publish(now);
         }
         let (cycle, notes) = (self.ctx.cycle, notes.by_need);
         let published = Arc::new(Published { cycle, computed_at: now, decisions, unmet_age, notes });

@@ -3,6 +3,7 @@
 pub(super) mod arrival;
 pub(super) mod clusters;
 pub(super) mod coordinator;
+pub(super) mod evidence;
 pub(super) mod host_queries;
 pub(super) mod instructions;
 pub(super) mod lending;

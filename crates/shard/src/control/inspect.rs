@@ -3,6 +3,7 @@
 pub(super) mod engine_state;
 pub(super) mod export;
 pub(super) mod fleet_policy;
+pub(super) mod health;
 pub(super) mod machines;
 pub(super) mod report;
 pub(super) mod sessions;

@@ -1,6 +1,7 @@
 //! Layer 3: handlers that change machines and keep the engine, operators and quotas consistent with them.
 
 pub(super) mod accounting;
+pub(super) mod disputes;
 pub(super) mod engine_sync;
 pub(super) mod facts;
 pub(super) mod failures;

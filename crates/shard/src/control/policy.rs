@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use bigfleet_decide::policy::PolicyFile;
-use bigfleet_engine::fleet_policy::FleetPolicy;
+use bigfleet_engine::fleet_policy::{FleetPolicy, Measure};
 use bigfleet_proto::v1alpha1::PolicyStatus;
 use bigfleet_types::UnixNanos;
 use tracing::{error, info, warn};
 
 use crate::audit::POLICY_KIND;
 use crate::control::driver::Control;
+use crate::control::machines::engine_sync::EngineSync;
+use crate::control::state::inventory::record::Record;
 use crate::io::{AuditRecord, Output};
 
 impl Control {
@@ -17,7 +19,14 @@ impl Control {
     pub fn set_fleet_policy(&mut self, now: UnixNanos, policy: Option<Arc<FleetPolicy>>) {
         self.inventory.keep_usage(policy.is_some(), now);
         self.engine.flushed().set_fleet_policy(policy.clone());
+        let limits_dollars = policy.as_deref().is_some_and(|policy| {
+            let of_clusters = policy.clusters.values().chain([&policy.defaults]).map(|rules| &rules.limits);
+            of_clusters.chain([&policy.fleet_limits]).any(|limits| limits.contains_key(&Measure::Dollars))
+        });
         self.ctx.fleet_policy.in_force = policy;
+        if std::mem::replace(&mut self.ctx.fleet_policy.limits_dollars, limits_dollars) != limits_dollars {
+            EngineSync!(self).refresh_where(now, Record::is_unpriced);
+        }
         // They were decided under the previous policy.
         self.dispatch.queue.clear();
         self.effects.needs_cycle = true;

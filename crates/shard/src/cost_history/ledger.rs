@@ -23,7 +23,7 @@ pub(crate) fn start_of(day: i64) -> UnixNanos {
     UnixNanos(day.saturating_mul(DAY_NANOS))
 }
 
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Day {
     /// At most a day.
     pub(crate) recorded: Duration,

@@ -1,6 +1,7 @@
 //! Metrics of repeated failures and of demand that is decided and not delivered.
 
 use bigfleet_net::metrics::{counters, gauge, gauges};
+use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
@@ -21,6 +22,7 @@ pub struct SafetyMetrics {
     pub lists: Counters<1>,
     pub(crate) avoided_offerings: Gauge,
     pub(crate) policy_file_invalid: Gauge,
+    pub(crate) problem: Family<[(&'static str, String); 2], Gauge>,
     pub(crate) policy_unknown_clusters: Gauge,
 }
 
@@ -47,6 +49,11 @@ impl SafetyMetrics {
                 r,
                 "policy_file_invalid",
                 "1 while the policy file cannot be used and its last valid content is in force",
+            ),
+            problem: gauges(
+                r,
+                "problem",
+                "1 for each problem that the health rules find, by kind and cluster",
             ),
             policy_unknown_clusters: gauge(
                 r,

@@ -27,10 +27,13 @@ pub enum Error {
 
 impl Error {
     /// The remedy, for the error message.
-    pub(crate) fn remedy(&self) -> &'static str {
+    pub(crate) fn remedy(&self, has_coordinator: bool) -> &'static str {
         match self {
+            Self::Corrupt(_) if !has_coordinator => {
+                "move assignments.json away and start again; the providers and operators then supply the shard's state"
+            }
             Self::Corrupt(_) => {
-                "move the file away and start with --require-assignment; the coordinator then sends the domains again"
+                "move assignments.json away and start with --require-assignment; the coordinator then sends the domains again"
             }
             Self::NewerFormat(_) => "run the release that wrote it",
             Self::OtherShard(_) => "start with that --id, or give this shard a data directory of its own",
@@ -53,6 +56,30 @@ pub(crate) struct Owner {
     pub(crate) address: String,
 }
 
+/// What the next process must know of a cluster with machines, in case the provider has forgotten them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ClusterRecord {
+    pub(crate) machines: i64,
+    /// A digest of the UID of its kube-system namespace; empty if it is not known.
+    pub(crate) identity: String,
+    /// Whether its operator sends `NodeEvidence`.
+    pub(crate) has_evidence: bool,
+    /// Whether the provider denies some of its machines.
+    pub(crate) is_disputed: bool,
+    /// Whether an administrator has released it.
+    pub(crate) is_released: bool,
+}
+
+/// The on-demand and spot hosts at one provider.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ProviderUsage {
+    pub(crate) hosts: usize,
+    pub(crate) nano_dollars_per_hour: i64,
+    pub(crate) resources: BTreeMap<String, i64>,
+}
+
 /// The part of the state that release 0.1 does not know. It has a file of its own, so that a rollback works.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -71,6 +98,15 @@ pub(crate) struct Extension {
     /// when this one recovered. Both may have lost the record of that loan.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) presumed_lent: BTreeMap<String, String>,
+    /// By cluster. Its counts, and those below, are up to one cycle interval old.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) bound: BTreeMap<String, ClusterRecord>,
+    /// The hosts that were Idle or about to be, if any cluster has machines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) idle_hosts: Option<usize>,
+    /// By provider, for a shard with several and a fleet policy.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) usage: BTreeMap<String, ProviderUsage>,
 }
 
 impl Extension {

@@ -24,19 +24,14 @@ pub(super) fn load(core: &mut Control, data_dir: &Path, settings: Settings) -> R
         durable_file::read(&data_dir.join(file))
             .map_err(|error| refuse(file, format!("it cannot be read ({error})"), "make the file readable"))
     };
+    let has_coordinator = settings.report_interval.is_some();
     let mut stored = read(ASSIGNMENTS)?;
     if let Some((main, extension)) = stored.as_mut().zip(read(EXTENSION)?) {
-        let corrupt = |error: Error| {
-            refuse(
-                EXTENSION,
-                error.to_string(),
-                "move it and assignments.json away; the coordinator then sends their content again",
-            )
-        };
+        let corrupt = |error: Error| refuse(EXTENSION, error.to_string(), error.remedy(has_coordinator));
         State::add_extension(main, &extension).map_err(corrupt)?;
     }
     core.start_ownership(settings, stored.as_deref())
-        .map_err(|error| refuse(ASSIGNMENTS, error.to_string(), error.remedy()))
+        .map_err(|error| refuse(ASSIGNMENTS, error.to_string(), error.remedy(has_coordinator)))
 }
 
 /// Writes what `Control::take_ownership_write` returned.

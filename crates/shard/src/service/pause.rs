@@ -8,7 +8,7 @@ use bigfleet_net::log_limit::LogLimit;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::election::{PAUSE, Store};
+use crate::election::{PAUSE, Store, mark_replicated};
 use crate::io::{Input, Published};
 use crate::options::Options;
 use crate::session::Message;
@@ -70,6 +70,9 @@ impl Poller {
                 && self.store.replicate(PAUSE, exists.then(Vec::new)).await.is_ok()
             {
                 self.replicated = Some(exists);
+            }
+            if self.replicated == Some(true) && self.store.election.is_some() {
+                mark_replicated(&self.path);
             }
         }
     }

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use bigfleet_decide::policy::PolicyFile;
-use bigfleet_proto::v1alpha1::{NodeObservation, ReclaimAck, ReportAck, ShardReport};
+use bigfleet_proto::v1alpha1::{Hello, NodeObservation, ReclaimAck, ReportAck, ShardReport};
 use bigfleet_proto::validate::rollup::Update;
 use bigfleet_types::{ClusterId, UnixNanos};
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::control::{Control, Position};
 use crate::io::{Input, SessionId};
@@ -22,11 +22,22 @@ impl fmt::Debug for Query {
     }
 }
 
+/// Runs a function on the decision thread. `None` if that has ended.
+pub(crate) async fn ask<T: Send + 'static>(
+    inputs: &mpsc::Sender<Message>,
+    query: impl FnOnce(&mut Control, UnixNanos) -> T + Send + 'static,
+) -> Option<T> {
+    let (reply, answer) = oneshot::channel();
+    let query = Query(Box::new(move |core, now| drop(reply.send(query(core, now)))));
+    inputs.send(Message::Inspect(query)).await.ok()?;
+    answer.await.ok()
+}
+
 /// An [`Input`], or a message that the public enum `Input` has no variant for.
 #[derive(Debug)]
 pub(crate) enum Message {
     Input(Input),
-    Hello { session: SessionId, cluster: ClusterId, providers: Vec<String> },
+    Hello { session: SessionId, cluster: ClusterId, hello: Hello },
     Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
     ReclaimAck { session: SessionId, ack: ReclaimAck },
     NodeObservation { session: SessionId, observation: NodeObservation },
@@ -48,13 +59,17 @@ impl Message {
     pub(crate) fn deliver(self, core: &mut Control, now: UnixNanos) {
         match self {
             Self::Input(input) => core.handle(now, input),
-            Self::Hello { session, cluster, providers } => {
-                core.handle_hello(now, session, &cluster, providers)
+            Self::Hello { session, cluster, hello } => {
+                core.handle_hello_from(now, session, (&cluster, &hello.cluster_uid), hello.providers)
             }
             Self::Rollup { position, timestamp_unix_nanos, update } => {
                 core.rollup(now, position, timestamp_unix_nanos, update);
             }
             Self::ReclaimAck { session, ack } => core.handle_reclaim_ack(now, session, &ack),
+            Self::NodeObservation {
+                session,
+                observation: NodeObservation { evidence: Some(evidence), .. },
+            } => core.handle_node_evidence(now, session, &evidence),
             Self::NodeObservation { session, observation } => {
                 core.handle_node_observation(session, observation)
             }

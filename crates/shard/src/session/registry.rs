@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bigfleet_net::log_limit::LogLimit;
-use bigfleet_proto::v1alpha1::ShardMessage;
+use bigfleet_proto::v1alpha1::{Hello, ShardMessage};
 use bigfleet_types::ClusterId;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -78,7 +78,7 @@ impl Sessions {
     pub(crate) async fn install(
         &self,
         cluster: &ClusterId,
-        providers: Vec<String>,
+        hello: Hello,
         outbox: &Outbox,
         inputs: &mpsc::Sender<Message>,
     ) -> Result<(SessionId, CancellationToken), Status> {
@@ -108,7 +108,7 @@ impl Sessions {
             table.end(older, Status::aborted("session replaced"));
             table.note_replacement(cluster, Instant::now());
         }
-        place.send(Message::Hello { session, cluster: cluster.clone(), providers });
+        place.send(Message::Hello { session, cluster: cluster.clone(), hello });
         drop(table);
         tracing::debug!(%cluster, session = session.0, replaced = older.is_some(), "session installed");
         Ok((session, ended))

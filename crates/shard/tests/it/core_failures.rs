@@ -95,10 +95,10 @@ fn an_empty_list_does_not_remove_the_fleet_at_once() {
     world.lists = Lists::Truth;
     world.seconds(10);
     assert_eq!((world.metric("removals_quarantined"), world.core.machines().count()), (0.0, 60));
-    // Three Lists that agree are accepted.
+    // Three Lists that agree are accepted for slots. The hosts stay, because a Get finds them.
     world.lists = Lists::Fixed(Vec::new());
     world.seconds(30);
-    assert_eq!(world.core.machines().count(), 0);
+    assert_eq!(world.core.machines().count(), 20);
     assert_eq!(world.model.calls, []);
 }
 

@@ -215,9 +215,9 @@ fn series_of_a_cluster_that_is_away_for_a_day_are_removed() {
     assert_eq!(series(&world), 3);
     world.disconnect("a");
     world.seconds(23 * 3600);
-    assert_eq!(series(&world), 3);
+    assert_eq!(series(&world), 4);
     world.seconds(2 * 3600);
-    assert_eq!(series(&world), 0);
+    assert_eq!(series(&world), 1, "the problem stays while it has machines");
     assert_eq!((world.count(Configured), world.metric("demand_rows")), (2, 2.0), "its demand stays in force");
     world.rollup("a", rows(2));
     world.seconds(10);

@@ -152,16 +152,17 @@ fn a_drain_does_not_begin_before_it_is_on_disk_and_spares_a_victim_that_became_i
 }
 
 #[test]
-fn a_borrowed_machine_is_drained_only_for_its_lender() {
-    let mut shard = shard();
-    shard.rollup("high", vec![need(5000, 3)]);
-    shard.rollup("c", vec![need(1, 1)]);
-    shard.instruct(transfer(Adopt, AS_RECIPIENT, &["x1"]));
-    assert_eq!(shard.ack(drain(1000, "c", selector(1))).outcome(), Outcome::RejectedInvalid);
-    shard.instruct(drain(1000, "b", selector(1)));
-    shard.wait(30);
-    assert_eq!(open(&shard.report()), [(State::Adopted, String::new())]);
-    assert_eq!(shard.model.machines[&id("x1")].state, Idle);
+fn a_borrowed_machine_that_is_drained_for_any_shard_goes_back_to_its_lender() {
+    for recipient in ["b", "c"] {
+        let mut shard = shard();
+        shard.rollup("high", vec![need(5000, 3)]);
+        shard.rollup("c", vec![need(1, 1)]);
+        shard.instruct(transfer(Adopt, AS_RECIPIENT, &["x1"]));
+        shard.instruct(drain(1000, recipient, selector(1)));
+        shard.wait(30);
+        assert_eq!(open(&shard.report()), [(State::Adopted, String::new())]);
+        assert_eq!(shard.model.machines[&id("x1")].state, Idle);
+    }
 }
 
 #[test]

@@ -93,7 +93,7 @@ async fn an_assignment_survives_a_restart_and_a_corrupt_file_stops_the_start() {
     let file = dir.path().join("assignments.json");
     std::fs::write(&file, "{\"format_v").unwrap();
     let error = Shard::start(options(dir.path(), cloud.dial_addr())).await.unwrap_err().to_string();
-    assert!(error.contains("assignments.json") && error.contains("--require-assignment"), "{error}");
+    assert!(error.contains("assignments.json") && error.contains("away and start again"), "{error}");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "{\"format_v");
 }
 

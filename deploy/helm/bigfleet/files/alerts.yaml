@@ -62,6 +62,32 @@ groups:
         annotations:
           summary: "A shard does not report to the coordinator"
           runbook_url: docs/runbooks.md#bigfleetshardsmissing
+      # The next three show the shard's own health rules, as `ctl doctor` and the dashboard do.
+      - alert: BigFleetClusterDisconnected
+        expr: >-
+          bigfleet_shard_cluster_dollars_per_hour
+          and on (job, instance, cluster) bigfleet_shard_problem{kind="cluster_disconnected"}
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The cluster {{ $labels.cluster }} has no operator, and its machines cost {{ $value | printf "%.2f" }} dollars an hour'
+          runbook_url: docs/runbooks.md#bigfleetclusterdisconnected
+      - alert: BigFleetRecordsDisagree
+        expr: >-
+          bigfleet_shard_problem{kind=~"duplicate_cluster|machines_disputed|nodes_unaccounted|hosts_held|hosts_unlisted"}
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A shard, its provider and its clusters disagree: {{ $labels.kind }}"
+          runbook_url: docs/runbooks.md#bigfleetrecordsdisagree
+      - alert: BigFleetShardProblem
+        expr: >-
+          bigfleet_shard_problem{kind!~"cluster_disconnected|duplicate_cluster|machines_disputed|nodes_unaccounted|hosts_held|hosts_unlisted|failed_hosts"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A shard reports a problem: {{ $labels.kind }}"
+          runbook_url: docs/runbooks.md#bigfleetshardproblem
       - alert: BigFleetProviderUnreachable
         expr: >-
           bigfleet_shard_inventory_age_seconds > 120

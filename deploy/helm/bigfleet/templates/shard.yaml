@@ -52,6 +52,27 @@ rules:
     verbs: [get, update]
   {{- end }}
 {{- include "bigfleet.binding" (list $ "bigfleet" "Role") }}
+{{- if $values.standby.flowSchema }}
+---
+# Outside kube-system, Lease renewals would queue with all other workloads' requests, and an overload would stop the shard.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  {{- include "bigfleet.clusterMetadata" (list $ "bigfleet") | nindent 2 }}
+spec:
+  priorityLevelConfiguration: {name: leader-election}
+  matchingPrecedence: 250
+  distinguisherMethod: {type: ByUser}
+  rules:
+    - subjects:
+        - kind: ServiceAccount
+          serviceAccount: {name: {{ include "bigfleet.serviceAccountName" (list $ "bigfleet") }}, namespace: {{ include "bigfleet.namespace" $ | quote }}}
+      resourceRules:
+        - apiGroups: [coordination.k8s.io]
+          resources: [leases]
+          namespaces: [{{ include "bigfleet.namespace" $ | quote }}]
+          verbs: [get, create, update]
+{{- end }}
 {{- end }}
 {{- /* One budget covers both StatefulSets, so that a shard and its standby are never evicted together. */}}
 {{- include "bigfleet.disruptionBudget" $it }}

@@ -58,6 +58,8 @@ enum Request {
 pub(crate) struct Operator {
     pub(crate) core: Core,
     index: usize,
+    /// The index of the cluster whose id it uses.
+    id: usize,
     mode: Mode,
     pod_demand: Option<PodDemand>,
     inbox: Inbox<Message>,
@@ -78,7 +80,7 @@ pub(crate) struct Operator {
 
 impl Operator {
     pub(crate) fn start(
-        index: usize,
+        (index, id): (usize, usize),
         (mode, real_hosts, mut placement): (Mode, bool, placement::Config),
         pod_demand: Option<PodDemand>,
         cluster: &Cluster,
@@ -86,9 +88,9 @@ impl Operator {
         mut rng: Rng,
     ) -> Self {
         let now = cluster.now;
-        let config = Config { seed: rng.bits(), ..Config::new(cluster_id(index)) };
+        let config = Config { seed: rng.bits(), ..Config::new(cluster_id(id)) };
         let mut core =
-            Core::new(config, if real_hosts { like_kubeadm(index) } else { Arc::new(LabelsAndTaints) });
+            Core::new(config, if real_hosts { like_kubeadm(id) } else { Arc::new(LabelsAndTaints) });
         if mode != Mode::Aggregate {
             pod_demand.iter().for_each(|demand| demand.configure(&mut placement));
             core.enable_placement(placement);
@@ -98,6 +100,7 @@ impl Operator {
         let mut this = Self {
             core,
             index,
+            id,
             mode,
             pod_demand,
             inbox: Inbox::new(rng.fork()),
@@ -190,7 +193,8 @@ impl Operator {
             return;
         }
         if self.connect_at.take_if(|at| *at <= now).is_some() {
-            self.session = shard.as_mut().and_then(|shard| shard.connect(now, self.index));
+            self.session =
+                shard.as_mut().and_then(|shard| shard.connect(now, self.index, cluster_id(self.id)));
             match self.session {
                 Some(_) => self.core.handle(now, Input::Connected),
                 None => self.connect_later(now),

@@ -7,15 +7,16 @@ use bigfleet_proto::validate;
 use bigfleet_shard::control::{self, Config, Control};
 use bigfleet_shard::io::{Blob, Ingest, Input, Output, SessionId};
 use bigfleet_shard::metrics::Metrics;
-use bigfleet_types::UnixNanos;
+use bigfleet_shard::ownership;
 use bigfleet_types::chance::Seeded;
+use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use prometheus_client::registry::Registry;
 use prost::Message as _;
 
 use super::frames;
 use crate::history::Event;
 use crate::provider::Provider;
-use crate::settings::{Mode, Settings, cluster_id};
+use crate::settings::{Mode, Settings};
 use crate::time::{Inbox, Rng, Stream, Timers, earliest};
 
 /// A message that an operator receives on its session.
@@ -29,8 +30,13 @@ pub(crate) enum ToOperator {
 
 enum Message {
     Input(Input),
+    /// The session, the cluster and its UID.
+    Hello(SessionId, ClusterId, String),
     Frame(SessionId, operator_message::Payload),
 }
+
+/// What a shard has stored.
+pub(crate) type Disk = Option<Vec<u8>>;
 
 struct Session {
     cluster: usize,
@@ -43,6 +49,8 @@ pub(crate) struct Shard {
     pub(crate) control: Control,
     /// The id that the shard binds machines with; empty if it does not share the provider.
     id: String,
+    /// `None` if whoever made the core also stores its state.
+    pub(crate) disk: Option<Disk>,
     /// Calls in flight to the provider. They are delayed only if it is shared with other shards.
     calls: Timers<Output>,
     rng: Rng,
@@ -51,6 +59,8 @@ pub(crate) struct Shard {
     last_session: u64,
     pub(crate) core_wake: Option<UnixNanos>,
     pub(crate) is_frozen: bool,
+    /// The providers that every operator names.
+    pub(crate) providers: Vec<String>,
     ignores_extensions: bool,
     trace: bool,
     /// Messages for operators: cluster, session and message.
@@ -64,12 +74,15 @@ impl Shard {
         now: UnixNanos,
         epoch: u32,
         (settings, config, own): (&Settings, Config, control::Settings),
+        disk: Disk,
         mut rng: Rng,
     ) -> Self {
         let config = Config { epoch: epoch.into(), ..config };
         let metrics = Metrics::register(&mut Registry::default());
-        let control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics).with_settings(own);
-        Self::around(control, String::new(), now, epoch, settings, rng)
+        let mut control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics).with_settings(own);
+        let loaded = control.start_ownership(ownership::Settings::default(), disk.as_deref());
+        assert!(loaded.is_ok(), "the shard cannot read its own state: {loaded:?}");
+        Self { disk: Some(disk), ..Self::around(control, String::new(), now, epoch, settings, rng) }
     }
 
     pub(crate) fn around(
@@ -83,6 +96,7 @@ impl Shard {
         Self {
             control,
             id,
+            disk: None,
             calls: Timers::default(),
             rng: rng.clone().fork(),
             inbox: Inbox::new(rng),
@@ -91,6 +105,7 @@ impl Shard {
             last_session: u64::from(epoch) << 32,
             core_wake: Some(now),
             is_frozen: false,
+            providers: Vec::new(),
             ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,
             trace: settings.trace,
             outbox: Vec::new(),
@@ -99,7 +114,7 @@ impl Shard {
     }
 
     /// Opens a session for a cluster, unless the shard is frozen or has not listed its machines yet.
-    pub(super) fn connect(&mut self, now: UnixNanos, cluster: usize) -> Option<u64> {
+    pub(super) fn connect(&mut self, now: UnixNanos, cluster: usize, id: ClusterId) -> Option<u64> {
         if self.is_frozen || !self.control.ready() {
             return None;
         }
@@ -107,8 +122,8 @@ impl Shard {
         let session = SessionId(self.last_session);
         self.sessions
             .insert(session, Session { cluster, ingest: Ingest::default(), described: Default::default() });
-        let opened = Input::SessionOpened { session, cluster: cluster_id(cluster) };
-        self.inbox.send(now, Stream::Session(session.0), Message::Input(opened));
+        let uid = if self.ignores_extensions { String::new() } else { format!("uid-{cluster}") };
+        self.inbox.send(now, Stream::Session(session.0), Message::Hello(session, id, uid));
         Some(session.0)
     }
 
@@ -152,10 +167,19 @@ impl Shard {
                     }
                     self.control.handle(now, input);
                 }
+                Message::Hello(session, id, uid) => {
+                    self.control.handle_hello_from(now, session, (&id, &uid), self.providers.clone())
+                }
                 Message::Frame(session, payload) => self.receive(now, session, payload),
             }
         }
         self.control.poll(now);
+        if let Some(disk) = &mut self.disk
+            && let Some((version, bytes)) = self.control.take_ownership_write()
+        {
+            *disk = Some(bytes);
+            self.control.ownership_written(now, version);
+        }
         for output in self.control.drain_outputs().collect::<Vec<_>>() {
             // A slow call may reach the provider after its machine has been handed over.
             let is_slow =
@@ -182,7 +206,15 @@ impl Shard {
             }
             operator_message::Payload::Hello(_) => self.control.handle(now, Input::HelloAgain { session }),
             operator_message::Payload::NodeObservation(observation) if !self.ignores_extensions => {
-                self.control.handle_node_observation(session, observation)
+                match &observation.evidence {
+                    Some(evidence) => {
+                        let cluster = self.sessions.get(&session).map(|session| session.cluster);
+                        self.events
+                            .extend(self.trace.then(|| (cluster, Event::Trace(format!("{evidence:?}")))));
+                        self.control.handle_node_evidence(now, session, evidence)
+                    }
+                    None => self.control.handle_node_observation(session, observation),
+                }
             }
             operator_message::Payload::NodeObservation(_) => {}
         }
@@ -213,14 +245,25 @@ impl Shard {
         match output {
             Output::List { call, mut known } => {
                 known.set_releases_failed(provider.has_extensions && !self.ignores_extensions);
-                Some(Input::listed(call, known, Ok(provider.list(&self.control.own_ids()))))
+                let at = self.control.provider_of(call);
+                let listed = provider.lies.reach(at).map(|()| provider.list(at, &self.control.own_ids()));
+                Some(Input::listed(call, known, listed))
             }
             Output::Get { call, machine } => {
-                Some(Input::Got { call, result: provider.get(&machine, &self.control.own_ids()) })
+                // No Drain is sent for a machine that the provider has in no cluster.
+                if self.control.machine(&machine).is_some_and(|one| one.state == MachineState::Draining) {
+                    provider.unbind_forgotten(&machine);
+                }
+                let reached = provider.lies.reach(self.control.provider_of(call));
+                Some(Input::Got {
+                    call,
+                    result: reached.and_then(|()| provider.get(&machine, &self.control.own_ids())),
+                })
             }
             Output::Mutate { call, machine, mutation } => {
                 let caller = (self.id.as_str(), self.control.config().epoch, &self.control.own_ids());
-                let result = provider.mutate(now, caller, &machine, mutation);
+                let reached = provider.lies.reach(self.control.provider_of(call));
+                let result = reached.and_then(|()| provider.mutate(now, caller, &machine, mutation));
                 Some(Input::Acked { call, result })
             }
             Output::Send { session, message, .. } => {

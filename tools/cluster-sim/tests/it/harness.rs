@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_cluster_sim::{Event, MachineClass, Process, Settings, Workload, World};
+use bigfleet_decide::policy::PolicyFile;
 
 pub(crate) const HOSTNAME: &str = "kubernetes.io/hostname";
 pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
@@ -77,6 +78,20 @@ impl Sim {
     #[track_caller]
     pub(crate) fn kubectl(&mut self, command: &str) {
         self.world.kubectl(0, command).unwrap();
+    }
+
+    /// Sets the fleet policy, until the shard restarts.
+    pub(crate) fn set_policy(&mut self, rules: &str) {
+        let file =
+            PolicyFile::parse("policy", format!("format: bigfleet.policy/v1\n{rules}").as_bytes()).unwrap();
+        let now = self.world.now();
+        self.world.shard(0).unwrap().set_fleet_policy(now, Some(file.for_saved_fleet(None).unwrap()));
+    }
+
+    /// The kinds of problem that the shard's health rules find.
+    pub(crate) fn problems(&mut self) -> Vec<String> {
+        let now = self.world.now();
+        self.world.shard(0).unwrap().problems(now).into_iter().map(|problem| problem.kind).collect()
     }
 
     pub(crate) fn kill_kubelet(&mut self, node: &str) {

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bigfleet_cluster_sim::{Event, MachineClass, Process, Settings, Workload};
-use bigfleet_decide::policy::PolicyFile;
 use serde_json::{Value, json};
 
 use crate::harness::{HOSTNAME, Sim, ZONE};
@@ -186,11 +185,7 @@ fn a_bad_buffer_affects_only_itself_and_says_why() {
 #[test]
 fn headroom_is_released_while_a_limit_holds_back_a_pod() {
     let mut sim = Sim::on(&[MachineClass::default(), MachineClass::new("large", 2, "32", "128Gi", 2.0)]);
-    let file =
-        PolicyFile::parse("policy", b"{format: bigfleet.policy/v1, defaults: {limits: {machines: 2}}}")
-            .unwrap();
-    let now = sim.world.now();
-    sim.world.shard(0).unwrap().set_fleet_policy(now, Some(file.for_saved_fleet(None).unwrap()));
+    sim.set_policy("defaults: {limits: {machines: 2}}");
     sim.create(&spare(2, "7"));
     sim.reach(100, "joins==2");
     sim.wait(30);

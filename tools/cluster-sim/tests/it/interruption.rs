@@ -47,6 +47,18 @@ fn a_drain_for_an_interruption_survives_a_restart() {
 }
 
 #[test]
+fn an_announcement_during_a_restart_is_not_missed() {
+    for process in [Process::Shard, Process::Operator(0)] {
+        let (mut sim, nodes) = spot_nodes(3, 0.05);
+        sim.world.kill(process);
+        sim.world.announce_interruption(&nodes[0]);
+        sim.wait(15);
+        sim.world.start(process);
+        sim.reach(60, "evictions==1");
+    }
+}
+
+#[test]
 fn a_node_that_cannot_be_emptied_and_is_not_taken_back_is_used_again() {
     let (mut sim, nodes) = spot_nodes(1, 0.05);
     sim.run(&Workload::deployment("db", 1, "1").budget(0), 2);

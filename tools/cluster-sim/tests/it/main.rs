@@ -24,4 +24,5 @@ mod scale_down;
 mod scale_up;
 mod steering;
 mod what_if;
+mod wrong_records;
 mod zones;

@@ -154,6 +154,22 @@ fn drift_starts_with_one_node_and_widens_up_to_the_budget() {
 }
 
 #[test]
+fn a_rollout_at_the_limit_continues_whenever_the_surge_is_free() {
+    let mut sim = full_nodes(3, "drift: true");
+    sim.set_policy("defaults: {limits: {machines: 3}}");
+    let old = sim.world.nodes(0);
+    sim.change_revision("2");
+    let mut most = 0;
+    // A refusal was remembered for ten minutes.
+    sim.until(540, |world| {
+        most = most.max(world.provider_machines().filter(|machine| machine.cluster.is_some()).count());
+        world.nodes(0).iter().all(|node| !old.contains(node))
+    });
+    sim.expect("running==3 evictions==3 killed==0");
+    assert_eq!(most, 4);
+}
+
+#[test]
 fn an_old_kubelet_is_drift() {
     let mut sim = full_nodes(2, "drift: true");
     let old = sim.world.nodes(0);

@@ -342,3 +342,15 @@ fn a_consolidated_host_is_held_only_if_a_machine_was_needed_within_the_hold() {
 fn a_host_whose_node_emptied_by_itself_is_always_held() {
     assert_eq!(deletes_after_release(600, "second --replicas=0"), 0);
 }
+
+#[test]
+fn a_scale_down_that_new_pods_have_cancelled_is_repeated_when_they_are_gone() {
+    let mut sim = Sim::new();
+    sim.leave_two_nodes_underused(|workload| workload);
+    sim.next(300, |event| matches!(event, Event::Cordoned { .. }));
+    sim.apply(&Workload::deployment("burst", 4, "1"));
+    sim.next(60, |event| matches!(event, Event::Uncordoned { .. }));
+    sim.reach(60, "running==10");
+    sim.kubectl("scale deployment burst --replicas=0");
+    sim.reach(400, "running==6 machines==1");
+}

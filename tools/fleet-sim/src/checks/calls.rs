@@ -6,24 +6,42 @@ use bigfleet_cluster_sim::coverage::Excuse;
 use bigfleet_cluster_sim::{Attempt, Call, World};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
-use super::{Checks, HAS_MOVED, LIST_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host, machines_of};
+use super::{
+    Checks, HAS_MOVED, LIST_LAG, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host, machines_of,
+};
 use crate::admin::Admin;
+use crate::link::Link;
 use crate::scenario::{index_of, shard_id};
 
 /// From an uncordon until the shard has the roll-up that counts the node's room again.
 const UNCORDON_LAG: Duration = Duration::from_secs(3);
+
+const WRONG_PRICE: &str = "a wrong price made a replacement seem cheaper";
+const UNSEEN: &str = "the provider forgot a host before it joined";
+
+/// Until its Node is Ready, nobody can know that such a host is joining.
+fn forgotten_before_joining(world: &World, cluster: usize) -> usize {
+    let is_used = |machine: &Machine| {
+        let is_own = |node: &&String| world.machine_of(node).is_some_and(|one| one.id == machine.id);
+        world.nodes(cluster).iter().filter(is_own).any(|node| world.has_pods(cluster, node))
+    };
+    machines_of(world, cluster).filter(|one| world.is_forgotten(&one.id) && !is_used(one)).count()
+}
 
 impl Checks {
     pub(crate) fn call(
         &mut self,
         world: &mut World,
         admin: &Admin<'_>,
+        links: &[Link],
         attempt: &Attempt,
     ) -> Result<(), Violation> {
         let Attempt { shard, call, machine, owner, is_accepted } = attempt;
         let cluster = world.provider_machines().find(|one| one.id == *machine).and_then(cluster_of);
         if owner.is_none() && *is_accepted {
-            let others = self.holders(world, machine, true);
+            let mut others = self.holders(world, machine, true);
+            // A refused process uses no machine, which another check makes sure of.
+            others.retain(|other| links[index_of(other)].status.refused_since.is_none());
             Rule::SingleOwner.require(
                 "a call is for an own machine",
                 others.iter().all(|other| other == shard),
@@ -76,7 +94,7 @@ impl Checks {
     ) -> Result<(), Violation> {
         self.review_buyers(world);
         self.buyers.insert(machine.clone(), shard);
-        let is_bought = world.provider_machines().any(|one| one.capacity_type.label() == Some("on-demand"));
+        let is_bought = world.provider_machines().any(|one| one.capacity_type.label() != Some("reserved"));
         let share = if is_bought { self.loosest(world.now(), |policy| policy.share) } else { usize::MAX };
         let mut is_held = |id| world.shard(shard).is_some_and(|control| control.machine(id).is_some());
         let own = self.buyers.iter().filter(|(id, buyer)| **buyer == shard && is_held(id)).count();
@@ -98,13 +116,14 @@ impl Checks {
     /// A machine that arrives while a Create is under way may be used first; only a new Create is one too many.
     fn check_purchase(&self, world: &mut World, shard: usize, machine: &MachineId) -> Result<(), Violation> {
         let creating = world.shard(shard).map_or(0, |control| control.machines_in(MachineState::Creating));
-        let (mut missing, mut allowed, mut unlisted) = (0, 0, 0);
+        let (mut missing, mut allowed, mut unlisted, mut unseen) = (0, 0, 0, 0);
         for (at, cluster) in self.clusters.iter().enumerate().filter(|(_, one)| one.shards.contains(&shard)) {
             let (pods, limit) =
                 (cluster.most_pods(world.now()), self.loosest(world.now(), |p| p.rules(at).limit));
             let staying = self.staying(world, at);
             missing += pods.saturating_sub(staying);
             allowed += pods.min(limit).saturating_sub(staying);
+            unseen += forgotten_before_joining(world, at);
             if cluster.may_seem_new && world.now().since(cluster.first_bound) < LIST_LAG {
                 unlisted += staying.min(pods);
             }
@@ -113,7 +132,11 @@ impl Checks {
             rule.require_unless(
                 check,
                 creating <= count,
-                &[(creating <= count + unlisted, SEEMS_NEW)],
+                &[
+                    (creating <= count + unlisted, SEEMS_NEW),
+                    (creating <= count + unseen, UNSEEN),
+                    (self.may_seem_cheaper(world) && creating == count + 1, WRONG_PRICE),
+                ],
                 || format!("with {machine}, s{shard} creates {creating} machines for {count} {check}"),
             )
         };
@@ -126,10 +149,21 @@ impl Checks {
         self.preempted.remove(machine);
         self.review_buyers(world);
         let (staying, pods) = (self.staying(world, cluster), self.clusters[cluster].most_pods(world.now()));
-        Rule::NoDoublePurchase.require("a cluster has a pod for each machine", staying <= pods, || {
-            format!("with {machine}, c{cluster} has {staying} machines for {pods} pods")
-        })?;
-        let all = machines_of(world, cluster).count();
+        let own = &self.clusters[cluster];
+        let excuses = [
+            (staying <= pods + forgotten_before_joining(world, cluster), UNSEEN),
+            (own.may_seem_new && world.now().since(own.first_bound) < LIST_LAG, SEEMS_NEW),
+            (self.may_seem_cheaper(world) && staying == pods + 1, WRONG_PRICE),
+        ];
+        Rule::NoDoublePurchase.require_unless(
+            "a cluster has a pod for each machine",
+            staying <= pods,
+            &excuses,
+            || format!("with {machine}, c{cluster} has {staying} machines for {pods} pods"),
+        )?;
+        // No Drain is sent for a forgotten host, so it has left once it is emptied.
+        let has_left = |one: &&Machine| world.is_forgotten(&one.id) && self.preempted.contains(&one.id);
+        let all = machines_of(world, cluster).filter(|one| !has_left(one)).count();
         if machines_of(world, cluster).all(|one| one.state == MachineState::Configuring) {
             self.clusters[cluster].first_bound = world.now();
         }
@@ -142,11 +176,19 @@ impl Checks {
     fn check_drain(&mut self, world: &World, cluster: usize, machine: &MachineId) -> Result<(), Violation> {
         let left = machines_of(world, cluster).filter(|one| one.state != MachineState::Draining).count();
         let pods = self.clusters[cluster].fewest_pods(world.now());
-        let is_justified =
-            left >= pods || self.preempted.contains(machine) || self.may_preempt(world, cluster);
+        let is_interrupted =
+            machines_of(world, cluster).any(|one| one.id == *machine && self.is_interrupted(one));
+        let is_justified = left >= pods
+            || is_interrupted
+            || self.preempted.contains(machine)
+            || self.may_preempt(world, cluster);
         Rule::NoHarmfulEviction.require("a drain has a reason", is_justified, || {
             format!("the drain of {machine} leaves c{cluster} {left} machines for {pods} pods, and nobody may preempt")
         })
+    }
+
+    fn may_seem_cheaper(&self, world: &World) -> bool {
+        world.now() < self.prices_are_wrong_until.after(POLICY_LAG)
     }
 
     fn staying(&self, world: &World, cluster: usize) -> usize {
@@ -156,6 +198,7 @@ impl Checks {
             machine.state != MachineState::Draining
                 && !self.leaving.contains_key(machine.id.as_str())
                 && !is_news
+                && !self.is_interrupted(machine)
         };
         machines_of(world, cluster).filter(is_staying).count()
     }

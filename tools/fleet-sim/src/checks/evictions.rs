@@ -30,6 +30,8 @@ impl Checks {
                         self.uncordoned.insert(machine.id.clone(), world.now());
                     }
                 }
+                Event::Evicted { node, .. } | Event::Killed { node, .. }
+                    if self.interrupted.contains_key(node) => {}
                 Event::Evicted { node, .. } => {
                     let why = self.check_preemption(world, cluster, node).err();
                     Rule::NoHarmfulEviction.require(

@@ -29,21 +29,32 @@ impl Checks {
                 format!("at rest, {holders:?} have {}", machine.id)
             })?;
             hosts[index_of(&holders[0])] += usize::from(has_host(machine));
+            let known = world.shard(index_of(&holders[0])).and_then(|control| control.machine(&machine.id));
+            let bill = |one: &Machine| has_host(one).then(|| (one.price, one.cluster.clone()));
+            let (known, real) = (known.and_then(bill), bill(machine));
+            Rule::QuotaIsConserved.require("at rest the shard has the true bill", known == real, || {
+                format!("{} is billed as {real:?}, and its shard has {known:?}", machine.id)
+            })?;
         }
         let policy = &self.policy.latest;
         for (at, cluster) in self.clusters.iter().enumerate() {
             let is_below_share = policy.share.is_none_or(|share| hosts[shards[at]] < share as usize);
             let may_buy = spare_quota && is_below_share;
             let is_free = |machine: &&Machine| machine.cluster.is_none() && (has_host(machine) || may_buy);
-            let victim = || self.victim(world, at).filter(|_| !admin.has_moved_domains && is_below_share);
+            // Either can leave a machine outside its shard's domains without a loan, and such a machine cannot be drained.
+            let excuses = [
+                (admin.has_moved_domains || self.clusters.iter().any(|one| one.has_moved), HAS_MOVED),
+                (
+                    self.lost_disks.len() + usize::from(self.has_wrong_lists) > 1,
+                    "two records of a loan may be lost",
+                ),
+            ];
+            let is_judged = is_below_share && excuses.iter().all(|(applies, _)| !applies);
+            let victim = || self.victim(world, at).filter(|_| is_judged);
             let usable = machines.iter().find(is_free).or_else(victim).map(|machine| machine.id.to_string());
             let limit = policy.rules(at).limit.map_or(usize::MAX, |limit| limit as usize);
             let (running, pods) = (world.running(at), cluster.pods.latest.total().min(limit));
             if running < pods && is_below_share {
-                let excuses = [
-                    (admin.has_moved_domains || self.clusters.iter().any(|one| one.has_moved), HAS_MOVED),
-                    (self.clusters.len() > 2, "there are more than two clusters"),
-                ];
                 coverage::judges(Rule::DemandIsServed, "waiting pods could preempt no machine", &excuses);
             }
             Rule::DemandIsServed.require(
@@ -60,15 +71,13 @@ impl Checks {
         Ok(())
     }
 
-    /// A machine that a cluster may preempt. One that is bound outside its shard's domains cannot be drained for
-    /// another shard, and with three shards it may be borrowed from a third.
+    /// A machine that a cluster may preempt.
     fn victim<'w>(&self, world: &'w World, cluster: usize) -> Option<&'w Machine> {
-        let ([first, second], 0) = (&self.clusters[..], cluster) else { return None };
-        let (own, other) = (self.policy.latest.rules(0), self.policy.latest.rules(1));
-        let may_drain = !first.has_moved
-            && !second.has_moved
-            && second.pods.latest.runaway == 0
-            && own.ceiling.is_none_or(|ceiling| ceiling > second.priority);
-        machines_of(world, 1).nth(other.floor as usize).filter(|_| may_drain)
+        let (policy, own) = (&self.policy.latest, &self.clusters[cluster]);
+        let priority = own.priority.min(policy.rules(cluster).ceiling.unwrap_or(i32::MAX));
+        self.clusters.iter().enumerate().find_map(|(at, other)| {
+            let may_drain = other.pods.latest.runaway == 0 && priority > other.priority;
+            machines_of(world, at).nth(policy.rules(at).floor as usize).filter(|_| may_drain)
+        })
     }
 }

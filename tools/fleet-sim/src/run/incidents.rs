@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use bigfleet_cluster_sim::{Attempt, Rng};
+use bigfleet_cluster_sim::{Attempt, Lie, Rng};
 use bigfleet_coordinator::state::State;
 use bigfleet_types::UnixNanos;
 
@@ -14,6 +14,7 @@ use crate::drill::Incident;
 use crate::link::{Link, REPORT_INTERVAL};
 use crate::scenario::{Action, index_of, seconds};
 
+const NOTICE: Duration = Duration::from_secs(120);
 const LEASE: Duration = Duration::from_secs(15);
 /// The longest time that a call takes to reach the provider.
 const SLOWEST_CALL: Duration = Duration::from_secs(4);
@@ -25,6 +26,7 @@ impl Run<'_> {
         match incident {
             Incident::LoseDisk { shard, seconds: down } => {
                 self.count("lost disks");
+                self.checks.lost_disks.insert(shard);
                 self.links[shard].lose_disk(&mut self.world);
                 self.tasks.set(now.after(seconds(down)), Task::StartShard(shard));
             }
@@ -55,6 +57,26 @@ impl Run<'_> {
                 let file = policy.file(self.drill.scenario.shards)?;
                 self.links.iter_mut().for_each(|link| link.set_policy(now, file.clone()));
             }
+            Incident::Lie { lie, seconds: time } => {
+                self.count("lies");
+                self.world.tell_lie(Some(lie));
+                self.checks.has_wrong_lists |=
+                    matches!(lie, Lie::EmptyList | Lie::PartialList | Lie::StaleList);
+                if matches!(lie, Lie::Prices(2..)) {
+                    self.checks.prices_are_wrong_until = now.after(seconds(time));
+                }
+                self.tasks.set(now.after(seconds(time)), Task::EndLie);
+            }
+            Incident::LoseStore => {
+                self.count("lost stores");
+                self.world.lose_provider_store();
+            }
+            Incident::Duplicate { cluster, seconds: time } => {
+                self.count("duplicate clusters");
+                self.world.start_duplicate(self.drill.clusters, cluster);
+                self.tasks.set(now.after(seconds(time)), Task::StopDuplicate);
+            }
+            Incident::Interrupt { cluster, has_notice } => self.interrupt(cluster, has_notice),
             Incident::Runaway { cluster, pods } => {
                 if pods > 0 {
                     self.count("runaways");
@@ -64,6 +86,18 @@ impl Run<'_> {
             }
         }
         Ok(())
+    }
+
+    fn interrupt(&mut self, cluster: usize, has_notice: bool) {
+        let Some(node) = self.checks.interrupt(&self.world, cluster) else { return };
+        self.count("interruptions");
+        if has_notice {
+            self.world.announce_interruption(&node);
+        }
+        self.tasks.set(
+            self.world.now().after(if has_notice { NOTICE } else { Duration::ZERO }),
+            Task::LoseHost(node),
+        );
     }
 
     fn expect_move(&mut self, cluster: usize, shard: usize) {

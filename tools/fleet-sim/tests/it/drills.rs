@@ -6,7 +6,7 @@ use bigfleet_fleet_sim::{Action, Defect, Drill, Incident, Outcome, Policy, Rule,
 
 use crate::simulation::script;
 
-fn passes(drill: &Drill) -> Outcome {
+pub(crate) fn passes(drill: &Drill) -> Outcome {
     let outcome = run_drill(drill, true);
     if let Some(violation) = &outcome.violation {
         panic!("{drill:?}\n{}\n{violation}", outcome.timeline);
@@ -35,7 +35,7 @@ fn catches(defect: Defect, rule: Rule, drill: &Drill) -> Outcome {
 
 #[test]
 fn the_guarantees_hold_on_random_drills_with_every_kind_of_fault() {
-    let outcomes = [21, 27, 28].map(|seed| passes(&Drill::random(seed)));
+    let outcomes = [21, 27, 28].map(|seed| passes(&Drill::truthful(seed)));
     let faults = ["lost disks", "takeovers", "twins", "empty coordinators", "moves", "repointed operators"];
     for name in faults.into_iter().chain(["policy changes", "runaways", "slots"]) {
         assert!(outcomes.iter().any(|outcome| counts(outcome, [name]) != [0]), "no seed has {name}");
@@ -44,44 +44,44 @@ fn the_guarantees_hold_on_random_drills_with_every_kind_of_fault() {
 
 #[test]
 fn a_restore_keeps_a_finished_move() {
-    passes(&Drill::random(15));
+    passes(&Drill::truthful(15));
 }
 
 #[test]
 fn a_shard_that_lost_its_disk_does_not_take_back_a_cluster_that_it_gave_up() {
-    passes(&Drill::random(29));
+    passes(&Drill::truthful(29));
 }
 
 #[test]
 fn a_redirect_follows_the_new_address_of_a_shard() {
-    passes(&Drill::random(233));
+    passes(&Drill::truthful(233));
 }
 
 #[test]
 fn a_lost_answer_does_not_hide_a_connected_cluster_from_the_leader() {
-    passes(&Drill::random(2845));
-    passes(&Drill::random(4119));
+    passes(&Drill::truthful(2845));
+    passes(&Drill::truthful(4119));
 }
 
 #[test]
 fn a_deposed_leader_does_not_hide_a_connected_cluster_from_the_new_one() {
-    passes(&Drill::random(2891));
+    passes(&Drill::truthful(2891));
 }
 
 #[test]
 fn a_shard_stops_buying_for_a_cluster_that_has_moved_without_machines() {
-    passes(&Drill::random(3142));
-    passes(&Drill::random(3277));
+    passes(&Drill::truthful(3142));
+    passes(&Drill::truthful(3277));
 }
 
 #[test]
 fn a_move_that_is_reversed_is_not_reported_as_done_too_early() {
-    passes(&Drill::random(707));
+    passes(&Drill::truthful(707));
 }
 
 #[test]
 fn a_recovery_under_a_new_leader_waits_for_the_records_of_other_shards() {
-    passes(&Drill::random(1258));
+    passes(&Drill::truthful(1258));
 }
 
 #[test]
@@ -90,69 +90,69 @@ fn a_loan_counts_against_the_quota_after_both_shards_have_lost_their_disks() {
     let mut drill = drill(&[(0, Scale { shard: 0, pods: 5 }), (70, Scale { shard: 1, pods: 2 })], &losses);
     (drill.scenario.elastic, drill.scenario.racks, drill.scenario.slices) = (true, vec![3, 4], vec![3, 3]);
     assert_eq!(counts(&passes(&drill), ["creates"]), [6]);
-    passes(&Drill::random(1162));
+    passes(&Drill::truthful(1162));
 }
 
 #[test]
 fn a_twin_waits_after_a_restore_from_before_the_first_assignment() {
-    passes(&Drill::random(1299));
+    passes(&Drill::truthful(1299));
 }
 
 #[test]
 fn a_shard_at_its_share_borrows_no_slots() {
-    passes(&Drill::random(541));
+    passes(&Drill::truthful(541));
 }
 
 #[test]
 fn a_cluster_at_its_limit_causes_no_early_reports() {
-    passes(&Drill::random(167));
+    passes(&Drill::truthful(167));
 }
 
 #[test]
 fn a_twin_of_a_silent_shard_gives_away_no_machine_domain_or_cluster() {
     for seed in [5241, 9160, 9182] {
-        passes(&Drill::random(seed));
+        passes(&Drill::truthful(seed));
     }
 }
 
 #[test]
 fn a_twin_does_not_replace_a_shard_that_was_just_sent_its_set() {
-    passes(&Drill::random(5033));
+    passes(&Drill::truthful(5033));
 }
 
 #[test]
 fn a_recovery_waits_for_the_shard_to_which_a_connected_cluster_is_bound() {
-    passes(&Drill::random(7182));
+    passes(&Drill::truthful(7182));
 }
 
 #[test]
 fn a_machine_whose_drain_ends_as_its_cluster_moves_keeps_an_owner() {
-    passes(&Drill::random(4514));
+    passes(&Drill::truthful(4514));
 }
 
 #[test]
 fn old_demand_is_dropped_when_another_shard_serves_the_cluster() {
-    passes(&Drill::random(2921));
+    passes(&Drill::truthful(2921));
 }
 
 #[test]
 fn a_machine_is_drained_for_another_shard_by_the_priority_of_its_present_pods() {
-    passes(&Drill::random(3584));
+    passes(&Drill::truthful(3584));
 }
 
 #[test]
 fn a_new_leader_prefers_a_provisional_shard_to_a_blank_twin() {
-    passes(&Drill::random(7457));
+    passes(&Drill::truthful(7457));
 }
 
 #[test]
 fn a_node_that_empties_while_pods_wait_is_not_preempted_by_a_lower_priority() {
-    passes(&Drill::random(3013));
+    passes(&Drill::truthful(3013));
 }
 
 #[test]
 fn a_seed_gives_the_same_history_twice() {
-    assert_eq!(passes(&Drill::random(1)).timeline, passes(&Drill::random(1)).timeline);
+    assert_eq!(passes(&Drill::truthful(1)).timeline, passes(&Drill::truthful(1)).timeline);
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn a_recovery_that_forgets_loans_is_caught() {
     (drill.scenario.elastic, drill.scenario.racks, drill.scenario.slices) = (true, vec![3, 4], vec![3, 3]);
     assert_ne!(counts(&passes(&drill), ["restored loans"]), [0]);
     // A lender counts the bound machines of a forgotten loan by itself, so its quota does not show the defect.
-    catches(Defect::ForgetLoans, Rule::SingleOwner, &Drill::random(107));
+    catches(Defect::ForgetLoans, Rule::DemandIsServed, &Drill::random(144));
 }
 
 #[test]

@@ -96,6 +96,15 @@ impl election::Election for Leader {
         file: &'static str,
         content: Option<Vec<u8>>,
     ) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send + '_>> {
-        Box::pin(async move { self.store.save(file, content.as_deref()).await.map_err(io::Error::other) })
+        Box::pin(async move {
+            let save = || self.store.save(file, content.as_deref());
+            match save().await {
+                Err(state::Error::TooLarge { .. }) if file != election::COST_SUMMARY => {
+                    self.store.save(election::COST_SUMMARY, None).await.and(save().await)
+                }
+                result => result,
+            }
+            .map_err(io::Error::other)
+        })
     }
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::peers::{self, RawOperator};
-use crate::process::{Folder, Program, eventually, get, lasting_address};
+use crate::process::{Folder, Program, eventually, get, lasting_address, run, stdout};
 use crate::quorum::Quorum;
 
 const INSTANCE_TYPE: &str = "small";
@@ -45,10 +45,15 @@ pub(super) fn need(machines: u32, priority: i32) -> CapacityNeed {
 impl Fleet {
     /// Starts a provider with so many machines in each zone.
     pub(super) fn without_coordinator(supply: Supply, zones: &[(&str, u32)]) -> Self {
+        Self::of_types(supply, zones, |_| INSTANCE_TYPE)
+    }
+
+    /// As [`Self::without_coordinator`], with an instance type for each zone.
+    pub(super) fn of_types(supply: Supply, zones: &[(&str, u32)], type_in: fn(&str) -> &str) -> Self {
         let (folder, is_idle) = (Arc::new(Folder::new()), supply == Supply::BareMetal);
         let class = |(zone, count): &(&str, u32)| {
             json!({
-                "name": zone, "count": count, "zones": [zone], "idle": is_idle, "instance_type": INSTANCE_TYPE,
+                "name": zone, "count": count, "zones": [zone], "idle": is_idle, "instance_type": type_in(zone),
                 "resources": {"cpu": "2"}, "labels": {"topology.kubernetes.io/region": "r1"},
                 "capacity_type": if is_idle { "bare-metal" } else { "on-demand" }, "price_per_hour": u8::from(!is_idle),
             })
@@ -223,6 +228,13 @@ impl Shard {
 
     pub(super) fn json(&self, command: &str) -> Value {
         serde_json::from_str(&self.ctl(0, &format!("{command} --output=json"))).unwrap()
+    }
+
+    /// Waits until `doctor` prints `finding`, and returns all that it prints.
+    #[track_caller]
+    pub(super) fn wait_for_finding(&self, finding: &str) -> String {
+        let doctor = || stdout(&run(&["ctl", "--shard", &self.address.to_string(), "doctor"]));
+        eventually(finding, || Some(doctor()).filter(|table| table.contains(finding)))
     }
 
     /// The number of actions of these kinds that the running process has begun.

@@ -11,7 +11,7 @@ use crate::process::{PATIENCE, eventually, run, stderr, stdout};
 const INVALID: &str = "defaults:\n  limits:\n    machines: many";
 
 /// Replaces the policy file at once, and returns the flag that names it.
-fn write_policy(fleet: &Fleet, name: &str, rules: &str) -> String {
+pub(super) fn write_policy(fleet: &Fleet, name: &str, rules: &str) -> String {
     std::fs::write(fleet.path("next"), format!("format: bigfleet.policy/v1\n{rules}\n")).unwrap();
     std::fs::rename(fleet.path("next"), fleet.path(name)).unwrap();
     format!("--policy-file={}", fleet.path(name))

@@ -11,7 +11,7 @@ use bigfleet_proto::v1alpha1::{Machine, MachineState, NeedView};
 use tokio::task::block_in_place;
 
 use super::demand::{Demand, Moving, Workload, YIELDING_PRIORITY};
-use super::ledger::{Ledger, failed};
+use super::ledger::{Ledger, count_of};
 use super::programs::{contested, provider, shard};
 use super::settled::Snapshot;
 use super::world::World;
@@ -49,7 +49,7 @@ impl Victim {
 pub(super) struct Standing {
     /// The id, state and cluster of every bound or Failed machine.
     bound: BTreeSet<(String, &'static str, String)>,
-    bought: BTreeSet<String>,
+    bought: Vec<String>,
     /// How many bound pods have ended, by cluster.
     ended: BTreeMap<String, usize>,
 }
@@ -214,10 +214,9 @@ impl Fleet {
     }
 
     /// Checks the invariants over the whole run, and panics with all violations.
-    pub(super) async fn check_history(&self) {
-        let machines = machines(self.provider_addr).await.expect("a provider at rest answers");
+    pub(super) fn check_history(&self) {
         let mut wrongs: Vec<String> = self.ledger.wrongs().into_iter().collect();
-        for machine in machines.iter().filter(|m| m.state() == MachineState::Failed) {
+        for machine in self.ledger.failures() {
             if !machine.last_error.contains(INTERRUPTED) || self.provider_kills == 0 {
                 wrongs.push(format!(
                     "{} is Failed, but not by a kill in its Configure: {}",
@@ -238,10 +237,9 @@ impl Fleet {
 
     /// Checks that one machine was bought for each `Growing` pod, and one for each that a kill broke. No pod
     /// may be left on a Failed machine.
-    pub(super) async fn check_purchases(&self) {
-        let machines = machines(self.provider_addr).await.expect("a provider at rest answers");
+    pub(super) fn check_purchases(&self) {
         let mut wrongs: Vec<String> = self.ledger.wrongs().into_iter().collect();
-        let (bought, broken) = (self.ledger.bought(), failed(&machines, Workload::Growing));
+        let (bought, broken) = (self.ledger.bought(), count_of(&self.ledger.failures(), Workload::Growing));
         let wanted = usize::try_from(self.demand.total(Workload::Growing)).unwrap();
         if bought.len() != wanted + broken {
             wrongs.push(format!(

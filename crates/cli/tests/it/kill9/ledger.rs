@@ -16,8 +16,14 @@ const LOOK: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 struct Book {
-    /// Machines that were bought for the workload that only grows.
-    bought: BTreeSet<String>,
+    /// The purchases for the workload that only grows. A slot is bought again after its release.
+    bought: Vec<String>,
+    /// Each time that a machine became Failed.
+    failures: Vec<Machine>,
+    /// The machines that have failed and are not released yet.
+    failed: BTreeSet<String>,
+    /// The machines that the previous List showed with a host.
+    hosts: BTreeSet<String>,
     /// The machines that `Growing` and `Urgent` have given up.
     given_up: BTreeMap<Workload, BTreeSet<String>>,
     /// The invariant violations seen so far.
@@ -45,6 +51,7 @@ impl Ledger {
                     // Read demand after the List. It only grows, so any purchase beyond it was a real
                     // surplus.
                     let mut book = writer.lock().unwrap();
+                    book.note_failures(&machines);
                     book.note(&machines, demand.total(Workload::Growing));
                     book.note_contested(&machines, demand.total(Workload::Urgent));
                 }
@@ -55,8 +62,13 @@ impl Ledger {
     }
 
     /// Machines ever bought for the workload that only grows.
-    pub(super) fn bought(&self) -> BTreeSet<String> {
+    pub(super) fn bought(&self) -> Vec<String> {
         self.book.lock().unwrap().bought.clone()
+    }
+
+    /// Each time that a machine became Failed.
+    pub(super) fn failures(&self) -> Vec<Machine> {
+        self.book.lock().unwrap().failures.clone()
     }
 
     /// The invariant violations seen so far.
@@ -70,17 +82,29 @@ impl Ledger {
     }
 }
 
-/// The number of Failed machines of a workload's instance type.
-pub(super) fn failed(machines: &[Machine], workload: Workload) -> usize {
-    let of_type = machines.iter().filter(|m| m.instance_type == workload.instance_type());
-    of_type.filter(|m| m.state() == MachineState::Failed).count()
+/// The number of machines of a workload's instance type.
+pub(super) fn count_of(machines: &[Machine], workload: Workload) -> usize {
+    machines.iter().filter(|m| m.instance_type == workload.instance_type()).count()
 }
 
 impl Book {
+    fn note_failures(&mut self, machines: &[Machine]) {
+        for machine in machines {
+            match machine.state() {
+                MachineState::Failed if self.failed.insert(machine.id.clone()) => {
+                    self.failures.push(machine.clone())
+                }
+                MachineState::Failed | MachineState::Draining | MachineState::Deleting => {}
+                _ => drop(self.failed.remove(&machine.id)),
+            }
+        }
+    }
+
     /// A workload that only grows may give up one machine for each that failed: if the failed host joins after
     /// all, its replacement is not needed.
-    fn note_given_up(&mut self, machines: &[Machine], workload: Workload, machine: &Machine) {
-        let (given_up, failed) = (self.given_up.entry(workload).or_default(), failed(machines, workload));
+    fn note_given_up(&mut self, workload: Workload, machine: &Machine) {
+        let (given_up, failed) =
+            (self.given_up.entry(workload).or_default(), count_of(&self.failures, workload));
         if given_up.insert(machine.id.clone()) && given_up.len() > failed {
             self.wrongs.insert(format!("{} lost {given_up:?} after {failed} failures", workload.name()));
         }
@@ -95,14 +119,18 @@ impl Book {
             if machine.instance_type != Workload::Growing.instance_type()
                 || state == MachineState::Speculative
             {
+                self.hosts.remove(&machine.id);
                 continue;
             }
-            self.bought.insert(machine.id.clone());
-            if state != MachineState::Failed {
-                useful.push(format!("{} {}", machine.id, state.as_str_name()));
+            if self.hosts.insert(machine.id.clone()) {
+                self.bought.push(machine.id.clone());
             }
+            if self.failed.contains(&machine.id) {
+                continue;
+            }
+            useful.push(format!("{} {}", machine.id, state.as_str_name()));
             if matches!(state, MachineState::Draining | MachineState::Deleting) {
-                self.note_given_up(machines, Workload::Growing, machine);
+                self.note_given_up(Workload::Growing, machine);
             }
         }
         if u32::try_from(useful.len()).unwrap() > wanted && !self.beyond {
@@ -117,10 +145,13 @@ impl Book {
     fn note_contested(&mut self, machines: &[Machine], wanted: u32) {
         let mut taken = Vec::new();
         for machine in machines.iter().filter(|m| m.instance_type == Workload::Urgent.instance_type()) {
+            if self.failed.contains(&machine.id) {
+                continue;
+            }
             let (state, urgent) =
                 (machine.state(), Some(machine.cluster.as_str()) == Workload::Urgent.home());
             if urgent && state == MachineState::Draining {
-                self.note_given_up(machines, Workload::Urgent, machine);
+                self.note_given_up(Workload::Urgent, machine);
             }
             let serves = matches!(state, MachineState::Configuring | MachineState::Configured);
             if state == MachineState::Draining || (urgent && serves) {

@@ -40,7 +40,5 @@ pub(super) fn shard(address: SocketAddr, provider: SocketAddr) -> Invocation {
         "--reclaim-after=1s",
         "--reclaim-cap-fraction=0",
         "--cycle-interval=1s",
-        // The checks count Failed machines, so none may be released during a run.
-        "--release-failed-after=24h",
     ])
 }

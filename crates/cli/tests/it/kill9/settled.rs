@@ -56,7 +56,7 @@ impl Snapshot<'_> {
             .filter(|m| m.state() == MachineState::Configured)
             .map(|m| m.id.as_str())
             .collect();
-        let needed = machines_needed(view, workload, wanted, on_failed);
+        let needed = machines_needed(workload, wanted, on_failed);
         if !needed.contains(&count(bound.iter())) {
             found.push(format!(
                 "{id}: {wanted} {} pods, {on_failed} of them on Failed machines, need {needed:?} machines; \
@@ -105,19 +105,13 @@ impl Snapshot<'_> {
 }
 
 /// How many Configured machines `pods` pods may have, if `on_failed` of them run on Failed machines.
-fn machines_needed(view: &View, workload: Workload, pods: u32, on_failed: u32) -> RangeInclusive<u32> {
+fn machines_needed(workload: Workload, pods: u32, on_failed: u32) -> RangeInclusive<u32> {
     let least = workload.machines(pods.saturating_sub(on_failed));
     if workload != Workload::Moving {
         return least..=least;
     }
-    // A node whose scale-down was cancelled is kept for an hour, so two such nodes may both stay half empty.
-    let is_kept = |node: &&NodeView| {
-        let mut events = view.events.iter();
-        events.any(|event| event.reason == "BigFleetScaleDownCancelled" && event.about.1 == node.name)
-    };
-    let kept = count(view.nodes.iter().filter(is_kept));
     // The operator may reserve room for the pods of a Failed machine, which move only when it is released.
-    least..=workload.machines(pods) + kept / 2
+    least..=workload.machines(pods)
 }
 
 fn running(view: &View, workload: Workload) -> impl Iterator<Item = &PodView> {

@@ -46,6 +46,7 @@ const LABELS: &[(&str, &[&str])] = &[
     ("operator_node_state_update_duration_seconds", &["phase"]),
     ("operator_pod_events", &["outcome"]),
     ("operator_rollup_phase_duration_seconds", &["phase"]),
+    ("shard_problem", &["kind", "cluster"]),
     ("shard_provider_calls", &["provider"]),
     ("shard_provider_dollars_per_hour", &["provider"]),
     ("shard_provider_machines", &["provider", "state"]),

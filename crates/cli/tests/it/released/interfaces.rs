@@ -122,7 +122,7 @@ fn every_metric_keeps_its_name_and_type() {
     for line in read("../released-d45e4b1/metrics.txt").replace("_fakecloud_", "_NAME_").lines() {
         let (name, kind) = line.split_once(' ').unwrap().1.split_once(' ').unwrap();
         let row = |suffix| reference.contains(&format!("| `{name}{suffix}` | {kind} |"));
-        assert!(row("") || row("_total"), "gone or changed: {line}");
+        assert!(["", "_total", "_info"].into_iter().any(row), "gone or changed: {line}");
     }
 }
 

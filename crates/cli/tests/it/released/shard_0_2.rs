@@ -22,7 +22,7 @@ fn a_shard_keeps_its_pause_assignments_bindings_and_cost_history() {
         folder.start(&provider.flag("state", name).flag("archetypes", format!("{name}.json")))
     });
     let shard = Invocation::shard("shard-a", address).unwrap().flag("provider-addr", unnamed);
-    let shard = shard.flag("data-dir", "shard-a").flag("provider", format!("cloud={named}"));
+    let shard = shard.flag("id", "shard-a").flag("provider", format!("cloud={named}"));
     let mut shard =
         folder.start(&shard.flag("policy-file", "policy.yaml").flag("coordinator-addr", coordinator));
     let metrics = shard.ready("shard-metrics");

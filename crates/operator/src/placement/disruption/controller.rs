@@ -235,6 +235,9 @@ impl DisruptionController {
         context: DisruptionContext<'a>,
         ended: Vec<Ended>,
     ) {
+        if Deliveries::drop_unprofitable(context, &mut self.offers, |node| self.evacuations.has(node)) {
+            self.invalidate();
+        }
         let machines = self.proposals.iter().flat_map(|(_, machines)| machines);
         let proposed = machines.filter_map(|id| context.machines.all.get(id)?.node.as_deref()).collect();
         self.offers.recheck(simulation, context, &proposed, |node| self.evacuations.has(node));

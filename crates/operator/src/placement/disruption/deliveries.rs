@@ -32,10 +32,30 @@ pub(super) fn target(
     sources: Vec<Arc<str>>,
     reason: Reason,
 ) -> Target {
+    let saving = saving(context, node, &sources).filter(|_| !reason.is_due());
+    Target {
+        node: node.clone(),
+        sources,
+        cause: Cause { reason, saving },
+        progress: context.now,
+        has_begun: false,
+    }
+}
+
+/// By how much `node` costs less in an hour than `sources`; `None` if a price is unknown.
+fn saving(context: DisruptionContext<'_>, node: &Arc<str>, sources: &[Arc<str>]) -> Option<NanoDollars> {
     let price = |node: &Arc<str>| Some(context.machines.of_node(node)?.1.price()?.nano());
-    let saving = sources.iter().map(price).sum::<Option<i64>>().zip(price(node)).filter(|_| !reason.is_due());
-    let saving = saving.map(|(before, after)| NanoDollars::from_nano((before - after).max(0)));
-    Target { node: node.clone(), sources, cause: Cause { reason, saving }, progress: context.now }
+    let before: i64 = sources.iter().map(price).sum::<Option<_>>()?;
+    Some(NanoDollars::from_nano((before - price(node)?).max(0)))
+}
+
+/// Whether a target that was bought to save money no longer does, because a price has changed.
+fn has_lost_its_saving(context: DisruptionContext<'_>, target: &Target) -> bool {
+    let sources = target.sources.iter().filter_map(|name| context.cluster.nodes.get(name));
+    let penalty = sources.map(|node| context.penalties(node).interruption).max();
+    let cost = |node: &Arc<str>| Some(context.cost(node, penalty?)?.nano());
+    let costs = target.sources.iter().map(cost).sum::<Option<i64>>().zip(cost(&target.node));
+    target.cause.reason == Reason::Cheaper && costs.is_some_and(|(before, after)| after >= before)
 }
 
 impl Deliveries {
@@ -70,6 +90,23 @@ impl Deliveries {
         }
     }
 
+    /// Drops the targets that would no longer save money, unless pods have been evicted for them. Call it before the
+    /// offers are checked again, which precedes the first eviction. Returns whether it dropped any.
+    pub(super) fn drop_unprofitable(
+        context: DisruptionContext<'_>,
+        offers: &mut Offers,
+        is_evacuating: impl Fn(&str) -> bool,
+    ) -> bool {
+        let count = offers.targets.len();
+        offers.targets.retain_mut(|target| {
+            target.has_begun |= target.sources.iter().any(|node| is_evacuating(node));
+            let stays = target.has_begun || !has_lost_its_saving(context, target);
+            offers.changed.extend((!stays).then(|| target.node.clone()));
+            stays
+        });
+        offers.targets.len() < count
+    }
+
     /// Offers the nodes that have a target, and drops the targets that have served or failed. Returns whether any did.
     pub(super) fn advance<'a>(
         &mut self,
@@ -87,11 +124,12 @@ impl Deliveries {
         }
         let count = offers.targets.len();
         for mut target in std::mem::take(&mut offers.targets) {
-            let reason = target.cause.reason;
+            let (reason, sources) = (target.cause.reason, target.sources.len());
             target.sources.retain(|name| {
                 context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
                     && (!reason.is_due() || context.due.reason(name).is_some())
             });
+            target.has_begun |= target.sources.len() < sources;
             let is_moving = target.sources.iter().any(|node| offers.budgets.causes.contains_key(node));
             let is_short = target.sources.iter().any(|node| offers.lacks_room(node));
             // A merge that is given up halfway would be undone, and then tried again.

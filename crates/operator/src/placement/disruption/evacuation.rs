@@ -71,6 +71,8 @@ pub(super) enum Step {
     Restart(Uid, DeploymentRestart),
     /// Cancel the evacuation, for this reason.
     Cancel(String),
+    /// Cancel it because the pods have no room elsewhere.
+    NoRoom(String),
 }
 
 #[derive(Debug)]
@@ -93,6 +95,12 @@ pub(crate) struct Evacuation {
     /// When it last waited for a round, which has its own timeouts.
     waited: UnixNanos,
     started: UnixNanos,
+    /// The cluster's pods at the start, without terminating ones.
+    demand: usize,
+}
+
+fn demand(cluster: &Cluster) -> usize {
+    cluster.pods.values().filter(|pod| pod.pod.deletion.is_none()).count()
 }
 
 pub(super) fn is_spread(pod: &PodState) -> bool {
@@ -100,8 +108,8 @@ pub(super) fn is_spread(pod: &PodState) -> bool {
 }
 
 impl Evacuation {
-    pub(super) fn new(now: UnixNanos, machine: MachineId, reason: Reason) -> Self {
-        let (workloads, permitted) = Default::default();
+    pub(super) fn new(context: DisruptionContext<'_>, machine: MachineId, reason: Reason) -> Self {
+        let (now, (workloads, permitted)) = (context.now, Default::default());
         Self {
             machine,
             reason,
@@ -115,7 +123,13 @@ impl Evacuation {
             progress: now,
             waited: now,
             started: now,
+            demand: demand(context.cluster),
         }
+    }
+
+    /// Whether the cluster has more pods than at the start.
+    pub(super) fn has_demand_grown(&self, cluster: &Cluster) -> bool {
+        demand(cluster) > self.demand
     }
 
     /// When the wait for a controller ends.
@@ -180,14 +194,14 @@ impl Evacuation {
             let may_lack_anchor = !self.workloads.is_empty()
                 && now < self.settles()
                 && running().any(|pod| is_follower(cluster, &pod.pod.spec));
-            return if may_lack_anchor { Step::Wait } else { Step::Cancel(reason) };
+            return if may_lack_anchor { Step::Wait } else { Step::NoRoom(reason) };
         }
         // A pod that was pending before the evacuation is not a replacement, and may never fit anywhere.
         let is_replacement =
             |pod: &PodState| pod.since >= self.started && self.workloads.contains_key(pod.workload());
         let replacements = || outcomes.iter().filter(|(pod, _)| is_replacement(pod));
         if let Some((pod, _)) = replacements().find(|(_, outcome)| !matches!(outcome, Outcome::Assigned(_))) {
-            return Step::Cancel(format!("pod {} found no room on another node", pod.display()));
+            return Step::NoRoom(format!("pod {} found no room on another node", pod.display()));
         }
         if awaits_replica {
             self.waited = now;

@@ -51,12 +51,12 @@ impl Evacuations {
 
     pub(super) fn begin(
         &mut self,
-        now: UnixNanos,
+        context: DisruptionContext<'_>,
         node: Arc<str>,
         machine: MachineId,
         reason: Reason,
     ) -> &mut Evacuation {
-        self.by_node.entry(node).or_insert_with(|| Evacuation::new(now, machine, reason))
+        self.by_node.entry(node).or_insert_with(|| Evacuation::new(context, machine, reason))
     }
 
     /// The workloads whose pending pods replace evicted ones.
@@ -104,7 +104,7 @@ impl Evacuations {
         // cancelled.
         for (name, evacuation) in self.by_node.iter_mut().filter(|(_, evacuation)| !evacuation.finished) {
             let Some((node, _)) = context.cluster.node(name) else {
-                cancelled.push((name.clone(), "the node was deleted".to_owned()));
+                cancelled.push((name.clone(), "the node was deleted".to_owned(), true));
                 continue;
             };
             later.remove(&**name);
@@ -117,7 +117,7 @@ impl Evacuations {
                     evacuation.step(context, node, outcomes, room, &mut self.rounds)
                 }
             };
-            let is_stuck_in_rollout = matches!(step, Step::Cancel(_))
+            let is_stuck_in_rollout = matches!(step, Step::Cancel(_) | Step::NoRoom(_))
                 && evacuation
                     .restarting(context.cluster)
                     .is_some_and(|(pod, _)| rollouts::is_rolling(context.cluster, pod));
@@ -135,7 +135,11 @@ impl Evacuations {
                     self.effects.extend(restart_event(context, &pod, name).map(Effect::PodEvent));
                     self.effects.push(Effect::RestartDeployment(restart));
                 }
-                Step::Cancel(reason) => cancelled.push((name.clone(), reason)),
+                Step::Cancel(reason) => cancelled.push((name.clone(), reason, true)),
+                // If new pods have taken the room, the node can go as soon as there is room again.
+                Step::NoRoom(reason) => {
+                    cancelled.push((name.clone(), reason, !evacuation.has_demand_grown(context.cluster)))
+                }
             }
             if evacuation.finished {
                 offers.changed.insert(name.clone());
@@ -145,11 +149,16 @@ impl Evacuations {
                 }
             }
         }
-        for (node, reason) in cancelled {
+        for (node, reason, has_failed) in cancelled {
             let Some(evacuation) = self.by_node.remove(&node) else { continue };
             let until = context.now.after(UNCORDON_WAIT);
             self.returning.extend(evacuation.workloads.into_keys().map(|workload| (workload, until)));
-            offers.keep(context.now, &node, format!("its scale-down was cancelled: {reason}"));
+            let why = format!("its scale-down was cancelled: {reason}");
+            if has_failed {
+                offers.keep(context.now, &node, why)
+            } else {
+                offers.withdraw(&node, why)
+            }
             commands.push(Command::Cancel { node, machine: evacuation.machine, reason });
         }
         commands

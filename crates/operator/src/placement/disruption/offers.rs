@@ -44,6 +44,8 @@ pub(super) struct Target {
     pub(super) cause: Cause,
     /// When it was delivered, or one of its sources was last being removed.
     pub(super) progress: UnixNanos,
+    /// Whether pods have been evicted for it.
+    pub(super) has_begun: bool,
 }
 
 #[derive(Debug, Default)]
@@ -314,6 +316,11 @@ impl Offers {
     /// Keeps a node for an hour.
     pub(super) fn keep(&mut self, now: UnixNanos, node: &Arc<str>, reason: String) {
         self.kept_until.insert(node.clone(), now.after(KEEP_AFTER_FAILURE));
+        self.withdraw(node, reason);
+    }
+
+    /// Ends the removal of a node. The next scan may offer it again.
+    pub(super) fn withdraw(&mut self, node: &Arc<str>, reason: String) {
         self.order.retain(|name| name != node);
         self.block(node, Blocked::Other(reason));
     }

@@ -11,6 +11,7 @@ use super::offers::Offers;
 use super::replacement_request::{Load, Purpose, ReplacementRequest};
 use crate::placement::model::cluster::ByNode;
 use crate::placement::model::reason::Reason;
+use crate::placement::model::supply::LIMIT;
 use crate::placement::model::supply::Supply;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
@@ -32,6 +33,8 @@ struct Open {
     machine: Option<MachineId>,
     /// When the request was made or last had a machine.
     answered: UnixNanos,
+    /// The limit of the fleet policy that the machine of a due node waits for.
+    limit: Option<String>,
 }
 
 /// How a request has ended.
@@ -80,7 +83,9 @@ impl Replacement {
 
     /// The nodes that use a part of a budget although they are not offered yet. A merge counts as one.
     pub(super) fn requested(&self, offers: &Offers) -> ByNode<Reason> {
-        let open = self.requests().map(|request| (&request.nodes, request.purpose.reason()));
+        // A node that waits for a limit must not hold up those that need no machine.
+        let open = self.open.iter().filter(|open| open.limit.is_none());
+        let open = open.map(|Open { request, .. }| (&request.nodes, request.purpose.reason()));
         let due = offers.targets.iter().filter(|target| target.cause.reason.is_due());
         let all = open.chain(due.map(|target| (&target.sources, target.cause.reason)));
         all.filter_map(|(nodes, reason)| Some((nodes.first()?.clone(), reason))).collect()
@@ -96,7 +101,7 @@ impl Replacement {
         settled: &[MachineId],
     ) -> Vec<Ended> {
         let mut ended = Vec::new();
-        for Open { request, mut machine, mut answered } in std::mem::take(&mut self.open) {
+        for Open { request, mut machine, mut answered, .. } in std::mem::take(&mut self.open) {
             // Without a verdict the machine may be its own, and a second one for its cost would be waste.
             let is_own = |id: &&MachineId| {
                 machine.as_ref().map_or(request.purpose.reason() == Reason::Cheaper, |machine| machine == *id)
@@ -113,10 +118,15 @@ impl Replacement {
             if let Some(coming) = verdict.and_then(|verdict| verdict.machines.first()) {
                 (machine, answered) = (MachineId::parse(&coming.machine_id).ok(), context.now);
             }
-            if verdict.is_none_or(|verdict| verdict.unserved == 0)
-                && context.now.since(answered) < ANSWER_WITHIN
-            {
-                self.open.push(Open { request, machine, answered });
+            // The machine of the previous replacement counts until it is drained, so a limit is no reason to give up.
+            let refused = verdict.filter(|verdict| verdict.unserved > 0);
+            let limit = refused.map(|verdict| &verdict.note).filter(|note| note.starts_with(LIMIT));
+            let limit = limit.filter(|_| request.purpose.reason().is_due()).cloned();
+            if limit.is_some() {
+                answered = context.now;
+            }
+            if limit.is_some() || (refused.is_none() && context.now.since(answered) < ANSWER_WITHIN) {
+                self.open.push(Open { request, machine, answered, limit });
                 continue;
             }
             let nodes = request.nodes.iter().cloned();
@@ -144,6 +154,11 @@ impl Replacement {
     /// Whether a node may be part of a merge of this many nodes.
     pub(super) fn may_merge(&self, node: &str, nodes: usize) -> bool {
         self.unmerged.get(node).is_none_or(|(_, refused)| nodes < *refused)
+    }
+
+    /// The limit that a requested machine waits for. Further requests would wait for it too.
+    pub(super) fn limit(&self) -> Option<&str> {
+        self.open.iter().find_map(|open| open.limit.as_deref())
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -180,7 +195,7 @@ impl Replacement {
             }
             return false;
         };
-        self.open.push(Open { request, machine: None, answered: builder.now });
+        self.open.push(Open { request, machine: None, answered: builder.now, limit: None });
         offers.changed.extend(names().cloned());
         offers.budgets.requested = self.requested(offers);
         true

@@ -143,6 +143,8 @@ pub(crate) struct Machines {
     pub(crate) changed: BTreeSet<MachineId>,
     /// Machines whose interruption has been announced since the last plan.
     pub(crate) announced: Vec<MachineId>,
+    /// When this process started, and what [`Self::at_risk`] was in the previous one.
+    pub(crate) known_at_risk: Option<(UnixNanos, BTreeSet<String>)>,
 }
 
 impl Machines {
@@ -169,10 +171,27 @@ impl Machines {
         if machine.failed_at.is_some() && machine.health == Health::Joining {
             machine.health = Health::NeverJoined(now);
         }
-        if view.cost.is_some_and(|cost| machine.update_cost(cost)) {
+        let rose_unseen = machine.cost.is_none()
+            && self.known_at_risk.as_ref().is_some_and(|(started, known)| {
+                machine.bound_at < *started && !known.contains(view.id.as_str())
+            });
+        if view.cost.is_some_and(|cost| {
+            machine.update_cost(cost) || (rose_unseen && machine.is_about_to_be_interrupted())
+        }) {
             self.announced.push(view.id.clone());
         }
         self.all.insert(view.id.clone(), machine);
+    }
+
+    /// The spot machines with a high probability of interruption, by which the next process tells a rise that it has not
+    /// seen. `None` without spot machines.
+    pub(crate) fn at_risk(&self) -> Option<BTreeSet<String>> {
+        let spot = || self.all.iter().filter(|(_, machine)| machine.is_spot());
+        let is_known =
+            |id: &MachineId| self.known_at_risk.as_ref().is_none_or(|(_, known)| known.contains(id.as_str()));
+        let at_risk = spot()
+            .filter(|(id, one)| one.is_about_to_be_interrupted() || (one.cost.is_none() && is_known(id)));
+        spot().next().map(|_| at_risk.map(|(id, _)| id.to_string()).collect())
     }
 
     /// Forgets a machine whose binding has ended, so that its next one starts as joining.

@@ -1,6 +1,7 @@
 //! Caches the shard's information about the fleet: label values, prices, and the verdict on each unit.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
@@ -11,6 +12,9 @@ use hashbrown::HashMap;
 use super::listing::{UnitKey, without_part};
 use super::prices::Prices;
 use super::quantities::parse;
+
+/// How the shard begins a note about a limit.
+pub(crate) const LIMIT: &str = "the fleet policy limits this ";
 
 /// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -53,6 +57,8 @@ pub(crate) struct Supply {
     /// The label keys that the node report asks for.
     pub(crate) asked: BTreeSet<String>,
     pub(crate) prices: Prices,
+    /// Since when there is no session with the shard, and the last error.
+    pub(crate) outage: Option<(UnixNanos, Arc<str>)>,
 }
 
 impl Supply {
@@ -115,9 +121,7 @@ impl Supply {
 
     /// Whether a unit lacks machines because the cluster or the fleet is at a limit of the fleet policy.
     pub(crate) fn is_limited(&self, key: &UnitKey) -> bool {
-        self.verdict(key).is_some_and(|verdict| {
-            verdict.unserved > 0 && verdict.note.starts_with("the fleet policy limits this")
-        })
+        self.verdict(key).is_some_and(|verdict| verdict.unserved > 0 && verdict.note.starts_with(LIMIT))
     }
 
     /// How many pods of a unit can be served; `None` when no shortage is known.

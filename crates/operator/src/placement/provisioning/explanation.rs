@@ -1,5 +1,7 @@
 //! What a pending pod waits for, in the words of its Events and of the workload report.
 
+use std::time::Duration;
+
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{MachineComing, PendingState};
 use bigfleet_types::{Operator, Profile, Requirement, UnixNanos, keys};
@@ -14,6 +16,8 @@ use crate::placement::model::supply::{Supply, Verdict};
 
 /// Messages are truncated to this many bytes.
 const MAX_MESSAGE_BYTES: usize = 1024;
+/// A restart of the shard, or a takeover by its standby, is over sooner.
+const OUTAGE_AFTER: Duration = Duration::from_secs(30);
 
 /// What a pending pod waits for.
 #[derive(Debug, Clone, Copy)]
@@ -25,6 +29,8 @@ pub(crate) enum Wait<'a> {
     /// A machine was chosen, and the verdict's note says what holds it up.
     Delayed(Option<&'a MachineComing>, &'a Verdict),
     NoMachine(&'a Row, &'a UnitKey, &'a Verdict),
+    /// The operator has had no session for a while, because of this error.
+    NoShard(&'a str),
     CannotHelp(&'a str),
     Unreported,
     /// It is left out of the demand on purpose.
@@ -51,7 +57,12 @@ impl<'a> Explainer<'a> {
                 Absence::Unreported => Wait::Unreported,
             };
         }
-        Wait::of(self.listing, self.supply, outcome)
+        match (&self.supply.outage, outcome) {
+            (Some((since, error)), Outcome::Listed { .. }) if self.now.since(*since) >= OUTAGE_AFTER => {
+                Wait::NoShard(error)
+            }
+            _ => Wait::of(self.listing, self.supply, outcome),
+        }
     }
 }
 
@@ -81,7 +92,7 @@ impl<'a> Wait<'a> {
             Self::Scheduler => PendingState::Scheduler,
             Self::Coming(..) => PendingState::MachineComing,
             Self::Delayed(..) => PendingState::MachineDelayed,
-            Self::NoMachine(..) => PendingState::NoMachine,
+            Self::NoMachine(..) | Self::NoShard(_) => PendingState::NoMachine,
             Self::CannotHelp(_) | Self::Excluded => PendingState::CannotHelp,
             Self::Unreported => PendingState::Unreported,
         }
@@ -119,6 +130,10 @@ impl<'a> Wait<'a> {
                 }
                 (_, note) => format!("{} In addition, {note}.", unserved(row, key, verdict)),
             },
+            Self::NoShard(error) => format!(
+                "No machine can be requested for this pod, because the operator has no session with its shard. Check the \
+                 shard and the operator's --shard-addr. The last error was: {error}"
+            ),
             Self::CannotHelp(why) => format!("No machine is requested for this pod: {why}."),
             Self::Unreported => {
                 "No machine is requested for this pod, because nothing reports it to BigFleet. Run the \

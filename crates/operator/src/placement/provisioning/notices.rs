@@ -28,6 +28,7 @@ const COMING: &str = "BigFleetMachineComing";
 const UNAVAILABLE: &str = "BigFleetCapacityUnavailable";
 const DELAYED: &str = "BigFleetMachineDelayed";
 const NO_MACHINE: &str = "BigFleetNoMachine";
+const NO_SHARD: &str = "BigFleetShardUnreachable";
 const CANNOT_HELP: &str = "BigFleetCannotHelp";
 const NOT_REPORTED: &str = "BigFleetNotReported";
 
@@ -150,6 +151,7 @@ fn notice(
         Wait::CannotHelp(_) if !is_lasting(now, pod) => return None,
         Wait::CannotHelp(_) => CANNOT_HELP,
         Wait::NoMachine(..) => NO_MACHINE,
+        Wait::NoShard(_) => NO_SHARD,
         Wait::Delayed(..) => DELAYED,
         Wait::Unreported => NOT_REPORTED,
         Wait::Coming(machine, verdict) => {

@@ -1,6 +1,6 @@
 //! The state that outlives the process: instance type facts, bootstrap revisions, and what has failed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +8,7 @@ use crate::placement::disruption::pacing::{Backoffs, Pacing};
 use crate::placement::disruption::setbacks::Setbacks;
 use crate::placement::model::daemon_sets::{DaemonSets, Raised};
 use crate::placement::model::instance_types::InstanceTypes;
+use crate::placement::model::machines::Machines;
 use crate::placement::model::revisions::Revisions;
 use crate::placement::provisioning::attempts::Failures;
 use crate::placement::provisioning::pending::Pending;
@@ -35,6 +36,8 @@ pub(crate) struct Saved {
     pub(crate) backoffs: Backoffs,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) daemon_sets: BTreeMap<String, Raised>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) at_risk: Option<BTreeSet<String>>,
 }
 
 impl Saved {
@@ -43,7 +46,7 @@ impl Saved {
         pending: &Pending,
         (setbacks, pacing): (&Setbacks, &Pacing),
         bootstrap: &str,
-        revisions: &Revisions,
+        (revisions, machines): (&Revisions, &Machines),
     ) -> Self {
         Self {
             format: FORMAT,
@@ -55,6 +58,7 @@ impl Saved {
             revisions: revisions.clone(),
             backoffs: pacing.backoffs.clone(),
             daemon_sets: daemon_sets.raised(),
+            at_risk: machines.at_risk(),
         }
     }
 
@@ -62,7 +66,8 @@ impl Saved {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (&self.instance_types, &self.workloads, &self.losses, &self.setbacks)
             == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
-            && (&self.backoffs, &self.daemon_sets) == (&other.backoffs, &other.daemon_sets)
+            && (&self.backoffs, &self.daemon_sets, &self.at_risk)
+                == (&other.backoffs, &other.daemon_sets, &other.at_risk)
             && ((&self.bootstrap, &self.revisions) == (&other.bootstrap, &other.revisions)
                 || (self.instance_types.types.is_empty() && !self.revisions.has_changed()))
     }

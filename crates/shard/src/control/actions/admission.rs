@@ -4,6 +4,7 @@ use bigfleet_engine::{Action, ActionKind};
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{MachineState, NeedKey, UnixNanos};
 
+use crate::control::actions::host_guard::HostGuard;
 use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::Operation;
@@ -60,16 +61,19 @@ impl Admission<'_> {
     /// Whether the action must not start now, for a reason that the engine does not know or that arose after
     /// it decided.
     pub(crate) fn is_blocked(&self, now: UnixNanos, record: &Record, action: &Action) -> bool {
-        if record.state() == MachineState::Failed {
-            // A release does not depend on the provider's support for Drain or Delete.
-            return record.is_cooling_down(now) || !self.ownership.owns(&record.machine);
-        }
         let operation = match action.kind {
             ActionKind::Provision => Operation::Create,
             ActionKind::Bootstrap => Operation::Configure,
             ActionKind::Reclaim | ActionKind::Preempt => Operation::Drain,
             ActionKind::Delete => Operation::Delete,
         };
+        if HostGuard!(self).forbids(record, operation) {
+            return true;
+        }
+        if record.state() == MachineState::Failed {
+            // A release does not depend on the provider's support for Drain or Delete.
+            return record.is_cooling_down(now) || !self.ownership.owns(&record.machine);
+        }
         let is_refused = |key: &NeedKey| {
             self.operators.bootstraps.is_refused(key, &record.machine, now)
                 || !self.sessions.providers_of(&key.cluster).contains(record.machine.provider())
@@ -85,9 +89,16 @@ impl Admission<'_> {
         }
         let Some(cluster) = &action.cluster else { return false };
         match action.kind {
+            // The machines that are being looked up may already meet this demand.
+            ActionKind::Provision | ActionKind::Bootstrap
+                if self.ownership.unverified_claims().any(|claimant| claimant == cluster) =>
+            {
+                true
+            }
             ActionKind::Provision => {
                 self.restrictions.cooldowns.is_out_of_stock(&record.offering(), now)
                     || !self.ownership.may_buy(action, &record.machine)
+                    || self.restrictions.fleet_limit.keeps_room_from(self.ctx, action, &record.machine)
             }
             ActionKind::Bootstrap => {
                 self.operators.bootstraps.is_paused(cluster, now)
@@ -112,7 +123,9 @@ impl Admission<'_> {
     /// A dead node serves no pod, so nothing is lost if its Drain fails too.
     fn drains_dead_node(&self, action: &Action) -> bool {
         let node_use = |cluster| self.placement.reports.node_use(cluster, &action.machine);
-        action.kind == ActionKind::Reclaim
-            && action.cluster.as_ref().and_then(node_use) == Some(NodeUse::Failed)
+        let is_dead = |cluster| {
+            node_use(cluster) == Some(NodeUse::Failed) || self.ownership.evidence.released.contains(cluster)
+        };
+        action.kind == ActionKind::Reclaim && action.cluster.as_ref().is_some_and(is_dead)
     }
 }

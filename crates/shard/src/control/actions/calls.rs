@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
+use crate::control::actions::host_guard::HostGuard;
 use crate::control::effects::polls::PollScheduler;
+use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::machines::proposals::ProposalHandler;
 use crate::control::machines::rollback::RollbackHandler;
-use crate::control::state::inventory::operation::Stage;
+use crate::control::state::inventory::operation::{Operation, Stage};
 use crate::control::state::provider::calls::{Call, ReadyCall};
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
@@ -72,13 +74,29 @@ impl CallSender<'_> {
                 .inventory
                 .in_flight_mut(&machine)
                 .filter(|in_flight| in_flight.stage == Stage::Call { call });
-            let Some(reissued) = in_flight.map(|in_flight| in_flight.reissued) else { continue };
+            let Some((reissued, operation)) = in_flight.map(|one| (one.reissued, one.operation)) else {
+                continue;
+            };
+            let Some(record) = self.inventory.get(&machine) else { continue };
             let rejection = if now > latest {
                 "the action took too long"
+            } else if HostGuard!(self).forbids(record, operation) {
+                "a cluster has a node on this host"
             } else if self.providers.all[at].is_halted(self.ctx)
                 || !self.providers.all[at].breaker.allows(&machine, now)
             {
                 "halted"
+            } else if operation == Operation::Drain
+                && record.extra().dispute.is_some_and(|one| !one.is_rebound)
+            {
+                if let Some(work) =
+                    record.in_flight.as_ref().and_then(|one| one.work.clone()).filter(|_| !reissued)
+                {
+                    let detail = "no Drain was sent, because the provider has the machine in no cluster";
+                    ActionRecorder!(self).record_outcome(&work, "success", detail, "");
+                }
+                PollScheduler!(self).start_polling(&machine, now, None);
+                continue;
             } else {
                 let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete);
                 self.providers.all[at].calls.open_as(call, Call::Mutate { id: machine.clone(), is_release });

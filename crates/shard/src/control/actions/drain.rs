@@ -65,6 +65,9 @@ impl DrainHandler<'_> {
             ProposalHandler!(self).end_proposal(&cluster, id, ProposalEnd::Preempted, "");
             return self.instruct(now, session, work);
         }
+        if self.ownership.evidence.released.contains(&cluster) {
+            return self.instruct(now, None, work);
+        }
         let Some(session) = session else {
             self.ctx.metrics.reclaims_deferred_no_session.inc();
             return ActionRecorder!(self).record_outcome(&work, "no_session", "", "");
@@ -203,9 +206,14 @@ impl DrainHandler<'_> {
             self.log_failed_node(machine, self.placement.reports.reason(cluster, id).map_or("", |text| text));
         }
         let node_failed = failed_in.is_some();
-        // A preempted machine is needed elsewhere.
-        let retired = work.kind() != ActionKind::Preempt
-            && cluster.is_some_and(|cluster| self.placement.reports.is_retiring(cluster, id));
+        // A preempted machine is needed elsewhere, unless only its share of the fleet's limit is.
+        let retired = match work.kind() {
+            ActionKind::Preempt => self.restrictions.fleet_limit.is_victim(id),
+            _ => cluster.is_some_and(|cluster| {
+                self.placement.reports.is_retiring(cluster, id)
+                    || self.ownership.evidence.released.contains(cluster)
+            }),
+        };
         let purpose = match (&work.action.need_key, work.kind()) {
             // The preemptor must not wait for a machine that it will not get.
             (Some(need), ActionKind::Preempt) if !node_failed => Purpose::Preemption(PreemptedFor {

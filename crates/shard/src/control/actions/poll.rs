@@ -108,7 +108,10 @@ impl PollHandler<'_> {
             return;
         }
         match result {
-            Ok(reported) => self.apply_response(now, id, &reported),
+            Ok(reported) => {
+                self.reconcile.sources[at].removals.found(id);
+                self.apply_response(now, id, &reported);
+            }
             Err(CallError::NotFound) if self.reconcile.sources[at].removals.absent.contains(id) => {
                 self.reconcile.sources[at].on_not_found(self.ctx, now, id)
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bigfleet_engine::{Action, ActionKind, Decisions, Hint};
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::info;
 
 use crate::control::actions::admission::Admission;
@@ -48,13 +48,25 @@ impl Dispatcher<'_> {
     /// Queues the actions that pass admission, the reclaim cap and the limit on actions per cycle.
     pub(crate) fn dispatch(&mut self, now: UnixNanos, decisions: &Decisions) {
         let for_other_shards = self.drains_for_other_shards();
+        let of_released_clusters = UnusableMachines!(self).of_released_clusters();
         let releases = UnusableMachines!(self).actions(now);
         let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
-        // Proposals whose node is empty now. They counted against the reclaim cap when they were made.
+        // Proposals whose node is empty now. They counted against the reclaim cap when they were made. The
+        // machines of a released cluster have no pods for the cap to protect.
         let mut drains: Vec<&Action> = Vec::new();
         self.dispatch.suppressed = Default::default();
         let halted = self.ctx.superseded.is_some() || self.awaits_clusters(now);
-        for action in decisions.actions.iter().chain(&for_other_shards).filter(|action| {
+        let for_room = self.restrictions.fleet_limit.preempts.iter().filter(|action| {
+            let is_waiting =
+                |record: &Record| record.state() == MachineState::Configured && record.in_flight.is_none();
+            self.inventory.get(&action.machine).is_some_and(is_waiting)
+                && decisions
+                    .actions
+                    .iter()
+                    .chain(&for_other_shards)
+                    .all(|other| other.machine != action.machine)
+        });
+        for action in decisions.actions.iter().chain(&for_other_shards).chain(for_room).filter(|action| {
             !halted && self.reaches_provider(now, action) && Admission!(self).is_dispatchable(now, action)
         }) {
             if self.placement.proposals.continues(action) {
@@ -64,9 +76,11 @@ impl Dispatcher<'_> {
             }
         }
         self.order_proposals(now, &mut actions);
-        actions.extend(releases.iter().filter(|action| {
+        let is_admitted = |action: &&Action| {
             !halted && self.reaches_provider(now, action) && Admission!(self).admits_release(now, action)
-        }));
+        };
+        actions.extend(releases.iter().filter(is_admitted));
+        drains.extend(of_released_clusters.iter().filter(is_admitted));
         let inventory = self.inventory;
         let fraction = self.ctx.config.reclaim_cap_fraction;
         let capped = self

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bigfleet_types::{MachineState, UnixNanos};
+use bigfleet_types::{MachineId, MachineState, UnixNanos};
 use tracing::info;
 
 use crate::control::actions::policy_guard::PolicyGuard;
@@ -61,7 +61,9 @@ impl LoanReviewer<'_> {
             let since = self.ownership.loans.draining_since.get(transfer).copied().unwrap_or(now);
             draining_since.insert(transfer.clone(), since);
             let is_over = now.since(since) >= DRAIN_START_TIMEOUT || self.providers.is_halted(self.ctx);
-            let mut is_drained = true;
+            // A victim that a List omits has not left.
+            let mut is_drained =
+                lending.machines.keys().all(|id| !self.ownership.awaits(&MachineId::trusted(id.as_str())));
             for record in lending.machines.keys().filter_map(|id| self.inventory.get_by_str(id)) {
                 let may_start = record.state() == MachineState::Configured
                     && !is_over
@@ -89,6 +91,7 @@ impl LoanReviewer<'_> {
             let standing = || self.engine.decided().standing(&record.machine.id);
             record.machine.cluster.is_some()
                 || record.in_flight.is_some()
+                || self.ownership.evidence.holds(record)
                 || standing().is_some_and(|standing| standing.claimed_by.is_some())
         };
         let (mut unused_since, mut returned, mut useless) = (BTreeMap::new(), BTreeSet::new(), Vec::new());

@@ -15,7 +15,7 @@ use crate::control::cycle::provider_faults::FaultFinder;
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::{InFlight, Poll, Stage, Unconfirmed};
 use crate::control::state::inventory::record::Record;
-use crate::control::state::obstacle::Obstacle;
+use crate::control::state::obstacle::{Obstacle, describe_offering};
 use crate::control::state::restrictions::failures::FailureScope;
 use crate::control::state::restrictions::shapes::has_no_host_yet;
 use crate::control::state::{
@@ -237,9 +237,17 @@ impl ObstacleFinder<'_> {
         let failing =
             self.restrictions.failures.open().filter(|(scope, _)| matches!(scope, FailureScope::Creates(_)));
         let failing = failing.map(|(scope, streak)| (&streak.machine, streak.obstacle(scope)));
+        let unpriced =
+            self.inventory.gauges().unpriced.iter().take_while(|_| self.ctx.fleet_policy.limits_dollars);
+        let unpriced = unpriced.map(|(offering, (_, machine))| {
+            let message =
+                format!("the fleet policy limits dollars, and {} has no price", describe_offering(offering));
+            (machine, Obstacle::new(Cause::PolicyLimit, message, now))
+        });
         let offerings: Vec<_> = failing
             .chain(self.restrictions.cooldowns.stock_outs(now))
             .chain(self.ownership.withheld_offerings())
+            .chain(unpriced)
             .collect();
         // With few slots, too few machines fail to open a breaker, and the pods must still learn why they wait.
         let is_lost = |id| {
@@ -256,7 +264,12 @@ impl ObstacleFinder<'_> {
                 Some((cluster, streak.machine.clone(), streak.obstacle(scope)))
             })
             .collect();
-        let no_domains = self.ownership.lack_of_domains(now);
+        let held = self.ownership.evidence.holds_idle_hosts.then(|| {
+            let message = "Idle hosts are not used, because they may run the pods of a cluster whose machines the provider \
+                           has lost; see `bigfleet ctl doctor`";
+            Obstacle::new(Cause::SilentClusterProtected, message, now)
+        });
+        let of_shard = self.ownership.lack_of_domains(now).or(held);
         let mut by_profile: BTreeMap<Fingerprint, Option<Obstacle>> = BTreeMap::new();
         let mut found = Vec::new();
         for verdict in self
@@ -277,7 +290,7 @@ impl ObstacleFinder<'_> {
             });
             let withheld = offering.map(|(_, obstacle)| obstacle).or(lost.map(|(.., obstacle)| obstacle));
             let uncounted = FaultFinder!(self).uncounted(now, Some(&verdict.key.cluster));
-            let obstacle = withheld.or(no_domains.as_ref()).cloned().or(uncounted).or_else(|| {
+            let obstacle = withheld.or(of_shard.as_ref()).cloned().or(uncounted).or_else(|| {
                 let limit = self.ctx.settings.silent_cluster_protection;
                 let protected = || self.restrictions.protection.obstacle(now, limit, profile, self.inventory);
                 by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()

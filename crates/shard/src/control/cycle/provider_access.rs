@@ -43,11 +43,15 @@ impl AccessReviewer<'_> {
         let faults = FaultFinder!(self).faults(now);
         let has_faults = !faults.is_empty() || !self.reconcile.is_complete();
         let had_faults = std::mem::replace(&mut self.providers.had_faults, has_faults);
+        self.sessions.review_absent(self.ctx, now);
         if !(std::mem::take(&mut self.sessions.providers_changed) || has_faults || had_faults) {
             return;
         }
         let mut access = ProviderAccess::default();
-        access.is_uncounted = !self.reconcile.is_complete();
+        let (stored, mut all) =
+            (&self.ownership.state.extension.usage, self.providers.all.iter().zip(&self.reconcile.sources));
+        access.is_uncounted =
+            all.any(|(provider, source)| !source.is_counted() && !stored.contains_key(&*provider.name));
         for cluster in self.sessions.providers.keys() {
             let own = self.access_of(cluster, &faults);
             access
@@ -89,9 +93,10 @@ impl AccessReviewer<'_> {
         };
         let faulty = faults.of(cluster).filter(has_alternative);
         access.excluded.extend(faulty.map(|fault| (fault.provider.as_str().into(), fault.profile)));
-        access
-            .excluded
-            .extend(names().filter(|name| !used.contains(&***name)).map(|name| (name.clone(), None)));
+        // A host that is bought for a cluster without an operator cannot join, and its demand would keep it billed.
+        let is_absent = self.sessions.absent.contains(cluster);
+        let unused = names().filter(|name| is_absent || !used.contains(&***name));
+        access.excluded.extend(unused.map(|name| (name.clone(), None)));
         access.is_uncounted = names()
             .zip(&self.reconcile.sources)
             .any(|(name, source)| !source.is_counted() && used.contains(&**name));

@@ -126,6 +126,11 @@ impl FaultFinder<'_> {
         need: &NeedKey,
         provider: &str,
     ) -> Obstacle {
+        if let Some(obstacle) = self.operators.bootstrap_obstacle(self.ctx, self.sessions, now, &need.cluster)
+            && self.sessions.absent.contains(&need.cluster)
+        {
+            return obstacle;
+        }
         let fault = faults.of(&need.cluster).find(|fault| fault.applies_to(provider, Some(need.fingerprint)));
         if let Some(fault) = fault.filter(|_| self.sessions.providers_of(&need.cluster).contains(provider)) {
             return fault.obstacle.clone();

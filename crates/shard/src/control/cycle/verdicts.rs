@@ -55,9 +55,11 @@ impl VerdictPublisher<'_> {
         for packing in self.engine.decided().packings().iter().filter(|packing| !packing.units.is_empty()) {
             let key = &packing.key;
             let undelivered = self.undelivered(packing);
-            let note = match notes.get(key) {
-                Some(note) => note.cause.to_string(),
-                None => self.delay(now, &key.cluster, &undelivered).unwrap_or_default(),
+            let is_unserved = packing.units.iter().any(|unit| unit.unserved > 0);
+            let note = match (notes.get(key), self.engine.decided().replacement_limit(key)) {
+                (Some(note), _) => note.cause.to_string(),
+                (None, Some(limit)) if is_unserved => limit.to_string(),
+                (None, _) => self.delay(now, &key.cluster, &undelivered).unwrap_or_default(),
             };
             let profiles = self.demand.get(&key.cluster).map(|demand| &demand.rows.profiles);
             let used = profiles.and_then(|profiles| profiles.get(&key.fingerprint));

@@ -42,6 +42,7 @@ impl AckSender<'_> {
             rollup_timestamp_unix_nanos: timestamp,
             reason,
             placement: echo == "hello",
+            node_evidence: echo == "hello",
             providers: if echo == "hello" { self.ctx.provider_names.clone() } else { Vec::new() },
         };
         Box::new(ShardMessage { payload: Some(Payload::Ack(ack)) })

@@ -27,7 +27,8 @@ impl OperatorSender<'_> {
         let releasable = state == MachineState::Failed
             && machine.cluster.as_ref() == Some(cluster)
             && self.inventory.releases_failed.contains(machine.provider());
-        let update = wire::NodeStateUpdate { releasable, ..node_update(cluster, machine, state) };
+        let disputed = self.inventory.disputed().contains(&machine.id);
+        let update = wire::NodeStateUpdate { releasable, disputed, ..node_update(cluster, machine, state) };
         let lane = Lane::Coalescing(update.supersedes_key.clone());
         let message = Box::new(ShardMessage { payload: Some(Payload::NodeStateUpdate(update)) });
         self.effects.outputs.push_back(Output::Send { session, lane, message });

@@ -1,4 +1,4 @@
-//! Stops serving the clusters that are another shard's.
+//! Stops serving the clusters that are another shard's, or that an administrator has released.
 
 use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
@@ -53,6 +53,9 @@ impl ClusterHandler<'_> {
         for id in self.inventory.of(cluster).filter(is_evicting).cloned().collect::<Vec<_>>() {
             RollbackHandler!(self).abandon(now, &id, "no_session", "the cluster has moved to another shard");
         }
+        self.forget_record(cluster);
+        self.ownership.evidence.claims.retain(|_, claimant| claimant != cluster);
+        self.ownership.evidence.hashed_claims.retain(|_, claimant| claimant != cluster);
         self.sessions.gone.remove(cluster);
         self.sessions.providers.remove(cluster);
         self.restrictions.protection.silent_since.remove(cluster);
@@ -62,6 +65,24 @@ impl ClusterHandler<'_> {
         // Queued actions may be for that demand.
         self.dispatch.queue.clear();
         self.effects.needs_cycle = true;
+    }
+
+    /// Forgets a cluster's identity, and how many machines it had.
+    pub(crate) fn forget_record(&mut self, cluster: &ClusterId) {
+        let Ownership { state, version, evidence, .. } = &mut *self.ownership;
+        *version += u64::from(state.extension.bound.remove(cluster.as_str()).is_some());
+        evidence.unaccounted.remove(cluster);
+        evidence.conflicts.remove(cluster);
+        evidence.operators.retain(|other, _| other != cluster || self.sessions.of(cluster).is_some());
+        evidence.stored = None;
+        self.effects.needs_cycle = true;
+    }
+
+    /// Gives up a cluster without a session. The next cycles drain its machines.
+    pub(crate) fn release(&mut self, now: UnixNanos, cluster: &ClusterId) {
+        self.expel(now, cluster);
+        OwnershipAccounting!(self).mark_served(cluster);
+        self.ownership.evidence.released.insert(cluster.clone());
     }
 
     /// Decides about the clusters that connected before the first List.

@@ -56,7 +56,7 @@ impl Lender<'_> {
         let records = self.inventory.iter().map(|(_, record)| record);
         let records = records.filter(|record| record.state() == state && selects(selector, &record.machine));
         let mut candidates: Vec<_> = records
-            .filter(|record| self.may_lend(record, to))
+            .filter(|record| self.may_lend(record) && !ownership.evidence.holds(record))
             .filter_map(|record| {
                 let machine = &*record.machine;
                 let rank = if state == MachineState::Configured {
@@ -64,7 +64,12 @@ impl Lender<'_> {
                 } else {
                     None
                 };
-                Some(((rank, machine.price, &machine.id), &record.machine))
+                // The machine of a third shard reaches `to` only by a further loan.
+                let lender = ownership.state.transfers.borrowed().get(machine.id.as_str());
+                Some((
+                    (lender.is_some_and(|lender| lender != to), rank, machine.price, &machine.id),
+                    &record.machine,
+                ))
             })
             .collect();
         candidates.sort_unstable_by_key(|(order, _)| *order);
@@ -105,14 +110,14 @@ impl Lender<'_> {
     }
 
     /// Whether this shard owns the machine, and no Need or safety limit keeps it here.
-    fn may_lend(&self, record: &Record, to: &str) -> bool {
+    fn may_lend(&self, record: &Record) -> bool {
         let (machine, state) = (&record.machine, &self.ownership.state);
         let Some(standing) = self.engine.decided().standing(&machine.id) else { return false };
-        let is_ours = match state.transfers.borrowed().get(machine.id.as_str()) {
-            // A borrowed machine goes only back to its lender, who would lose track of it in a chain of
-            // loans.
-            Some(lender) => lender == to && machine.state == MachineState::Configured,
-            None => state.assignment.domain_of(machine).is_some(),
+        // After its drain a borrowed machine goes back to its lender, who would lose track of it in a chain of loans.
+        let is_ours = if state.transfers.borrowed().contains_key(machine.id.as_str()) {
+            machine.state == MachineState::Configured
+        } else {
+            state.assignment.domain_of(machine).is_some()
         };
         let is_free = if machine.state == MachineState::Configured {
             standing.eligibility.preemptible && !standing.taken

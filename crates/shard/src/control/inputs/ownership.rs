@@ -83,6 +83,11 @@ impl OwnershipHandler<'_> {
         ownership.version = u64::from(stored.is_some_and(|bytes| bytes != state.encode()));
         (ownership.own_ids, ownership.settings) = (Some(own_ids), settings);
         ownership.absent = state.clusters.iter().cloned().collect();
+        for (cluster, record) in &state.extension.bound {
+            let evidence = &mut ownership.evidence;
+            let set = if record.is_released { &mut evidence.released } else { &mut evidence.unaccounted };
+            set.insert(ClusterId::trusted(cluster.as_str()));
+        }
         (ownership.durable, ownership.state) = ((0, state.clone()), state);
         OwnershipAccounting!(self).recount_quotas();
         OwnershipAccounting!(self).publish_ownership();
@@ -94,6 +99,7 @@ impl OwnershipHandler<'_> {
         let Some(written) = self.ownership.writing.take_if(|(writing, _)| *writing == version) else {
             return;
         };
+        self.ownership.is_write_failing = false;
         let (_, before) = std::mem::replace(&mut self.ownership.durable, written);
         let change = Change::between(&before, &self.ownership.durable.1);
         self.apply_ownership(now, &change);

@@ -7,7 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{ClusterId, Machine, MachineId, UnixNanos};
+use bigfleet_proto::validate::machine::other_owner;
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 use tracing::warn;
 
 use crate::control::effects::messages::OperatorSender;
@@ -188,9 +189,11 @@ impl ListHandler<'_> {
                 return;
             }
             let stale = record.changed > generation;
-            let settled = now.since(record.settled) < SETTLED_FOR;
+            // A Get is fresher than a List, so it decides about a host, and about a machine that has just changed.
+            let is_foreign = theirs.is_ok_and(|theirs| other_owner(theirs).is_some());
+            let needs_get = now.since(record.settled) < SETTLED_FOR || (record.is_billed() && !is_foreign);
             let contradicts = theirs.is_ok_and(|theirs| contradicts(record, theirs));
-            if stale || (contradicts && settled) {
+            if stale || (contradicts && needs_get) {
                 self.inventory.mark_unverified(id);
                 if contradicts {
                     self.providers.recheck(id);
@@ -222,6 +225,12 @@ impl ListHandler<'_> {
     /// session, no machine and no demand.
     fn review_ownership_after_list(&mut self) {
         let ownership = &mut *self.ownership;
+        // A borrowed machine that a List omits would be returned as unused.
+        let unlisted =
+            ownership.state.transfers.borrowed().keys().filter(|id| self.inventory.get_by_str(id).is_none());
+        ownership.awaited.extend(
+            unlisted.take_while(|_| self.reconcile.is_complete()).map(|id| MachineId::trusted(id.as_str())),
+        );
         ownership.awaited.iter().for_each(|id| self.providers.recheck(id));
         for id in ownership.state.transfers.lent() {
             if !ownership.loans.lent.contains_key(id)
@@ -246,5 +255,8 @@ impl ListHandler<'_> {
 }
 
 fn contradicts(record: &Record, theirs: &Machine) -> bool {
-    theirs.state != record.state() || theirs.cluster != record.machine.cluster
+    // A record that is overruled anyway is not worth a Get after every List.
+    let is_overruled =
+        record.is_disputed() && matches!(theirs.state, MachineState::Idle | MachineState::Speculative);
+    !is_overruled && (theirs.state != record.state() || theirs.cluster != record.machine.cluster)
 }

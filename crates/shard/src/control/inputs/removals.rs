@@ -6,8 +6,11 @@ use bigfleet_types::{MachineId, UnixNanos};
 use tracing::warn;
 
 use crate::control::handler::handler;
+use crate::control::machines::disputes::DisputeHandler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::config::SETTLED_FOR;
+use crate::control::state::inventory::record::Record;
+use crate::control::state::reconcile::removals::Removals;
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Reconcile,
     Restrictions, Sessions, Tombstones,
@@ -58,15 +61,20 @@ impl RemovalHandler<'_> {
                 missing.insert(id.clone());
             }
         }
+        // A host is billed until a Get confirms that it is gone.
+        let needs_get = |id: &MachineId, removals: &Removals| {
+            let is_doubtful = |record: &Record| record.is_billed() || removals.has_record_without_id;
+            !removals.is_unknown(id) && inventory.get(id).is_some_and(is_doubtful)
+        };
+        let is_settled = |id: &MachineId| inventory.get(id).is_some_and(|record| record.in_flight.is_none());
+        for id in missing.iter().filter(|id| needs_get(id, removals) && is_settled(id)) {
+            self.providers.recheck(id);
+        }
         let machines = inventory.gauges().of_provider(&self.providers.all[at].name).machines;
         let mut gone = removals.guard(missing, usize::try_from(machines).unwrap_or(0), is_delta);
         // For a machine in transition, polling is fresher than a List.
-        gone.retain(|id| {
-            removals.is_unknown(id) || inventory.get(id).is_some_and(|record| record.in_flight.is_none())
-        });
-        if removals.has_record_without_id {
-            gone.extract_if(.., |id| !removals.is_unknown(id)).for_each(|id| self.providers.recheck(&id));
-        }
+        gone.retain(|id| (removals.is_unknown(id) || is_settled(id)) && !needs_get(id, removals));
+        gone.retain(|id| !DisputeHandler!(self).review(now, id, None));
         let held = self.reconcile.sources.iter().filter_map(|source| source.removals.held.as_ref());
         let held: usize = held.map(|held| held.missing.len()).sum();
         self.ctx.metrics.removals_quarantined.set(i64::try_from(held).unwrap_or(i64::MAX));

@@ -9,6 +9,7 @@ use crate::control::actions::drain::DrainHandler;
 use crate::control::effects::acks::AckSender;
 use crate::control::effects::messages::OperatorSender;
 use crate::control::handler::handler;
+use crate::control::inputs::evidence::EvidenceHandler;
 use crate::control::machines::proposals::ProposalHandler;
 use crate::control::machines::protection::ProtectionHandler;
 use crate::control::machines::rollback::RollbackHandler;
@@ -48,11 +49,15 @@ impl SessionHandler<'_> {
         now: UnixNanos,
         session: SessionId,
         cluster: &ClusterId,
-        providers: Vec<String>,
+        (uid, providers): (&str, Vec<String>),
     ) {
         if let Some(refusal) = self.ownership.refusal(cluster) {
             return self.refuse(now, session, cluster, refusal);
         }
+        if let Err(refusal) = EvidenceHandler!(self).check_identity(now, cluster, uid) {
+            return self.close(session, refusal);
+        }
+        EvidenceHandler!(self).on_admitted(cluster, uid);
         // The move of a cluster is complete when the coordinator learns of this session.
         self.ownership.reporting.has_news |= self.ownership.has_adopted(cluster);
         self.sessions.set_providers(cluster, providers);
@@ -91,7 +96,7 @@ impl SessionHandler<'_> {
         self.effects.needs_cycle = true;
     }
 
-    /// Ends a session that is not installed. [`CloseReason`] is public and cannot gain a variant for this.
+    /// Ends a session that is not installed.
     pub(crate) fn refuse(
         &mut self,
         now: UnixNanos,
@@ -103,6 +108,11 @@ impl SessionHandler<'_> {
             warn!(%cluster, "operator session refused: {}", refusal.message);
         }
         self.ownership.note_refused(now, cluster);
+        self.close(session, refusal);
+    }
+
+    /// [`CloseReason`] is public and cannot gain a variant for a refusal.
+    fn close(&mut self, session: SessionId, refusal: Refusal) {
         self.sessions.refusals.insert(session, refusal);
         self.effects.outputs.push_back(Output::Close { session, reason: CloseReason::Replaced });
     }

@@ -80,8 +80,9 @@ impl OwnershipAccounting<'_> {
         }
     }
 
+    /// Counts the machines that are outside the inventory. The region of an unlisted one is unknown.
     pub(crate) fn count_lent_quota(&mut self) {
-        let Ownership { state, quotas, returning, routes, .. } = &mut *self.ownership;
+        let Ownership { state, quotas, returning, routes, evidence, .. } = &mut *self.ownership;
         let lent = state.transfers.lendings().values().flat_map(|lending| &lending.machines);
         let regions = lent.filter_map(|(id, machine)| Some((id.as_str(), machine.quota_region.as_ref()?)));
         let regions = regions.chain(returning.iter().map(|(id, region)| (id.as_str(), region)));
@@ -89,7 +90,8 @@ impl OwnershipAccounting<'_> {
         let regions = regions.chain(presumed.map(|(id, region)| (id.as_str(), region)));
         for usage in &mut quotas.slices {
             usage.lent =
-                regions.clone().filter(|(id, region)| usage.covers(routes.of_machine(id), region)).count();
+                regions.clone().filter(|(id, region)| usage.covers(routes.of_machine(id), region)).count()
+                    + evidence.unlisted;
         }
     }
 

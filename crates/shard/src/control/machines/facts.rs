@@ -1,6 +1,7 @@
 //! Derives what the engine is told about a machine, including whether it may acquire, preempt or release it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_engine::{Eligibility, Event, Facts};
 use bigfleet_types::{MachineState, UnixNanos, keys};
@@ -48,8 +49,12 @@ impl FactsView<'_> {
     /// The start of an Idle machine's hold. The engine knows only the full hold, so a shorter one is backdated.
     fn idle_since(&self, record: &Record) -> Option<UnixNanos> {
         let since = record.idle_since()?;
-        let holds =
-            self.ctx.config.policy.idle_hold(record.machine.capacity_type).zip(self.ctx.idle_hold(record));
+        let own = if self.restrictions.fleet_limit.skips_holds {
+            Some(Duration::ZERO)
+        } else {
+            self.ctx.idle_hold(record)
+        };
+        let holds = self.ctx.config.policy.idle_hold(record.machine.capacity_type).zip(own);
         let skipped = holds
             .map_or(0, |(full, own)| i64::try_from(full.saturating_sub(own).as_nanos()).unwrap_or(i64::MAX));
         Some(UnixNanos(since.0.saturating_sub(skipped)))
@@ -60,6 +65,7 @@ impl FactsView<'_> {
         let capacity = record.machine.capacity_type;
         let has = |operation| !self.restrictions.cooldowns.is_unsupported(operation, &record.machine);
         let cooling = record.is_cooling_down(now);
+        let is_uncountable = self.ctx.fleet_policy.limits_dollars && record.is_unpriced();
         // A host that cannot be deleted returns to the pool.
         let is_to_be_deleted = || {
             record.extra().retired
@@ -73,23 +79,31 @@ impl FactsView<'_> {
                     || !has(Operation::Create)
                     || self.restrictions.cooldowns.is_out_of_stock(&record.offering(), now)
                     || self.restrictions.failures.withholds(&record.offering())
+                    || is_uncountable
                     || self.ownership.withholds(&record.machine).is_some() =>
             {
                 Eligibility::WITHHELD
             }
-            MachineState::Idle if cooling => Eligibility::WITHHELD,
+            MachineState::Idle if cooling || self.ownership.evidence.holds(record) => Eligibility::WITHHELD,
             MachineState::Idle => Eligibility {
-                acquirable: has(Operation::Configure) && !record.extra().node_failed && !is_to_be_deleted(),
+                acquirable: has(Operation::Configure)
+                    && !record.extra().node_failed
+                    && !is_to_be_deleted()
+                    && !is_uncountable,
                 releasable: has(Operation::Delete),
                 ..Eligibility::ALL
             },
             MachineState::Configured => {
-                let may_leave = !cooling && has(Operation::Drain);
+                let is_unreported = record.extra().dispute.is_some_and(|dispute| dispute.is_unreported);
+                let may_leave = !cooling && !is_unreported && has(Operation::Drain);
                 let protected = record.machine.cluster.as_ref().is_some_and(|cluster| {
                     self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
                 });
                 Eligibility {
-                    preemptible: may_leave && !protected && self.ownership.owns_unbound(&record.machine),
+                    preemptible: may_leave
+                        && !protected
+                        && !is_uncountable
+                        && self.ownership.owns_unbound(&record.machine),
                     releasable: may_leave,
                     ..Eligibility::ALL
                 }

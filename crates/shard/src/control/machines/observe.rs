@@ -1,5 +1,5 @@
-//! Applies provider records to the inventory. The provider is the source of truth, so its record overrides
-//! the local one.
+//! Applies provider records to the inventory. They override the local ones, except for a price of 0 and a binding
+//! that ends without a Drain.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +12,12 @@ use tracing::warn;
 
 use crate::control::effects::polls::PollScheduler;
 use crate::control::handler::handler;
+use crate::control::machines::disputes::{DisputeHandler, MAY_JOIN_WITHIN};
 use crate::control::machines::failures::FailureHandler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::operation::{InFlight, Operation, Poll, Stage};
-use crate::control::state::inventory::record::{Offering, Record, Release};
+use crate::control::state::inventory::record::{Offering, Record, Release, lacks_price};
 use crate::control::state::restrictions::cooldowns::cooldown_after;
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
@@ -59,6 +60,7 @@ impl Observer<'_> {
             self.ownership.skip(reported);
             return RollbackHandler!(self).disown(now, id);
         }
+        let reported = &self.without_implausible(now, reported);
         let Some(record) = self.inventory.get(id) else {
             let lacks_cluster = reported.state == MachineState::Configuring && reported.cluster.is_none();
             if lacks_cluster {
@@ -96,6 +98,9 @@ impl Observer<'_> {
                 FailureHandler!(self).learn_shape(now, class, &promised, &delivered);
             }
         }
+        if reported.state == MachineState::Configuring {
+            self.inventory.mark_joining(id);
+        }
         if reported.state == MachineState::Creating && self.inventory.accept_create(id) {
             // An operator that reports on its nodes is now told that the machine is coming.
             let cluster = self.inventory.get(id).and_then(Record::notified_cluster);
@@ -105,6 +110,28 @@ impl Observer<'_> {
         if was_released {
             self.rest_released_hardware(now, id);
         }
+    }
+
+    /// The provider's record, with the local values in place of those that are not believed.
+    fn without_implausible(&mut self, now: UnixNanos, reported: &Arc<Machine>) -> Arc<Machine> {
+        let (id, mut believed) = (&reported.id, reported.clone());
+        let is_overruled = DisputeHandler!(self).review(now, id, Some(reported));
+        let Some(record) = self.inventory.get(id) else { return believed };
+        let ours = &record.machine;
+        let is_stale =
+            lacks_price(reported) && ours.capacity_type == reported.capacity_type && !lacks_price(ours);
+        if is_stale {
+            Arc::make_mut(&mut believed).price = ours.price;
+        }
+        if is_overruled {
+            let market = if ours.host == reported.host { &believed } else { ours };
+            let (price, interruption_probability) = (market.price, market.interruption_probability);
+            believed = Arc::new(Machine { price, interruption_probability, ..Machine::clone(ours) });
+        }
+        if is_stale != record.extra().has_stale_price {
+            MachineUpdater!(self).change(now, id, |record| record.extra_mut().has_stale_price = is_stale);
+        }
+        believed
     }
 
     /// After a release, an owned or reserved machine is still the hardware that failed, so others are tried first.
@@ -229,6 +256,11 @@ impl Observer<'_> {
                 "the provider undid the operation without an error",
             );
             MachineUpdater!(self).back_off(now, id);
+            // A provider that has lost its store answers the same, and the host then joins after all.
+            if operation == Operation::Configure {
+                let failures = self.inventory.get(id).map_or(1, |record| record.extra().failures_in_a_row);
+                MachineUpdater!(self).cool_down(now, id, failures, now.after(MAY_JOIN_WITHIN));
+            }
         }
     }
 

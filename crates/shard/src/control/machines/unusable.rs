@@ -1,5 +1,5 @@
 //! Decides when to release the machines that the engine leaves alone although no cluster can use them: Failed ones,
-//! and the hosts of dead nodes whose capacity type has no idle hold.
+//! the hosts of dead nodes whose capacity type has no idle hold, and the machines of a released cluster.
 
 use std::time::Duration;
 
@@ -24,21 +24,31 @@ handler! {
 impl UnusableMachines<'_> {
     /// The actions that are due, by machine id.
     pub(crate) fn actions(&self, now: UnixNanos) -> Vec<Action> {
-        let action = |record: &Record| {
-            let kind = self.next_step(now, record)?;
-            let drains = kind == ActionKind::Reclaim;
-            Some(Action {
-                kind,
-                machine: record.machine.id.clone(),
-                cluster: record.machine.cluster.clone().filter(|_| drains),
-                need: None,
-                need_key: None,
-                hint: Hint::default(),
-                grace: if drains { self.ctx.config.policy.reclaim_grace } else { Duration::ZERO },
-                preemptor_priority: 0,
-            })
-        };
+        let action = |record: &Record| Some(self.action(record, self.next_step(now, record)?));
         self.inventory.unusable().filter(|record| record.in_flight.is_none()).filter_map(action).collect()
+    }
+
+    /// The Reclaims for the clusters that an administrator has released.
+    pub(crate) fn of_released_clusters(&self) -> Vec<Action> {
+        let ids = self.ownership.evidence.released.iter().flat_map(|cluster| self.inventory.of(cluster));
+        let is_due =
+            |record: &&Record| record.state() == MachineState::Configured && record.in_flight.is_none();
+        let records = ids.filter_map(|id| self.inventory.get(id)).filter(is_due);
+        records.map(|record| self.action(record, ActionKind::Reclaim)).collect()
+    }
+
+    fn action(&self, record: &Record, kind: ActionKind) -> Action {
+        let drains = kind == ActionKind::Reclaim;
+        Action {
+            kind,
+            machine: record.machine.id.clone(),
+            cluster: record.machine.cluster.clone().filter(|_| drains),
+            need: None,
+            need_key: None,
+            hint: Hint::default(),
+            grace: if drains { self.ctx.config.policy.reclaim_grace } else { Duration::ZERO },
+            preemptor_priority: 0,
+        }
     }
 
     /// The next step in the release of an unusable machine, if one is due.
@@ -58,8 +68,10 @@ impl UnusableMachines<'_> {
             return None;
         }
         match &record.machine.cluster {
-            Some(cluster) => self.step_in_cluster(now, record, cluster),
-            None => Some(ActionKind::Delete),
+            Some(cluster) if !self.ownership.evidence.released.contains(cluster) => {
+                self.step_in_cluster(now, record, cluster)
+            }
+            _ => Some(ActionKind::Delete),
         }
     }
 

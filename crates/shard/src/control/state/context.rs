@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bigfleet_proto::v1alpha1::ShardProblem;
 use bigfleet_types::MachineState;
 use prometheus_client::registry::Registry;
 
@@ -35,6 +36,8 @@ pub(crate) struct Context {
     /// The names of all providers; empty if there is only the unnamed one.
     pub(crate) provider_names: Vec<String>,
     pub(crate) provider_metrics: Option<ProviderMetrics>,
+    /// Those of the disk and of certificates, which only the shell can find.
+    pub(crate) shell_problems: Vec<ShardProblem>,
 }
 
 impl Context {
@@ -52,6 +55,7 @@ impl Context {
             fleet_policy: PolicyState::default(),
             provider_names: Vec::new(),
             provider_metrics: None,
+            shell_problems: Vec::new(),
         }
     }
 

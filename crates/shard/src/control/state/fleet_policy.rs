@@ -9,6 +9,8 @@ use bigfleet_types::ClusterId;
 #[derive(Debug, Default)]
 pub(crate) struct PolicyState {
     pub(crate) in_force: Option<Arc<FleetPolicy>>,
+    /// Whether any of its limits counts dollars. A machine without a price would pass that.
+    pub(crate) limits_dollars: bool,
     /// The fields of the status that describe the file.
     pub(crate) file: PolicyStatus,
 }

@@ -40,6 +40,7 @@ struct Indexes {
     by_cluster: BTreeMap<ClusterId, BTreeSet<MachineId>>,
     configured: BTreeMap<ClusterId, usize>,
     unusable: BTreeSet<MachineId>,
+    disputed: BTreeSet<MachineId>,
     capacity_counts: CapacityCounts,
     gauges: InventoryGauges,
     /// Kept only while there is a fleet policy.
@@ -110,8 +111,8 @@ impl Inventory {
         });
     }
 
-    /// Replaces the lent machines that count against the fleet's limits.
-    pub(crate) fn count_lent(&mut self, lent: Vec<Arc<Machine>>) {
+    /// Replaces the hosts outside the inventory that count against the fleet's limits.
+    pub(crate) fn count_outside(&mut self, lent: Vec<Arc<Machine>>) {
         let Some(usage) = self.indexes.usage.as_mut().filter(|_| lent != self.indexes.lent) else { return };
         for (machines, sign) in [(&self.indexes.lent, -1), (&lent, 1)] {
             for machine in machines {
@@ -139,6 +140,18 @@ impl Inventory {
     /// The Failed machines and the Idle ones whose node failed, by id.
     pub(crate) fn unusable(&self) -> impl Iterator<Item = &Record> {
         self.indexes.unusable.iter().filter_map(|id| self.get(id))
+    }
+
+    /// The machines whose provider's record is being overruled.
+    pub(crate) fn disputed(&self) -> &BTreeSet<MachineId> {
+        &self.indexes.disputed
+    }
+
+    /// Records that the provider has begun to configure the machine, so that it may have pods whatever follows.
+    pub(crate) fn mark_joining(&mut self, id: &MachineId) {
+        if let Some(record) = self.records.get_mut(id) {
+            record.is_emptied = false;
+        }
     }
 
     /// Configured machines of a cluster.
@@ -302,12 +315,14 @@ impl Indexes {
         if let Some(usage) = &mut self.usage {
             record.count_usage(usage, sign);
         }
-        if record.is_unusable() {
-            if sign > 0 {
-                self.unusable.insert(id.clone())
-            } else {
-                self.unusable.remove(id)
-            };
+        for (is_member, set) in
+            [(record.is_unusable(), &mut self.unusable), (record.is_disputed(), &mut self.disputed)]
+        {
+            if is_member && sign > 0 {
+                set.insert(id.clone());
+            } else if is_member {
+                set.remove(id);
+            }
         }
         if let Some(cluster) = record.notified_cluster() {
             let ids = self.by_cluster.entry(cluster.clone()).or_default();

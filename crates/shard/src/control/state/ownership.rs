@@ -1,6 +1,7 @@
 //! The shard's ownership state: in memory, being written, and on disk.
 
 pub(crate) mod clusters;
+pub(crate) mod evidence;
 pub(crate) mod loans;
 pub(crate) mod quotas;
 pub(crate) mod reporting;
@@ -13,6 +14,7 @@ use bigfleet_proto::v1alpha1::ReportAck;
 use bigfleet_proto::validate::machine::{OwnIds, other_owner};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos, provider};
 
+use self::evidence::Evidence;
 use self::loans::LoanTimers;
 use self::quotas::{Quotas, Usage};
 use self::reporting::Reporting;
@@ -58,6 +60,9 @@ pub(crate) struct Ownership {
     pub(crate) recovery: Option<ReportAck>,
     /// The providers whose machines have not been searched for presumed loans since the recovery.
     pub(crate) unchecked_for_loans: BTreeSet<usize>,
+    pub(crate) evidence: Evidence,
+    /// Whether the last write of the state failed.
+    pub(crate) is_write_failing: bool,
     pub(crate) quotas: Quotas,
     pub(crate) loans: LoanTimers,
     pub(crate) reporting: Reporting,
@@ -85,6 +90,8 @@ impl Default for Ownership {
             refused: BTreeMap::new(),
             recovery: None,
             unchecked_for_loans: BTreeSet::new(),
+            evidence: Evidence::default(),
+            is_write_failing: false,
             quotas: Quotas::default(),
             loans: LoanTimers::default(),
             reporting: Reporting::default(),

@@ -3,6 +3,7 @@
 pub(crate) mod avoidance;
 pub(crate) mod cooldowns;
 pub(crate) mod failures;
+pub(crate) mod fleet_limit;
 pub(crate) mod protection;
 pub(crate) mod shapes;
 
@@ -11,6 +12,7 @@ use bigfleet_types::{ClusterId, UnixNanos};
 use self::avoidance::Avoidance;
 use self::cooldowns::Cooldowns;
 use self::failures::Failures;
+use self::fleet_limit::FleetLimit;
 use self::protection::Protection;
 use self::shapes::Shapes;
 use crate::control::state::context::Context;
@@ -22,6 +24,7 @@ pub(crate) struct Restrictions {
     pub(crate) avoidance: Avoidance,
     pub(crate) cooldowns: Cooldowns,
     pub(crate) failures: Failures,
+    pub(crate) fleet_limit: FleetLimit,
     pub(crate) shapes: Shapes,
     pub(crate) protection: Protection,
 }

@@ -1,7 +1,8 @@
 //! The operator sessions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use bigfleet_types::{ClusterId, UnixNanos, provider};
 
@@ -26,6 +27,9 @@ impl Default for Position {
     }
 }
 
+/// An operator that is disconnected for this long is not merely restarting.
+pub(crate) const ABSENT_AFTER: Duration = Duration::from_secs(60);
+
 static ONLY_UNNAMED: LazyLock<NameSet> =
     LazyLock::new(|| NameSet::new([provider::DEFAULT.to_owned()].into()));
 
@@ -42,7 +46,9 @@ pub(crate) struct Sessions {
     pub(crate) refusals: BTreeMap<SessionId, Refusal>,
     /// The providers in each cluster's last Hello. They outlast the session, as its demand does.
     pub(crate) providers: BTreeMap<ClusterId, NameSet>,
-    /// Whether `providers` has changed since the last cycle.
+    /// The clusters that no machine has been able to join for [`ABSENT_AFTER`], as of the last cycle.
+    pub(crate) absent: BTreeSet<ClusterId>,
+    /// Whether `providers` or `absent` has changed since the last cycle.
     pub(crate) providers_changed: bool,
 }
 
@@ -51,6 +57,17 @@ impl Sessions {
         let names =
             if names.is_empty() { ONLY_UNNAMED.clone() } else { NameSet::new(names.into_iter().collect()) };
         self.providers_changed |= self.providers.insert(cluster.clone(), names.clone()) != Some(names);
+    }
+
+    pub(crate) fn review_absent(&mut self, ctx: &Context, now: UnixNanos) {
+        let gone = self
+            .gone
+            .iter()
+            .filter(|(_, (since, _))| !ctx.config.local_bootstrap && now.since(*since) >= ABSENT_AFTER);
+        let absent = gone.map(|(cluster, _)| cluster);
+        if !absent.clone().eq(&self.absent) {
+            (self.absent, self.providers_changed) = (absent.cloned().collect(), true);
+        }
     }
 
     /// The providers whose machines can join the cluster.

@@ -84,6 +84,8 @@ pub(super) fn check() -> Result<()> {
     expressions.remove("bigfleet_shard_leader");
     // Only a shard with named providers exports it, and the TLS tests read it there.
     expressions.remove("bigfleet_shard_provider_up");
+    // A healthy shard has no such series, and the drills read it.
+    expressions.remove("bigfleet_shard_problem");
     let mut empty = Vec::new();
     for expression in &expressions {
         if query(expression)?.is_empty() {

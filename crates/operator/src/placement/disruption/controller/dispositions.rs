@@ -140,7 +140,7 @@ impl DisruptionController {
                     self.offers.budgets.causes.insert(node.clone(), cause);
                 }
                 self.offers.movable.remove(&node);
-                let evacuation = self.evacuations.begin(context.now, node.clone(), id.clone(), cause.reason);
+                let evacuation = self.evacuations.begin(context, node.clone(), id.clone(), cause.reason);
                 evacuation.follows_interruption |=
                     context.cluster.node(&node).is_some_and(|(_, node)| is_interrupted(context.now, node));
                 nodes.push(node.clone());

@@ -20,8 +20,9 @@ impl Method for Renewal {
         let Planner { context, builder, simulation, offers, replacement, .. } = planner;
         let awaits_machine =
             || Some(Blocked::Waiting("machine", "its new machine has not joined yet".to_owned()));
+        let limit = replacement.limit().map(str::to_owned);
         for NodeCandidate { node, due, blocked } in candidates {
-            if replacement.has_request(&node.name) {
+            if replacement.has_request(&node.name) && limit.is_none() {
                 *blocked = awaits_machine();
                 continue;
             }
@@ -33,7 +34,9 @@ impl Method for Renewal {
             }
             let load =
                 Load::of(*context, vec![*node], Purpose::Due(reason), NanoDollars::from_nano(ANY_COST));
-            if replacement.is_full() {
+            if let Some(limit) = &limit {
+                *blocked = Some(Blocked::Waiting("capacity", limit.clone()));
+            } else if replacement.is_full() {
                 *blocked = Some(Blocked::Waiting("budget", "32 other replacements are joining".to_owned()));
             } else if replacement.start(simulation, *builder, offers, &load) {
                 *blocked = awaits_machine();

@@ -1,10 +1,13 @@
 //! Gauges over the inventory, updated incrementally on every change.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use bigfleet_types::{CapacityType, ClusterId, MachineState, PenaltyBucket, StampedPenalty, provider};
+use bigfleet_types::{
+    CapacityType, ClusterId, Machine, MachineState, PenaltyBucket, StampedPenalty, provider,
+};
 
-use crate::control::state::inventory::record::{Named, Record, provider_of};
+use crate::control::state::inventory::record::{Named, Offering, Record, provider_of};
 use crate::convert::dollars;
 use crate::metrics::Metrics;
 use crate::published::Bills;
@@ -69,6 +72,9 @@ pub(crate) struct InventoryGauges {
     cooling: i64,
     awaiting_repair: i64,
     failed_hosts: i64,
+    pub(crate) stale_prices: i64,
+    /// The machines that have never had a price: their number and one of them.
+    pub(crate) unpriced: BTreeMap<Offering, (i64, Arc<Machine>)>,
     changed: bool,
 }
 
@@ -126,7 +132,30 @@ impl InventoryGauges {
         if record.extra().node_failed && state == MachineState::Idle {
             self.awaiting_repair += sign;
         }
+        self.stale_prices += sign * i64::from(record.extra().has_stale_price);
+        if record.is_unpriced() {
+            let (machines, _) =
+                self.unpriced.entry(record.offering()).or_insert_with(|| (0, machine.clone()));
+            *machines += sign;
+            if *machines == 0 {
+                self.unpriced.remove(&record.offering());
+            }
+        }
         self.changed = true;
+    }
+
+    /// The number of a cluster's machines in any state, and their price in nano-dollars an hour.
+    pub(crate) fn of_cluster(&self, cluster: &ClusterId) -> (i64, i128) {
+        self.billed.get(&Some(cluster.clone())).copied().unwrap_or_default()
+    }
+
+    /// The clusters that have machines, and how many.
+    pub(crate) fn clusters(&self) -> impl Iterator<Item = (&ClusterId, i64)> {
+        self.billed.iter().filter_map(|(cluster, (machines, _))| Some((cluster.as_ref()?, *machines)))
+    }
+
+    pub(crate) fn cluster_count(&self) -> usize {
+        self.billed.len() - usize::from(self.billed.contains_key(&None))
     }
 
     pub(crate) fn of_provider(&self, name: &str) -> ProviderTotals {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use bigfleet_engine::fleet_policy::Usage;
+use bigfleet_engine::fleet_policy::{Usage, is_elastic};
 use bigfleet_engine::{Handle, Purpose};
 use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos, keys};
 
@@ -30,6 +30,8 @@ pub(crate) struct Record {
     pub(crate) in_flight: Option<Box<InFlight>>,
     /// Whether it is Idle after a Create, or was Idle when the shard first saw it.
     may_be_booting: bool,
+    /// Whether this process saw that no cluster has pods on its host, because the host was drained, deleted or created.
+    pub(crate) is_emptied: bool,
     /// `None` while every field has its default.
     extra: Option<Box<Extra>>,
 }
@@ -66,6 +68,24 @@ pub(crate) struct Extra {
     pub(crate) is_surplus: bool,
     /// Failed machines and those whose node failed: the progress of their release.
     pub(crate) release: Release,
+    /// Configured or Draining, although the provider does not have it in this cluster.
+    pub(crate) dispute: Option<Dispute>,
+    /// The provider reports a price of 0, and the record has the last one before that.
+    pub(crate) has_stale_price: bool,
+}
+
+/// A provider's record that contradicts a binding which no Drain has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Dispute {
+    pub(crate) since: UnixNanos,
+    /// The provider has the machine in another cluster. Otherwise it has it in none, and cannot drain it.
+    pub(crate) is_rebound: bool,
+    /// A cluster has confirmed the provider's record, so the next one applies.
+    pub(crate) is_conceded: bool,
+    /// When the cluster's word that it has no Ready node counts, because the host has had the time to join.
+    pub(crate) concede_at: Option<UnixNanos>,
+    /// The machine was returned to its cluster without its attribution, and the cluster has not said what runs on it.
+    pub(crate) is_unreported: bool,
 }
 
 /// How far the release of an unusable machine has come.
@@ -91,6 +111,11 @@ pub(crate) fn provider_of(machine: &Machine) -> Named {
     machine.labels.get(keys::PROVIDER).cloned()
 }
 
+/// No on-demand or spot machine is free, so a price of 0 means that it is unknown.
+pub(crate) fn lacks_price(machine: &Machine) -> bool {
+    machine.price.nano() == 0 && is_elastic(machine.capacity_type)
+}
+
 pub(crate) fn offering_of(machine: &Machine) -> Offering {
     (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type, provider_of(machine))
 }
@@ -111,6 +136,7 @@ impl Record {
             advertised: if joins_later { machine.capacity().clone() } else { Resources::EMPTY },
             in_flight: None,
             may_be_booting: state == MachineState::Idle,
+            is_emptied: false,
             extra: (state == MachineState::Draining).then(unknown_drain),
             machine,
         }
@@ -143,6 +169,16 @@ impl Record {
     pub(crate) fn is_unusable(&self) -> bool {
         self.state() == MachineState::Failed
             || (self.state() == MachineState::Idle && self.extra().node_failed)
+    }
+
+    /// Whether the provider's record is being overruled.
+    pub(crate) fn is_disputed(&self) -> bool {
+        self.extra().dispute.is_some_and(|dispute| !dispute.is_conceded)
+    }
+
+    /// Whether it costs money, and the provider has never said how much.
+    pub(crate) fn is_unpriced(&self) -> bool {
+        lacks_price(&self.machine)
     }
 
     pub(crate) fn state(&self) -> MachineState {
@@ -183,12 +219,22 @@ impl Record {
         if matches!(state, MachineState::Speculative | MachineState::Failed | MachineState::Configured) {
             self.advertised = Resources::EMPTY;
         }
+        self.is_emptied = match (before, state) {
+            (_, MachineState::Configured) => false,
+            (MachineState::Draining | MachineState::Creating, MachineState::Idle)
+            | (
+                MachineState::Draining | MachineState::Deleting | MachineState::Failed,
+                MachineState::Speculative,
+            ) => true,
+            _ => self.is_emptied,
+        };
         if self.extra.is_none() && state != MachineState::Failed {
             return;
         }
         let extra = self.extra_mut();
         extra.stuck = false;
         extra.withheld = false;
+        extra.dispute.take_if(|_| !matches!(state, MachineState::Configured | MachineState::Draining));
         if state != MachineState::Creating {
             extra.unaccepted = false;
             let key = extra.created_for.take();

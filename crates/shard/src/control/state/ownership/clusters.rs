@@ -7,6 +7,7 @@ use bigfleet_proto::validate::machine::{other_owner, without_owner};
 use bigfleet_types::{ClusterId, Machine, UnixNanos};
 
 use super::Ownership;
+use crate::ownership::ClusterRecord;
 
 /// A refusal is reported to the coordinator for this long. Operators try again sooner.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(120);
@@ -23,6 +24,21 @@ pub struct Refusal {
 }
 
 impl Ownership {
+    pub(crate) fn record_of(&self, cluster: &ClusterId) -> Option<&ClusterRecord> {
+        self.state.extension.bound.get(cluster.as_str())
+    }
+
+    /// Whether the cluster's operator will say if the provider is right about a machine.
+    pub(crate) fn has_evidence(&self, cluster: &ClusterId) -> bool {
+        self.evidence.operators.get(cluster).is_some_and(|operator| operator.has_answered)
+            || self.record_of(cluster).is_some_and(|record| record.has_evidence)
+    }
+
+    /// The cluster of each claimed machine that no List had, and for which a Get is outstanding.
+    pub(crate) fn unverified_claims(&self) -> impl Iterator<Item = &ClusterId> {
+        self.awaited.iter().filter_map(|id| self.evidence.claims.get(id))
+    }
+
     pub(crate) fn has_given_up(&self, cluster: &ClusterId) -> bool {
         self.state.was_moved_here(cluster.as_str()) == Some(false)
     }

@@ -1,8 +1,8 @@
 //! The removal guard.
 //!
 //! A provider that is briefly empty omits machines from its List, names them in `removed_ids` and answers
-//! NOT_FOUND for them. None of these removes a machine directly. Removals are decided after a List, and many
-//! at once must be confirmed by three full Lists.
+//! NOT_FOUND for them. None of these removes a machine directly. Removals are decided after a List. That of a
+//! host must be confirmed by a Get, and many at once by three full Lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,7 +61,7 @@ impl Removals {
 
     /// Whether only a full List can resolve the pending removals.
     pub(crate) fn needs_full_list(&self) -> bool {
-        self.is_holding() || !self.unknown.is_empty()
+        self.is_holding() || self.unknown.keys().any(|id| !self.absent.contains(id))
     }
 
     /// Returns the machines of `missing` that may be removed now, given the size of the `inventory`.

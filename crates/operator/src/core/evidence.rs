@@ -1,0 +1,138 @@
+//! Tells the shard where the cluster's Nodes disagree with its records, so that a provider that has lost its store
+//! cannot make it delete hosts under their pods.
+
+use std::collections::BTreeSet;
+
+use bigfleet_proto::v1alpha1::operator_message::Payload;
+use bigfleet_proto::v1alpha1::{NodeEvidence, NodeObservation, OperatorMessage};
+use bigfleet_types::{MachineId, MachineState, UnixNanos, keys};
+
+use super::Core;
+use super::phase::Verdict;
+use crate::io::{Node, Output, Phase};
+use crate::node_annotations::{self, is_our_cordon};
+use crate::node_labels::is_control_plane;
+
+/// The state of a session with a shard that takes evidence.
+#[derive(Debug)]
+pub(super) struct Evidence {
+    sent: Option<NodeEvidence>,
+    /// Whether it must be computed again.
+    is_due: bool,
+    /// Whether there was a disagreement, which any change may end.
+    is_open: bool,
+    /// The machines that have a serving node, and that the shard has not described as bound.
+    pub(super) unbound: BTreeSet<MachineId>,
+}
+
+impl Evidence {
+    pub(super) fn new() -> Self {
+        Self { sent: None, is_due: true, is_open: false, unbound: BTreeSet::new() }
+    }
+}
+
+impl Core {
+    /// Schedules the evidence after a change. Without `may_disagree`, only if there is a disagreement already.
+    pub(super) fn review_evidence(&mut self, may_disagree: bool) {
+        if let Some(evidence) = self.session.as_mut().and_then(|session| session.evidence.as_mut()) {
+            evidence.is_due |= may_disagree || evidence.is_open;
+        }
+    }
+
+    /// Sends the evidence if it has changed. Like a roll-up, it waits until the cluster's pods are known.
+    pub(super) fn send_evidence(&mut self, now: UnixNanos) {
+        let is_due =
+            self.session.as_ref().and_then(|session| session.evidence.as_ref()).is_some_and(|one| one.is_due);
+        if !is_due || !self.demand_is_known() {
+            return;
+        }
+        if std::mem::take(&mut self.nodes_changed) {
+            self.update_links(now);
+        }
+        let (unbound, (mut message, has_disputes)) = (self.unbound_machines(), self.of_bound_machines());
+        message.serving.extend(unbound.iter().map(MachineId::to_string));
+        message.serving_hashes = self.unlinked_hashes();
+        let Some(session) = &mut self.session else { return };
+        let is_open = has_disputes || !unbound.is_empty() || !message.serving_hashes.is_empty();
+        let next = Evidence { sent: Some(message.clone()), is_due: false, is_open, unbound };
+        let has_changed =
+            session.evidence.replace(next).is_none_or(|before| before.sent.as_ref() != Some(&message));
+        if std::mem::take(&mut session.awaits_sweep) || (has_changed && session.resynced) {
+            self.sweep_after_resync(now);
+        }
+        if has_changed {
+            let observation = NodeObservation { evidence: Some(message), ..NodeObservation::default() };
+            let payload = Some(Payload::NodeObservation(observation));
+            self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));
+        }
+    }
+
+    /// The evidence about the machines that the shard has described as Configured, and whether any is disputed.
+    fn of_bound_machines(&self) -> (NodeEvidence, bool) {
+        let (mut evidence, mut has_disputes) = (NodeEvidence::default(), false);
+        for (id, machine) in &self.machines {
+            let Some((frame, _)) =
+                machine.frame.as_ref().filter(|(frame, _)| frame.state == MachineState::Configured)
+            else {
+                continue;
+            };
+            has_disputes |= frame.is_disputed;
+            match machine.node.as_ref().and_then(|name| self.nodes.get(name)) {
+                Some(node) if node.ready && evidence.serving.is_empty() => {
+                    evidence.serving.push(id.to_string())
+                }
+                Some(node) if !node.ready && frame.is_disputed => evidence.unready.push(id.to_string()),
+                None if frame.is_disputed && !machine.ambiguous => evidence.absent.push(id.to_string()),
+                _ => {}
+            }
+        }
+        (evidence, has_disputes)
+    }
+
+    fn unbound_machines(&self) -> BTreeSet<MachineId> {
+        let machine_of = |node: &Node| {
+            let labelled = || MachineId::parse(node.labels.get(keys::MACHINE_ID)?).ok();
+            self.owners.get(&node.name).cloned().or_else(labelled).or_else(|| node_annotations::machine(node))
+        };
+        let is_described = |id: &MachineId| {
+            self.machines.get(id).is_some_and(|machine| matches!(machine.frame, Some((_, Verdict::Put(_)))))
+        };
+        let ready = self.nodes.all().filter(|node| node.ready && !is_control_plane(node));
+        ready
+            .filter_map(|node| {
+                machine_of(node).filter(|id| !is_described(id) && self.may_run_pods(node, Some(id)))
+            })
+            .collect()
+    }
+
+    /// A host may join after the shard has given its Configure up.
+    fn unlinked_hashes(&self) -> Vec<String> {
+        let unlinked = self.nodes.all().filter(|node| node.ready && !self.owners.contains_key(&node.name));
+        let serving = unlinked.filter(|node| !is_control_plane(node) && self.may_run_pods(node, None));
+        let hashes = BTreeSet::from_iter(serving.filter_map(|node| node.labels.get(keys::MACHINE_HASH)));
+        hashes.into_iter().cloned().collect()
+    }
+
+    /// A host may keep its kubelet after its Drain, so a Node that this operator has cordoned and emptied is no evidence.
+    fn may_run_pods(&self, node: &Node, id: Option<&MachineId>) -> bool {
+        !is_our_cordon(node)
+            || match self.active_placement() {
+                Some(placement) => placement.has_pods(&node.name),
+                None => {
+                    id.and_then(|id| self.upcoming(id)).is_some_and(|object| object.phase == Phase::Draining)
+                }
+            }
+    }
+
+    /// Tells the user that the provider denies a machine.
+    pub(super) fn warn_of_dispute(&mut self, id: &MachineId) {
+        let node = self.machines.get(id).and_then(|machine| machine.node.clone());
+        if let Some(node) = node.filter(|name| self.nodes.get(name).is_some_and(|node| node.ready)) {
+            let message = format!(
+                "the provider no longer has machine {id} in this cluster, although it was not drained; the node is kept \
+                 while it is Ready. Check whether the provider has lost its store"
+            );
+            self.event(("Node", &node), true, "BigFleetMachineDisputed", message);
+        }
+    }
+}

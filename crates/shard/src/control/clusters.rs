@@ -1,0 +1,97 @@
+//! The entry points of [`Control`] for a cluster's identity and its release.
+
+use bigfleet_proto::v1alpha1::{ReleaseClusterRequest, ReleaseClusterResponse};
+use bigfleet_types::{ClusterId, UnixNanos};
+use tracing::warn;
+
+use crate::control::driver::Control;
+use crate::control::inputs::clusters::ClusterHandler;
+use crate::control::inputs::evidence::EvidenceHandler;
+use crate::control::inputs::sessions::SessionHandler;
+use crate::control::state::ownership::clusters::Refusal;
+use crate::convert::dollars;
+use crate::io::SessionId;
+
+/// The most machine ids in the answer to a release.
+const NAMED_MACHINES: usize = 100;
+
+/// Why a cluster is not released.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReleaseError {
+    /// The shard has not had a List.
+    #[error("the shard has not listed its machines yet; try again when it is ready")]
+    NotReady,
+    /// The shard has nothing of it.
+    #[error("cluster {0} has no session, demand or machine in this shard")]
+    Unknown(String),
+    /// Its operator has a session.
+    #[error("the operator of cluster {0} is connected; to give its machines back, scale its workloads down")]
+    Connected(String),
+}
+
+impl Control {
+    /// Checks the `cluster_uid` of a Hello before its session replaces another.
+    ///
+    /// # Errors
+    /// Another cluster has this id.
+    pub fn check_identity(&mut self, now: UnixNanos, cluster: &ClusterId, uid: &str) -> Result<(), Refusal> {
+        EvidenceHandler!(self).check_identity(now, cluster, uid)
+    }
+
+    /// [`Self::handle_hello`] with the `cluster_uid` of the Hello.
+    pub fn handle_hello_from(
+        &mut self,
+        now: UnixNanos,
+        session: SessionId,
+        (cluster, uid): (&ClusterId, &str),
+        providers: Vec<String>,
+    ) {
+        SessionHandler!(self).on_opened(now, session, cluster, (uid, providers));
+    }
+
+    /// Implements `ShardAdmin.ReleaseCluster`.
+    ///
+    /// # Errors
+    /// Every variant of [`ReleaseError`]. Nothing has changed then.
+    pub fn release_cluster(
+        &mut self,
+        now: UnixNanos,
+        request: &ReleaseClusterRequest,
+    ) -> Result<ReleaseClusterResponse, ReleaseError> {
+        if !self.ready() {
+            return Err(ReleaseError::NotReady);
+        }
+        let is_known =
+            |cluster: &ClusterId| self.knows_cluster(cluster) || self.ownership.record_of(cluster).is_some();
+        let cluster = ClusterId::parse(&request.cluster_id).ok().filter(is_known);
+        let cluster = cluster.ok_or_else(|| ReleaseError::Unknown(request.cluster_id.clone()))?;
+        if self.sessions.of(&cluster).is_some() && !request.keep_machines {
+            return Err(ReleaseError::Connected(cluster.to_string()));
+        }
+        let (machines, price) = self.inventory.gauges().of_cluster(&cluster);
+        let is_bound = |id: &&_| self.inventory.machine(id).is_some_and(|machine| machine.cluster.is_some());
+        let halted = self.providers.halted_by(&self.ctx, now);
+        let response = ReleaseClusterResponse {
+            machines,
+            dollars_per_hour: dollars(price),
+            machine_ids: self
+                .inventory
+                .of(&cluster)
+                .filter(is_bound)
+                .take(NAMED_MACHINES)
+                .map(ToString::to_string)
+                .collect(),
+            halted: halted.map(|obstacle| obstacle.message.to_string()).unwrap_or_default(),
+        };
+        if request.confirm {
+            warn!(%cluster, machines, keep_machines = request.keep_machines, "an administrator has released the cluster");
+            if request.keep_machines {
+                ClusterHandler!(self).forget_record(&cluster);
+            } else {
+                ClusterHandler!(self).release(now, &cluster);
+            }
+        }
+        Ok(response)
+    }
+}

@@ -1,0 +1,233 @@
+//! The health rules. `ctl doctor`, the dashboard and the alerts all show their results.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bigfleet_proto::v1alpha1::ShardProblem;
+use bigfleet_types::{ClusterId, MachineId, UnixNanos};
+
+use crate::control::handler::handler;
+use crate::control::state::sessions::ABSENT_AFTER;
+use crate::control::state::{Context, Demand, Inventory, Ownership, Reconcile, Restrictions, Sessions};
+use crate::convert::{count, dollars};
+use crate::problem::{Kind, counted, problem};
+
+const MAX_PROBLEMS: usize = 1000;
+/// A refused operator tries again sooner.
+const CONFLICT_LIFETIME: Duration = Duration::from_secs(120);
+
+handler! {
+    /// Finds what will cost pods or money unless somebody acts.
+    struct HealthView {
+        reads {
+            ctx: Context,
+            inventory: Inventory,
+            ownership: Ownership,
+            restrictions: Restrictions,
+            sessions: Sessions,
+            demand: Demand,
+            reconcile: Reconcile,
+        }
+    }
+}
+
+impl HealthView<'_> {
+    /// Failures first.
+    pub(crate) fn problems(&self, now: UnixNanos) -> Vec<ShardProblem> {
+        let mut found = self.ctx.shell_problems.clone();
+        found.extend(self.of_storage());
+        found.extend(self.of_provider_records());
+        found.extend(self.of_evidence(now));
+        found.extend(self.disconnected(now));
+        found.sort_by_key(|problem| !problem.is_failure);
+        found.truncate(MAX_PROBLEMS);
+        found
+    }
+
+    /// Replaces the series of the metric.
+    pub(crate) fn publish(&self, now: UnixNanos) {
+        let gauges = &self.ctx.safety_metrics.problem;
+        let problems = self.problems(now);
+        gauges.clear();
+        for ShardProblem { kind, cluster_id, .. } in problems {
+            gauges.get_or_create(&[("kind", kind), ("cluster", cluster_id)]).set(1);
+        }
+    }
+
+    fn disconnected(&self, now: UnixNanos) -> impl Iterator<Item = ShardProblem> {
+        let demanding = self.demand.iter().filter(|(_, demand)| !demand.rows.in_force.is_empty());
+        let known = self
+            .inventory
+            .gauges()
+            .clusters()
+            .map(|(cluster, _)| cluster)
+            .chain(demanding.map(|(one, _)| one));
+        let silent = BTreeSet::from_iter(known.filter(|cluster| self.sessions.of(cluster).is_none()));
+        silent.into_iter().map(move |cluster| {
+            let (machines, price) = self.inventory.gauges().of_cluster(cluster);
+            let bill = format!("{} for ${:.2} an hour", counted(machines, "machine"), dollars(price));
+            if self.ownership.evidence.released.contains(cluster) {
+                let (title, cause) =
+                    (format!("Cluster {cluster} is being released"), format!("it still has {bill}"));
+                return of_cluster(
+                    cluster,
+                    problem(
+                        Kind::ClusterReleasing,
+                        title,
+                        cause,
+                        "if this lasts, see `bigfleet ctl machines`",
+                    ),
+                );
+            }
+            let since = self.sessions.closed(cluster).or(self.restrictions.protection.started).unwrap_or(now);
+            let remedy = format!(
+                "start its operator, or check its --shard-addr; if the cluster is deleted, run `bigfleet ctl \
+                 release-cluster --cluster {cluster}`"
+            );
+            let cause = format!("it keeps its last demand and {bill}, and no machine can join or leave it");
+            let found = problem(
+                Kind::ClusterDisconnected,
+                format!("Cluster {cluster} is disconnected"),
+                cause,
+                remedy,
+            );
+            let is_failure =
+                machines > 0 && self.ownership.serves(cluster) && now.since(since) >= ABSENT_AFTER;
+            ShardProblem { is_failure, since_unix_nanos: since.0, ..of_cluster(cluster, found) }
+        })
+    }
+
+    fn of_evidence(&self, now: UnixNanos) -> Vec<ShardProblem> {
+        let (evidence, mut found) = (&self.ownership.evidence, Vec::new());
+        for (cluster, _) in evidence.conflicts.iter().filter(|(_, at)| now.since(**at) < CONFLICT_LIFETIME) {
+            let remedy = format!(
+                "give it a --cluster-id of its own; if it replaces the first, run `bigfleet ctl release-cluster \
+                 --cluster {cluster}`"
+            );
+            let title = format!("Two clusters use the id {cluster}");
+            found.push(of_cluster(
+                cluster,
+                problem(Kind::DuplicateCluster, title, "the second one is refused", remedy),
+            ));
+        }
+        let disputed = self.inventory.disputed().iter();
+        for (cluster, (machines, example)) in
+            by_cluster(disputed.filter_map(|id| Some((id, self.inventory.machine(id)?.cluster.as_ref()?))))
+        {
+            let title = format!("The provider denies {} of cluster {cluster}", counted(machines, "machine"));
+            let cause = format!(
+                "{example}, for example, was not drained, so it is kept and counted while it may run pods"
+            );
+            let remedy = "restore the provider's store, or replace the nodes; run the provider with a persistent store";
+            found.push(of_cluster(cluster, problem(Kind::MachinesDisputed, title, cause, remedy)));
+        }
+        let unmatched =
+            evidence.claims.iter().take_while(|_| self.reconcile.is_complete() && !self.ctx.config.dry_run);
+        for (cluster, (nodes, example)) in by_cluster(unmatched) {
+            let title = format!(
+                "Cluster {cluster} has {} that this shard cannot account for",
+                counted(nodes, "node")
+            );
+            let cause = format!(
+                "machine {example}, for example, is not listed, or belongs to another cluster or shard"
+            );
+            let remedy =
+                "their hosts may be billed; check the provider's store, or remove the nodes and their hosts";
+            found.push(of_cluster(cluster, problem(Kind::NodesUnaccounted, title, cause, remedy)));
+        }
+        for cluster in evidence.unaccounted.iter().take_while(|_| evidence.holds_idle_hosts) {
+            let had = self.ownership.record_of(cluster).map_or(0, |record| record.machines);
+            let (has, _) = self.inventory.gauges().of_cluster(cluster);
+            let cause = format!(
+                "it had {} and the provider lists {has}, so Idle hosts may run its pods",
+                counted(had, "machine")
+            );
+            let remedy = format!(
+                "connect its operator, or restore the provider's store; if no Idle host runs pods, run `bigfleet ctl \
+                 release-cluster --cluster {cluster} --keep-machines`"
+            );
+            found.push(of_cluster(
+                cluster,
+                problem(Kind::HostsHeld, format!("Idle hosts are held for cluster {cluster}"), cause, remedy),
+            ));
+        }
+        found
+    }
+
+    fn of_provider_records(&self) -> Vec<ShardProblem> {
+        let (gauges, mut found) = (self.inventory.gauges(), Vec::new());
+        let absent = self.reconcile.sources.iter().flat_map(|source| &source.removals.absent);
+        let hosts = absent.filter_map(|id| self.inventory.get(id));
+        let hosts = Vec::from_iter(
+            hosts.filter(|one| one.is_billed() && one.in_flight.is_none() && !one.is_disputed()),
+        );
+        if let Some(first) = hosts.first() {
+            let price = dollars(hosts.iter().map(|record| i128::from(record.machine.price.nano())).sum());
+            let title = format!("The provider's List lacks {}", counted(count(hosts.len()), "host"));
+            let cause = format!(
+                "they count at ${price:.2} an hour until a Get confirms their loss; one is {}",
+                first.machine.id
+            );
+            found.push(problem(Kind::HostsUnlisted, title, cause, "see the provider's log"));
+        }
+        let unpriced: i64 = gauges.unpriced.values().map(|(machines, _)| machines).sum();
+        let unpriced = if self.ctx.fleet_policy.limits_dollars { unpriced } else { 0 };
+        if gauges.stale_prices + unpriced > 0 {
+            let title = format!(
+                "The provider reports a price of 0 for {}",
+                counted(gauges.stale_prices + unpriced, "machine")
+            );
+            let cause = match unpriced {
+                0 => "the last known prices stay in use".to_owned(),
+                _ => format!(
+                    "{unpriced} never had a price, so they cannot count against a limit in dollars, and are not bought"
+                ),
+            };
+            found.push(problem(Kind::PricesMissing, title, cause, "check the provider's source of prices"));
+        }
+        if let hosts @ 1.. = gauges.failed_hosts() + gauges.awaiting_repair() {
+            let remedy = "see `bigfleet ctl machines --state Failed,Idle`";
+            found.push(problem(
+                Kind::FailedHosts,
+                counted(hosts, "failed host"),
+                "no cluster can use them, and they may be billed",
+                remedy,
+            ));
+        }
+        found
+    }
+
+    fn of_storage(&self) -> impl Iterator<Item = ShardProblem> {
+        let state = self.ownership.is_write_failing.then(|| {
+            let cause =
+                "it gains no domain or machine from the coordinator, and may not be able to start again";
+            let remedy =
+                "check the disk of its --data-dir, and with a standby its Lease; the log has the error";
+            problem(Kind::StateNotSaved, "The shard cannot save its state", cause, remedy)
+        });
+        let lost = self.ctx.metrics.audit_records_lost.get();
+        let audit = (lost > 0).then(|| {
+            let cause = format!("{lost} could not be written to its audit log");
+            problem(
+                Kind::AuditRecordsLost,
+                "The shard has lost audit records",
+                cause,
+                "check the disk of its --audit-log",
+            )
+        });
+        state.into_iter().chain(audit)
+    }
+}
+
+fn of_cluster(cluster: &ClusterId, problem: ShardProblem) -> ShardProblem {
+    ShardProblem { cluster_id: cluster.to_string(), ..problem }
+}
+
+/// The number of each cluster's machines, and the first one.
+fn by_cluster<'a>(
+    machines: impl Iterator<Item = (&'a MachineId, &'a ClusterId)>,
+) -> BTreeMap<&'a ClusterId, (i64, &'a MachineId)> {
+    let mut clusters = BTreeMap::new();
+    machines.for_each(|(id, cluster)| clusters.entry(cluster).or_insert((0, id)).0 += 1);
+    clusters
+}

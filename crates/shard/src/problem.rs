@@ -1,0 +1,50 @@
+//! The kinds of result of the health rules. `docs/runbooks.md` describes each.
+
+use bigfleet_proto::v1alpha1::ShardProblem;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    ClusterDisconnected,
+    ClusterReleasing,
+    DuplicateCluster,
+    MachinesDisputed,
+    NodesUnaccounted,
+    HostsHeld,
+    HostsUnlisted,
+    PricesMissing,
+    FailedHosts,
+    StateNotSaved,
+    CostNotSaved,
+    AuditRecordsLost,
+    CertificateExpiring,
+}
+
+/// A problem of the whole shard.
+pub(crate) fn problem(
+    kind: Kind,
+    title: impl Into<String>,
+    cause: impl Into<String>,
+    remedy: impl Into<String>,
+) -> ShardProblem {
+    let (kind, is_failure) = match kind {
+        Kind::ClusterDisconnected => ("cluster_disconnected", false),
+        Kind::ClusterReleasing => ("cluster_releasing", false),
+        Kind::DuplicateCluster => ("duplicate_cluster", true),
+        Kind::MachinesDisputed => ("machines_disputed", false),
+        Kind::NodesUnaccounted => ("nodes_unaccounted", false),
+        Kind::HostsHeld => ("hosts_held", true),
+        Kind::HostsUnlisted => ("hosts_unlisted", false),
+        Kind::PricesMissing => ("prices_missing", false),
+        Kind::FailedHosts => ("failed_hosts", false),
+        Kind::StateNotSaved => ("state_not_saved", true),
+        Kind::CostNotSaved => ("cost_not_saved", false),
+        Kind::AuditRecordsLost => ("audit_records_lost", false),
+        Kind::CertificateExpiring => ("certificate_expiring", false),
+    };
+    let (kind, title, cause, remedy) = (kind.to_owned(), title.into(), cause.into(), remedy.into());
+    ShardProblem { kind, is_failure, title, cause, remedy, ..ShardProblem::default() }
+}
+
+pub(crate) fn counted(count: i64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

@@ -1,0 +1,37 @@
+//! Drills in which the provider's answers are wrong, or two clusters have one id.
+
+use bigfleet_fleet_sim::Drill;
+
+use crate::drills::passes;
+
+fn pass<const N: usize>(seeds: [u64; N]) {
+    seeds.into_iter().for_each(|seed| drop(passes(&Drill::random(seed))));
+}
+
+#[test]
+fn the_guarantees_hold_on_random_drills_with_every_kind_of_wrong_answer() {
+    let outcomes = [4, 55, 378].map(|seed| passes(&Drill::random(seed)));
+    for name in ["lies", "lost stores", "duplicate clusters", "interruptions"] {
+        assert!(outcomes.iter().any(|outcome| outcome.counts.contains_key(name)), "no seed has {name}");
+    }
+}
+
+#[test]
+fn a_machine_that_was_returned_to_its_cluster_is_not_taken_for_an_empty_one() {
+    pass([25]);
+}
+
+#[test]
+fn a_host_that_joins_after_the_provider_has_forgotten_it_is_not_configured_again() {
+    pass([9, 264, 1407]);
+}
+
+#[test]
+fn a_shard_that_starts_with_an_empty_list_keeps_its_quota_and_its_loans() {
+    pass([257, 392, 873, 2288]);
+}
+
+#[test]
+fn a_machine_that_is_borrowed_from_a_third_shard_goes_to_the_higher_priority_and_stays_there() {
+    pass([308, 3282]);
+}
