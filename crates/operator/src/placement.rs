@@ -248,8 +248,7 @@ impl Placement {
             Ok(saved) if self.last_plan.is_none() => {
                 self.types = saved.instance_types.clone();
                 self.cluster.daemon_sets.restore(&saved.daemon_sets);
-                let (setbacks, pacing) = self.disruption.memory();
-                (*setbacks, pacing.backoffs) = (saved.setbacks.clone(), saved.backoffs.clone());
+                self.disruption.holds().restore(&saved.setbacks, &saved.backoffs);
                 self.due.revisions.clone_from(&saved.revisions);
                 self.machines.known_at_risk = saved.at_risk.clone().map(|ids| (now, ids));
                 if saved.is_outdated(&self.config.bootstrap_fingerprint)
@@ -339,6 +338,7 @@ impl Placement {
 
     pub(crate) fn set_prices(&mut self, list: PriceList) {
         self.supply.prices = Prices::new(list);
+        self.disruption.holds().end_refusals();
         self.invalidate();
     }
 
@@ -372,10 +372,10 @@ impl Placement {
         self.supply.disconnected();
         self.invalidate();
         let mut unfinished = Vec::new();
-        for evacuation in self.disruption.disconnected() {
-            self.machines.changed.insert(evacuation.machine.clone());
-            self.report.withdraw(&evacuation.machine);
-            unfinished.extend((!evacuation.finished).then_some(evacuation.machine));
+        for (machine, is_drained) in self.disruption.disconnected() {
+            self.machines.changed.insert(machine.clone());
+            self.report.withdraw(&machine);
+            unfinished.extend((!is_drained).then_some(machine));
         }
         unfinished
     }

@@ -31,7 +31,7 @@ impl Placement {
         }
         // A new revision may be the fix for what made the last one fail.
         if self.last_plan.replace(now).is_none() && self.due.revisions.record(now, self.config.revision()) {
-            self.disruption.memory().1.reset(Reason::Drifted);
+            self.disruption.restart_slowly(Reason::Drifted);
         }
         self.dirty = false;
         self.workloads.invalidate();
@@ -228,11 +228,10 @@ impl Placement {
 
     fn save(&mut self) {
         let bootstrap = &self.config.bootstrap_fingerprint;
-        let (setbacks, pacing) = self.disruption.memory();
         let saved = Saved::of(
             (&self.types, &self.cluster.daemon_sets),
             &self.pending,
-            (setbacks, pacing),
+            self.disruption.holds(),
             bootstrap,
             (&self.due.revisions, &self.machines),
         );

@@ -8,6 +8,7 @@ use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
 use super::evacuation::Command;
+use super::obstacle::Obstacle;
 use super::offers::Offers;
 use crate::placement::model::cluster::ByNode;
 use crate::placement::model::reason::Reason;
@@ -64,19 +65,20 @@ impl Backlog {
         let last_start = self.started.iter().filter(|(reason, _)| reason.is_due()).map(|(_, at)| *at).max();
         for (node, (reason, since)) in due {
             let obstacle = offers.obstacle(context, node);
-            *counts
-                .entry((reason.name(), obstacle.as_ref().map_or("none", |(kind, _)| *kind)))
-                .or_default() += 1;
-            let Some((kind, why)) = obstacle else { continue };
+            *counts.entry((reason.name(), obstacle.as_ref().map_or("none", Obstacle::label))).or_default() +=
+                1;
+            let Some(obstacle) = obstacle else { continue };
             // In a large rollout most nodes only wait for their turn. A request for a machine ends by itself.
-            let progress = last_start.filter(|_| kind == "budget" && !offers.budgets.forbids(*reason));
+            let progress = last_start.filter(|_| obstacle.is_queue());
             if now.since(progress.unwrap_or(*since).max(*since)) >= WARN_AFTER
-                && kind != "machine"
+                && !matches!(obstacle, Obstacle::AwaitsMachine(_))
                 && commands.len() < limit
                 && !self.warned.contains_key(node)
             {
                 self.warned.insert(node.clone(), now);
-                let message = describe_wait(*reason, &why);
+                let lack =
+                    if obstacle.is_lack_of_room() { ", and no machines can take its pods" } else { "" };
+                let message = describe_wait(*reason, &format!("{obstacle}{lack}"));
                 commands.push(Command::Warn {
                     node: node.clone(),
                     reason: "BigFleetReplacementBlocked",

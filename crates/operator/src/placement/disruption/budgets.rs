@@ -1,42 +1,27 @@
-//! Limits how many nodes are emptied at once.
+//! Limits how many nodes are emptied at once. Replacements start slowly, so that a bad change does not spread.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
-use bigfleet_types::NanoDollars;
+use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
-use super::pacing::Pacing;
-use super::relocation::Blocked;
-use crate::placement::model::cluster::ByNode;
+use super::holds::Holds;
+use super::obstacle::Obstacle;
+use super::record::{Disruption, Disruptions};
 use crate::placement::model::machines::Binding;
 use crate::placement::model::policy::Limit;
 use crate::placement::model::reason::Reason;
 
-/// Why a node is being removed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Cause {
-    pub(super) reason: Reason,
-    /// Per hour, if it is known and the node goes for its cost.
-    pub(super) saving: Option<NanoDollars>,
-}
-
-impl Cause {
-    pub(super) fn describe(self) -> String {
-        let action = if self.reason.is_replacement() { "is being replaced" } else { "is not needed" };
-        let saving = self.saving.filter(|saving| saving.nano() > 0);
-        let saving = saving.map(|saving| format!(", saving ${:.3} an hour", saving.dollars()));
-        format!("the node {action} ({}{})", self.reason.name(), saving.unwrap_or_default())
-    }
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Budgets {
     limits: Vec<Limit>,
-    /// The nodes that are offered or being emptied, and the replaced ones whose pods are not Ready yet.
-    pub(super) causes: ByNode<Cause>,
-    /// The nodes for which a machine is requested or waits.
-    pub(super) requested: ByNode<Reason>,
-    pub(super) pacing: Pacing,
+    /// How many nodes may be replaced at once for a reason, after a slow start.
+    widths: BTreeMap<Reason, usize>,
+}
+
+/// Until when replacements for a reason wait, because the last ones have failed.
+pub(super) fn backoff(holds: &Holds, now: UnixNanos, reason: Reason) -> Option<UnixNanos> {
+    holds.backoff(reason).map(|(_, until)| until).filter(|until| now < *until)
 }
 
 impl Budgets {
@@ -59,36 +44,48 @@ impl Budgets {
     pub(super) fn admit(
         &self,
         context: DisruptionContext<'_>,
+        (disruptions, holds): (&Disruptions, &Holds),
         node: &str,
         reason: Reason,
-    ) -> Result<(), Blocked> {
-        let name = reason.name();
+    ) -> Result<(), Obstacle> {
         // A node that has its machine does not wait for others that have theirs, or none would go after a budget shrank.
-        let has_machine = self.requested.contains_key(node);
+        let has_machine = disruptions.of(node).is_some_and(|record| {
+            record.is_replacement() && record.purchase().is_none_or(|purchase| purchase.limit.is_none())
+        });
         let is_full = |nodes: usize, reasons: &[Reason]| {
-            let waiting =
-                self.requested.iter().filter(|(one, _)| !has_machine && !self.causes.contains_key(*one));
-            let all = self.causes.iter().map(|(one, cause)| (one, &cause.reason)).chain(waiting);
-            let counts = |(one, reason): &(&Arc<str>, &Reason)| &***one != node && reasons.contains(reason);
-            all.filter(counts).count() >= nodes
+            let others = disruptions.active().filter(|(other, _)| other.is_none_or(|other| &**other != node));
+            let preparing =
+                disruptions.all().filter(|record| !has_machine && Disruption::is_preparing(record));
+            let all = others.map(|(_, reason)| reason).chain(preparing.map(|record| record.cause.reason));
+            all.filter(|reason| reasons.contains(reason)).count() >= nodes
         };
         let mut limits = self.limits.iter().filter(|limit| limit.reasons.contains(&reason));
-        let (obstacle, why) = if reason.is_due() && context.is_mass_failure() {
-            ("mass_failure", "over 20 % of the nodes are unready or unhealthy".to_owned())
-        } else if let Some(Limit { nodes, .. }) = limits.find(|one| is_full(one.nodes, &one.reasons)) {
-            ("budget", format!("the disruption budget for {name} nodes allows {nodes} at a time"))
+        if reason.is_due() && context.is_mass_failure() {
+            Err(Obstacle::MassFailure)
+        } else if let Some(limit) = limits.find(|one| is_full(one.nodes, &one.reasons)) {
+            Err(Obstacle::Budget(reason, limit.nodes))
         } else if !reason.is_due() {
-            return Ok(());
-        } else if self.pacing.is_waiting(context.now, reason) {
-            (
-                "backoff",
-                format!("the last replacements of {name} nodes have failed, so the next one is delayed"),
-            )
-        } else if is_full(self.pacing.width(reason), &[reason]) {
-            ("budget", "it waits for the first replacements to succeed".to_owned())
+            Ok(())
+        } else if let Some(until) = backoff(holds, context.now, reason) {
+            Err(Obstacle::Backoff(reason, until))
+        } else if is_full(self.width(holds, reason), &[reason]) {
+            Err(Obstacle::Unproven)
         } else {
-            return Ok(());
-        };
-        Err(Blocked::Waiting(obstacle, why))
+            Ok(())
+        }
+    }
+
+    fn width(&self, holds: &Holds, reason: Reason) -> usize {
+        let is_unproven = reason == Reason::Drifted || holds.backoff(reason).is_some();
+        self.widths.get(&reason).copied().unwrap_or(if is_unproven { 1 } else { usize::MAX })
+    }
+
+    /// Allows one more replacement at a time, after one has worked.
+    pub(super) fn widen(&mut self, holds: &Holds, reason: Reason) {
+        self.widths.insert(reason, self.width(holds, reason).saturating_add(1));
+    }
+
+    pub(super) fn restart_slowly(&mut self, reason: Reason) {
+        self.widths.remove(&reason);
     }
 }

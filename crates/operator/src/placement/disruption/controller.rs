@@ -10,18 +10,16 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use super::backlog::Backlog;
 use super::context::DisruptionContext;
-use super::deliveries::Deliveries;
-use super::evacuation::{Command, DrainState, Evacuation};
-use super::evacuations::Evacuations;
+use super::evacuation::{Command, DrainState};
+use super::holds::Holds;
 use super::interruptions::Interruptions;
+use super::lifecycle::Lifecycle;
 use super::method::{NodeCandidate, Planner};
 use super::methods::METHODS;
 use super::node_marks::NodeMarks;
-use super::offers::{Offers, is_candidate};
-use super::pacing::Pacing;
+use super::offers::is_candidate;
 use super::protection;
-use super::replacement::{Ended, Replacement};
-use super::setbacks::Setbacks;
+use super::record::{Disruption, Move, Stage};
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::{Effect, Stats};
@@ -48,10 +46,9 @@ pub(crate) struct Progress<'p, 'a> {
 
 #[derive(Debug, Default)]
 pub(crate) struct DisruptionController {
-    offers: Offers,
-    replacement: Replacement,
-    deliveries: Deliveries,
-    evacuations: Evacuations,
+    lifecycle: Lifecycle,
+    /// The label keys whose values in the fleet may be all that a request lacked.
+    label_keys: BTreeSet<String>,
     interruptions: Interruptions,
     backlog: Backlog,
     marks: NodeMarks,
@@ -100,24 +97,29 @@ impl DisruptionController {
         }
     }
 
-    /// The state that survives a restart.
-    pub(crate) fn memory(&mut self) -> (&mut Setbacks, &mut Pacing) {
-        (&mut self.offers.setbacks, &mut self.offers.budgets.pacing)
+    pub(crate) fn holds(&mut self) -> &mut Holds {
+        &mut self.lifecycle.offers.holds
+    }
+
+    /// Forgets how replacements for a reason have fared, because their cause has changed or ended.
+    pub(crate) fn restart_slowly(&mut self, reason: Reason) {
+        self.lifecycle.offers.budgets.restart_slowly(reason);
+        self.holds().end_backoff(reason);
     }
 
     /// The label keys whose values the shard should be asked for, so that a replacement can be requested.
     pub(crate) fn take_label_keys(&mut self) -> BTreeSet<String> {
-        std::mem::take(&mut self.replacement.label_keys)
+        std::mem::take(&mut self.label_keys)
     }
 
     /// The movable and the empty nodes.
     pub(crate) fn offered(&self) -> Offered<'_> {
-        [&self.offers.movable, &self.offers.empty]
+        [self.lifecycle.offers.disruptions.offered(), &self.lifecycle.offers.empty]
     }
 
     /// Whether a machine is requested for some node, or has joined and waits for its pods.
     pub(crate) fn is_replacing(&self) -> bool {
-        self.replacement.requests().next().is_some() || !self.offers.targets.is_empty()
+        self.lifecycle.offers.disruptions.all().any(Disruption::is_replacement)
     }
 
     pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {
@@ -125,39 +127,48 @@ impl DisruptionController {
     }
 
     pub(crate) fn next_wake(&self, last_plan: UnixNanos) -> Option<UnixNanos> {
-        self.evacuations.by_node.values().map(Evacuation::settles).filter(|at| *at > last_plan).min()
+        self.lifecycle
+            .offers
+            .disruptions
+            .evacuations()
+            .map(|(_, one)| one.settles())
+            .filter(|at| *at > last_plan)
+            .min()
     }
 
     /// Whether no evacuation, replacement or node patch is in progress.
     pub(crate) fn is_idle(&self) -> bool {
-        self.evacuations.is_idle() && self.replacement.requests().next().is_none() && self.marks.is_idle()
+        self.lifecycle.offers.disruptions.all().all(|record| matches!(record.stage, Stage::Moving { .. }))
+            && self.evacuating().next().is_none()
+            && self.lifecycle.evictions.is_idle()
+            && self.marks.is_idle()
     }
 
     /// The earliest time at which a tick scans for removable nodes.
     pub(crate) fn next_scan(&self) -> UnixNanos {
-        if self.queue.is_empty() { self.next_pass } else { UnixNanos(i64::MIN) }
+        if self.queue.is_empty() && !self.lifecycle.needs_scan { self.next_pass } else { UnixNanos(i64::MIN) }
     }
 
     /// The nodes that are being emptied.
     pub(crate) fn evacuating(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.evacuations.by_node.keys()
+        self.lifecycle.offers.disruptions.evacuations().map(|(node, _)| node)
     }
 
     /// The workloads whose pending pods replace evicted ones.
     pub(crate) fn moving(&self, now: UnixNanos) -> BTreeSet<&Uid> {
-        self.evacuations.moving(now)
+        self.lifecycle.evictions.moving(now, &self.lifecycle.offers.disruptions)
     }
 
     /// Updates the drain state of each evacuation. Returns the nodes that changed.
     pub(crate) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) -> Vec<Arc<str>> {
-        self.evacuations.sync_drains(state)
+        self.lifecycle.sync_drains(state)
     }
 
-    /// Discards all proposals and evacuations. Returns the evacuations.
-    pub(crate) fn disconnected(&mut self) -> Vec<Evacuation> {
+    /// Discards all proposals and evacuations. Returns their machines, each with whether it was reported as drained.
+    pub(crate) fn disconnected(&mut self) -> Vec<(MachineId, bool)> {
         self.proposals.clear();
         self.commands.clear();
-        std::mem::take(&mut self.evacuations.by_node).into_values().collect()
+        self.lifecycle.disconnected()
     }
 
     /// Advances the evacuations and, if a scan is due, looks for removable nodes. Returns the nodes whose
@@ -171,86 +182,48 @@ impl DisruptionController {
     ) -> Vec<Arc<str>> {
         let simulation = &mut simulation;
         self.commands.extend(self.interruptions.update(context, progress.announced));
-        let requested = Vec::from_iter(self.replacement.requests().flat_map(|one| &one.nodes).cloned());
-        let ended = self.replacement.follow(context, &self.offers, builder.supply, progress.settled);
-        self.offers
-            .changed
-            .extend(requested.iter().filter(|node| !self.replacement.has_request(node)).cloned());
-        self.offers.requested = requested;
-        if ended.iter().any(|ended| matches!(ended, Ended::Withdrawn)) {
-            self.invalidate();
-        }
+        let is_delivered = self.lifecycle.follow_purchases(context, builder.supply, progress.settled);
+        let offers = &mut self.lifecycle.offers;
         // A window may have opened since the last tick, so a proposal is checked against the present budgets.
-        if (progress.tick || !self.proposals.is_empty()) && self.offers.budgets.refresh(context) {
-            self.offers.changed.extend(self.offers.empty.iter().cloned());
-            self.invalidate();
+        if (progress.tick || !self.proposals.is_empty()) && offers.budgets.refresh(context) {
+            offers.changed.extend(offers.empty.iter().cloned());
+            self.lifecycle.needs_scan = true;
         }
         let requested =
             || context.cluster.nodes.values().map(|node| node.used.get("cpu")).fold(0, i64::saturating_add);
-        self.offers.growth.record(context.now, requested);
+        offers.growth.record(context.now, requested);
+        if offers.disruptions.is_renewing() {
+            offers.last_renewal = Some(context.now);
+        }
         let scan = progress.tick && context.now >= self.next_scan();
-        let is_delivered = ended.iter().any(|ended| matches!(ended, Ended::Delivered(..)));
         let recheck = scan || is_delivered || !self.proposals.is_empty();
         if recheck {
-            self.offers.clear_reservations();
+            self.lifecycle.offers.clear_reservations();
         }
         // Evacuations have already evicted pods, so they choose their destinations before the offers do.
-        for command in self.evacuations.advance(simulation, context, &mut self.offers, progress.outcomes) {
+        for command in self.lifecycle.advance(simulation, context, progress.outcomes) {
             if matches!(command, Command::Cancel { .. }) {
                 *self.results.entry("cancelled").or_default() += 1;
             }
             self.commands.push(command);
         }
-        if self.offers.budgets.causes.values().any(|cause| cause.reason.is_due()) {
-            self.offers.last_renewal = Some(context.now);
-        }
-        self.release_budgets();
         if recheck {
-            self.recheck(simulation, context, ended);
+            let machines = self.proposals.iter().flat_map(|(_, machines)| machines);
+            let proposed = machines.filter_map(|id| context.machines.all.get(id)?.node.as_deref()).collect();
+            self.lifecycle.drop_unprofitable(context);
+            self.lifecycle.recheck_offers(simulation, context, &proposed);
+            self.lifecycle.accept_deliveries(simulation, context);
+            self.lifecycle.review_targets(simulation, context);
             if scan {
                 self.scan(simulation, context, builder);
             }
-            self.offers.assert_consistent(simulation);
+            self.lifecycle.offers.assert_consistent(simulation);
         }
+        self.lifecycle.offers.disruptions.assert_consistent();
         if progress.tick {
-            self.due_nodes = self.backlog.review(context, &self.offers, &mut self.commands);
+            self.due_nodes = self.backlog.review(context, &self.lifecycle.offers, &mut self.commands);
         }
-        Vec::from_iter(std::mem::take(&mut self.offers.changed))
-    }
-
-    /// Stops counting the nodes whose removal has ended.
-    fn release_budgets(&mut self) {
-        let Offers { budgets, movable, .. } = &mut self.offers;
-        let count = budgets.causes.len();
-        budgets.causes.retain(|node, _| movable.contains(node) || self.evacuations.uses_budget(node));
-        if budgets.causes.len() < count {
-            self.invalidate();
-        }
-    }
-
-    /// Checks the offered nodes again, and offers those whose new machine has joined.
-    fn recheck<'a>(
-        &mut self,
-        simulation: &mut Simulation<'a>,
-        context: DisruptionContext<'a>,
-        ended: Vec<Ended>,
-    ) {
-        if Deliveries::drop_unprofitable(context, &mut self.offers, |node| self.evacuations.has(node)) {
-            self.invalidate();
-        }
-        let machines = self.proposals.iter().flat_map(|(_, machines)| machines);
-        let proposed = machines.filter_map(|id| context.machines.all.get(id)?.node.as_deref()).collect();
-        self.offers.recheck(simulation, context, &proposed, |node| self.evacuations.has(node));
-        for ended in ended {
-            if let Ended::Delivered(request, machine) = ended {
-                self.deliveries.accept(simulation, context, &mut self.offers, request, &machine);
-            }
-        }
-        self.offers.budgets.requested = self.replacement.requested(&self.offers);
-        if self.deliveries.advance(simulation, context, &mut self.offers) {
-            self.offers.budgets.requested = self.replacement.requested(&self.offers);
-            self.invalidate();
-        }
+        Vec::from_iter(std::mem::take(&mut self.lifecycle.offers.changed))
     }
 
     /// Runs the methods on the next batch of candidates.
@@ -260,9 +233,14 @@ impl DisruptionController {
         context: DisruptionContext<'a>,
         builder: RequirementBuilder<'a>,
     ) {
-        let Self { offers, replacement, backlog, queue, next_pass, .. } = self;
+        let has_node = |reason: &Reason| context.due.nodes.values().any(|(own, _)| own == reason);
+        for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due() && !has_node(reason)) {
+            self.restart_slowly(reason);
+        }
+        let Self { lifecycle, label_keys, backlog, queue, next_pass, .. } = self;
+        let offers = &mut lifecycle.offers;
         if queue.is_empty() {
-            *next_pass = context.now.after(context.config.replace_after);
+            (*next_pass, lifecycle.needs_scan) = (context.now.after(context.config.replace_after), false);
             let (nodes, others): (Vec<_>, Vec<_>) =
                 context.cluster.nodes.values().partition(|node| is_candidate(context, node));
             *queue = in_order(context, nodes);
@@ -270,11 +248,15 @@ impl DisruptionController {
             offers.changed.extend(others.into_iter().map(|node| node.name.clone()));
             offers.prune(context);
         }
-        replacement.expire(context.now);
-        let has_node = |reason: &Reason| context.due.nodes.values().any(|(own, _)| own == reason);
-        for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due() && !has_node(reason)) {
-            offers.budgets.pacing.reset(reason);
-        }
+        // A node whose machines are requested waits for them, so that no purchase is wasted.
+        let is_open = |name: &Arc<str>| {
+            offers.disruptions.step(name).is_none_or(|step| matches!(step, Move::Waiting))
+                && offers
+                    .disruptions
+                    .of(name)
+                    .and_then(Disruption::purchase)
+                    .is_none_or(|one| one.limit.is_some())
+        };
         // Due nodes have a queue of their own, so that a long pass does not delay them.
         let mut candidates: Vec<NodeCandidate<'a>> = (backlog.next(context, CHECKS_PER_SCAN).into_iter())
             .chain(
@@ -282,8 +264,7 @@ impl DisruptionController {
                     .drain(..CHECKS_PER_SCAN.min(queue.len()))
                     .filter(|name| context.due.reason(name).is_none()),
             )
-            .filter(|name| !offers.is_full() && !simulation.vacated.contains(&**name))
-            .filter(|name| !offers.budgets.causes.contains_key(name))
+            .filter(|name| !offers.is_full() && !simulation.vacated.contains(&**name) && is_open(name))
             .filter_map(|name| context.cluster.nodes.get(&name))
             .map(|node| NodeCandidate {
                 node,
@@ -294,29 +275,39 @@ impl DisruptionController {
         let were_finishing =
             candidates.iter().filter_map(|one| offers.finishing.take(&one.node.name)).collect();
         let mut planner =
-            Planner { context, builder, simulation, offers, replacement, were_finishing, next_pass };
+            Planner { context, builder, simulation, lifecycle, label_keys, were_finishing, next_pass };
         for method in METHODS {
             method.plan(&mut planner, candidates.iter_mut().filter(|one| method.selects(one)).collect());
-            candidates.retain(|candidate| !planner.offers.movable.contains(&candidate.node.name));
+            let disruptions = &planner.lifecycle.offers.disruptions;
+            let is_buying = |node: &str| {
+                disruptions.of(node).and_then(Disruption::purchase).is_some_and(|one| one.limit.is_none())
+            };
+            candidates
+                .retain(|one| !disruptions.offered().contains(&one.node.name) && !is_buying(&one.node.name));
         }
         for NodeCandidate { node, blocked, .. } in candidates {
-            blocked.into_iter().for_each(|blocked| planner.offers.block(&node.name, blocked));
+            blocked.into_iter().for_each(|obstacle| planner.lifecycle.offers.explain(&node.name, obstacle));
         }
     }
 
     /// Adds the requests for replacements to the units of a roll-up.
     pub(crate) fn list_replacements(&self, listing: &mut Listing) {
-        for request in self.replacement.requests() {
-            listing.add(&request.row, &request.key, 0);
+        for request in self.lifecycle.offers.disruptions.purchases().map(|purchase| &purchase.request) {
+            for unit in &request.units {
+                listing.add(&request.row, unit, 0);
+            }
         }
     }
 
     /// The node patches, restarts and Events that are due.
     pub(crate) fn effects(&mut self, context: DisruptionContext<'_>) -> Vec<Effect> {
-        let mut nodes = self.evacuations.by_node.keys().filter_map(|name| context.cluster.nodes.get(name));
-        let evicting = nodes.any(|node| context.cluster.has_workload(node));
-        let patches = self.marks.due(context, &mut self.offers, evicting).into_iter().map(Effect::PatchNode);
-        patches.chain(self.evacuations.effects.drain(..)).collect()
+        let has_pods = |name: &Arc<str>| {
+            context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
+        };
+        let evicting = self.evacuating().any(has_pods);
+        let patches =
+            self.marks.due(context, &self.lifecycle.offers, evicting).into_iter().map(Effect::PatchNode);
+        patches.chain(self.lifecycle.evictions.effects.drain(..)).collect()
     }
 
     pub(crate) fn drain_commands(&mut self) -> Vec<Command> {

@@ -1,207 +1,149 @@
-//! Follows a replacement from the arrival of its machine until the old nodes are gone.
+//! Judges the machines of a replacement, from their arrival until the old nodes are gone.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{MachineId, NanoDollars};
 
-use super::budgets::Cause;
 use super::context::DisruptionContext;
-use super::offers::{Offers, Target, is_candidate};
-use super::pacing::Verdict;
+use super::offers::Offers;
+use super::record::{Disruption, Move, Stage};
 use super::relocation::fit_on;
-use super::replacement_request::{Purpose, ReplacementRequest};
-use crate::placement::model::cluster::{ByNode, NodeState};
+use super::replacement_request::Purpose;
+use crate::placement::model::cluster::NodeState;
 use crate::placement::model::machines::Health;
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::scheduling::simulation::Simulation;
 
 /// How long a machine waits for a node that is blocked, for example while a PodDisruptionBudget is used up.
-const HOLD: Duration = Duration::from_secs(600);
+const WAIT_FOR_SOURCE: Duration = Duration::from_secs(600);
 
-#[derive(Debug, Default)]
-pub(super) struct Deliveries {
-    /// How often each node has stayed although its replacement was delivered, for example because other pods took it.
-    unreplaced: ByNode<u32>,
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Judgement {
+    Continue,
+    /// No source needs the machines any more.
+    Served,
+    /// Other pods have taken the room of a due node, which has to go in any case.
+    AskAgain,
+    /// The machines cannot take the pods.
+    Unusable,
+    /// The sources stay for a reason that says nothing against the next machine.
+    Unused,
 }
 
-/// The target for nodes that are replaced by `node`.
-pub(super) fn target(
+fn existing<'a>(context: DisruptionContext<'a>, names: &[Arc<str>]) -> Vec<&'a NodeState> {
+    names.iter().filter_map(|name| context.cluster.nodes.get(name)).collect()
+}
+
+/// The cause of a replacement, with its hourly saving if all prices are known.
+pub(super) fn cause(
     context: DisruptionContext<'_>,
-    node: &Arc<str>,
-    sources: Vec<Arc<str>>,
     reason: Reason,
-) -> Target {
-    let saving = saving(context, node, &sources).filter(|_| !reason.is_due());
-    Target {
-        node: node.clone(),
-        sources,
-        cause: Cause { reason, saving },
-        progress: context.now,
-        has_begun: false,
-    }
-}
-
-/// By how much `node` costs less in an hour than `sources`; `None` if a price is unknown.
-fn saving(context: DisruptionContext<'_>, node: &Arc<str>, sources: &[Arc<str>]) -> Option<NanoDollars> {
+    sources: &[Arc<str>],
+    targets: &[Arc<str>],
+) -> Cause {
     let price = |node: &Arc<str>| Some(context.machines.of_node(node)?.1.price()?.nano());
-    let before: i64 = sources.iter().map(price).sum::<Option<_>>()?;
-    Some(NanoDollars::from_nano((before - price(node)?).max(0)))
+    let sum = |nodes: &[Arc<str>]| nodes.iter().map(price).sum::<Option<i64>>();
+    let prices = sum(sources).zip(sum(targets)).filter(|_| !reason.is_due());
+    Cause { reason, saving: prices.map(|(before, after)| NanoDollars::from_nano((before - after).max(0))) }
 }
 
-/// Whether a target that was bought to save money no longer does, because a price has changed.
-fn has_lost_its_saving(context: DisruptionContext<'_>, target: &Target) -> bool {
-    let sources = target.sources.iter().filter_map(|name| context.cluster.nodes.get(name));
-    let penalty = sources.map(|node| context.penalties(node).interruption).max();
-    let cost = |node: &Arc<str>| Some(context.cost(node, penalty?)?.nano());
-    let costs = target.sources.iter().map(cost).sum::<Option<i64>>().zip(cost(&target.node));
-    target.cause.reason == Reason::Cheaper && costs.is_some_and(|(before, after)| after >= before)
+/// The node of a delivered machine, unless it has not joined or is due itself.
+pub(super) fn usable_node<'a>(context: DisruptionContext<'a>, machine: &MachineId) -> Option<&'a Arc<str>> {
+    let machine = context.machines.all.get(machine).filter(|machine| machine.health == Health::Healthy)?;
+    machine.node.as_ref().filter(|node| context.due.reason(node).is_none())
 }
 
-impl Deliveries {
-    /// Makes the machine of a request the target of its nodes, if it is what was asked for.
-    pub(super) fn accept<'a>(
-        &mut self,
-        simulation: &mut Simulation<'a>,
-        context: DisruptionContext<'a>,
-        offers: &mut Offers,
-        request: ReplacementRequest,
-        machine: &MachineId,
-    ) {
-        let ReplacementRequest { nodes, purpose, row, .. } = request;
-        let machine = context.machines.all.get(machine).filter(|machine| machine.health == Health::Healthy);
-        let affordable = machine.filter(|machine| {
-            let cost = machine.effective_cost(row.profile.interruption());
-            purpose.reason().is_due() || cost.is_some_and(|cost| Some(cost) <= row.max_effective_cost)
-        });
-        let node = affordable.and_then(|machine| machine.node.as_ref());
-        let node = node.filter(|node| context.due.reason(node).is_none());
-        let sources: Vec<&NodeState> =
-            nodes.iter().filter_map(|name| context.cluster.nodes.get(name)).collect();
-        // A merge pays only if all of its nodes go.
-        let mut is_whole = |node: &&Arc<str>| {
-            purpose != Purpose::Merge
-                || (sources.iter().all(|source| offers.screen(context, source).is_ok())
-                    && fit_on(simulation, context, &sources, node))
-        };
-        match node.filter(&mut is_whole) {
-            Some(node) => offers.targets.push(target(context, node, nodes, purpose.reason())),
-            None => self.fail(context, offers, &nodes, purpose.reason(), node),
-        }
-    }
+/// Whether some nodes still need the machines that were requested for them.
+pub(super) fn is_needed(context: DisruptionContext<'_>, nodes: &[Arc<str>], purpose: Purpose) -> bool {
+    let is_needed = |node: &NodeState| {
+        context.cluster.has_workload(node)
+            && match purpose {
+                Purpose::Due(_) => context.due.reason(&node.name).is_some(),
+                Purpose::HalfCost | Purpose::Merge => node.schedulable_since.is_some(),
+            }
+    };
+    nodes.iter().all(|name| context.cluster.nodes.get(name).is_some_and(is_needed))
+}
 
-    /// Drops the targets that would no longer save money, unless pods have been evicted for them. Call it before the
-    /// offers are checked again, which precedes the first eviction. Returns whether it dropped any.
-    pub(super) fn drop_unprofitable(
-        context: DisruptionContext<'_>,
-        offers: &mut Offers,
-        is_evacuating: impl Fn(&str) -> bool,
-    ) -> bool {
-        let count = offers.targets.len();
-        offers.targets.retain_mut(|target| {
-            target.has_begun |= target.sources.iter().any(|node| is_evacuating(node));
-            let stays = target.has_begun || !has_lost_its_saving(context, target);
-            offers.changed.extend((!stays).then(|| target.node.clone()));
-            stays
-        });
-        offers.targets.len() < count
-    }
+/// The hourly effective cost of `nodes` for the pods of a record, in billionths of a dollar.
+fn cost(context: DisruptionContext<'_>, record: &Disruption, nodes: &[Arc<str>]) -> Option<i64> {
+    let sources = existing(context, &record.names());
+    let penalty = sources.into_iter().map(|node| context.penalties(node).interruption).max()?;
+    nodes.iter().map(|node| Some(context.cost(node, penalty)?.nano())).sum()
+}
 
-    /// Offers the nodes that have a target, and drops the targets that have served or failed. Returns whether any did.
-    pub(super) fn advance<'a>(
-        &mut self,
-        simulation: &mut Simulation<'a>,
-        context: DisruptionContext<'a>,
-        offers: &mut Offers,
-    ) -> bool {
-        self.unreplaced.retain(|node, _| context.machines.of_node(node).is_some());
-        let sources: Vec<Arc<str>> =
-            offers.targets.iter().flat_map(|target| &target.sources).cloned().collect();
-        for source in sources {
-            if !offers.budgets.causes.contains_key(&source) {
-                offers.consider(simulation, context, &source);
-            }
-        }
-        let count = offers.targets.len();
-        for mut target in std::mem::take(&mut offers.targets) {
-            let (reason, sources) = (target.cause.reason, target.sources.len());
-            target.sources.retain(|name| {
-                context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
-                    && (!reason.is_due() || context.due.reason(name).is_some())
-            });
-            target.has_begun |= target.sources.len() < sources;
-            let is_moving = target.sources.iter().any(|node| offers.budgets.causes.contains_key(node));
-            let is_short = target.sources.iter().any(|node| offers.lacks_room(node));
-            // A merge that is given up halfway would be undone, and then tried again.
-            let may_wait = reason.is_due()
-                || context.cluster.nodes.get(&target.node).is_some_and(|node| !context.is_unused(node));
-            if is_moving {
-                target.progress = context.now;
-            }
-            if target.sources.is_empty() {
-                if !reason.is_due() {
-                    offers.budgets.pacing.record(context.now, reason, Verdict::Worked);
-                }
-            } else if is_moving || (may_wait && !is_short && context.now.since(target.progress) < HOLD) {
-                offers.targets.push(target);
-                continue;
-            } else if is_short {
-                self.fail(context, offers, &target.sources, reason, Some(&target.node));
-            } else {
-                self.record_stay(context, offers, &target.sources, reason);
-            }
-            offers.changed.insert(target.node);
-        }
-        offers.targets.len() < count
-    }
+/// Whether machines that were bought to save money no longer do, and no pod has been evicted for them.
+pub(super) fn has_lost_its_saving(context: DisruptionContext<'_>, record: &Disruption) -> bool {
+    let costs = || cost(context, record, &record.names()).zip(cost(context, record, &record.targets));
+    record.cause.reason == Reason::Cheaper
+        && !record.targets.is_empty()
+        && matches!(record.stage, Stage::Moving { has_begun: false, .. })
+        && costs().is_some_and(|(before, after)| after >= before)
+}
 
-    /// The new node, if there is one, cannot take the pods of `sources`.
-    fn fail(
-        &mut self,
-        context: DisruptionContext<'_>,
-        offers: &mut Offers,
-        sources: &[Arc<str>],
-        reason: Reason,
-        new: Option<&Arc<str>>,
-    ) {
-        // Pods that needed the room have taken it, which says nothing against the next machine.
-        let new = new.and_then(|name| context.cluster.nodes.get(name));
-        if new.is_some_and(|node| !context.is_unused(node)) {
-            // A due node has to go in any case, so it asks again at once.
-            if !reason.is_due() {
-                self.record_stay(context, offers, sources, reason);
-            }
-            return;
-        }
-        offers.budgets.pacing.record(context.now, reason, Verdict::Unusable);
-        let staying = sources.iter().filter(|node| !offers.budgets.causes.contains_key(*node));
-        for node in staying.filter(|_| !reason.is_due()).collect::<Vec<_>>() {
-            tracing::warn!(%node, "the cheaper machine that was added cannot take this node's pods; retrying in an hour");
-            offers.keep(context.now, node, "its replacement failed, so it is kept for an hour".to_owned());
-        }
-    }
+/// Whether pods have been bound to one of a record's targets, or are expected there.
+fn is_any_target_used(context: DisruptionContext<'_>, record: &Disruption) -> bool {
+    existing(context, &record.targets).into_iter().any(|node| !context.is_unused(node))
+}
 
-    /// Keeps the nodes for which machines are bought in vain again and again.
-    fn record_stay(
-        &mut self,
-        context: DisruptionContext<'_>,
-        offers: &mut Offers,
-        sources: &[Arc<str>],
-        reason: Reason,
-    ) {
-        let stays = |name: &&Arc<str>| {
-            context.cluster.nodes.get(*name).is_some_and(|node| is_candidate(context, node))
-        };
-        for node in sources.iter().filter(stays) {
-            let count = self.unreplaced.entry(node.clone()).or_default();
-            *count += 1;
-            if *count > if reason.is_due() { 2 } else { 1 } && !offers.budgets.causes.contains_key(node) {
-                offers.keep(
-                    context.now,
-                    node,
-                    "its replacements went unused, so it is kept for an hour".to_owned(),
-                );
-            }
-        }
+/// Judges a record whose last machine has just joined.
+pub(super) fn judge_delivery<'a>(
+    simulation: &mut Simulation<'a>,
+    context: DisruptionContext<'a>,
+    offers: &Offers,
+    record: &Disruption,
+) -> Judgement {
+    let Some(purchase) = record.purchase().filter(|_| !record.cause.reason.is_due()) else {
+        return Judgement::Continue;
+    };
+    let sources = existing(context, &record.names());
+    let limit = purchase.request.demand.limit.nano();
+    let is_affordable = cost(context, record, &record.targets).is_some_and(|cost| cost <= limit);
+    // A merge pays only if all of its nodes go.
+    let is_whole = purchase.request.purpose != Purpose::Merge
+        || (sources.iter().all(|source| offers.screen(context, source).is_ok())
+            && fit_on(simulation, context, &sources, &record.targets));
+    let has_changed = sources.iter().any(|source| source.pods_changed > purchase.since);
+    match (is_affordable, is_whole) {
+        (true, true) => Judgement::Continue,
+        _ if has_changed || is_any_target_used(context, record) => Judgement::Unused,
+        _ => Judgement::Unusable,
+    }
+}
+
+/// Judges a record that has targets, after its waiting sources have been checked. Drops those that need not go.
+pub(super) fn judge_progress(
+    context: DisruptionContext<'_>,
+    offers: &Offers,
+    record: &mut Disruption,
+) -> Judgement {
+    let (reason, is_used) = (record.cause.reason, is_any_target_used(context, record));
+    let must_move = |name: &Arc<str>| {
+        context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
+            && (!reason.is_due() || context.due.reason(name).is_some())
+    };
+    let Disruption { sources, stage: Stage::Moving { progress, has_begun }, .. } = record else {
+        return Judgement::Continue;
+    };
+    *has_begun |= !sources.iter().all(|(node, _)| must_move(node));
+    sources.retain(|(node, step)| must_move(node) || !matches!(step, Move::Waiting));
+    let remaining = || sources.iter().filter(|(node, _)| must_move(node));
+    let lacks_room = remaining().any(|(node, _)| offers.lacks_room(node));
+    if remaining().next().is_none() {
+        Judgement::Served
+    } else if remaining().any(|(_, step)| step.is_active()) {
+        *progress = context.now;
+        Judgement::Continue
+    } else if lacks_room && !is_used {
+        Judgement::Unusable
+    } else if lacks_room {
+        if reason.is_due() { Judgement::AskAgain } else { Judgement::Unused }
+    } else if remaining().all(|(node, _)| offers.is_queued(node)) {
+        Judgement::Continue
+    } else {
+        // A merge that is given up halfway would be undone, and then tried again.
+        let may_wait = (reason.is_due() || is_used) && context.now.since(*progress) < WAIT_FOR_SOURCE;
+        if may_wait { Judgement::Continue } else { Judgement::Unused }
     }
 }

@@ -16,7 +16,7 @@ use super::rounds::{READY_TIMEOUTS, Rounds};
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::DeploymentRestart;
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::Cause;
 use crate::placement::provisioning::assign::{Outcome, Outcomes};
 use crate::placement::scheduling::topology::is_follower;
 
@@ -73,17 +73,19 @@ pub(super) enum Step {
     Cancel(String),
     /// Cancel it because the pods have no room elsewhere.
     NoRoom(String),
+    /// The node may be reported as drained.
+    Finished,
 }
 
 #[derive(Debug)]
-pub(crate) struct Evacuation {
-    pub(crate) machine: MachineId,
-    pub(super) reason: Reason,
-    pub(crate) state: DrainState,
-    /// Whether the node may be reported as drained.
-    pub(crate) finished: bool,
+pub(super) struct Evacuation {
+    pub(super) machine: MachineId,
+    pub(super) cause: Cause,
+    pub(super) state: DrainState,
     /// Whether the node had already been drained for an interruption.
     pub(super) follows_interruption: bool,
+    /// Whether the replacement of one of its pods has failed.
+    pub(super) has_harmed: bool,
     /// When the first eviction of each workload was permitted.
     pub(super) workloads: BTreeMap<Uid, UnixNanos>,
     pub(super) permitted: BTreeSet<Uid>,
@@ -108,15 +110,15 @@ pub(super) fn is_spread(pod: &PodState) -> bool {
 }
 
 impl Evacuation {
-    pub(super) fn new(context: DisruptionContext<'_>, machine: MachineId, reason: Reason) -> Self {
+    pub(super) fn new(context: DisruptionContext<'_>, machine: MachineId, cause: Cause) -> Self {
         let (now, (workloads, permitted)) = (context.now, Default::default());
         Self {
             machine,
-            reason,
+            cause,
             restarted: None,
             state: DrainState::Cordoning,
-            finished: false,
             follows_interruption: false,
+            has_harmed: false,
             workloads,
             permitted,
             counts: (0, 0),
@@ -241,7 +243,9 @@ impl Evacuation {
         if node.object.as_ref().is_none_or(|object| !object.unschedulable) {
             return Step::Wait;
         }
-        self.finished = self.state == DrainState::Empty && counts.0 == 0;
+        if self.state == DrainState::Empty && counts.0 == 0 {
+            return Step::Finished;
+        }
         // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
         // that it needs.
         if self.state != DrainState::Evicting

@@ -6,14 +6,18 @@ use std::sync::Arc;
 use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
-use super::offers::Offers;
-use super::relocation::Blocked;
-use super::replacement::Replacement;
+use super::holds::Scope;
+use super::lifecycle::Lifecycle;
+use super::obstacle::{MAX_REQUESTS, Obstacle};
+use super::replacement_request::{Load, Purpose, ReplacementRequest};
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::machines::Machine;
 use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
+
+/// While one in this many nodes is being consolidated, their pods would fill the nodes that a cheaper machine is for.
+const UNSTEADY_DIVISOR: usize = 10;
 
 /// What the shard may do with a machine that has joined.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,13 +50,13 @@ pub(super) struct NodeCandidate<'a> {
     /// Why it must be replaced, if it must.
     pub(super) due: Option<Reason>,
     /// What a protection or an earlier method has found against its removal.
-    pub(super) blocked: Option<Blocked>,
+    pub(super) blocked: Option<Obstacle>,
 }
 
 impl NodeCandidate<'_> {
     /// Whether only the lack of room keeps it, and it is not replaced anyway.
     pub(super) fn may_be_cheaper(&self) -> bool {
-        self.due.is_none() && matches!(self.blocked, Some(Blocked::NoRoom(_)))
+        self.due.is_none() && self.blocked.as_ref().is_some_and(Obstacle::is_lack_of_room)
     }
 }
 
@@ -62,9 +66,10 @@ pub(super) struct Planner<'a, 'p> {
     pub(super) context: DisruptionContext<'a>,
     pub(super) builder: RequirementBuilder<'a>,
     pub(super) simulation: &'p mut Simulation<'a>,
-    pub(super) offers: &'p mut Offers,
-    pub(super) replacement: &'p mut Replacement,
-    /// The candidates that were in [`Offers::finishing`] before this scan.
+    pub(super) lifecycle: &'p mut Lifecycle,
+    /// The label keys whose values in the fleet may be all that a request lacked.
+    pub(super) label_keys: &'p mut BTreeSet<String>,
+    /// The candidates that were in `Offers::finishing` before this scan.
     pub(super) were_finishing: BTreeSet<Arc<str>>,
     /// When all nodes are scanned again, unless the cluster changes first. A method may bring it forward.
     pub(super) next_pass: &'p mut UnixNanos,
@@ -77,11 +82,67 @@ impl<'a> Planner<'a, '_> {
         let context = self.context;
         let stable_at = |node: &NodeState| node.pods_changed.after(context.config.replace_after);
         let nodes = candidates.iter().map(|candidate| candidate.node);
-        let (stable, changing): (Vec<_>, Vec<_>) = nodes
-            .filter(|node| !self.offers.is_reserved(&node.name))
-            .partition(|node| stable_at(node) <= context.now);
+        let (stable, changing): (Vec<_>, Vec<_>) =
+            nodes.filter(|node| self.is_free(node)).partition(|node| stable_at(node) <= context.now);
         *self.next_pass = changing.into_iter().map(stable_at).fold(*self.next_pass, Ord::min);
         stable
+    }
+
+    /// Whether a node is part of no disruption.
+    pub(super) fn is_free(&self, node: &NodeState) -> bool {
+        let offers = &self.lifecycle.offers;
+        !offers.is_destination(&node.name) && offers.disruptions.of(&node.name).is_none()
+    }
+
+    /// Whether machines may be requested to save money.
+    pub(super) fn may_save(&self) -> bool {
+        let (context, offers) = (self.context, &self.lifecycle.offers);
+        let consolidating = offers.disruptions.active().filter(|(_, reason)| *reason == Reason::Underused);
+        consolidating.count() * UNSTEADY_DIVISOR < context.machines.all.len()
+            && !context.machines.any_joining()
+            && offers
+                .disruptions
+                .all()
+                .all(|one| one.purchase().is_none() && (one.targets.is_empty() || one.cause.reason.is_due()))
+            && self.free_number().is_some()
+            && offers.admit(context, "", Reason::Cheaper).is_ok()
+    }
+
+    /// A number that no open request has, or `None` if too many are open.
+    pub(super) fn free_number(&self) -> Option<usize> {
+        let open = || self.lifecycle.offers.disruptions.purchases();
+        (1..=MAX_REQUESTS).find(|number| open().all(|purchase| purchase.request.number != *number))
+    }
+
+    /// Requests machines for a load, unless none can be had. Returns whether it did.
+    pub(super) fn request(&mut self, load: &Load<'a>) -> bool {
+        let nodes = Vec::from_iter(load.nodes.iter().map(|node| node.name.clone()));
+        let Some(request) = self.build_request(load) else {
+            self.label_keys.extend(load.needed_keys().cloned());
+            if load.purpose == Purpose::Merge {
+                self.lifecycle.offers.holds.refuse_merge(self.context.now, &nodes);
+            }
+            return false;
+        };
+        self.lifecycle.request(self.context.now, nodes, request);
+        true
+    }
+
+    fn build_request(&mut self, load: &Load<'a>) -> Option<ReplacementRequest> {
+        let (number, holds) = (self.free_number()?, &mut self.lifecycle.offers.holds);
+        let only = if let [node] = load.nodes[..] { Some(&node.name) } else { None };
+        // Finding the requirements reads other nodes, so it is done once per node and refusal, not in every scan.
+        if only.is_some_and(|node| holds.is_refused(&Scope::Node(node.clone()), &load.demand)) {
+            return None;
+        }
+        self.simulation.vacated.extend(load.nodes.iter().map(|node| &*node.name));
+        let request = ReplacementRequest::new(self.simulation, self.builder, load, number);
+        for node in &load.nodes {
+            self.simulation.vacated.remove(&*node.name);
+        }
+        let profile = request.as_ref()?.row.profile.fingerprint();
+        only.into_iter().for_each(|node| holds.share_refusal(profile, node, &load.demand));
+        request.filter(|_| !holds.is_refused(&Scope::Profile(profile), &load.demand))
     }
 }
 

@@ -8,7 +8,7 @@ use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
 use super::offers::Offers;
-use super::protection::{KEEP_UNTIL, REPLACE, is_requested, kept_until};
+use super::protection::{KEEP_UNTIL, REPLACE, is_requested};
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch};
 use crate::placement::model::machines::Binding;
@@ -49,27 +49,26 @@ impl NodeMarks {
         self.sent.is_empty()
     }
 
-    /// Returns the patches that are due, and removes entries from [`Offers::kept_until`] once their node has the annotation.
+    /// Returns the patches that are due.
     ///
     /// Candidates are tainted only while pods are being evicted, or if Jobs keep interrupting their removal, so that
     /// a shard that is paused or in a dry run changes few nodes.
     pub(super) fn due(
         &mut self,
         context: DisruptionContext<'_>,
-        offers: &mut Offers,
+        offers: &Offers,
         evicting: bool,
     ) -> Vec<NodePatch> {
         let DisruptionContext { now, cluster, due, .. } = context;
         // An evicted pod would prefer a node with nothing but reserved room, and would then be moved again.
         let held = context.held.spare.iter().chain(context.held.booked.keys().filter(|_| evicting));
         let spare = BTreeSet::from_iter(held.filter(|node| !offers.is_reserved(node)).cloned());
-        let Offers { movable, empty, finishing, awaiting, kept_until: keep, budgets, .. } = offers;
-        let to_avoid = [&*movable, &*empty, &*finishing, &*awaiting, &spare];
-        keep.retain(|name, until| {
-            now < *until && cluster.node(name).is_some_and(|(_, node)| kept_until(node) < Some(*until))
-        });
+        let (movable, empty, awaiting) =
+            (offers.disruptions.offered(), &offers.empty, offers.awaiting().cloned().collect());
+        let to_avoid = [movable, empty, &offers.finishing, &awaiting, &spare];
+        let keep = offers.holds.unannotated(now, cluster);
         let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
-        let is_renewing = budgets.causes.values().any(|cause| cause.reason.is_due());
+        let is_renewing = offers.disruptions.is_renewing();
         let had_job = |name: &Arc<str>| {
             cluster
                 .nodes
@@ -78,7 +77,7 @@ impl NodeMarks {
                 .is_some_and(|at| now.since(at) < JOBS_RECUR)
         };
         // If blocked due nodes repelled a recurring Job too, it would keep returning to the offered node.
-        let jobs_need_room = !is_renewing && empty.iter().chain(&*movable).any(had_job);
+        let jobs_need_room = !is_renewing && empty.iter().chain(movable).any(had_job);
         let takes_jobs = |name: &Arc<str>| {
             let mut pods = cluster.nodes.get(name).into_iter().flat_map(|node| cluster.workload_pods(node));
             jobs_need_room && !pods.any(|pod| pod.template.runs_once())
@@ -101,7 +100,7 @@ impl NodeMarks {
         let to_clear = self.tainted.iter().filter(|name| !is_candidate(name));
         let released = self.replaced.iter().filter(is_released);
         let names: BTreeSet<&Arc<str>> =
-            to_taint.chain(to_clear).chain(keep.keys()).chain(released).collect();
+            to_taint.chain(to_clear).chain(keep.keys().copied()).chain(released).collect();
         self.sent.retain(|name, _| names.contains(name));
         let mut patches = Vec::new();
         for name in names {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bigfleet_types::chance::Seeded;
 
 use super::context::DisruptionContext;
+use super::obstacle::Obstacle;
 use super::rollouts::has_successor;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::provisioning::assign::{by_size, largest_first};
@@ -15,36 +16,6 @@ use crate::placement::scheduling::topology::is_follower;
 
 /// How many random placements must succeed before a scale-down that has failed is tried again.
 const RANDOM_PLACEMENTS: u64 = 32;
-
-/// Why a node is not offered.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Blocked {
-    /// Its pods may be evicted, but the named pod fits on no other node.
-    NoRoom(String),
-    /// Only pods that run to completion must not be evicted, for this reason.
-    Unfinished(String),
-    /// Nothing is wrong with it, but it is not its turn: a label for metrics, and the reason.
-    Waiting(&'static str, String),
-    Other(String),
-}
-
-impl Blocked {
-    pub(super) fn reason(&self) -> String {
-        match self {
-            Self::NoRoom(pod) => format!("pod {pod} fits on no other node"),
-            Self::Unfinished(reason) | Self::Waiting(_, reason) | Self::Other(reason) => reason.clone(),
-        }
-    }
-
-    /// Its label in metrics.
-    pub(super) fn kind(&self) -> &'static str {
-        match self {
-            Self::NoRoom(_) => "capacity",
-            Self::Waiting(kind, _) => kind,
-            Self::Unfinished(_) | Self::Other(_) => "protection",
-        }
-    }
-}
 
 /// The pods of a node that need capacity elsewhere, in eviction order. Followers come after their anchors.
 ///
@@ -96,7 +67,7 @@ pub(super) fn move_pods<'a>(
     node: &'a NodeState,
     strategy: PlacementStrategy,
     accepts: impl Fn(&NodeState) -> bool,
-) -> Result<BTreeSet<Arc<str>>, Blocked> {
+) -> Result<BTreeSet<Arc<str>>, Obstacle> {
     let (checkpoint, newly_vacated) = (simulation.checkpoint(), simulation.vacated.insert(&node.name));
     let usable = |other: &NodeState| !context.machines.is_joining(&other.name) && accepts(other);
     let mut pods = pods_to_move(context.cluster, node);
@@ -107,14 +78,14 @@ pub(super) fn move_pods<'a>(
             let first = replicas[0];
             let search = Search::new(simulation, &first.template, context.cluster.replacement_size(first));
             let mut search = search
-                .map_err(|why| Blocked::Other(format!("pod {} cannot move: {why}", first.display())))?;
+                .map_err(|why| Obstacle::Protected(format!("pod {} cannot move: {why}", first.display())))?;
             for pod in replicas {
                 let destination = if strategy == PlacementStrategy::Fullest {
                     search.place(simulation, &usable)
                 } else {
                     search.place_like_scheduler(simulation, &usable, chance.as_mut())
                 };
-                destinations.insert(destination.ok_or_else(|| Blocked::NoRoom(pod.display()))?.name.clone());
+                destinations.insert(destination.ok_or_else(|| Obstacle::NoRoom(pod.display()))?.name.clone());
             }
         }
         Ok(destinations)
@@ -137,18 +108,18 @@ pub(super) fn move_pods<'a>(
     result
 }
 
-/// Whether all pods of `nodes` fit on `target` alone. The simulation is unchanged afterwards.
+/// Whether all pods of `nodes` fit on `targets` alone. The simulation is unchanged afterwards.
 pub(super) fn fit_on<'a>(
     simulation: &mut Simulation<'a>,
     context: DisruptionContext<'a>,
     nodes: &[&'a NodeState],
-    target: &str,
+    targets: &[Arc<str>],
 ) -> bool {
     let (checkpoint, vacated) = (simulation.checkpoint(), simulation.vacated.clone());
-    let fit = nodes.iter().all(|node| {
-        move_pods(simulation, context, node, PlacementStrategy::Fullest, |other| &*other.name == target)
-            .is_ok()
-    });
+    let is_target = |other: &NodeState| targets.contains(&other.name);
+    // The scheduler spreads the pods over several new nodes.
+    let strategy = if targets.len() > 1 { PlacementStrategy::Emptiest } else { PlacementStrategy::Fullest };
+    let fit = nodes.iter().all(|node| move_pods(simulation, context, node, strategy, is_target).is_ok());
     simulation.roll_back(checkpoint);
     simulation.vacated = vacated;
     fit

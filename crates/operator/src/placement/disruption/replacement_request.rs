@@ -1,10 +1,11 @@
-//! Builds the request for one machine that holds all pods of some nodes.
+//! Builds the request for the machines that hold all pods of some nodes.
 
 use std::sync::Arc;
 
 use bigfleet_types::{Group, NanoDollars, Resources, keys};
 
 use super::context::DisruptionContext;
+use super::holds::Demand;
 use super::protection::kept_until;
 use super::relocation::pods_to_move;
 use crate::placement::model::cluster::{NodeState, PodState};
@@ -42,16 +43,16 @@ impl Purpose {
     }
 }
 
-/// A request for one machine that replaces these nodes.
+/// A request for the machines that replace some nodes.
 #[derive(Debug, Clone)]
 pub(super) struct ReplacementRequest {
-    pub(super) nodes: Vec<Arc<str>>,
     pub(super) purpose: Purpose,
+    pub(super) demand: Demand,
     /// Tells the rows of open requests apart.
     pub(super) number: usize,
     pub(super) row: Row,
-    /// All pods of the nodes as one unit, so that they get one machine.
-    pub(super) key: Arc<UnitKey>,
+    /// The pods of each machine as one unit. Equal units are next to each other.
+    pub(super) units: Vec<Arc<UnitKey>>,
 }
 
 /// The part of a request that is cheap to compute, because it does not depend on other nodes.
@@ -61,9 +62,7 @@ pub(super) struct Load<'a> {
     /// In the order of their eviction, each with its node.
     pods: Vec<(&'a PodState, &'a NodeState)>,
     penalties: Penalties,
-    pub(super) size: Resources,
-    /// Per hour.
-    pub(super) max_effective_cost: NanoDollars,
+    pub(super) demand: Demand,
 }
 
 impl<'a> Load<'a> {
@@ -71,7 +70,7 @@ impl<'a> Load<'a> {
         context: DisruptionContext<'a>,
         nodes: Vec<&'a NodeState>,
         purpose: Purpose,
-        max_effective_cost: NanoDollars,
+        limit: NanoDollars,
     ) -> Self {
         let cluster = context.cluster;
         let of_node = |node: &&'a NodeState| {
@@ -85,7 +84,7 @@ impl<'a> Load<'a> {
         let size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
         let penalties =
             nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
-        Self { nodes, purpose, pods, penalties, size, max_effective_cost }
+        Self { nodes, purpose, pods, penalties, demand: Demand { size, machines: 1, limit } }
     }
 
     pub(super) fn needed_keys(&self) -> impl Iterator<Item = &String> {
@@ -115,14 +114,13 @@ impl ReplacementRequest {
             overhead: builder.types.overhead(builder.cluster, fixed_labels(&conditions)),
             profile: profile(builder.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
             group: if number == 1 { Group::new(GROUP) } else { Group::new(&format!("{GROUP}-{number}")) },
-            max_effective_cost: Some(load.max_effective_cost),
+            max_effective_cost: Some(load.demand.limit),
             never_preempts: false,
             atomic: false,
             headroom: false,
         };
-        let key = Arc::new(row.unit(&load.size, 0));
-        let nodes = load.nodes.iter().map(|node| node.name.clone()).collect();
-        Some(Self { nodes, purpose: load.purpose, number, row, key })
+        let units = vec![Arc::new(row.unit(&load.demand.size, 0))];
+        Some(Self { purpose: load.purpose, demand: load.demand.clone(), number, row, units })
     }
 }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
+use super::holds::{Harm, Holds};
 use super::protection;
-use super::setbacks::{Harm, Setbacks};
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::workloads::{Replicas, serves};
@@ -53,7 +53,7 @@ impl Rounds {
     pub(super) fn update(
         &mut self,
         context: DisruptionContext<'_>,
-        setbacks: &mut Setbacks,
+        holds: &mut Holds,
         is_permitted: impl Fn(&Uid) -> bool,
         is_moving: impl Fn(&Uid) -> bool,
     ) -> Vec<(Uid, Harm)> {
@@ -92,7 +92,7 @@ impl Rounds {
                         .filter(has_kubelet)
                         .any(|pod| pod.is_stuck && pod.template.owner_is("StatefulSet"));
                     let harm = if has_hung { Harm::Hung } else { harm };
-                    setbacks.record(now, workload, harm);
+                    holds.harm(now, workload, harm);
                     self.proven.retain(|other| other != workload);
                     overdue.push((workload.clone(), harm));
                 }

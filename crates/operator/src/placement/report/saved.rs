@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::placement::disruption::pacing::{Backoffs, Pacing};
-use crate::placement::disruption::setbacks::Setbacks;
+use crate::placement::disruption::holds::{Backoffs, Holds, Setbacks};
 use crate::placement::model::daemon_sets::{DaemonSets, Raised};
 use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::machines::Machines;
@@ -44,19 +43,20 @@ impl Saved {
     pub(crate) fn of(
         (types, daemon_sets): (&InstanceTypes, &DaemonSets),
         pending: &Pending,
-        (setbacks, pacing): (&Setbacks, &Pacing),
+        holds: &Holds,
         bootstrap: &str,
         (revisions, machines): (&Revisions, &Machines),
     ) -> Self {
+        let (setbacks, backoffs) = holds.saved();
         Self {
             format: FORMAT,
             instance_types: types.clone(),
             workloads: pending.attempts.failures(MAX_WORKLOADS),
             losses: pending.losses.failures(MAX_WORKLOADS),
-            setbacks: setbacks.clone(),
+            setbacks,
             bootstrap: bootstrap.to_owned(),
             revisions: revisions.clone(),
-            backoffs: pacing.backoffs.clone(),
+            backoffs,
             daemon_sets: daemon_sets.raised(),
             at_risk: machines.at_risk(),
         }

@@ -6,17 +6,17 @@ use bigfleet_types::MachineId;
 
 use super::DisruptionController;
 use crate::placement::disruption::backlog::describe_wait;
-use crate::placement::disruption::budgets::Cause;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::evacuation::Command;
 use crate::placement::disruption::interruptions::is_interrupted;
 use crate::placement::disruption::method::{Disposition, MachineCandidate};
 use crate::placement::disruption::methods::METHODS;
-use crate::placement::disruption::offers::{INTERRUPTED, RESERVED};
+use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::protection;
+use crate::placement::disruption::record::Move;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::machines::{Health, Machine};
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::model::reservations::Held;
 
 /// A machine's disposition, and what else the shard is told about it.
@@ -33,7 +33,7 @@ impl DisruptionController {
     /// Computes and records the disposition of a machine. `None` if it is joining or unknown.
     pub(crate) fn classify(&mut self, context: DisruptionContext<'_>, id: &MachineId) -> Option<Classified> {
         if let Some(node) = self.empty_machines.remove(id) {
-            self.offers.empty.remove(&node);
+            self.lifecycle.offers.empty.remove(&node);
         }
         let machine = context.machines.all.get(id)?;
         let mut disposition = self.disposition(context, machine)?;
@@ -43,21 +43,23 @@ impl DisruptionController {
         let (name, due) = (&node.name, context.due.reason(&node.name));
         match (&mut disposition, due) {
             (Disposition::Empty, _) => {
-                self.offers.empty.insert(name.clone());
+                self.lifecycle.offers.empty.insert(name.clone());
                 self.empty_machines.insert(id.clone(), name.clone());
-                if self.offers.budgets.forbids(Reason::Empty) {
+                if self.lifecycle.offers.budgets.forbids(Reason::Empty) {
                     disposition = Disposition::Keep("the disruption budget for empty nodes is 0".to_owned());
                 }
             }
             (Disposition::Keep(why), Some(reason)) => *why = describe_wait(reason, why),
             _ => {}
         }
-        let evacuation = self.evacuations.by_node.get(name);
-        let cause = self.offers.budgets.causes.get(name).filter(|cause| cause.reason.is_replacement());
+        let step = self.lifecycle.offers.disruptions.step(name);
+        let evacuation = step.and_then(Move::evacuation);
+        let cause = step.and_then(Move::cause).filter(|cause| cause.reason.is_replacement());
         let stage =
             if evacuation.is_some() { "its pods are being evicted" } else { "its pods have room elsewhere" };
         // Holding a host pays only if its type is likely to be wanted again.
-        let is_unwanted = !machine.was_used || evacuation.is_some_and(|one| one.reason == Reason::Cheaper);
+        let is_unwanted =
+            !machine.was_used || evacuation.is_some_and(|one| one.cause.reason == Reason::Cheaper);
         let is_leaving = matches!(disposition, Disposition::Empty | Disposition::Drained);
         Some(Classified {
             progress: cause.map(|cause| format!("{}: {stage}", cause.describe())).unwrap_or_default(),
@@ -78,11 +80,12 @@ impl DisruptionController {
             // The pods of a dead node are not running, so they protect nothing.
             Health::Unready(_) | Health::NeverJoined(_) => return release(node, false),
         };
-        if let Some(evacuation) = self.evacuations.by_node.get(&node.name) {
+        let step = self.lifecycle.offers.disruptions.step(&node.name);
+        if let Some(evacuation) = step.and_then(Move::evacuation) {
             // Going back from Drained would make the shard cancel, and pods would return to the interrupted host.
             let was_drained = evacuation.follows_interruption && !context.cluster.has_workload(node);
             return Some(match context.due.reason(&node.name) {
-                _ if !evacuation.finished && !was_drained => Disposition::Movable,
+                _ if !matches!(step, Some(Move::Drained(_))) && !was_drained => Disposition::Movable,
                 Some(Reason::Unhealthy) => Disposition::Failed("its node is unhealthy".to_owned()),
                 _ => Disposition::Drained,
             });
@@ -90,7 +93,7 @@ impl DisruptionController {
         if node.object.as_deref().is_some_and(|object| is_interrupted(context.now, object)) {
             let has_pods = context.cluster.has_workload(node);
             return Some(if has_pods {
-                Disposition::Keep(INTERRUPTED.to_owned())
+                Disposition::Keep(Obstacle::Interrupted.to_string())
             } else {
                 Disposition::Drained
             });
@@ -100,27 +103,23 @@ impl DisruptionController {
             return Some(Disposition::Keep(reason));
         }
         let expected = if let Some((reason, _)) = context.held.booked.get(&node.name) {
-            Some(&**reason)
+            Some(reason.to_string())
         } else if context.assigned.contains_key(&node.name) {
-            Some("a pending pod is expected on it")
+            Some("a pending pod is expected on it".to_owned())
+        } else if self.lifecycle.offers.is_destination(&node.name) {
+            Some(Obstacle::Destination.to_string())
         } else {
-            (self.offers.is_reserved(&node.name) || self.offers.is_target(&node.name))
-                .then_some(RESERVED)
-                .or(context.held.spare.contains(&node.name).then_some(Held::SPARE))
+            context.held.spare.contains(&node.name).then(|| Held::SPARE.to_owned())
         };
         let is_requested = node.object.as_deref().is_some_and(protection::is_requested);
         let is_cordoned = node.schedulable_since.is_none() && !is_requested;
-        let held = is_cordoned.then_some("the node is cordoned").or(expected);
         release(Some(node), expected.is_some()).or_else(|| {
-            Some(match held {
-                Some(why) => Disposition::Keep(why.to_owned()),
-                None if self.offers.movable.contains(&node.name) => Disposition::Movable,
-                None if self.replacement.has_request(&node.name)
-                    && context.due.reason(&node.name).is_none() =>
-                {
-                    Disposition::Keep("a cheaper machine for its pods has been requested".to_owned())
-                }
-                None => Disposition::Keep(self.offers.reason(&node.name)),
+            Some(match is_cordoned.then(|| "the node is cordoned".to_owned()).or(expected) {
+                Some(why) => Disposition::Keep(why),
+                None if matches!(step, Some(Move::Offered { .. })) => Disposition::Movable,
+                None => Disposition::Keep(
+                    self.lifecycle.offers.obstacles.get(&node.name).unwrap_or(&Obstacle::InUse).to_string(),
+                ),
             })
         })
     }
@@ -134,15 +133,17 @@ impl DisruptionController {
                 let offer = self.offered_for(context, &id);
                 *self.results.entry(if offer.is_some() { "accepted" } else { "refused" }).or_default() += 1;
                 let Some((node, cause)) = offer else { continue };
-                if !self.evacuations.has(&node) {
+                if self.lifecycle.offers.disruptions.evacuation(&node).is_none() {
                     *self.started.entry(cause.reason).or_default() += 1;
                     self.backlog.record_start(context.now, cause.reason);
-                    self.offers.budgets.causes.insert(node.clone(), cause);
+                    self.lifecycle.begin(context, &node, id.clone(), cause);
                 }
-                self.offers.movable.remove(&node);
-                let evacuation = self.evacuations.begin(context, node.clone(), id.clone(), cause.reason);
-                evacuation.follows_interruption |=
-                    context.cluster.node(&node).is_some_and(|(_, node)| is_interrupted(context.now, node));
+                if let Some(evacuation) = self.lifecycle.offers.disruptions.evacuation_mut(&node) {
+                    evacuation.follows_interruption |= context
+                        .cluster
+                        .node(&node)
+                        .is_some_and(|(_, node)| is_interrupted(context.now, node));
+                }
                 nodes.push(node.clone());
                 accepted.push((node, id, cause.describe()));
             }
@@ -154,12 +155,12 @@ impl DisruptionController {
     /// The node of a machine and the cause of its removal, if it may be removed now.
     fn offered_for(&self, context: DisruptionContext<'_>, id: &MachineId) -> Option<(Arc<str>, Cause)> {
         let machine = context.machines.all.get(id).filter(|machine| machine.binding.may_be_proposed())?;
-        let (node, budgets) = (machine.node.clone()?, &self.offers.budgets);
+        let (node, offers) = (machine.node.clone()?, &self.lifecycle.offers);
         let empty = Cause { reason: Reason::Empty, saving: machine.price() };
         let cause = match self.disposition(context, machine)? {
-            Disposition::Empty => budgets.admit(context, &node, Reason::Empty).ok().map(|()| empty)?,
+            Disposition::Empty => offers.admit(context, &node, Reason::Empty).ok().map(|()| empty)?,
             Disposition::Movable | Disposition::Drained => {
-                budgets.causes.get(&node).copied().unwrap_or(empty)
+                offers.disruptions.step(&node).and_then(Move::cause).unwrap_or(empty)
             }
             Disposition::Keep(_) | Disposition::Failed(_) => return None,
         };

@@ -15,7 +15,7 @@ impl Method for Cheaper {
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
         let context = planner.context;
-        if !planner.replacement.may_save(context, planner.offers) {
+        if !planner.may_save() {
             return;
         }
         for node in planner.stable(&candidates) {
@@ -23,8 +23,9 @@ impl Method for Cheaper {
             let Some(cost) = cost.filter(|cost| cost.nano() > 0) else { continue };
             let load =
                 Load::of(context, vec![node], Purpose::HalfCost, NanoDollars::from_nano(cost.nano() / 2));
-            if !planner.builder.supply.prices.rules_out(&load.size, load.max_effective_cost)
-                && planner.replacement.start(planner.simulation, planner.builder, planner.offers, &load)
+            if !planner.builder.supply.prices.rules_out(&load.demand.size, load.demand.limit)
+                && planner.request(&load)
+                && !planner.may_save()
             {
                 return;
             }

@@ -1,10 +1,9 @@
 //! Offers nodes whose pods fit on the other nodes.
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
-use crate::placement::disruption::relocation::{Blocked, PlacementStrategy, move_pods};
+use crate::placement::disruption::obstacle::Obstacle;
+use crate::placement::disruption::relocation::{PlacementStrategy, move_pods};
 use crate::placement::model::cluster::NodeState;
-
-const GROWING: &str = "the cluster is growing, and would soon need it again";
 
 pub(super) struct Consolidation;
 
@@ -15,22 +14,22 @@ impl Method for Consolidation {
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
         // Each batch of candidates has a new simulation, so each must set the whole growth aside.
-        let (context, mut expected) = (planner.context, planner.offers.growth.expected(planner.context.now));
+        let (context, mut expected) =
+            (planner.context, planner.lifecycle.offers.growth.expected(planner.context.now));
         for candidate in candidates {
-            let (node, offers) = (candidate.node, &mut *planner.offers);
+            let (node, offers) = (candidate.node, &planner.lifecycle.offers);
             let cpu = node.status.allocatable.get("cpu");
             let stays = |other: &NodeState| offers.stays(context, other);
             // Its pods stay placed in the simulation, so that only room beyond the growth is released.
             let is_needed_soon = (1..=expected).contains(&cpu)
                 && candidate.due.is_none()
-                && !(offers.is_reserved(&node.name) || offers.is_target(&node.name))
-                && offers.target_of(&node.name).is_none()
+                && planner.is_free(node)
                 && move_pods(planner.simulation, context, node, PlacementStrategy::Fullest, stays).is_ok();
             candidate.blocked = if is_needed_soon {
                 expected -= cpu;
-                Some(Blocked::Other(GROWING.to_owned()))
+                Some(Obstacle::Growing)
             } else {
-                offers.offer(planner.simulation, context, node).err()
+                planner.lifecycle.offer(planner.simulation, context, node).err()
             };
         }
     }

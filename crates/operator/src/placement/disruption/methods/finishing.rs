@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
-use crate::placement::disruption::relocation::{Blocked, PlacementStrategy, move_pods};
+use crate::placement::disruption::obstacle::Obstacle;
+use crate::placement::disruption::relocation::{PlacementStrategy, move_pods};
 use crate::placement::model::cluster::NodeState;
 
 /// At most one node in this many is steered away from, because Jobs may run for days.
@@ -14,11 +15,12 @@ pub(super) struct Finishing;
 
 impl Method for Finishing {
     fn selects(&self, candidate: &NodeCandidate<'_>) -> bool {
-        matches!(candidate.blocked, Some(Blocked::Unfinished(_)))
+        matches!(candidate.blocked, Some(Obstacle::Unfinished(_)))
     }
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, mut candidates: Vec<&mut NodeCandidate<'a>>) {
-        let Planner { context, simulation, offers, .. } = planner;
+        let Planner { context, simulation, lifecycle, .. } = planner;
+        let offers = &mut lifecycle.offers;
         let limit = context.machines.all.len().div_ceil(ONE_IN);
         // A node that already has the taint keeps it. Otherwise two nodes could take turns, and neither would empty.
         candidates.sort_by_key(|candidate| !planner.were_finishing.contains(&candidate.node.name));

@@ -7,8 +7,8 @@ use std::time::Duration;
 use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, keys};
 
 use crate::io::Uid;
+use crate::placement::disruption::budgets::backoff;
 use crate::placement::disruption::context::DisruptionContext;
-use crate::placement::disruption::deliveries::target;
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
 use crate::placement::disruption::relocation::{fit_on, runs_anywhere};
 use crate::placement::disruption::replacement_request::{Load, Purpose};
@@ -48,28 +48,28 @@ impl Method for Merging {
         let (context, prices) = (planner.context, &planner.builder.supply.prices);
         if prices.is_empty()
             || context.is_mass_failure()
-            || planner.offers.budgets.pacing.is_waiting(context.now, Reason::Cheaper)
-            || !planner.replacement.may_save(context, planner.offers)
+            || backoff(&planner.lifecycle.offers.holds, context.now, Reason::Cheaper).is_some()
+            || !planner.may_save()
             || merge_onto_unused(planner, &candidates)
         {
             return;
         }
         let mut nodes = planner.stable(&candidates);
-        nodes.retain(|node| planner.replacement.may_merge(&node.name, 1));
+        nodes.retain(|node| planner.lifecycle.offers.holds.may_merge(&node.name, 1));
         let pool = most_wasteful(context, prices, nodes);
         let price = |set: &Set<'_, '_>| {
             prices
                 .cheapest(&set.load.add(&set.overhead), set.penalty, set.capacity_type)
                 .filter(|_| set.fits_slots())
                 .filter(|_| {
-                    set.members
-                        .iter()
-                        .all(|one| planner.replacement.may_merge(&one.node.name, set.members.len()))
+                    set.members.iter().all(|one| {
+                        planner.lifecycle.offers.holds.may_merge(&one.node.name, set.members.len())
+                    })
                 })
         };
         let Some((nodes, limit)) = best_set(context, &pool, price) else { return };
         let load = Load::of(context, nodes, Purpose::Merge, limit);
-        if !planner.replacement.start(planner.simulation, planner.builder, planner.offers, &load) {
+        if !planner.request(&load) {
             *planner.next_pass = context.now;
         }
     }
@@ -77,29 +77,26 @@ impl Method for Merging {
 
 /// Uses a machine that has joined and never had pods, such as that of a merge that a restart has interrupted.
 fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, candidates: &[&mut NodeCandidate<'a>]) -> bool {
-    let Planner { context, builder, simulation, offers, next_pass, .. } = planner;
-    let context = *context;
+    let (context, offers) = (planner.context, &planner.lifecycle.offers);
     let is_new = |name: &str| context.machines.of_node(name).is_some_and(|(_, machine)| !machine.was_used);
-    let unused = offers.empty.iter().filter(|name| is_new(name) && !offers.is_reserved(name));
+    let unused = offers.empty.iter().filter(|name| is_new(name) && !offers.is_destination(name));
     let unused = unused.filter(|name| context.due.reason(name).is_none());
     let unused: Vec<&NodeState> =
         unused.filter_map(|name| context.cluster.nodes.get(name)).take(UNUSED_TRIES).collect();
     if unused.is_empty() {
         return false;
     }
-    let nodes =
-        candidates.iter().map(|candidate| candidate.node).filter(|node| !offers.is_reserved(&node.name));
-    let pool = most_wasteful(context, &builder.supply.prices, nodes.collect());
+    let nodes = candidates.iter().map(|candidate| candidate.node).filter(|node| planner.is_free(node));
+    let pool = most_wasteful(context, &planner.builder.supply.prices, nodes.collect());
     for new in unused {
         let price =
             |set: &Set<'_, '_>| context.cost(&new.name, set.penalty).filter(|_| new.free.covers(&set.load));
         if let Some((nodes, _)) = best_set(context, &pool, price)
-            && fit_on(simulation, context, &nodes, &new.name)
+            && fit_on(planner.simulation, context, &nodes, std::slice::from_ref(&new.name))
         {
             let sources = nodes.iter().map(|node| node.name.clone()).collect();
-            offers.targets.push(target(context, &new.name, sources, Reason::Cheaper));
-            offers.changed.insert(new.name.clone());
-            **next_pass = context.now;
+            planner.lifecycle.adopt(context, sources, vec![new.name.clone()]);
+            *planner.next_pass = context.now;
             return true;
         }
     }

@@ -3,7 +3,7 @@
 use bigfleet_types::NanoDollars;
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
-use crate::placement::disruption::relocation::Blocked;
+use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::replacement_request::{Load, Purpose};
 
 /// Per hour, in billionths of a dollar. The limit marks the row as a replacement, which never preempts.
@@ -17,29 +17,24 @@ impl Method for Renewal {
     }
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
-        let Planner { context, builder, simulation, offers, replacement, .. } = planner;
-        let awaits_machine =
-            || Some(Blocked::Waiting("machine", "its new machine has not joined yet".to_owned()));
-        let limit = replacement.limit().map(str::to_owned);
+        let context = planner.context;
+        // Further requests would wait for the same limit.
+        let limit =
+            planner.lifecycle.offers.disruptions.purchases().find_map(|purchase| purchase.limit.clone());
         for NodeCandidate { node, due, blocked } in candidates {
-            if replacement.has_request(&node.name) && limit.is_none() {
-                *blocked = awaits_machine();
-                continue;
-            }
-            *blocked = offers.offer(simulation, *context, node).err();
-            let (Some(Blocked::NoRoom(_)), Some(reason)) = (&*blocked, *due) else { continue };
+            *blocked = planner.lifecycle.offer(planner.simulation, context, node).err();
+            let (Some(Obstacle::NoRoom(_)), Some(reason)) = (&*blocked, *due) else { continue };
             // Its last machine has not been judged yet.
-            if offers.target_of(&node.name).is_some() {
+            if !planner.lifecycle.offers.disruptions.targets_of(&node.name).is_empty() {
                 continue;
             }
-            let load =
-                Load::of(*context, vec![*node], Purpose::Due(reason), NanoDollars::from_nano(ANY_COST));
+            let load = Load::of(context, vec![*node], Purpose::Due(reason), NanoDollars::from_nano(ANY_COST));
             if let Some(limit) = &limit {
-                *blocked = Some(Blocked::Waiting("capacity", limit.clone()));
-            } else if replacement.is_full() {
-                *blocked = Some(Blocked::Waiting("budget", "32 other replacements are joining".to_owned()));
-            } else if replacement.start(simulation, *builder, offers, &load) {
-                *blocked = awaits_machine();
+                *blocked = Some(Obstacle::FleetLimit(limit.clone()));
+            } else if planner.free_number().is_none() {
+                *blocked = Some(Obstacle::TooManyRequests);
+            } else if planner.request(&load) {
+                *blocked = Some(Obstacle::AwaitsMachine(reason));
             }
         }
     }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use super::Offers;
 use crate::placement::disruption::context::DisruptionContext;
-use crate::placement::disruption::relocation::{Blocked, PlacementStrategy, move_pods};
+use crate::placement::disruption::obstacle::Obstacle;
+use crate::placement::disruption::relocation::{PlacementStrategy, move_pods};
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::simulation::Simulation;
@@ -17,12 +18,9 @@ const UNUSED_TRIES: usize = 3;
 impl Offers {
     /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
     pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
-        (self.is_reserved(&node.name) || !(self.movable.contains(&node.name) || context.is_unused(node)))
-            && match context.due.reason(&node.name) {
-                None => true,
-                Some(Reason::Unhealthy | Reason::Requested) => false,
-                Some(_) => !self.requested.contains(&node.name) && self.target_of(&node.name).is_none(),
-            }
+        self.disruptions.of(&node.name).is_none()
+            && (self.is_reserved(&node.name) || !context.is_unused(node))
+            && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))
     }
 
     /// Places the pods of a node that is being emptied, and reserves and returns their destinations. If need be, any
@@ -36,23 +34,18 @@ impl Offers {
         context: DisruptionContext<'a>,
         node: &'a NodeState,
         reason: Reason,
-    ) -> Result<BTreeSet<Arc<str>>, Blocked> {
+    ) -> Result<BTreeSet<Arc<str>>, Obstacle> {
         use PlacementStrategy::{Emptiest, Fullest};
         let destinations = self
             .place(simulation, context, node, Fullest, reason.is_due())
             .or_else(|_| move_pods(simulation, context, node, Fullest, |_| true))
             .or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true))?;
-        self.awaiting.retain(|node| !destinations.contains(node));
-        self.reserve(destinations.clone());
+        self.changed.extend(destinations.iter().cloned());
+        self.reserved.extend(destinations.iter().map(|node| (node.clone(), false)));
         Ok(destinations)
     }
 
-    pub(super) fn reserve(&mut self, destinations: BTreeSet<Arc<str>>) {
-        self.changed.extend(destinations.iter().cloned());
-        self.reserved.extend(destinations);
-    }
-
-    /// Places a node's pods on nodes that stay, or else also on one unused node. With `as_due` that may cost anything,
+    /// Places a node's pods on nodes that stay, or else also on its targets or one unused node. With `as_due` that may cost anything,
     /// but no destination may be due itself.
     pub(super) fn place<'a>(
         &self,
@@ -61,14 +54,14 @@ impl Offers {
         node: &'a NodeState,
         strategy: PlacementStrategy,
         as_due: bool,
-    ) -> Result<BTreeSet<Arc<str>>, Blocked> {
+    ) -> Result<BTreeSet<Arc<str>>, Obstacle> {
         // A due node that has to wait must not get a new machine under another reason.
         let is_waiting = !as_due && context.due.reason(&node.name).is_some();
-        let target = self.target_of(&node.name).map(|target| &target.node);
+        let targets = self.disruptions.targets_of(&node.name);
         // Taking the machine of another node would leave its own unused, and make the other ask again.
         let is_for_another = |other: &NodeState| {
-            target.map_or(!as_due, |own| *own != other.name)
-                && self.is_target(&other.name)
+            (if targets.is_empty() { !as_due } else { !targets.contains(&other.name) })
+                && self.disruptions.is_target(&other.name)
                 && context.is_unused(other)
         };
         let stays = |other: &NodeState| {
@@ -83,9 +76,9 @@ impl Offers {
             // Nor may an owned node take the room that the next paid one needs.
             if !as_due
                 && price(&node.name) == Some(0)
-                && self.budgets.causes.keys().any(|name| price(name) > Some(0))
+                && self.disruptions.active().any(|(name, _)| name.and_then(|name| price(name)) > Some(0))
             {
-                return Err(Blocked::Other("nodes that cost money are removed first".to_owned()));
+                return Err(Obstacle::PaidFirst);
             }
             let is_owned = |other: &NodeState| price(&other.name) == Some(0) && stays(other);
             if let Ok(owned) = move_pods(simulation, context, node, strategy, is_owned) {
@@ -99,10 +92,14 @@ impl Offers {
         // The fullest node may fit an anchor but not the pods that have affinity to it.
         let has_followers =
             || context.cluster.workload_pods(node).any(|pod| is_follower(context.cluster, &pod.pod.spec));
-        for unused in target.into_iter().chain(self.unused_nodes(context, node, as_due)) {
-            let accepts = |other: &NodeState| other.name == *unused || stays(other);
+        let others = self.unused_nodes(context, node, as_due).into_iter().map(std::slice::from_ref);
+        for unused in std::iter::once(targets).filter(|targets| !targets.is_empty()).chain(others) {
+            let accepts = |other: &NodeState| unused.contains(&other.name) || stays(other);
             result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
-            if result.is_err() && strategy == PlacementStrategy::Fullest && has_followers() {
+            if result.is_err()
+                && strategy == PlacementStrategy::Fullest
+                && (unused.len() > 1 || has_followers())
+            {
                 result = move_pods(simulation, context, node, PlacementStrategy::Emptiest, accepts);
             }
         }
@@ -128,7 +125,8 @@ impl Offers {
         };
         let needed = cluster.workload_pods(node).map(|pod| cluster.replacement_size(pod));
         let needed = needed.reduce(|sum, size| sum.add(&size)).unwrap_or_default();
-        let is_free = |name: &&Arc<str>| !self.is_target(name) && context.due.reason(name).is_none();
+        let is_free =
+            |name: &&Arc<str>| !self.disruptions.is_target(name) && context.due.reason(name).is_none();
         let unused = self.empty.union(&self.were_reserved).filter(is_free);
         let mut ranked: Vec<_> = unused
             .filter_map(|name| {

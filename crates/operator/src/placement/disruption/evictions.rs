@@ -1,0 +1,208 @@
+//! Steps all evacuations together. They share the destinations, and the rounds that keep each workload available.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_types::UnixNanos;
+
+use super::context::DisruptionContext;
+use super::evacuation::{Command, Evacuation, Room, Step, is_spread};
+use super::holds::{Harm, Holds};
+use super::offers::Offers;
+use super::protection;
+use super::record::{Disruptions, Move};
+use super::rollouts;
+use super::rounds::Rounds;
+use crate::io::Uid;
+use crate::placement::model::cluster::NodeState;
+use crate::placement::model::io::{Effect, PodEvent};
+use crate::placement::model::reason::Reason;
+use crate::placement::provisioning::assign::Outcomes;
+use crate::placement::scheduling::simulation::Simulation;
+
+/// After a cancelled evacuation its pods wait this long for the uncordon, instead of getting a new machine.
+const UNCORDON_WAIT: Duration = Duration::from_secs(10);
+
+/// How an evacuation has ended.
+#[derive(Debug, Default)]
+pub(super) struct Ended {
+    /// Why it is cancelled, or `None` if the node is drained.
+    pub(super) cancelled: Option<String>,
+    /// Whether another attempt would end in the same way.
+    pub(super) is_failure: bool,
+    /// Whether pods that were Ready have not become Ready again.
+    pub(super) is_harmful: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Evictions {
+    /// The workloads of cancelled evacuations, and until when they wait for the uncordon.
+    returning: BTreeMap<Uid, UnixNanos>,
+    rounds: Rounds,
+    pub(super) effects: Vec<Effect>,
+}
+
+fn evicting(disruptions: &Disruptions) -> impl Iterator<Item = (&Arc<str>, &Evacuation)> {
+    disruptions
+        .steps()
+        .filter_map(|(node, step)| if let Move::Evicting(one) = step { Some((node, one)) } else { None })
+}
+
+impl Evictions {
+    pub(super) fn is_idle(&self) -> bool {
+        self.rounds.is_idle()
+    }
+
+    /// Whether the replacements of a workload's evicted pods are not Ready yet.
+    pub(super) fn is_starting(&self, workload: &str) -> bool {
+        self.rounds.is_open(workload)
+    }
+
+    /// The workloads whose pending pods replace evicted ones.
+    pub(super) fn moving<'a>(&'a self, now: UnixNanos, disruptions: &'a Disruptions) -> BTreeSet<&'a Uid> {
+        let returning = self.returning.iter().filter(|(_, until)| now < **until).map(|(uid, _)| uid);
+        evicting(disruptions).flat_map(|(_, one)| one.workloads.keys()).chain(returning).collect()
+    }
+
+    pub(super) fn await_uncordon(&mut self, now: UnixNanos, cancelled: &Evacuation) {
+        self.returning.extend(cancelled.workloads.keys().map(|uid| (uid.clone(), now.after(UNCORDON_WAIT))));
+    }
+
+    /// Ends the rounds whose replacements are Ready or overdue, and returns the overdue ones.
+    pub(super) fn end_rounds(
+        &mut self,
+        context: DisruptionContext<'_>,
+        offers: &mut Offers,
+    ) -> Vec<(Uid, Harm)> {
+        self.returning.retain(|_, until| context.now < *until);
+        let all = Vec::from_iter(offers.disruptions.evacuations().map(|(_, evacuation)| evacuation));
+        self.rounds.update(
+            context,
+            &mut offers.holds,
+            |pod| all.iter().any(|one| one.permitted.contains(pod)),
+            |workload| all.iter().any(|one| one.workloads.contains_key(workload)),
+        )
+    }
+
+    /// Takes the next step of each evacuation. Returns the resulting commands, and the evacuations that have ended.
+    pub(super) fn advance<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        offers: &mut Offers,
+        outcomes: &Outcomes<'_>,
+        overdue: &[(Uid, Harm)],
+    ) -> (Vec<Command>, Vec<(Arc<str>, Ended)>) {
+        let (mut commands, mut ended) = (Vec::new(), Vec::new());
+        let is_cordoned = |node: &&str| offers.disruptions.evacuation(node).is_some();
+        let mut later: BTreeSet<&str> = simulation.vacated.iter().copied().filter(is_cordoned).collect();
+        for name in Vec::from_iter(evicting(&offers.disruptions).map(|(name, _)| name.clone())) {
+            let (Some((node, _)), Some(evacuation)) =
+                (context.cluster.node(&name), offers.disruptions.evacuation(&name))
+            else {
+                let cancelled = Some("the node was deleted".to_owned());
+                ended.push((name, Ended { cancelled, is_failure: true, is_harmful: false }));
+                continue;
+            };
+            later.remove(&*name);
+            let harm = overdue.iter().find(|(workload, _)| evacuation.workloads.contains_key(workload));
+            let (harm, reason) = (harm.map(|(_, harm)| *harm), evacuation.cause.reason);
+            let room = match reason_to_cancel(context, &mut offers.holds, node, evacuation, harm) {
+                Some(why) => Err(why),
+                None => Ok(find_room(simulation, context, offers, node, reason, &later)),
+            };
+            let Some(evacuation) = offers.disruptions.evacuation_mut(&name) else { continue };
+            evacuation.has_harmed |= harm.is_some();
+            let step = room.map_or_else(Step::Cancel, |room| {
+                evacuation.step(context, node, outcomes, room, &mut self.rounds)
+            });
+            let (cancelled, is_failure) = match step {
+                Step::Wait => continue,
+                Step::Evict(pods) => {
+                    let evicted = pods.iter().filter_map(|uid| context.cluster.pods.get(uid));
+                    evicted.for_each(|pod| offers.holds.count_move(context.now, context.cluster, pod));
+                    commands.push(Command::Evict { node: name, pods });
+                    continue;
+                }
+                Step::Restart(pod, restart) => {
+                    self.effects.extend(restart_event(context, &pod, &name).map(Effect::PodEvent));
+                    self.effects.push(Effect::RestartDeployment(restart));
+                    continue;
+                }
+                Step::Finished => (None, false),
+                Step::Cancel(why) => (Some(why), true),
+                // If new pods have taken the room, the node can go as soon as there is room again.
+                Step::NoRoom(why) => (Some(why), !evacuation.has_demand_grown(context.cluster)),
+            };
+            let restarting = evacuation.restarting(context.cluster);
+            let is_stuck_in_rollout =
+                restarting.is_some_and(|(pod, _)| rollouts::is_rolling(context.cluster, pod));
+            let is_harmful = evacuation.has_harmed || is_stuck_in_rollout;
+            ended.push((name, Ended { cancelled, is_failure, is_harmful }));
+        }
+        (commands, ended)
+    }
+}
+
+/// Why the remaining pods of a node must stay. `harm` is what has just become of one that was evicted.
+fn reason_to_cancel(
+    context: DisruptionContext<'_>,
+    holds: &mut Holds,
+    node: &NodeState,
+    evacuation: &Evacuation,
+    harm: Option<Harm>,
+) -> Option<String> {
+    if let Some(pod) = evacuation.returned(context.cluster, node) {
+        holds.harm(context.now, pod.workload(), Harm::Returned);
+    }
+    let running = || context.cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
+    // The destinations may be at fault, so other workloads stay too.
+    let harm = harm.filter(|_| running().next().is_some());
+    (node.object.as_deref().and_then(protection::of_node))
+        .or_else(|| protection::of_pods(context.now, context.cluster, node))
+        .or_else(|| {
+            running().find_map(|pod| holds.of_harm(context.cluster, pod)).map(|obstacle| obstacle.to_string())
+        })
+        .or_else(|| harm.map(|harm| format!("the replacement of an evicted pod {}", harm.describe())))
+}
+
+/// `later` are the nodes that are being emptied and whose pods have not been placed yet.
+fn find_room<'a>(
+    simulation: &mut Simulation<'a>,
+    context: DisruptionContext<'a>,
+    offers: &mut Offers,
+    node: &'a NodeState,
+    reason: Reason,
+    later: &BTreeSet<&'a str>,
+) -> Room {
+    let mut result = offers.relocate(simulation, context, node, reason);
+    // A workload moves from one node at a time, so its pods on the others still count for its spread.
+    if result.is_err() && !later.is_empty() && context.cluster.workload_pods(node).any(is_spread) {
+        simulation.vacated.retain(|node| !later.contains(node));
+        result = offers.relocate(simulation, context, node, reason);
+        simulation.vacated.extend(later);
+    }
+    match result {
+        Ok(destinations) => {
+            let mut nodes = destinations.iter().filter_map(|name| context.cluster.nodes.get(name));
+            let is_free = nodes.all(|node| simulation.has_room(node, &context.cluster.releasing(node)));
+            if is_free { Room::Free } else { Room::Releasing }
+        }
+        Err(obstacle) => Room::Lacking(obstacle.to_string()),
+    }
+}
+
+fn restart_event(context: DisruptionContext<'_>, pod: &Uid, node: &str) -> Option<PodEvent> {
+    let pod = &context.cluster.pods.get(pod)?.pod;
+    Some(PodEvent {
+        uid: pod.uid.clone(),
+        namespace: pod.spec.namespace.clone(),
+        name: pod.name.to_string(),
+        warning: false,
+        reason: "BigFleetRestarting",
+        message: format!(
+            "The pod's node {node} is being removed from the cluster, so its Deployment is restarted."
+        ),
+    })
+}

@@ -1,0 +1,440 @@
+//! One removal from start to end. Every change of a [`Disruption`] is in this file, in the order in which it happens:
+//!
+//! 1. [`Lifecycle::request`] asks for machines, if the node's pods fit nowhere else.
+//! 2. [`Lifecycle::follow_purchases`] and [`Lifecycle::accept_deliveries`] make them the targets once they have joined.
+//! 3. [`Lifecycle::offer`] reports the node as movable, and [`Lifecycle::recheck_offers`] keeps that true.
+//! 4. [`Lifecycle::begin`] starts the evictions when the shard has proposed it.
+//! 5. [`Lifecycle::advance`] takes each step of the evacuation, until the node is drained or the attempt is cancelled.
+//! 6. [`Lifecycle::verify`] waits for the pods of a due node to be Ready, and [`Lifecycle::sync_drains`] drops the record
+//!    when the shard has taken the machine.
+//!
+//! [`Lifecycle::fail`] turns every failure into holds.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bigfleet_types::{MachineId, UnixNanos};
+
+use super::budgets::backoff;
+use super::context::DisruptionContext;
+use super::deliveries::{self, Judgement};
+use super::evacuation::{Command, DrainState, Evacuation};
+use super::evictions::{Ended, Evictions};
+use super::holds::{Harm, Scope};
+use super::obstacle::Obstacle;
+use super::offers::{Offers, is_candidate};
+use super::purchase::{Answer, Purchase};
+use super::record::{Disruption, Move, Stage};
+use super::replacement_request::{Purpose, ReplacementRequest};
+use crate::io::Uid;
+use crate::placement::model::cluster::NodeState;
+use crate::placement::model::reason::{Cause, Reason};
+use crate::placement::model::supply::Supply;
+use crate::placement::provisioning::assign::Outcomes;
+use crate::placement::scheduling::simulation::Simulation;
+
+/// How a disruption has failed.
+#[derive(Debug)]
+enum Failure<'r> {
+    /// The shard has no machines for this request.
+    Refused(&'r ReplacementRequest),
+    /// The new machines did not join, or cannot take the pods.
+    Unusable,
+    /// Nothing is wrong with the new machines, but the nodes have stayed.
+    Unused,
+    /// The evacuation was cancelled, for this reason.
+    Cancelled(String),
+    /// Pods that were Ready did not become Ready again.
+    Harmful,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Lifecycle {
+    pub(super) offers: Offers,
+    pub(super) evictions: Evictions,
+    /// Whether something has ended that may have kept other nodes from being removed.
+    pub(super) needs_scan: bool,
+    turns: u64,
+}
+
+impl Lifecycle {
+    pub(super) fn request(&mut self, now: UnixNanos, nodes: Vec<Arc<str>>, request: ReplacementRequest) {
+        let cause = Cause { reason: request.purpose.reason(), saving: None };
+        nodes.iter().for_each(|node| self.offers.explain(node, Obstacle::AwaitsMachine(cause.reason)));
+        let stage = Stage::Requested(Box::new(Purchase::new(now, request)));
+        self.offers.disruptions.insert(Disruption::new(cause, nodes, Vec::new(), stage));
+    }
+
+    /// Starts a replacement whose machines have joined already.
+    pub(super) fn adopt(
+        &mut self,
+        context: DisruptionContext<'_>,
+        nodes: Vec<Arc<str>>,
+        targets: Vec<Arc<str>>,
+    ) {
+        self.offers.changed.extend(targets.iter().cloned());
+        let cause = deliveries::cause(context, Reason::Cheaper, &nodes, &targets);
+        self.offers.disruptions.insert(Disruption::new(cause, nodes, targets, Stage::moving(context.now)));
+    }
+
+    /// Reads the shard's verdicts, and ends the requests that are refused or no longer needed. Returns whether all
+    /// machines of one have joined. `settled` are the machines that have just stopped joining.
+    pub(super) fn follow_purchases(
+        &mut self,
+        context: DisruptionContext<'_>,
+        supply: &Supply,
+        settled: &[MachineId],
+    ) -> bool {
+        let mut is_delivered = false;
+        for id in self.offers.disruptions.ids(|record| record.purchase().is_some()) {
+            let Some(mut record) = self.offers.disruptions.take(id) else { continue };
+            let nodes = record.names();
+            let Stage::Requested(purchase) = &mut record.stage else { continue };
+            let answer = purchase.follow(context.now, supply, settled);
+            let joined = purchase.delivered.iter().filter_map(|id| deliveries::usable_node(context, id));
+            record.targets = joined.cloned().collect();
+            let is_needed = deliveries::is_needed(context, &nodes, purchase.request.purpose);
+            match answer {
+                _ if record.targets.len() < purchase.delivered.len() => {
+                    self.fail(context, &nodes, record.cause.reason, Failure::Unusable);
+                    self.release(context.now, &mut record);
+                }
+                Answer::Delivered => is_delivered = true,
+                Answer::Open if is_needed => {}
+                Answer::Refused if is_needed => {
+                    self.fail(context, &nodes, record.cause.reason, Failure::Refused(&purchase.request));
+                    self.release(context.now, &mut record);
+                }
+                Answer::Open | Answer::Refused | Answer::Overtaken => self.release(context.now, &mut record),
+            }
+            self.offers.changed.extend(record.targets.iter().cloned());
+            self.offers.disruptions.put(id, record);
+        }
+        is_delivered
+    }
+
+    /// Lets the sources move, if the machines that have joined are what was asked for.
+    pub(super) fn accept_deliveries<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+    ) {
+        let is_delivered =
+            |record: &Disruption| record.purchase().is_some_and(|purchase| purchase.request.units.is_empty());
+        for id in self.offers.disruptions.ids(is_delivered) {
+            let Some(mut record) = self.offers.disruptions.take(id) else { continue };
+            let (nodes, reason) = (record.names(), record.cause.reason);
+            let judgement = deliveries::judge_delivery(simulation, context, &self.offers, &record);
+            record.cause = deliveries::cause(context, reason, &nodes, &record.targets);
+            record.stage = Stage::moving(context.now);
+            self.conclude(context, &mut record, judgement);
+            self.offers.disruptions.put(id, record);
+        }
+    }
+
+    /// Offers the nodes that have targets, and gives up the targets that have served or failed. It must run before the
+    /// proposals are answered, so that no pod is evicted for a machine that has lost its saving.
+    pub(super) fn review_targets<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+    ) {
+        let has_targets = |record: &Disruption| !record.targets.is_empty() && record.purchase().is_none();
+        let records = self.offers.disruptions.all().filter(|record| has_targets(record));
+        let sources =
+            records.flat_map(|record| &record.sources).filter(|(_, step)| matches!(step, Move::Waiting));
+        for node in Vec::from_iter(sources.map(|(node, _)| node.clone())) {
+            self.consider(simulation, context, &node);
+        }
+        for id in self.offers.disruptions.ids(has_targets) {
+            let Some(mut record) = self.offers.disruptions.take(id) else { continue };
+            let judgement = deliveries::judge_progress(context, &self.offers, &mut record);
+            self.conclude(context, &mut record, judgement);
+            self.offers.disruptions.put(id, record);
+        }
+    }
+
+    /// Gives up the targets that would no longer save money, unless pods have been evicted for them.
+    pub(super) fn drop_unprofitable(&mut self, context: DisruptionContext<'_>) {
+        for id in self.offers.disruptions.ids(|record| deliveries::has_lost_its_saving(context, record)) {
+            let Some(mut record) = self.offers.disruptions.take(id) else { continue };
+            self.release(context.now, &mut record);
+            self.offers.disruptions.put(id, record);
+        }
+    }
+
+    fn conclude(&mut self, context: DisruptionContext<'_>, record: &mut Disruption, judgement: Judgement) {
+        let waiting = record.sources.iter().filter(|(_, step)| matches!(step, Move::Waiting));
+        let (nodes, reason) = (Vec::from_iter(waiting.map(|(node, _)| node.clone())), record.cause.reason);
+        match judgement {
+            Judgement::Continue => return,
+            // A due node is judged by its pods, in `verify`.
+            Judgement::Served if !reason.is_due() => self.succeed(context.now, reason),
+            Judgement::Served | Judgement::AskAgain => {}
+            Judgement::Unusable => self.fail(context, &nodes, reason, Failure::Unusable),
+            Judgement::Unused => self.fail(context, &nodes, reason, Failure::Unused),
+        }
+        self.release(context.now, record);
+    }
+
+    /// Ends a record's request and gives up its targets. Sources that are offered or cordoned carry on.
+    fn release(&mut self, now: UnixNanos, record: &mut Disruption) {
+        if record.purchase().is_some() {
+            record.stage = Stage::moving(now);
+        }
+        record.sources.iter().for_each(|(node, _)| self.offers.end_wait_for_machine(node));
+        self.offers.changed.extend(record.targets.drain(..));
+        self.needs_scan = true;
+    }
+
+    /// Checks the offered nodes again. The `proposed` ones choose their destinations first.
+    pub(super) fn recheck_offers<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        proposed: &BTreeSet<&str>,
+    ) {
+        let turns = self.offers.disruptions.steps().filter_map(|(node, step)| match step {
+            Move::Offered { turn, .. } => Some((!proposed.contains(&**node), *turn, node.clone())),
+            _ => None,
+        });
+        // Nodes stay offered until their turn, so that earlier ones do not choose them as destinations.
+        for (.., node) in BTreeSet::from_iter(turns) {
+            self.consider(simulation, context, &node);
+        }
+    }
+
+    /// Offers a node if it is not protected and its pods fit elsewhere. Otherwise records why it stays.
+    fn consider<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        name: &Arc<str>,
+    ) {
+        let result = context.cluster.nodes.get(name).ok_or(Obstacle::InUse).and_then(|node| {
+            self.offers.screen(context, node)?;
+            self.offer(simulation, context, node)
+        });
+        if let Err(obstacle) = result {
+            self.block(context.now, name, obstacle);
+        }
+    }
+
+    /// Offers a node that has passed [`Offers::screen`].
+    ///
+    /// # Errors
+    /// Another node needs it, a budget is used up, or one of its pods fits nowhere else.
+    pub(super) fn offer<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        node: &'a NodeState,
+    ) -> Result<(), Obstacle> {
+        let cause = self.offers.reserve_destinations(simulation, context, node)?;
+        self.turns += 1;
+        self.set(context.now, &node.name, Move::Offered { cause, turn: self.turns });
+        self.offers.obstacles.remove(&node.name);
+        Ok(())
+    }
+
+    /// Records why a node stays, and withdraws its offer.
+    fn block(&mut self, now: UnixNanos, node: &Arc<str>, obstacle: Obstacle) {
+        self.set(now, node, Move::Waiting);
+        self.offers.explain(node, obstacle);
+    }
+
+    /// Changes the step of a node, and returns the previous one. A node without a record gets one.
+    fn set(&mut self, now: UnixNanos, node: &Arc<str>, step: Move) -> Move {
+        let (id, cause) = (self.offers.disruptions.id_of(node), step.cause());
+        let before = match id.and_then(|id| Some((id, self.offers.disruptions.take(id)?))) {
+            Some((id, mut record)) => {
+                // Its pods have found room, or have ended, while it waited for a machine.
+                if cause.is_some() && record.purchase().is_some() {
+                    self.release(now, &mut record);
+                }
+                if let Stage::Moving { has_begun, .. } = &mut record.stage {
+                    *has_begun |= step.evacuation().is_some();
+                }
+                let source = record.sources.iter_mut().find(|(name, _)| name == node);
+                let before = source.map(|(_, old)| std::mem::replace(old, step));
+                self.offers.disruptions.put(id, record);
+                before.unwrap_or(Move::Waiting)
+            }
+            None => {
+                if let Some(cause) = cause {
+                    let (sources, stage) = (vec![(node.clone(), step)], Stage::moving(now));
+                    self.offers.disruptions.insert(Disruption { cause, sources, targets: Vec::new(), stage });
+                }
+                Move::Waiting
+            }
+        };
+        self.offers.changed.extend((before.cause() != cause).then(|| node.clone()));
+        before
+    }
+
+    /// Starts to empty a node that the shard has proposed.
+    pub(super) fn begin(
+        &mut self,
+        context: DisruptionContext<'_>,
+        node: &Arc<str>,
+        machine: MachineId,
+        cause: Cause,
+    ) {
+        self.set(context.now, node, Move::Evicting(Evacuation::new(context, machine, cause)));
+    }
+
+    /// Takes the next step of each evacuation, and returns the resulting commands.
+    pub(super) fn advance<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        outcomes: &Outcomes<'_>,
+    ) -> Vec<Command> {
+        let overdue = self.evictions.end_rounds(context, &mut self.offers);
+        self.verify(context, &overdue);
+        let (mut commands, ended) =
+            self.evictions.advance(simulation, context, &mut self.offers, outcomes, &overdue);
+        for (node, ended) in ended {
+            self.needs_scan = true;
+            self.offers.changed.insert(node.clone());
+            let Move::Evicting(evacuation) = self.set(context.now, &node, Move::Waiting) else { continue };
+            let reason = evacuation.cause.reason;
+            if ended.is_harmful && reason.is_due() {
+                self.fail(context, &[], reason, Failure::Harmful);
+            }
+            let Ended { cancelled: Some(why), is_failure, .. } = ended else {
+                self.finish(context.now, &node, evacuation);
+                continue;
+            };
+            self.offers.explain(&node, Obstacle::Cancelled(why.clone()));
+            if is_failure {
+                self.fail(context, std::slice::from_ref(&node), reason, Failure::Cancelled(why.clone()));
+            }
+            self.evictions.await_uncordon(context.now, &evacuation);
+            commands.push(Command::Cancel { node, machine: evacuation.machine, reason: why });
+        }
+        commands
+    }
+
+    /// Reports a node as drained. It leaves its record, whose other sources and targets carry on.
+    fn finish(&mut self, now: UnixNanos, node: &Arc<str>, evacuation: Evacuation) {
+        self.drop_source(node);
+        let (cause, workloads) = (evacuation.cause, evacuation.workloads.keys().cloned().collect());
+        let stage = if cause.reason.is_due() { Stage::Verifying(workloads) } else { Stage::moving(now) };
+        let sources = vec![(node.clone(), Move::Drained(evacuation))];
+        self.offers.disruptions.insert(Disruption { cause, sources, targets: Vec::new(), stage });
+    }
+
+    fn drop_source(&mut self, node: &str) {
+        let id = self.offers.disruptions.id_of(node);
+        if let Some((id, mut record)) = id.and_then(|id| Some((id, self.offers.disruptions.take(id)?))) {
+            record.sources.retain(|(name, _)| &**name != node);
+            self.offers.disruptions.put(id, record);
+        }
+    }
+
+    /// Judges the replacements of due nodes by how their pods have fared.
+    fn verify(&mut self, context: DisruptionContext<'_>, overdue: &[(Uid, Harm)]) {
+        for id in self.offers.disruptions.ids(|record| matches!(record.stage, Stage::Verifying(_))) {
+            let Some(mut record) = self.offers.disruptions.take(id) else { continue };
+            let Stage::Verifying(workloads) = &mut record.stage else { continue };
+            let is_harmed = overdue.iter().any(|(workload, _)| workloads.contains(workload));
+            workloads.retain(|workload| self.evictions.is_starting(workload));
+            if is_harmed {
+                self.fail(context, &[], record.cause.reason, Failure::Harmful);
+            } else if workloads.is_empty() {
+                self.succeed(context.now, record.cause.reason);
+            }
+            if is_harmed || workloads.is_empty() {
+                (record.stage, self.needs_scan) = (Stage::moving(context.now), true);
+            }
+            self.offers.disruptions.put(id, record);
+        }
+    }
+
+    /// Updates the drain state of each evacuation, and drops those whose drain has ended. Returns the nodes that changed.
+    pub(super) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) -> Vec<Arc<str>> {
+        let differs = |(node, evacuation): &(&Arc<str>, &Evacuation)| state(node) != Some(evacuation.state);
+        let changed = Vec::from_iter(
+            self.offers.disruptions.evacuations().filter(differs).map(|(node, _)| node.clone()),
+        );
+        for node in &changed {
+            match state(node).zip(self.offers.disruptions.evacuation_mut(node)) {
+                Some((state, evacuation)) => evacuation.state = state,
+                None => drop(self.set(UnixNanos(0), node, Move::Waiting)),
+            }
+        }
+        changed
+    }
+
+    /// Discards all evacuations, because proposals end with their session. Returns their machines, each with whether it
+    /// was reported as drained.
+    pub(super) fn disconnected(&mut self) -> Vec<(MachineId, bool)> {
+        let steps = self.offers.disruptions.steps();
+        let machines = steps.filter_map(|(_, step)| {
+            Some((step.evacuation()?.machine.clone(), matches!(step, Move::Drained(_))))
+        });
+        let machines = machines.collect();
+        self.sync_drains(|_| None);
+        machines
+    }
+
+    fn succeed(&mut self, now: UnixNanos, reason: Reason) {
+        let Offers { budgets, holds, .. } = &mut self.offers;
+        // A replacement that began before the failure does not end the wait.
+        if backoff(holds, now, reason).is_none() {
+            budgets.widen(holds, reason);
+            holds.end_backoff(reason);
+        }
+    }
+
+    /// Decides what is not tried again, and for how long. `nodes` are the sources that stay.
+    fn fail(
+        &mut self,
+        context: DisruptionContext<'_>,
+        nodes: &[Arc<str>],
+        reason: Reason,
+        failure: Failure<'_>,
+    ) {
+        let (now, Offers { budgets, holds, .. }) = (context.now, &mut self.offers);
+        if matches!(failure, Failure::Unusable | Failure::Harmful) {
+            budgets.restart_slowly(reason);
+            let wait = holds.back_off(now, reason, matches!(failure, Failure::Harmful));
+            tracing::warn!(
+                reason = reason.name(),
+                ?failure,
+                ?wait,
+                "the replacement of a node has failed; slowing down"
+            );
+        }
+        let (kept, why): (Vec<&Arc<str>>, String) = match failure {
+            Failure::Refused(request) if request.purpose == Purpose::Merge => {
+                return holds.refuse_merge(now, nodes);
+            }
+            Failure::Refused(request) => {
+                let scopes = nodes.iter().cloned().map(Scope::Node);
+                let scopes = scopes.chain([Scope::Profile(request.row.profile.fingerprint())]);
+                return scopes.for_each(|scope| holds.refuse(now, scope, &request.demand));
+            }
+            // A due node has to go in any case, so only the back-off delays it.
+            Failure::Unusable | Failure::Harmful if reason.is_due() => return,
+            Failure::Unusable | Failure::Harmful => {
+                (nodes.iter().collect(), "its replacement failed".to_owned())
+            }
+            Failure::Unused => {
+                let stays = |name: &&Arc<str>| {
+                    context.cluster.nodes.get(*name).is_some_and(|node| is_candidate(context, node))
+                };
+                let allowed = if reason.is_due() { 2 } else { 1 };
+                let kept = nodes.iter().filter(stays).filter(|node| holds.count_unused(node) > allowed);
+                (kept.collect(), "its replacements went unused".to_owned())
+            }
+            Failure::Cancelled(why) => (nodes.iter().collect(), Obstacle::Cancelled(why).to_string()),
+        };
+        for node in kept {
+            let until = self.offers.holds.keep(now, node);
+            self.offers
+                .explain(node, Obstacle::Held(format!("{why}, so it is kept for an hour"), Some(until)));
+        }
+    }
+}

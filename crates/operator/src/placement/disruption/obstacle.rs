@@ -1,0 +1,120 @@
+//! Why a node stays. Events, metrics and the node report all render this one type.
+
+use std::fmt;
+
+use bigfleet_types::UnixNanos;
+
+use crate::node_annotations::print_time;
+use crate::placement::model::reason::Reason;
+
+/// The most requests for machines that are open at once.
+pub(super) const MAX_REQUESTS: usize = 32;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// It has not been checked, or is no candidate.
+    InUse,
+    Destination,
+    Interrupted,
+    /// The cluster's requests keep rising.
+    Growing,
+    /// A rollout of nodes is still moving pods to it.
+    Filling,
+    /// It costs nothing, and a paid node needs the same room.
+    PaidFirst,
+    /// A protection, described.
+    Protected(String),
+    /// Only pods that run to completion must not be evicted, for this reason.
+    Unfinished(String),
+    /// Its pods may be evicted, but the named pod fits on no other node.
+    NoRoom(String),
+    /// The named pod fits elsewhere, but only against a preference that is met now.
+    Preference(String),
+    /// Its evacuation has just been cancelled, for this reason.
+    Cancelled(String),
+    /// A hold on it or on one of its workloads: the cause, and the end if that is a time.
+    Held(String, Option<UnixNanos>),
+    MassFailure,
+    /// A budget for this reason allows this many nodes.
+    Budget(Reason, usize),
+    /// No replacement for its reason has succeeded yet.
+    Unproven,
+    /// Replacements for this reason have failed, and wait until this time.
+    Backoff(Reason, UnixNanos),
+    TooManyRequests,
+    /// Machines have been requested for this reason.
+    AwaitsMachine(Reason),
+    /// The shard's note on the limit of the fleet policy that its machine waits for.
+    FleetLimit(String),
+}
+
+impl Obstacle {
+    /// Its label in metrics.
+    pub(super) fn label(&self) -> &'static str {
+        match self {
+            Self::NoRoom(_) | Self::FleetLimit(_) => "capacity",
+            Self::MassFailure => "mass_failure",
+            Self::Budget(..) | Self::Unproven | Self::TooManyRequests => "budget",
+            Self::Backoff(..) => "backoff",
+            Self::AwaitsMachine(_) => "machine",
+            _ => "protection",
+        }
+    }
+
+    /// Whether the node only waits for other nodes to be done.
+    pub(super) fn is_queue(&self) -> bool {
+        matches!(self, Self::Budget(_, 1..) | Self::Unproven | Self::TooManyRequests)
+    }
+
+    /// Whether a new machine could remove it.
+    pub(super) fn is_lack_of_room(&self) -> bool {
+        matches!(self, Self::NoRoom(_) | Self::Preference(_))
+    }
+}
+
+/// In whole seconds.
+fn time(at: UnixNanos) -> String {
+    print_time(UnixNanos(at.0 - at.0.rem_euclid(1_000_000_000)))
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::InUse => f.write_str("it has pods"),
+            Self::Destination => f.write_str("it is the destination for the pods of another node"),
+            Self::Interrupted => {
+                f.write_str("its provider is about to take it back, and its pods are being evicted")
+            }
+            Self::Growing => f.write_str("the cluster is growing, and would soon need it again"),
+            Self::Filling => {
+                f.write_str("it is new, and may get the pods of nodes that are due for replacement")
+            }
+            Self::PaidFirst => f.write_str("nodes that cost money are removed first"),
+            Self::Protected(why) | Self::Unfinished(why) | Self::FleetLimit(why) | Self::Held(why, None) => {
+                f.write_str(why)
+            }
+            Self::NoRoom(pod) => write!(f, "pod {pod} fits on no other node"),
+            Self::Preference(pod) => {
+                write!(f, "moving pod {pod} would break a preferred spread or anti-affinity that is met")
+            }
+            Self::Cancelled(why) => write!(f, "its scale-down was cancelled: {why}"),
+            Self::Held(why, Some(end)) => write!(f, "{why}, until {}", time(*end)),
+            Self::MassFailure => f.write_str("over 20 % of the nodes are unready or unhealthy"),
+            Self::Budget(reason, nodes) => {
+                write!(f, "the disruption budget for {} nodes allows {nodes} at a time", reason.name())
+            }
+            Self::Unproven => f.write_str("it waits for the first replacements to succeed"),
+            Self::Backoff(reason, end) => write!(
+                f,
+                "the last replacements of {} nodes have failed, so the next one is delayed until {}",
+                reason.name(),
+                time(*end)
+            ),
+            Self::TooManyRequests => write!(f, "{MAX_REQUESTS} other replacements are joining"),
+            Self::AwaitsMachine(Reason::Cheaper) => {
+                f.write_str("a cheaper machine for its pods has been requested")
+            }
+            Self::AwaitsMachine(_) => f.write_str("its new machine has not joined yet"),
+        }
+    }
+}
