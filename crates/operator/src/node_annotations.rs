@@ -14,9 +14,22 @@ pub(crate) const DEADLINE: &str = "bigfleet.lucy.sh/drain-deadline";
 pub(crate) const CORDONED_BY: &str = "bigfleet.lucy.sh/cordoned-by";
 const US: &str = "bigfleet-operator";
 /// Marks [`NO_LOAD_BALANCERS`] as the operator's, so that an uncordon does not remove someone else's label.
-const OUR_EXCLUSION: &str = "bigfleet.lucy.sh/excluded-from-load-balancers";
+pub(crate) const OUR_EXCLUSION: &str = "bigfleet.lucy.sh/excluded-from-load-balancers";
 /// The service controller ignores cordons and readiness, and removes a node from load balancers only for this label.
-const NO_LOAD_BALANCERS: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+pub(crate) const NO_LOAD_BALANCERS: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+
+/// The value that the operator gives that label.
+pub(crate) const EXCLUDED_BY_US: &str = "bigfleet";
+
+/// Whether a node has the label that takes it out of load balancers.
+pub(crate) fn is_excluded(node: &Node) -> bool {
+    node.labels.contains_key(NO_LOAD_BALANCERS)
+}
+
+/// Whether the operator has set that label.
+pub(crate) fn is_our_exclusion(node: &Node) -> bool {
+    node.annotations.contains_key(OUR_EXCLUSION)
+}
 
 /// The prefix of the annotation value for a drain without an instruction.
 const UNASKED: &str = "draining/";
@@ -93,7 +106,8 @@ pub(crate) fn cordon(node: &Node, instruction: &str, deadline: UnixNanos) -> Wri
     ]);
     if !node.unschedulable || is_our_cordon(node) {
         annotations.insert(CORDONED_BY.to_owned(), US.to_owned());
-        if !node.labels.contains_key(NO_LOAD_BALANCERS) {
+        // The pods of a proposal keep serving until their turn, so placement sets the label once they have left.
+        if !is_excluded(node) && !instruction.starts_with(PROPOSAL) {
             annotations.insert(OUR_EXCLUSION.to_owned(), "true".to_owned());
         }
     }
@@ -102,7 +116,7 @@ pub(crate) fn cordon(node: &Node, instruction: &str, deadline: UnixNanos) -> Wri
 
 /// The write that undoes [`cordon`].
 pub(crate) fn uncordon(node: &Node) -> Write {
-    let exclusion = node.annotations.contains_key(OUR_EXCLUSION).then_some(OUR_EXCLUSION);
+    let exclusion = is_our_exclusion(node).then_some(OUR_EXCLUSION);
     let annotations = [INSTRUCTION, DEADLINE, CORDONED_BY].into_iter().chain(exclusion).map(str::to_owned);
     Write::Uncordon { node: node.name.clone(), uid: node.uid.clone(), annotations: annotations.collect() }
 }
@@ -114,7 +128,7 @@ impl Write {
     pub fn cordon_label(&self) -> Option<(&'static str, Option<&'static str>)> {
         match self {
             Self::Cordon { annotations, .. } if annotations.contains_key(OUR_EXCLUSION) => {
-                Some((NO_LOAD_BALANCERS, Some("bigfleet")))
+                Some((NO_LOAD_BALANCERS, Some(EXCLUDED_BY_US)))
             }
             Self::Uncordon { annotations, .. } if annotations.iter().any(|key| key == OUR_EXCLUSION) => {
                 Some((NO_LOAD_BALANCERS, None))

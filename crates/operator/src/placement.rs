@@ -34,12 +34,13 @@ use self::disruption::due::Due;
 pub(crate) use self::disruption::evacuation::{Command, DrainState};
 use self::model::cluster::Cluster;
 pub use self::model::device_objects::{
-    Attribute, ClaimSource, Device, DeviceClaim, DeviceClass, DeviceRequest, ResourceSlice, SliceDevice,
+    Attribute, ClaimSource, Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice,
+    SliceDevice,
 };
 use self::model::instance_types::InstanceTypes;
 pub use self::model::io::{
-    CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, PodToleration,
-    STEERING_TAINT, Stats,
+    CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, PodEviction,
+    PodToleration, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
 };
 use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};
@@ -146,10 +147,7 @@ impl Placement {
                 changed
             }
             Observation::DaemonSet(uid, spec) => cluster.daemon_sets.set(uid, spec),
-            Observation::Controller(uid, requests) => {
-                let is_gone = requests.is_none() && cluster.workloads.set_scale(&uid, None);
-                set(&mut cluster.controllers, uid, requests) || is_gone
-            }
+            Observation::Controller(uid, requests) => cluster.workloads.set_requests(uid, requests),
             Observation::Scale(uid, scale) => cluster.workloads.set_scale(&uid, Some(scale)),
             Observation::Budget((namespace, name), budget) => {
                 let changed = set(cluster.budgets.entry(namespace.clone()).or_default(), name, budget);
@@ -189,7 +187,8 @@ impl Placement {
 
     /// Applies a change of a kind that placement can do without. Returns whether it matters.
     fn observe_optional(&mut self, observation: Observation) -> bool {
-        let (Cluster { devices, storage, .. }, reservations) = (&mut self.cluster, &mut self.reservations);
+        let (Cluster { devices, storage, load_balancers, .. }, reservations) =
+            (&mut self.cluster, &mut self.reservations);
         match observation {
             Observation::AttachLimits(node, limits) => return set(&mut storage.attach_limits, node, limits),
             Observation::AttachLimitsWatched(is) => storage.are_limits_watched = is,
@@ -198,6 +197,10 @@ impl Placement {
             Observation::DeviceClaim(name, claim) => devices.set_claim(name, claim),
             Observation::DeviceClaimTemplate(name, claim) => return set(&mut devices.templates, name, claim),
             Observation::DevicesWatched(is) => devices.is_watched = is,
+            Observation::DeviceTaintRule(name, rule) => return set(&mut devices.taint_rules, name, rule),
+            Observation::NodeService(name, true) => return load_balancers.services.insert(name),
+            Observation::NodeService(name, false) => return load_balancers.services.remove(&name),
+            Observation::ServicesWatched(is) => load_balancers.is_unknown = !is,
             Observation::Reservation(uid, object) => {
                 reservations.changed |= set(&mut reservations.objects, uid, object.map(|object| *object))
             }

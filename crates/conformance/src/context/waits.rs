@@ -62,7 +62,7 @@ impl Context {
                 return Ok(machine);
             }
             tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(Duration::from_millis(100));
+            pause = bigfleet_net::backoff::exponential(pause, Duration::from_millis(100), 1);
         }
     }
 

@@ -60,7 +60,9 @@ impl Attempt<'_> {
 
     /// Puts pods into the room that is left on machines already taken.
     pub(super) fn share(&mut self, number: usize, job: &Job<'_>, left: &mut Pods) {
-        for (at, bin) in self.bins.iter_mut().enumerate() {
+        // A replacement is one unit for many pods, whose anti-affinity and ports are unknown here.
+        let first = if job.is_replacement() && !job.demand.headroom { self.inherited } else { 0 };
+        for (at, bin) in self.bins.iter_mut().enumerate().skip(first) {
             if left.iter().all(|pods| *pods == 0) {
                 return;
             }
@@ -110,10 +112,12 @@ impl Attempt<'_> {
         let usable = self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)).filter_map(
             |(at, source)| {
                 let kind = job.kind(source.class)?;
-                let limit = job
-                    .demand
-                    .max_effective_cost
-                    .filter(|_| matches!(source.tier, Tier::Idle | Tier::Speculative));
+                // A replacement would keep a machine that joins for another row, whatever it costs.
+                let is_foreign = source.rank > 0 && !job.demand.headroom;
+                let limit = job.demand.max_effective_cost.filter(|_| {
+                    matches!(source.tier, Tier::Idle | Tier::Speculative)
+                        || (is_foreign && matches!(source.tier, Tier::Joining | Tier::Borrowed))
+                });
                 limit
                     .is_none_or(|limit| job.catalog.kind(kind).cost.is_within(limit.nano()))
                     .then_some((kind, at))

@@ -65,11 +65,14 @@ pub(super) fn host_ports(spec: &PodSpec) -> Vec<HostPort> {
         .collect()
 }
 
-/// Required pod affinity or anti-affinity of a pod in `namespace`.
+/// Pod affinity or anti-affinity of a pod in `namespace`.
 ///
 /// `matchLabelKeys` and `mismatchLabelKeys` are not read: the API server merges them into the selector when it
 /// creates the pod, and later label changes have no effect.
-pub(super) fn pod_terms(terms: Option<&Vec<PodAffinityTerm>>, namespace: &str) -> Vec<PodTerm> {
+pub(super) fn pod_terms<'a>(
+    terms: impl Iterator<Item = &'a PodAffinityTerm>,
+    namespace: &str,
+) -> Vec<PodTerm> {
     let convert = |declared: &PodAffinityTerm| {
         let mut term = PodTerm::default();
         term.topology_key = declared.topology_key.clone();
@@ -81,11 +84,11 @@ pub(super) fn pod_terms(terms: Option<&Vec<PodAffinityTerm>>, namespace: &str) -
         }
         term
     };
-    terms.into_iter().flatten().map(convert).collect()
+    terms.map(convert).collect()
 }
 
-/// The `DoNotSchedule` spread constraints of a pod with these labels.
-pub(super) fn spread(spec: &PodSpec, labels: &Labels) -> Vec<Spread> {
+/// The spread constraints with this `whenUnsatisfiable` of a pod with these labels.
+pub(super) fn spread(spec: &PodSpec, labels: &Labels, when: &str) -> Vec<Spread> {
     let convert = |declared: &TopologySpreadConstraint| {
         let mut spread = Spread::default();
         spread.topology_key = declared.topology_key.clone();
@@ -108,5 +111,5 @@ pub(super) fn spread(spec: &PodSpec, labels: &Labels) -> Vec<Spread> {
         spread
     };
     let all = spec.topology_spread_constraints.iter().flatten();
-    all.filter(|one| one.when_unsatisfiable == "DoNotSchedule").map(convert).collect()
+    all.filter(|one| one.when_unsatisfiable == when).map(convert).collect()
 }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use bigfleet_operator::io::Toleration;
 use bigfleet_operator::placement::{
-    Attribute, Device, DeviceClaim, DeviceClass, DeviceRequest, ResourceSlice, SliceDevice,
+    Attribute, Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice, SliceDevice,
 };
 use k8s_openapi::api::resource::v1;
 use k8s_openapi::api::storage::v1::CSINodeSpec;
 use kube::api::ObjectMeta;
+use serde_json::Value;
 
 use super::annotation;
 use super::constraints::selector_terms;
@@ -141,4 +142,16 @@ fn request(object: v1::DeviceSubRequest) -> DeviceRequest {
         .then(|| u32::try_from(object.count.unwrap_or(1).max(1)).unwrap_or(u32::MAX));
     request.tolerations = object.tolerations.into_iter().flatten().map(toleration).collect();
     request
+}
+
+/// `None` for a rule without a selector, which taints no device.
+pub(super) fn taint_rule(spec: &Value) -> Option<DeviceTaintRule> {
+    let selector = spec["deviceSelector"].as_object()?;
+    let mut rule = DeviceTaintRule::default();
+    [rule.driver, rule.pool, rule.device] =
+        ["driver", "pool", "device"].map(|field| selector.get(field)?.as_str().map(str::to_owned));
+    rule.taint = ["key", "value", "effect"]
+        .map(|field| spec["taint"][field].as_str().unwrap_or_default().to_owned())
+        .into();
+    Some(rule)
 }

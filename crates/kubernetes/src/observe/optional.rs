@@ -1,4 +1,4 @@
-//! The kinds that placement can do without: those of attach limits, devices and reservations.
+//! The kinds that placement can do without: those of attach limits, devices, load balancers and reservations.
 
 use bigfleet_operator::placement::Observation;
 use kube::api::ObjectMeta;
@@ -19,6 +19,8 @@ pub fn optional_gone(kind: &str, meta: &ObjectMeta) -> Option<Observation> {
         "ResourceSlice" => Observation::ResourceSlice(name, None),
         "ResourceClaim" => Observation::DeviceClaim((namespace, name), None),
         "ResourceClaimTemplate" => Observation::DeviceClaimTemplate((namespace, name), None),
+        "DeviceTaintRule" => Observation::DeviceTaintRule(name, None),
+        "Service" => Observation::NodeService((namespace, name), false),
         "PriorityClass" => Observation::PriorityClass(name, None),
         "CapacityBuffer" | "ProvisioningRequest" => {
             Observation::Reservation(meta.uid.as_deref()?.into(), None)
@@ -30,8 +32,8 @@ pub fn optional_gone(kind: &str, meta: &ObjectMeta) -> Option<Observation> {
     })
 }
 
-/// A CSINode, DeviceClass, ResourceSlice, ResourceClaim, ResourceClaimTemplate, PriorityClass, CapacityBuffer or
-/// ProvisioningRequest, or the pod template of a PodTemplate, Deployment, StatefulSet, ReplicaSet or Job.
+/// A CSINode, DeviceClass, ResourceSlice, ResourceClaim, ResourceClaimTemplate, DeviceTaintRule, Service, PriorityClass,
+/// CapacityBuffer or ProvisioningRequest, or the pod template of a PodTemplate, Deployment, StatefulSet, ReplicaSet or Job.
 ///
 /// # Errors
 /// The object does not have the form of its kind.
@@ -49,6 +51,10 @@ pub fn optional(kind: &str, object: &Value) -> Result<Option<Observation>, Error
         Some(Observation::DeviceClaim(_, claim)) => *claim = Some(devices::claim(read(spec)?, read(status)?)),
         Some(Observation::DeviceClaimTemplate(_, claim)) => {
             *claim = Some(devices::claim(read(&spec["spec"])?, Default::default()))
+        }
+        Some(Observation::DeviceTaintRule(_, rule)) => *rule = devices::taint_rule(spec),
+        Some(Observation::NodeService(_, uses_nodes)) => {
+            *uses_nodes = matches!(spec["type"].as_str(), Some("LoadBalancer" | "NodePort"))
         }
         Some(Observation::PriorityClass(_, class)) => {
             *class = Some(reservations::priority_class(&read(object)?))

@@ -10,6 +10,7 @@ use crate::crd::names;
 use crate::pods::penalties;
 
 const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt";
+const DAEMON_EVICTION: &str = "cluster-autoscaler.kubernetes.io/enable-ds-eviction";
 const MOVE_BY: &str = "bigfleet.lucy.sh/move-by";
 const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
@@ -41,6 +42,11 @@ pub(super) fn read(meta: &ObjectMeta, spec: &mut PodSpec) {
         None | Some("eviction") => {}
         Some("rollout") => spec.moves_by_rollout = true,
         Some(_) => spec.invalid_annotation = invalid(MOVE_BY, r#""rollout" or "eviction""#),
+    }
+    match annotation(meta, DAEMON_EVICTION).filter(|_| is_per_node).map(str::parse) {
+        None => {}
+        Some(Ok(is_evicted)) => spec.evicted_with_node = Some(is_evicted),
+        Some(Err(_)) => spec.invalid_annotation = invalid(DAEMON_EVICTION, r#""true" or "false""#),
     }
     let fields = [
         (names::INTERRUPTION_PENALTY, &mut spec.interruption),

@@ -37,6 +37,8 @@ pub fn claim(object: &PersistentVolumeClaim) -> Option<Observation> {
     claim.volume = spec.and_then(|spec| spec.volume_name.clone()).filter(|name| !name.is_empty());
     claim.storage_class = class.filter(|name| !name.is_empty()).map(str::to_owned);
     claim.deleting = object.metadata.deletion_timestamp.is_some();
+    let modes = spec.and_then(|spec| spec.access_modes.as_deref()).unwrap_or_default();
+    claim.exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
     Some(Observation::Claim(namespaced_name(&object.metadata)?, Some(claim)))
 }
 

@@ -208,14 +208,19 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     spec.tolerations = constraints::tolerations(declared);
     spec.host_ports = constraints::host_ports(declared);
     spec.affinity = constraints::pod_terms(
-        together.and_then(|one| one.required_during_scheduling_ignored_during_execution.as_ref()),
+        together.iter().flat_map(|one| &one.required_during_scheduling_ignored_during_execution).flatten(),
         namespace,
     );
     spec.anti_affinity = constraints::pod_terms(
-        apart.and_then(|one| one.required_during_scheduling_ignored_during_execution.as_ref()),
+        apart.iter().flat_map(|one| &one.required_during_scheduling_ignored_during_execution).flatten(),
         namespace,
     );
-    spec.spread = constraints::spread(declared, &spec.labels);
+    spec.spread = constraints::spread(declared, &spec.labels, "DoNotSchedule");
+    spec.preferred_spread = constraints::spread(declared, &spec.labels, "ScheduleAnyway");
+    let preferred =
+        apart.iter().flat_map(|one| &one.preferred_during_scheduling_ignored_during_execution).flatten();
+    spec.preferred_anti_affinity =
+        constraints::pod_terms(preferred.map(|one| &one.pod_affinity_term), namespace);
     spec.resource_claims = declared.resource_claims.as_ref().is_some_and(|claims| !claims.is_empty());
     spec.device_claims =
         Vec::from_iter(declared.resource_claims.iter().flatten().map(

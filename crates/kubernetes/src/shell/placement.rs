@@ -103,6 +103,10 @@ impl PlacementShell for KubernetesShell {
             Effect::Tolerate(toleration) => writers().tolerations.write(inner, &toleration).await,
             Effect::PatchNode(patch) => node_patch::apply(inner, &patch).await,
             Effect::RestartDeployment(deployment) => restart::apply(inner, &deployment).await,
+            Effect::UndoRestart(deployment) => restart::undo(inner, &deployment).await,
+            Effect::EvictDaemon(pod) => {
+                super::write::evict(inner, &pod.uid, &pod.namespace, &pod.name, None).await
+            }
             Effect::SaveState(text) => {
                 writers().state.save(text);
                 Ok(())

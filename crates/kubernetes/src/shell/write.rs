@@ -81,7 +81,9 @@ async fn dispatch(inner: &Inner, write: Write) -> Result<(), WriteError> {
         Write::LabelNode { node, uid, labels } => {
             patch_node(inner, &node, json!({ "metadata": { "uid": &*uid, "labels": labels } })).await
         }
-        Write::Evict { pod, namespace, name, grace } => evict(inner, &pod, &namespace, &name, grace).await,
+        Write::Evict { pod, namespace, name, grace } => {
+            evict(inner, &pod, &namespace, &name, Some(grace)).await
+        }
         Write::DeletePod { pod, namespace, name } => {
             let api: Api<Pod> = Api::namespaced(client(), &namespace);
             let params = DeleteParams { grace_period_seconds: Some(0), ..only(&pod) };
@@ -121,12 +123,12 @@ pub(super) async fn patch_node(inner: &Inner, name: &str, patch: Value) -> Resul
 
 /// Builds the Eviction body directly, because the client library's `evict` loses its options, including the
 /// uid.
-async fn evict(
+pub(super) async fn evict(
     inner: &Inner,
     uid: &str,
     namespace: &str,
     name: &str,
-    grace: Duration,
+    grace: Option<Duration>,
 ) -> Result<(), WriteError> {
     let api: Api<Pod> = Api::namespaced(inner.client.clone(), namespace);
     let body = Eviction {
@@ -136,7 +138,7 @@ async fn evict(
             ..ObjectMeta::default()
         },
         delete_options: Some(DeleteOptions {
-            grace_period_seconds: Some(i64::try_from(grace.as_secs()).unwrap_or(i64::MAX)),
+            grace_period_seconds: grace.map(|grace| i64::try_from(grace.as_secs()).unwrap_or(i64::MAX)),
             preconditions: Some(UidOnly { uid: Some(uid.to_owned()), resource_version: None }),
             ..DeleteOptions::default()
         }),

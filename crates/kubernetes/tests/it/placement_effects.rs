@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use bigfleet_operator::io::WriteError;
-use bigfleet_operator::placement::{CANDIDATE_TAINT, Effect, NodePatch, PodEvent};
+use bigfleet_operator::placement::{
+    CANDIDATE_TAINT, DeploymentRestart, Effect, NodePatch, PodEvent, PodEviction,
+};
 use bigfleet_operator::service::{ClusterShell as _, Note, PlacementShell as _};
 use serde_json::json;
 
@@ -136,5 +138,45 @@ async fn no_effect_is_applied_after_the_lease_is_lost() {
     fixture.halt.cancel();
     for effect in [warning("p", "no"), node_patch("u", None, Some("k")), Effect::SaveState(String::new())] {
         assert!(matches!(fixture.shell.apply(effect).await, Err(WriteError::Other(_))));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_daemon_set_pod_is_evicted_with_its_own_grace_period() {
+    let fake = Fake::default();
+    fake.answer("POST", "eviction", 201, json!({}), 1);
+    let mut pod = PodEviction::default();
+    (pod.uid, pod.namespace, pod.name) = ("u".into(), "a".to_owned(), "p".to_owned());
+    limited_shell(&fake).shell.apply(Effect::EvictDaemon(pod)).await.unwrap();
+    let options = &fake.calls("POST", "eviction")[0].body["deleteOptions"];
+    assert_eq!(
+        (&options["preconditions"]["uid"], &options["gracePeriodSeconds"]),
+        (&json!("u"), &json!(null))
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_is_undone_unless_someone_has_restarted_the_deployment_since() {
+    let (restarted, previous) = ("kubectl.kubernetes.io/restartedAt", "bigfleet.lucy.sh/previous-restart");
+    let mut restart = DeploymentRestart::default();
+    (restart.uid, restart.namespace, restart.name) = ("u".into(), "a".to_owned(), "web".to_owned());
+    restart.at = "ours".to_owned();
+    for (effect, current, expected) in [
+        (Effect::RestartDeployment(restart.clone()), "first", Some((json!("ours"), json!("first")))),
+        (Effect::UndoRestart(restart.clone()), "ours", Some((json!("first"), json!(null)))),
+        (Effect::UndoRestart(restart), "theirs", None),
+    ] {
+        let fake = Fake::default();
+        let deployment = json!({
+            "metadata": { "uid": "u", "annotations": { previous: "first" } },
+            "spec": { "selector": {}, "template": { "metadata": { "annotations": { restarted: current } } } },
+        });
+        fake.put("namespaces/a/deployments/web", deployment, false);
+        assert_eq!(limited_shell(&fake).shell.apply(effect).await.is_ok(), expected.is_some());
+        let patched = fake.calls("PATCH", "deployments/web").pop().map(|call| {
+            let template = &call.body["spec"]["template"]["metadata"]["annotations"];
+            (template[restarted].clone(), call.body["metadata"]["annotations"][previous].clone())
+        });
+        assert_eq!(patched, expected);
     }
 }

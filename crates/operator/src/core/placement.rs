@@ -298,10 +298,10 @@ impl Core {
                 self.begin_interruption(now, &node, &machine, deadline)
             }
             Command::Warn { node, reason, message } => self.event(("Node", &node), true, reason, message),
-            Command::Cancel { node, machine, reason } => {
+            Command::Cancel { node, machine, reason, is_kept } => {
                 tracing::warn!(%node, reason, "cancelled the node's scale-down");
-                let message =
-                    format!("the scale-down is cancelled and the node is kept for an hour: {reason}");
+                let kept = if is_kept { " and the node is kept for an hour" } else { "" };
+                let message = format!("the scale-down is cancelled{kept}: {reason}");
                 self.event(("Node", &node), true, "BigFleetScaleDownCancelled", message);
                 self.cancel_proposal(machine.clone());
                 self.settle(now, &machine);

@@ -12,7 +12,7 @@ use super::control::request_of;
 use super::object::EventNote;
 use super::store::{NodeRecord, PodRecord, Store};
 use crate::io::{CapacityRequest, Input, Node, NodeCondition, NodeTerm, Uid, WriteError};
-use crate::placement::{CANDIDATE_TAINT, Effect, NodePatch, NodeStatus, Observation, Owner, Pod, PodSpec};
+use crate::placement::{Effect, NodePatch, NodeStatus, Observation, Owner, Pod, PodSpec};
 
 /// The suffix of each Deployment's ReplicaSet, by which the operator recognises the Deployment.
 const TEMPLATE_HASH: &str = "6dd6";
@@ -53,10 +53,13 @@ impl Store {
                 self.patch_node(now, &patch.node, &patch.uid, |node| apply_patch(node, &patch))?;
             }
             Effect::SaveState(text) => self.saved_state = Some(text),
-            Effect::SetStatus(..) | Effect::ReservationEvent(..) | Effect::Tolerate(_) => {
+            Effect::SetStatus(..)
+            | Effect::ReservationEvent(..)
+            | Effect::Tolerate(_)
+            | Effect::EvictDaemon(_) => {
                 return Err(WriteError::Gone);
             }
-            Effect::RestartDeployment(_) => {
+            Effect::RestartDeployment(_) | Effect::UndoRestart(_) => {
                 return Err(WriteError::Other("the in-memory cluster has no Deployments".to_owned()));
             }
         }
@@ -67,11 +70,13 @@ impl Store {
 fn apply_patch(node: &mut Node, patch: &NodePatch) {
     node.annotations.extend(patch.annotations.clone());
     node.annotations.retain(|key, _| !patch.removed_annotations.contains(key));
-    if let Some(is_candidate) = patch.candidate {
-        node.taints.retain(|(key, ..)| key != CANDIDATE_TAINT);
-        if is_candidate {
-            node.taints.push((CANDIDATE_TAINT.to_owned(), String::new(), "PreferNoSchedule".to_owned()));
-        }
+    for (key, value) in &patch.labels {
+        node.labels.remove(key);
+        node.labels.extend(value.clone().map(|value| (key.clone(), value)));
+    }
+    for (key, effect) in patch.taints() {
+        node.taints.retain(|taint| taint.0 != key);
+        node.taints.extend(effect.map(|effect| (key.to_owned(), String::new(), effect.to_owned())));
     }
 }
 
@@ -101,6 +106,8 @@ impl PodRecord {
             interruption: penalty(self.spec.interruption_penalty.as_deref()),
             reclamation: penalty(self.spec.reclamation_penalty.as_deref()),
             node_terms: (!labels.is_empty()).then(|| vec![NodeTerm { labels, fields: Vec::new() }]),
+            // The DaemonSets of this cluster ignore taints, so an evicted pod would come straight back.
+            evicted_with_node: self.daemon_set.then_some(false),
             ..PodSpec::default()
         };
         Observation::Pod(Pod {

@@ -30,3 +30,5 @@ mod relocation;
 mod replacement_request;
 mod rollouts;
 mod rounds;
+mod shutdown;
+mod split;

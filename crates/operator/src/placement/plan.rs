@@ -89,7 +89,7 @@ impl Placement {
         let changed = if tick {
             self.due.update(now, policy, cluster, machines)
         } else {
-            self.due.update_joined(now, policy, cluster, settled.iter().filter_map(|id| machines.all.get(id)))
+            self.due.update_some(now, policy, cluster, settled.iter().filter_map(|id| machines.all.get(id)))
         };
         for node in changed {
             self.machines.touch(&node);
@@ -119,7 +119,6 @@ impl Placement {
         simulation.joining.extend(machines.joining_nodes().filter_map(interned));
 
         let (moving, claimed) = (disruption.moving(now), supply.claimed(settled));
-        pending.admit(now, cluster, !claimed.is_empty());
         let (outcomes, mut listed) = pending.plan(
             now,
             &mut simulation,
@@ -178,6 +177,7 @@ impl Placement {
             due: &self.due,
             held,
             types,
+            ignores_preferences: config.disruption.ignore_preferences,
         };
         let mut classify = |disruption: &mut DisruptionController, id: &MachineId| {
             report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))

@@ -2,6 +2,7 @@
 
 pub(super) mod choices;
 pub(super) mod device_needs;
+pub(super) mod preferences;
 pub(super) mod requirements;
 pub(super) mod search;
 pub(super) mod simulation;

@@ -41,6 +41,8 @@ pub(super) async fn apply_effects<S: PlacementShell>(
                 effect,
                 Effect::PatchNode(_)
                     | Effect::RestartDeployment(_)
+                    | Effect::UndoRestart(_)
+                    | Effect::EvictDaemon(_)
                     | Effect::SetStatus(..)
                     | Effect::Tolerate(_)
             ),

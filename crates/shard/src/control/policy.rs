@@ -29,6 +29,7 @@ impl Control {
         }
         // They were decided under the previous policy.
         self.dispatch.queue.clear();
+        self.sent.prices.end_refusals();
         self.effects.needs_cycle = true;
     }
 

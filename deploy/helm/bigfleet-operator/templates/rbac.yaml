@@ -60,7 +60,11 @@ rules:
     resources: [csinodes]
     verbs: [list, watch]
   - apiGroups: [resource.k8s.io]
-    resources: [deviceclasses, resourceclaims, resourceclaimtemplates, resourceslices]
+    resources: [deviceclasses, devicetaintrules, resourceclaims, resourceclaimtemplates, resourceslices]
+    verbs: [list, watch]
+  # Without this rule, every node that is removed waits for load balancers, even if the cluster has none.
+  - apiGroups: [""]
+    resources: [services]
     verbs: [list, watch]
   - apiGroups: [events.k8s.io]
     resources: [events]

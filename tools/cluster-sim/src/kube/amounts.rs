@@ -68,6 +68,14 @@ impl Amounts {
         total
     }
 
+    pub(crate) fn pod_slots(&self) -> i64 {
+        self.pods / 1000
+    }
+
+    pub(crate) fn take(&mut self, milli_cpu: i64, pod_slots: i64) {
+        (self.cpu, self.pods) = (self.cpu - milli_cpu, self.pods - 1000 * pod_slots);
+    }
+
     /// The whole units of an extended resource.
     pub(crate) fn whole(&self, name: &str) -> i64 {
         self.other.get(name).map_or(0, |milli| milli / 1000)

@@ -78,7 +78,7 @@ impl Cluster {
                 }
             }
         }
-        self.events.push(event);
+        self.events.push(if self.pods[name].is_workload() { event } else { Event::Trace(event.to_string()) });
         self.delete_pod(name, Some(grace));
         Ok(())
     }

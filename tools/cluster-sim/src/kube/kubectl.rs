@@ -32,9 +32,9 @@ impl Cluster {
                 let replicas = replicas.context("scale needs --replicas=N")?.parse()?;
                 names.iter().try_for_each(|name| self.scale(kind, name, replicas))?;
             }
-            ["rollout", "restart", "deployment", name] => {
+            ["rollout", verb @ ("restart" | "undo"), "deployment", name] => {
                 let deployment = self.deployments.get_mut(name).context("no such Deployment")?;
-                *deployment.metadata.generation.get_or_insert(1) += 1;
+                *deployment.metadata.generation.get_or_insert(1) += if verb == "undo" { -1 } else { 1 };
                 self.wake_controllers();
             }
             [verb @ ("cordon" | "uncordon"), node] => {

@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::core::v1::{
     NodeSelector, NodeSelectorRequirement, PodAffinityTerm, PodSpec, Taint, Toleration,
+    TopologySpreadConstraint,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
@@ -88,6 +89,19 @@ pub(super) fn anti_affinity_terms(pod: &Pod) -> &[PodAffinityTerm] {
     affinity
         .and_then(|all| all.required_during_scheduling_ignored_during_execution.as_deref())
         .unwrap_or_default()
+}
+
+/// Each term with its weight.
+pub(crate) fn preferred_anti_affinity(pod: &Pod) -> impl Iterator<Item = (i32, &PodAffinityTerm)> {
+    let affinity = pod.spec().affinity.as_ref().and_then(|affinity| affinity.pod_anti_affinity.as_ref());
+    let terms =
+        affinity.into_iter().flat_map(|all| &all.preferred_during_scheduling_ignored_during_execution);
+    terms.flatten().map(|one| (one.weight, &one.pod_affinity_term))
+}
+
+pub(crate) fn soft_spread(pod: &Pod) -> impl Iterator<Item = &TopologySpreadConstraint> {
+    let all = pod.spec().topology_spread_constraints.iter().flatten();
+    all.filter(|constraint| constraint.when_unsatisfiable == "ScheduleAnyway")
 }
 
 /// Whether an affinity term of the pod `holder` selects the pod `other`.

@@ -1,16 +1,18 @@
-//! The kinds that are stored as JSON: those of drivers and reservations. They are all in the default namespace.
+//! The kinds that are stored as JSON: Services, and those of drivers and reservations. They are all in the default namespace.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
 use super::{Cluster, Kind};
 
-const KINDS: [&str; 9] = [
+const KINDS: [&str; 11] = [
     "CSINode",
     "DeviceClass",
     "ResourceSlice",
     "ResourceClaim",
     "ResourceClaimTemplate",
+    "DeviceTaintRule",
+    "Service",
     "PriorityClass",
     "PodTemplate",
     "CapacityBuffer",

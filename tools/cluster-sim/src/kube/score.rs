@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::filter::{NodeView, View};
-use super::matching::toleration_for;
+use super::matching::{preferred_anti_affinity, selects, soft_spread, term_matches, toleration_for};
 use super::objects::{HOSTNAME, Pod, ZONE};
 use crate::time::Rng;
 
@@ -21,24 +21,60 @@ impl View<'_> {
             taints.filter(|taint| toleration_for(pod.spec(), taint).is_none()).count() as f64
         };
         let most_taints = feasible.iter().map(untolerated).fold(1.0, f64::max);
-        let scores = feasible.iter().zip(self.spread_scores(pod, feasible)).map(|(at, spread)| {
+        let topology = self.spread_scores(pod, feasible).into_iter().zip(self.affinity_scores(pod, feasible));
+        let scores = feasible.iter().zip(topology).map(|(at, (spread, affinity))| {
             let taints = 100.0 * (1.0 - untolerated(at) / most_taints);
-            (3.0 * taints + 2.0 * spread + resource_score(pod, &self.nodes[*at]), rng.bits(), *at)
+            (
+                3.0 * taints + 2.0 * (spread + affinity) + resource_score(pod, &self.nodes[*at]),
+                rng.bits(),
+                *at,
+            )
         });
         scores.max_by(|a, b| a.0.total_cmp(&b.0).then(a.1.cmp(&b.1))).map(|(_, _, at)| at)
+    }
+
+    /// From 0 to 100 for each feasible node: higher where less preferred anti-affinity is broken, in either direction.
+    /// Terminating pods count.
+    fn affinity_scores(&self, pod: &Pod, feasible: &[usize]) -> Vec<f64> {
+        let mut weights = vec![0.0; feasible.len()];
+        for (view, other) in
+            self.nodes.iter().flat_map(|view| view.pods.iter().map(move |other| (view, *other)))
+        {
+            let own = preferred_anti_affinity(pod).filter(|(_, term)| term_matches(term, pod, other));
+            let theirs = preferred_anti_affinity(other).filter(|(_, term)| term_matches(term, other, pod));
+            for (weight, term) in own.chain(theirs) {
+                let domain = view.node.label(&term.topology_key);
+                for (sum, at) in weights.iter_mut().zip(feasible) {
+                    let is_near =
+                        domain.is_some() && self.nodes[*at].node.label(&term.topology_key) == domain;
+                    *sum += if is_near { f64::from(weight) } else { 0.0 };
+                }
+            }
+        }
+        let most = weights.iter().copied().fold(0.0, f64::max);
+        let least = weights.iter().copied().fold(most, f64::min);
+        weights.into_iter().map(|own| (100.0 * (most - own) / (most - least).max(1.0)).floor()).collect()
     }
 
     /// From 0 to 100 for each feasible node: higher where fewer replicas are near.
     fn spread_scores(&self, pod: &Pod, feasible: &[usize]) -> Vec<f64> {
         let mut crowding = vec![0.0; feasible.len()];
         let is_replica = pod.is_owned_by("ReplicaSet") || pod.is_owned_by("StatefulSet");
-        if !is_replica || pod.spec().topology_spread_constraints.is_some() {
+        let uses_default = is_replica && pod.spec().topology_spread_constraints.is_none();
+        let default =
+            DEFAULT_SPREAD.into_iter().filter(|_| uses_default).map(|(key, skew)| (key, skew, None));
+        let declared = soft_spread(pod).map(|one| (&*one.topology_key, f64::from(one.max_skew), Some(one)));
+        let constraints = Vec::from_iter(default.chain(declared));
+        if constraints.is_empty() {
             return crowding;
         }
-        let is_sibling = |other: &&&Pod| other.deletion.is_none() && other.summary.owner == pod.summary.owner;
-        let siblings: Vec<usize> =
-            self.nodes.iter().map(|one| one.pods.iter().filter(is_sibling).count()).collect();
-        for (key, max_skew) in DEFAULT_SPREAD {
+        for (key, max_skew, declared) in constraints {
+            let is_sibling = |other: &&&Pod| {
+                let selected = declared.map(|one| selects(one.label_selector.as_ref(), other.labels()));
+                other.deletion.is_none() && selected.unwrap_or(other.summary.owner == pod.summary.owner)
+            };
+            let siblings: Vec<usize> =
+                self.nodes.iter().map(|one| one.pods.iter().filter(is_sibling).count()).collect();
             let domain = |at: usize| self.nodes[at].node.label(key);
             let mut counts: BTreeMap<_, usize> = feasible.iter().map(|at| (domain(*at), 0)).collect();
             for (at, count) in siblings.iter().enumerate() {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bigfleet_kubernetes::crd::CapacityRequestPhase;
 use bigfleet_kubernetes::observe::restart_obstacle;
 use bigfleet_operator::io::{AvailableCapacity, Input, UpcomingNode, Write, WriteError};
-use bigfleet_operator::placement::{CANDIDATE_TAINT, Effect, NodePatch, STEERING_TAINT};
+use bigfleet_operator::placement::{Effect, STEERING_TAINT};
 use bigfleet_types::MachineId;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Node, Taint, Toleration};
@@ -22,6 +22,8 @@ pub(crate) struct Stored {
     pub(crate) upcoming: BTreeMap<MachineId, UpcomingNode>,
     pub(super) capacities: BTreeMap<String, AvailableCapacity>,
     pub(crate) state: Option<String>,
+    /// By Deployment: the time in the operator's last restart.
+    restarts: BTreeMap<String, String>,
 }
 
 /// Carries out a write. Returns the watch event for an object in `stored`, if one changed.
@@ -126,35 +128,37 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
         Effect::PodEvent(event) => {
             cluster.record_pod_event(&event.name, &event.uid, event.warning, event.reason, event.message);
         }
-        Effect::PatchNode(NodePatch {
-            node,
-            uid,
-            annotations,
-            candidate,
-            removed_annotations,
-            ends_steering,
-            ..
-        }) => {
-            let shown = (!annotations.is_empty()).then(|| format!("{annotations:?}"));
-            let patched = patch_node(cluster, &node, &uid, |object| {
-                let stored = object.metadata.annotations.get_or_insert_default();
-                stored.extend(annotations);
-                stored.retain(|key, _| !removed_annotations.contains(key));
-                if let Some(taints) = object.spec.as_mut().and_then(|spec| spec.taints.as_mut()) {
-                    taints.retain(|taint| !(ends_steering && taint.key == STEERING_TAINT));
-                }
-                if let Some(candidate) = candidate {
+        Effect::PatchNode(patch) => {
+            let patched = patch_node(cluster, &patch.node, &patch.uid, |object| {
+                let annotations = object.metadata.annotations.get_or_insert_default();
+                annotations.extend(patch.annotations.clone());
+                annotations.retain(|key, _| !patch.removed_annotations.contains(key));
+                let labels = object.metadata.labels.get_or_insert_default();
+                labels.retain(|key, _| !patch.labels.contains_key(key));
+                labels.extend(
+                    patch.labels.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))),
+                );
+                for (key, effect) in patch.taints() {
                     let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
-                    taints.retain(|taint| taint.key != CANDIDATE_TAINT);
-                    let (key, effect) = (CANDIDATE_TAINT.to_owned(), "PreferNoSchedule".to_owned());
-                    taints.extend(candidate.then(|| Taint { key, effect, ..Taint::default() }));
+                    taints.retain(|taint| taint.key != key);
+                    taints.extend(effect.map(|effect| Taint {
+                        key: key.to_owned(),
+                        effect: effect.to_owned(),
+                        ..Taint::default()
+                    }));
                 }
             });
             if patched.is_ok() {
-                cluster
-                    .events
-                    .extend(candidate.map(|on| Event::Trace(format!("operator: {node} candidate={on}"))));
-                cluster.events.extend(shown.map(|annotations| Event::Annotated { node, annotations }));
+                let node = &patch.node;
+                let traced = [("candidate", patch.candidate), ("shutting-down", patch.shutting_down)];
+                let traced = traced
+                    .into_iter()
+                    .filter_map(|(mark, on)| Some(format!("operator: {node} {mark}={}", on?)));
+                cluster.events.extend(traced.map(Event::Trace));
+                if !patch.annotations.is_empty() && patch.labels.is_empty() {
+                    let annotations = format!("{:?}", patch.annotations);
+                    cluster.events.push(Event::Annotated { node: patch.node, annotations });
+                }
             }
         }
         Effect::Tolerate(_) if cluster.forbids_pod_patches => {}
@@ -192,9 +196,26 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
             let deployment = cluster.deployments.get(&restart.name);
             let is_same = |one: &&Deployment| objects::uid(&one.metadata) == &*restart.uid;
             if deployment.filter(is_same).is_some_and(|one| restart_obstacle(one).is_none()) {
+                stored.restarts.insert(restart.name.clone(), restart.at.clone());
                 let result = cluster.kubectl(&["rollout", "restart", "deployment", &restart.name]);
                 cluster.events.push(Event::Trace(format!("operator: restarts {}: {result:?}", restart.name)));
             }
+        }
+        Effect::UndoRestart(restart) if stored.restarts.get(&restart.name) != Some(&restart.at) => {}
+        Effect::UndoRestart(restart) => {
+            let result = cluster.kubectl(&["rollout", "undo", "deployment", &restart.name]);
+            cluster
+                .events
+                .push(Event::Trace(format!("operator: undoes the restart of {}: {result:?}", restart.name)));
+        }
+        Effect::EvictDaemon(pod) => {
+            let grace = cluster
+                .pods
+                .get(&pod.name)
+                .filter(|stored| stored.uid() == &*pod.uid)
+                .map(objects::Pod::grace);
+            // Placement repeats an eviction that is refused.
+            grace.into_iter().for_each(|grace| drop(cluster.evict(&pod.name, grace)));
         }
         Effect::SaveState(state) => stored.state = Some(state),
         other => cluster.events.push(Event::Defect(format!("the simulator cannot carry out {other:?}"))),

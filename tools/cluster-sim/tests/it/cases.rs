@@ -49,6 +49,7 @@ cases! {
     daemonset_limit_range
     daemonset_overhead
     daemonset_preempts
+    daemonset_shutdown
     dead_kubelet
     describe_pod
     do_not_disrupt
@@ -64,9 +65,11 @@ cases! {
     gang_mixed
     gpu_inherited
     headroom
+    large_node_split
     long_grace
     many_nodes_lost
     many_small_profiles
+    merge_while_joining
     minute_cronjob
     move_by_rollout
     or_terms
@@ -82,6 +85,7 @@ cases! {
     restart_during_replacement
     rollout_surge
     small_nodes_merge
+    soft_spread_shrink
     spot_interruption
     startup_taint
     steering

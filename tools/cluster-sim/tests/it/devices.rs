@@ -160,3 +160,20 @@ fn a_known_attach_limit_buys_all_machines_at_once() {
     sim.wait(900);
     sim.expect("running==10 creates==5 evictions==0");
 }
+
+#[test]
+fn no_pod_is_evicted_for_a_device_that_a_rule_has_tainted() {
+    let mut sim = fleet();
+    sim.world.set_disruption_file("budgets: [{nodes: 0, reasons: [cheaper]}]").unwrap();
+    sim.run(&train("first", 2, None), 2);
+    sim.run(&train("second", 2, None), 4);
+    sim.create(&[json!({
+        "apiVersion": "resource.k8s.io/v1", "kind": "DeviceTaintRule", "metadata": {"name": "repair"},
+        "spec": {"deviceSelector": {}, "taint": {"key": "example.com/repair", "effect": "NoSchedule"}},
+    })]);
+    sim.kubectl("scale deployment first second --replicas=1");
+    sim.wait(900);
+    sim.expect("running==2 machines==2 evictions==0");
+    sim.kubectl("delete devicetaintrule repair");
+    sim.reach(300, "running==2 machines==1 evictions==1");
+}

@@ -194,3 +194,12 @@ fn headroom_is_released_while_a_limit_holds_back_a_pod() {
     sim.wait(600);
     sim.expect("machines==2 evictions==0");
 }
+
+#[test]
+fn pods_move_to_the_room_that_a_node_has_beyond_its_headroom() {
+    let mut sim = Sim::on(&[MachineClass::default(), MachineClass::new("small", 4, "2", "8Gi", 0.11)]);
+    sim.run(&Workload::deployment("web", 1, "1"), 1);
+    sim.create(&Workload::deployment("spare", 2, "3").buffer());
+    sim.wait(900);
+    sim.expect("running==1 machines==1 cents==40 creates==2 evictions==1");
+}

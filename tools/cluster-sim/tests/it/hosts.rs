@@ -8,8 +8,6 @@ use serde_json::json;
 
 use crate::harness::Sim;
 
-const NO_LOAD_BALANCERS: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
-
 fn real(settings: Settings, prepare: impl FnOnce(&mut World)) -> Sim {
     let mut sim = Sim::stopped(settings);
     sim.world.use_real_hosts();
@@ -249,21 +247,6 @@ fn the_node_of_a_host_that_moved_is_deleted_although_a_budget_kept_its_pod() {
     sim.until(120, |world| world.running(1) == 1);
     sim.until(120, |world| world.node_objects(0).count() == 0);
     sim.expect("machines==0");
-}
-
-#[test]
-fn a_node_leaves_the_load_balancers_with_its_cordon_and_returns_without_it() {
-    let excluded = |world: &World| {
-        let labels = world.node_objects(0).filter_map(|node| node.metadata.labels.as_ref());
-        labels.filter(|labels| labels.contains_key(NO_LOAD_BALANCERS)).count()
-    };
-    let mut sim = Sim::new();
-    sim.leave_two_nodes_underused(|workload| workload);
-    sim.next(200, |event| matches!(event, Event::Cordoned { .. }));
-    assert_eq!(excluded(&sim.world), 1);
-    sim.world.kill(Process::Shard);
-    sim.next(60, |event| matches!(event, Event::Uncordoned { .. }));
-    assert_eq!(excluded(&sim.world), 0);
 }
 
 #[test]

@@ -129,18 +129,3 @@ fn a_node_no_longer_reports_a_request_that_was_refused() {
     let report = timeline.lines().rfind(|line| line.contains("node report:")).unwrap();
     assert!(report.contains("fits on no other node"), "{report}");
 }
-
-#[test]
-fn no_merge_begins_while_the_pods_of_underused_nodes_are_moving() {
-    let mut sim = Sim::on(&classes(0.28));
-    sim.world.set_disruption_file("budgets: [{nodes: 0}]").unwrap();
-    sim.run(&Workload::deployment("filler", 1, "1600m"), 1);
-    sim.run(&Workload::deployment("tiny", 1, "400m"), 2);
-    (1..=6).for_each(|number| sim.run(&separate(number), number as usize + 2));
-    sim.kubectl("scale deployment filler --replicas=0");
-    sim.wait(120);
-    sim.world.set_disruption_file("{}").unwrap();
-    let call = |event: &Event| matches!(event, Event::Called { .. });
-    assert!(matches!(sim.next(300, call), Event::Called { call: Call::Drain, .. }));
-    sim.next(300, |event| matches!(event, Event::Called { call: Call::Create, .. }));
-}

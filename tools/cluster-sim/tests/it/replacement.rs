@@ -313,7 +313,7 @@ fn a_due_node_without_a_machine_stays_and_preempts_nothing() {
     sim.request(&sim.world.nodes(0)[0]);
     sim.wait(700);
     sim.expect("running==2 evictions==0");
-    assert!(sim.warnings("Node/").contains("no one machine can take its pods"));
+    assert!(sim.warnings("Node/").contains("no machines can take its pods"));
 }
 
 #[test]
@@ -409,4 +409,35 @@ fn the_node_of_a_deployment_that_cannot_surge_stays() {
     sim.expect("running==1 evictions==0 cordoned==0 fewest_ready==1");
     assert_eq!(sim.world.nodes(0), old);
     assert!(sim.warnings("Node/").contains("was not moved by a rollout"));
+}
+
+#[test]
+fn a_rollout_whose_new_pod_fails_is_undone() {
+    let mut sim = Sim::new();
+    sim.apply(&single_replica().annotation("kubelet.example/starts-in", "700s"));
+    sim.wait(800);
+    sim.world.track(0, "api");
+    sim.request(&sim.world.nodes(0)[0]);
+    sim.wait(1600);
+    assert!(sim.warnings("Node/").contains("was not moved by a rollout"));
+    sim.expect("running==1 pending==0 machines==1 fewest_ready==1");
+}
+
+#[test]
+fn a_pod_whose_volume_cannot_be_shared_is_not_moved_by_a_rollout() {
+    let mut sim = Sim::new();
+    sim.create(&[
+        json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "disk"}, "spec": {}}),
+        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
+               "spec": {"volumeName": "disk", "accessModes": ["ReadWriteOncePod"]}}),
+    ]);
+    sim.run(
+        &single_replica()
+            .spec("volumes", json!([{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}])),
+        1,
+    );
+    sim.request(&sim.world.nodes(0)[0]);
+    sim.wait(900);
+    sim.expect("running==1 creates==1 evictions==0");
+    assert!(sim.warnings("Node/").contains("remove its move-by annotation"));
 }

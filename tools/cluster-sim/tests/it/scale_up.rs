@@ -262,3 +262,34 @@ fn a_node_that_the_shard_takes_for_excess_is_reported_without_waiting_for_a_batc
         assert!((sim.world.elapsed() - ready).as_millis() < 1250);
     }
 }
+
+#[test]
+fn a_machine_that_is_smaller_than_declared_causes_no_back_off() {
+    let reserved = [("cpu".to_owned(), "100m".to_owned())].into();
+    let taints = serde_json::from_str(r#"[{"key": "dedicated", "effect": "NoSchedule"}]"#).unwrap();
+    let mut sim = Sim::on(&[
+        MachineClass { node_taints: taints, ..MachineClass::new("tainted", 4, "8", "32Gi", 0.3) },
+        MachineClass { reserved, ..MachineClass::default() },
+        MachineClass::new("large", 4, "16", "64Gi", 0.9),
+    ]);
+    sim.apply(&Workload::deployment("web", 1, "8"));
+    sim.reach(200, "running==1 creates==3");
+}
+
+#[test]
+fn a_pod_does_not_wait_for_a_victim_with_a_long_grace_period() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::stateful_set("slow", 1, "6").spec("terminationGracePeriodSeconds", 900.into()), 1);
+    sim.apply(&Workload::deployment("urgent", 1, "6").priority(100));
+    sim.until(90, |world| world.node_of(0, "urgent").is_some());
+}
+
+#[test]
+fn a_pod_does_not_wait_for_a_machine_whose_node_was_deleted_before_it_was_ready() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    sim.next(60, |event| matches!(event, Event::Joined { .. }));
+    sim.wait(1);
+    sim.kubectl("delete node node-001");
+    sim.reach(90, "running==1");
+}

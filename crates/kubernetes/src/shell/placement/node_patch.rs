@@ -1,9 +1,9 @@
-//! Sets a node's annotations and placement's taints.
+//! Sets a node's annotations, labels and placement's taints.
 
 use std::collections::BTreeMap;
 
 use bigfleet_operator::io::WriteError;
-use bigfleet_operator::placement::{CANDIDATE_TAINT, NodePatch, STEERING_TAINT};
+use bigfleet_operator::placement::NodePatch;
 use k8s_openapi::api::core::v1::{Node, Taint};
 use kube::Api;
 use serde_json::json;
@@ -32,27 +32,32 @@ async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
     if !annotations.is_empty() {
         body["metadata"]["annotations"] = json!(annotations);
     }
-    if patch.candidate.is_some() || patch.ends_steering {
+    if !patch.labels.is_empty() {
+        body["metadata"]["labels"] = json!(patch.labels);
+    }
+    if patch.taints().next().is_some() {
         let node = Api::<Node>::all(inner.client.clone()).get(&patch.node).await.map_err(write_error)?;
         if node.metadata.uid.as_deref() != Some(&patch.uid) {
             return Err(WriteError::Gone);
         }
         let mut taints = node.spec.and_then(|spec| spec.taints).unwrap_or_default();
-        let is_opened =
-            taints.extract_if(.., |taint| patch.ends_steering && taint.key == STEERING_TAINT).count() > 0;
-        let is_candidate = taints.iter().any(|taint| taint.key == CANDIDATE_TAINT);
-        let wanted = patch.candidate.unwrap_or(is_candidate);
-        if is_opened || is_candidate != wanted {
-            taints.retain(|taint| taint.key != CANDIDATE_TAINT);
-            taints.extend(wanted.then(|| Taint {
-                key: CANDIDATE_TAINT.to_owned(),
-                effect: "PreferNoSchedule".to_owned(),
-                ..Taint::default()
-            }));
+        let mut has_changed = false;
+        for (key, effect) in patch.taints() {
+            if taints.iter().any(|taint| taint.key == key) != effect.is_some() {
+                has_changed = true;
+                taints.retain(|taint| taint.key != key);
+                taints.extend(effect.map(|effect| Taint {
+                    key: key.to_owned(),
+                    effect: effect.to_owned(),
+                    ..Taint::default()
+                }));
+            }
+        }
+        if has_changed {
             // A patch replaces the whole list. The version keeps it from undoing someone else's change.
             body["metadata"]["resourceVersion"] = json!(node.metadata.resource_version);
             body["spec"] = json!({ "taints": taints });
-        } else if annotations.is_empty() {
+        } else if annotations.is_empty() && patch.labels.is_empty() {
             return Ok(());
         }
     }

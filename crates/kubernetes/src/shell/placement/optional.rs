@@ -92,6 +92,8 @@ kinds! {
     ResourceSlice: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceslices",
     ResourceClaim: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceclaims",
     ResourceClaimTemplate: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceclaimtemplates",
+    DeviceTaintRule: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "devicetaintrules",
+    Service: "v1" = "" "v1" "services",
     ProvisioningRequest: "autoscaling.x-k8s.io/v1" = "autoscaling.x-k8s.io" "v1" "provisioningrequests",
     CapacityBuffer: "autoscaling.x-k8s.io/v1beta1" = "autoscaling.x-k8s.io" "v1beta1" "capacitybuffers",
     PriorityClass: "scheduling.k8s.io/v1" = "scheduling.k8s.io" "v1" "priorityclasses",
@@ -130,6 +132,18 @@ const DEVICES: Feature = Feature {
     is_watched: Some(Observation::DevicesWatched),
     remedy: "they need Kubernetes 1.34 or newer and deploy/rbac/operator.yaml",
 };
+const DEVICE_TAINTS: Feature = Feature {
+    name: "DeviceTaintRules",
+    kinds: &[follow::<DeviceTaintRule>],
+    is_watched: None,
+    remedy: "they need Kubernetes 1.37 or newer and deploy/rbac/operator.yaml",
+};
+const LOAD_BALANCERS: Feature = Feature {
+    name: "checks for load balancers",
+    kinds: &[follow::<Service>],
+    is_watched: Some(Observation::ServicesWatched),
+    remedy: "every node that is removed waits for the deregistration delay until you apply deploy/rbac/operator.yaml",
+};
 const REQUESTS: Feature = Feature {
     name: "ProvisioningRequests",
     kinds: &[follow::<ProvisioningRequest>, follow::<PodTemplate>, follow::<PriorityClass>],
@@ -157,7 +171,7 @@ pub(super) fn watches(
     sink: &Sink,
     wanted: Reservations,
 ) -> Vec<Task> {
-    let features = [ATTACH_LIMITS, DEVICES]
+    let features = [ATTACH_LIMITS, DEVICES, DEVICE_TAINTS, LOAD_BALANCERS]
         .into_iter()
         .chain(wanted.requests.then_some(REQUESTS))
         .chain(wanted.buffers.then_some(BUFFERS));

@@ -46,7 +46,7 @@ pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Pro
                     error = api_error::describe(&error),
                     "cannot check the RBAC permissions to list and watch; retrying"
                 );
-                pause = (pause * 2).min(RETRY);
+                pause = bigfleet_net::backoff::exponential(pause, RETRY, 1);
             }
         }
         tokio::time::sleep(pause).await;

@@ -24,12 +24,18 @@ pub(crate) struct DisruptionContext<'a> {
     pub(crate) due: &'a Due,
     pub(crate) held: &'a Held,
     pub(crate) types: &'a InstanceTypes,
+    pub(crate) ignores_preferences: bool,
 }
 
 impl DisruptionContext<'_> {
     /// Whether so many nodes are unready or unhealthy that none is replaced or merged.
     pub(super) fn is_mass_failure(&self) -> bool {
         self.mass_failure != MassFailure::None || self.due.is_mass_failure
+    }
+
+    /// Whether moving a node's pods must keep their soft spread and preferred anti-affinity.
+    pub(super) fn keeps_preferences(&self, node: &NodeState) -> bool {
+        !self.ignores_preferences && self.due.reason(&node.name).is_none()
     }
 
     /// The highest penalties of a node's pods.

@@ -192,9 +192,6 @@ impl DisruptionController {
         let requested =
             || context.cluster.nodes.values().map(|node| node.used.get("cpu")).fold(0, i64::saturating_add);
         offers.growth.record(context.now, requested);
-        if offers.disruptions.is_renewing() {
-            offers.last_renewal = Some(context.now);
-        }
         let scan = progress.tick && context.now >= self.next_scan();
         let recheck = scan || is_delivered || !self.proposals.is_empty();
         if recheck {

@@ -23,7 +23,7 @@ pub(super) enum Judgement {
     Continue,
     /// No source needs the machines any more.
     Served,
-    /// Other pods have taken the room of a due node, which has to go in any case.
+    /// Another disruption has taken the room, or other pods have and the node is due in any case.
     AskAgain,
     /// The machines cannot take the pods.
     Unusable,
@@ -112,13 +112,19 @@ pub(super) fn judge_delivery<'a>(
     }
 }
 
-/// Judges a record that has targets, after its waiting sources have been checked. Drops those that need not go.
+/// Judges a record that has targets and is taken out of the table, after its waiting sources have been checked. Drops those that need not go.
 pub(super) fn judge_progress(
     context: DisruptionContext<'_>,
     offers: &Offers,
     record: &mut Disruption,
 ) -> Judgement {
     let (reason, is_used) = (record.cause.reason, is_any_target_used(context, record));
+    let is_shared = record.targets.iter().any(|node| offers.disruptions.is_target(node));
+    // The old Node of a reused host stays Ready for a while, and then is not until the new kubelet has started.
+    let is_unready = |node: &Arc<str>| {
+        context.cluster.nodes.get(node).is_some_and(|node| node.schedulable_since.is_none())
+    };
+    let awaits_target = record.targets.iter().any(is_unready);
     let must_move = |name: &Arc<str>| {
         context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
             && (!reason.is_due() || context.due.reason(name).is_some())
@@ -135,10 +141,12 @@ pub(super) fn judge_progress(
     } else if remaining().any(|(_, step)| step.is_active()) {
         *progress = context.now;
         Judgement::Continue
-    } else if lacks_room && !is_used {
+    } else if awaits_target && context.now.since(*progress) < WAIT_FOR_SOURCE {
+        Judgement::Continue
+    } else if lacks_room && !is_used && !is_shared {
         Judgement::Unusable
     } else if lacks_room {
-        if reason.is_due() { Judgement::AskAgain } else { Judgement::Unused }
+        if reason.is_due() || is_shared { Judgement::AskAgain } else { Judgement::Unused }
     } else if remaining().all(|(node, _)| offers.is_queued(node)) {
         Judgement::Continue
     } else {

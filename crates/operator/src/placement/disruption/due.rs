@@ -9,6 +9,7 @@ use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::machines::{Health, Machine, Machines};
+use crate::placement::model::outages::is_mass;
 use crate::placement::model::policy::DisruptionPolicy;
 use crate::placement::model::reason::Reason;
 use crate::placement::model::revisions::Revisions;
@@ -47,26 +48,22 @@ impl Due {
         cluster: &Cluster,
         machines: &Machines,
     ) -> Vec<Arc<str>> {
-        let (mut before, mut changed) = (std::mem::take(&mut self.nodes), Vec::new());
-        let mut failing = 0;
-        for machine in machines.all.values() {
-            let Some((node, object)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else {
-                continue;
-            };
-            failing += usize::from(matches!(machine.health, Health::Unready(_)));
-            let Some(reason) = self.check(now, policy, machine, node, object) else { continue };
-            failing += usize::from(reason == Reason::Unhealthy);
-            let known = before.remove(&node.name);
-            changed.extend(known.is_none_or(|(known, _)| known != reason).then(|| node.name.clone()));
-            self.nodes.insert(node.name.clone(), (reason, known.map_or(now, |(_, since)| since)));
-        }
-        self.is_mass_failure = failing > 2 && failing * 5 > machines.all.len();
-        changed.extend(before.into_keys());
+        let mut changed = self.update_some(now, policy, cluster, machines.all.values());
+        let is_gone = |node: &Arc<str>| machines.of_node(node).is_none() || cluster.node(node).is_none();
+        changed.extend(self.nodes.extract_if(.., |node, _| is_gone(node)).map(|(node, _)| node));
+        let with_node =
+            machines.all.values().filter_map(|one| Some((one, cluster.node(one.node.as_deref()?)?.0)));
+        let failing = with_node
+            .filter(|(one, node)| {
+                matches!(one.health, Health::Unready(_)) || self.reason(&node.name) == Some(Reason::Unhealthy)
+            })
+            .count();
+        self.is_mass_failure = is_mass(failing, machines);
         changed
     }
 
-    /// Checks only these machines, which have just joined. Returns the nodes whose reason has changed.
-    pub(crate) fn update_joined<'a>(
+    /// Checks only these machines. Returns the nodes whose reason has changed.
+    pub(crate) fn update_some<'a>(
         &mut self,
         now: UnixNanos,
         policy: &DisruptionPolicy,
@@ -80,8 +77,8 @@ impl Due {
             };
             let reason = self.check(now, policy, machine, node, object);
             if reason != self.reason(&node.name) {
-                self.nodes.remove(&node.name);
-                self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, now))));
+                let since = self.nodes.remove(&node.name).map_or(now, |(_, since)| since);
+                self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, since))));
                 changed.push(node.name.clone());
             }
         }

@@ -13,6 +13,7 @@ use super::protection;
 use super::relocation::pods_to_move;
 use super::rollouts;
 use super::rounds::{READY_TIMEOUTS, Rounds};
+use super::shutdown::Shutdown;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::DeploymentRestart;
@@ -46,8 +47,8 @@ pub(crate) enum Command {
     Interrupt { node: Arc<str>, machine: MachineId, deadline: UnixNanos },
     /// Evict these pods of a node.
     Evict { node: Arc<str>, pods: Vec<Uid> },
-    /// Stop evicting and uncordon.
-    Cancel { node: Arc<str>, machine: MachineId, reason: String },
+    /// Stop evicting and uncordon. With `is_kept`, the node is not offered again for an hour.
+    Cancel { node: Arc<str>, machine: MachineId, reason: String, is_kept: bool },
     /// Record a Warning on a node.
     Warn { node: Arc<str>, reason: &'static str, message: String },
 }
@@ -73,8 +74,8 @@ pub(super) enum Step {
     Cancel(String),
     /// Cancel it because the pods have no room elsewhere.
     NoRoom(String),
-    /// The node may be reported as drained.
-    Finished,
+    /// The pods are gone, and the node's shutdown may begin.
+    Emptied,
 }
 
 #[derive(Debug)]
@@ -91,6 +92,8 @@ pub(super) struct Evacuation {
     pub(super) permitted: BTreeSet<Uid>,
     /// The last pod whose Deployment was restarted, and when.
     restarted: Option<(Uid, UnixNanos)>,
+    /// Set once the node is empty.
+    pub(super) shutdown: Option<Shutdown>,
     /// The pods on the node, and how many of them are not terminating, at the last progress.
     counts: (usize, usize),
     progress: UnixNanos,
@@ -116,6 +119,7 @@ impl Evacuation {
             machine,
             cause,
             restarted: None,
+            shutdown: None,
             state: DrainState::Cordoning,
             follows_interruption: false,
             has_harmed: false,
@@ -244,7 +248,7 @@ impl Evacuation {
             return Step::Wait;
         }
         if self.state == DrainState::Empty && counts.0 == 0 {
-            return Step::Finished;
+            return Step::Emptied;
         }
         // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
         // that it needs.

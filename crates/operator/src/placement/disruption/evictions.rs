@@ -14,9 +14,11 @@ use super::protection;
 use super::record::{Disruptions, Move};
 use super::rollouts;
 use super::rounds::Rounds;
-use crate::io::Uid;
+use super::shutdown::{self, Shutdown};
+use crate::io::{Node, Uid};
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::io::{Effect, PodEvent};
+use crate::placement::model::machines::Binding;
 use crate::placement::model::reason::Reason;
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
@@ -94,11 +96,11 @@ impl Evictions {
         outcomes: &Outcomes<'_>,
         overdue: &[(Uid, Harm)],
     ) -> (Vec<Command>, Vec<(Arc<str>, Ended)>) {
-        let (mut commands, mut ended) = (Vec::new(), Vec::new());
+        let (mut commands, mut ended) = (Vec::new(), arrivals(context, &offers.disruptions));
         let is_cordoned = |node: &&str| offers.disruptions.evacuation(node).is_some();
         let mut later: BTreeSet<&str> = simulation.vacated.iter().copied().filter(is_cordoned).collect();
         for name in Vec::from_iter(evicting(&offers.disruptions).map(|(name, _)| name.clone())) {
-            let (Some((node, _)), Some(evacuation)) =
+            let (Some((node, object)), Some(evacuation)) =
                 (context.cluster.node(&name), offers.disruptions.evacuation(&name))
             else {
                 let cancelled = Some("the node was deleted".to_owned());
@@ -112,11 +114,18 @@ impl Evictions {
                 Some(why) => Err(why),
                 None => Ok(find_room(simulation, context, offers, node, reason, &later)),
             };
+            if matches!(room, Ok(Room::Lacking(_))) {
+                later.insert(&node.name);
+            }
             let Some(evacuation) = offers.disruptions.evacuation_mut(&name) else { continue };
             evacuation.has_harmed |= harm.is_some();
-            let step = room.map_or_else(Step::Cancel, |room| {
-                evacuation.step(context, node, outcomes, room, &mut self.rounds)
-            });
+            let step = match room {
+                Err(why) => Step::Cancel(why),
+                Ok(_) if evacuation.shutdown.is_some() => {
+                    intrusion(context, node, object).map_or(Step::Emptied, Step::Cancel)
+                }
+                Ok(room) => evacuation.step(context, node, outcomes, room, &mut self.rounds),
+            };
             let (cancelled, is_failure) = match step {
                 Step::Wait => continue,
                 Step::Evict(pods) => {
@@ -130,7 +139,26 @@ impl Evictions {
                     self.effects.push(Effect::RestartDeployment(restart));
                     continue;
                 }
-                Step::Finished => (None, false),
+                // The provider is taking the host back, and the node has left its load balancers with the cordon.
+                Step::Emptied if evacuation.follows_interruption => (None, false),
+                Step::Emptied => {
+                    let shutdown = evacuation.shutdown.get_or_insert_with(|| Shutdown::new(context.now));
+                    match shutdown.step(context, node, object) {
+                        shutdown::Step::Wait => continue,
+                        shutdown::Step::Evict(pods) => {
+                            self.effects.extend(pods.into_iter().map(Effect::EvictDaemon));
+                            continue;
+                        }
+                        shutdown::Step::Done(problem) => {
+                            commands.extend(problem.map(|problem| Command::Warn {
+                                node: name.clone(),
+                                reason: "BigFleetShutdownIncomplete",
+                                message: format!("{problem}; the node is removed all the same"),
+                            }))
+                        }
+                    }
+                    (None, false)
+                }
                 Step::Cancel(why) => (Some(why), true),
                 // If new pods have taken the room, the node can go as soon as there is room again.
                 Step::NoRoom(why) => (Some(why), !evacuation.has_demand_grown(context.cluster)),
@@ -138,11 +166,35 @@ impl Evictions {
             let restarting = evacuation.restarting(context.cluster);
             let is_stuck_in_rollout =
                 restarting.is_some_and(|(pod, _)| rollouts::is_rolling(context.cluster, pod));
+            let restart = restarting.and_then(|(pod, at)| rollouts::restart(at, context.cluster, pod));
+            self.effects.extend(restart.map(Effect::UndoRestart));
             let is_harmful = evacuation.has_harmed || is_stuck_in_rollout;
             ended.push((name, Ended { cancelled, is_failure, is_harmful }));
         }
         (commands, ended)
     }
+}
+
+/// Why an emptied node must stay after all.
+fn intrusion(context: DisruptionContext<'_>, node: &NodeState, object: &Node) -> Option<String> {
+    let arrived = context.cluster.workload_pods(node).next();
+    let arrived =
+        arrived.map(|pod| format!("pod {} was bound to the node after it was emptied", pod.display()));
+    arrived.or_else(|| (!object.unschedulable).then(|| "someone has uncordoned the node".to_owned()))
+}
+
+/// The drained nodes that have got a pod, and whose machine the shard has not taken yet.
+fn arrivals(context: DisruptionContext<'_>, disruptions: &Disruptions) -> Vec<(Arc<str>, Ended)> {
+    let drained = disruptions
+        .steps()
+        .filter(|(_, step)| matches!(step, Move::Drained(one) if !one.follows_interruption));
+    let arrival = |(name, _): (&Arc<str>, _)| {
+        context.machines.of_node(name).filter(|(_, machine)| machine.binding == Binding::Configured)?;
+        let (node, object) = context.cluster.node(name)?;
+        let cancelled = Some(intrusion(context, node, object)?);
+        Some((name.clone(), Ended { cancelled, is_failure: false, is_harmful: false }))
+    };
+    drained.filter_map(arrival).collect()
 }
 
 /// Why the remaining pods of a node must stay. `harm` is what has just become of one that was evicted.

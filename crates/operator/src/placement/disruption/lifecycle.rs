@@ -4,7 +4,7 @@
 //! 2. [`Lifecycle::follow_purchases`] and [`Lifecycle::accept_deliveries`] make them the targets once they have joined.
 //! 3. [`Lifecycle::offer`] reports the node as movable, and [`Lifecycle::recheck_offers`] keeps that true.
 //! 4. [`Lifecycle::begin`] starts the evictions when the shard has proposed it.
-//! 5. [`Lifecycle::advance`] takes each step of the evacuation, until the node is drained or the attempt is cancelled.
+//! 5. [`Lifecycle::advance`] takes each step of the evacuation, and then of the `shutdown`, until the node is drained or the attempt is cancelled.
 //! 6. [`Lifecycle::verify`] waits for the pods of a due node to be Ready, and [`Lifecycle::sync_drains`] drops the record
 //!    when the shard has taken the machine.
 //!
@@ -297,7 +297,11 @@ impl Lifecycle {
         for (node, ended) in ended {
             self.needs_scan = true;
             self.offers.changed.insert(node.clone());
-            let Move::Evicting(evacuation) = self.set(context.now, &node, Move::Waiting) else { continue };
+            let (Move::Evicting(evacuation) | Move::Drained(evacuation)) =
+                self.set(context.now, &node, Move::Waiting)
+            else {
+                continue;
+            };
             let reason = evacuation.cause.reason;
             if ended.is_harmful && reason.is_due() {
                 self.fail(context, &[], reason, Failure::Harmful);
@@ -311,7 +315,12 @@ impl Lifecycle {
                 self.fail(context, std::slice::from_ref(&node), reason, Failure::Cancelled(why.clone()));
             }
             self.evictions.await_uncordon(context.now, &evacuation);
-            commands.push(Command::Cancel { node, machine: evacuation.machine, reason: why });
+            commands.push(Command::Cancel {
+                node,
+                machine: evacuation.machine,
+                reason: why,
+                is_kept: is_failure,
+            });
         }
         commands
     }

@@ -16,9 +16,6 @@ use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
 
-/// While one in this many nodes is being consolidated, their pods would fill the nodes that a cheaper machine is for.
-const UNSTEADY_DIVISOR: usize = 10;
-
 /// What the shard may do with a machine that has joined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Disposition {
@@ -96,16 +93,7 @@ impl<'a> Planner<'a, '_> {
 
     /// Whether machines may be requested to save money.
     pub(super) fn may_save(&self) -> bool {
-        let (context, offers) = (self.context, &self.lifecycle.offers);
-        let consolidating = offers.disruptions.active().filter(|(_, reason)| *reason == Reason::Underused);
-        consolidating.count() * UNSTEADY_DIVISOR < context.machines.all.len()
-            && !context.machines.any_joining()
-            && offers
-                .disruptions
-                .all()
-                .all(|one| one.purchase().is_none() && (one.targets.is_empty() || one.cause.reason.is_due()))
-            && self.free_number().is_some()
-            && offers.admit(context, "", Reason::Cheaper).is_ok()
+        self.free_number().is_some() && self.lifecycle.offers.admit(self.context, "", Reason::Cheaper).is_ok()
     }
 
     /// A number that no open request has, or `None` if too many are open.

@@ -1,4 +1,4 @@
-//! Reconciles the candidate taint, and the keep-until and replace annotations on nodes.
+//! Reconciles the taints, the load balancer exclusion, and the keep-until and replace annotations on nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,12 @@ use bigfleet_types::UnixNanos;
 use super::context::DisruptionContext;
 use super::offers::Offers;
 use super::protection::{KEEP_UNTIL, REPLACE, is_requested};
-use crate::placement::model::cluster::Cluster;
+use super::shutdown;
+use crate::io::Node;
+use crate::node_annotations::{
+    self, EXCLUDED_BY_US, NO_LOAD_BALANCERS, OUR_EXCLUSION, is_excluded, is_our_exclusion,
+};
+use crate::placement::model::cluster::{ByNode, Cluster};
 use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch};
 use crate::placement::model::machines::Binding;
 
@@ -24,6 +29,10 @@ pub(super) struct NodeMarks {
     tainted: BTreeSet<Arc<str>>,
     /// The nodes that have the replace annotation and have been drained.
     replaced: BTreeSet<Arc<str>>,
+    /// The nodes that have the shutdown taint or the operator's exclusion.
+    closed: BTreeSet<Arc<str>>,
+    /// The dead nodes that are to be released, and since when.
+    dead: ByNode<UnixNanos>,
     /// Patches that were sent and are not yet visible in the watch.
     sent: BTreeMap<Arc<str>, (NodePatch, UnixNanos)>,
 }
@@ -34,14 +43,35 @@ impl NodeMarks {
         let node = cluster.node(name).map(|(_, node)| node);
         let is_tainted = node.is_some_and(|node| node.taints.iter().any(|taint| taint.0 == CANDIDATE_TAINT));
         let is_replaced =
-            node.is_some_and(|node| is_requested(node) && crate::node_annotations::drain(node).is_some());
-        for (nodes, applies) in [(&mut self.tainted, is_tainted), (&mut self.replaced, is_replaced)] {
+            node.is_some_and(|node| is_requested(node) && node_annotations::drain(node).is_some());
+        let is_closed = node.is_some_and(|node| shutdown::is_tainted(node) || is_our_exclusion(node));
+        for (nodes, applies) in [
+            (&mut self.tainted, is_tainted),
+            (&mut self.replaced, is_replaced),
+            (&mut self.closed, is_closed),
+        ] {
             if applies {
                 nodes.insert(name.clone())
             } else {
                 nodes.remove(name)
             };
         }
+    }
+
+    /// Records whether a node `is_dead`, and returns whether its release must wait for the shutdown taint. Without the
+    /// taint, a node that recovers while the shard releases it would get pods, and they would be killed.
+    pub(super) fn awaits_taint(
+        &mut self,
+        context: DisruptionContext<'_>,
+        name: &Arc<str>,
+        is_dead: bool,
+    ) -> bool {
+        let Some((_, node)) = context.cluster.node(name).filter(|_| is_dead) else {
+            self.dead.remove(name);
+            return false;
+        };
+        let since = *self.dead.entry(name.clone()).or_insert(context.now);
+        !shutdown::is_tainted(node) && context.now.since(since) < REPEAT_AFTER
     }
 
     /// Whether the watch has shown all patches.
@@ -99,24 +129,26 @@ impl NodeMarks {
         let to_taint = candidates.filter(|name| !self.tainted.contains(*name) && needs_taint(name));
         let to_clear = self.tainted.iter().filter(|name| !is_candidate(name));
         let released = self.replaced.iter().filter(is_released);
-        let names: BTreeSet<&Arc<str>> =
-            to_taint.chain(to_clear).chain(keep.keys().copied()).chain(released).collect();
+        self.dead.retain(|name, _| context.machines.of_node(name).is_some());
+        let mut shutdowns = shutdown_patches(context, offers, &self.closed, &self.dead);
+        let names: BTreeSet<&Arc<str>> = to_taint
+            .chain(to_clear)
+            .chain(keep.keys().copied())
+            .chain(released)
+            .chain(shutdowns.keys().copied())
+            .collect();
         self.sent.retain(|name, _| names.contains(name));
         let mut patches = Vec::new();
         for name in names {
             let Some((_, node)) = cluster.node(name) else { continue };
             let (has, wants) = (self.tainted.contains(name), is_candidate(name));
-            let annotation = keep
-                .get(name)
-                .map(|until| (KEEP_UNTIL.to_owned(), crate::node_annotations::print_time(*until)));
-            let patch = NodePatch {
-                node: name.to_string(),
-                uid: node.uid.clone(),
-                annotations: annotation.into_iter().collect(),
-                candidate: (has != wants && (has || needs_taint(name))).then_some(wants),
-                removed_annotations: Vec::from_iter(is_released(&name).then(|| REPLACE.to_owned())),
-                ..NodePatch::default()
-            };
+            let annotation =
+                keep.get(name).map(|until| (KEEP_UNTIL.to_owned(), node_annotations::print_time(*until)));
+            let mut patch = shutdowns.remove(name).unwrap_or_default();
+            (patch.node, patch.uid) = (name.to_string(), node.uid.clone());
+            patch.annotations.extend(annotation);
+            patch.candidate = (has != wants && (has || needs_taint(name))).then_some(wants);
+            patch.removed_annotations.extend(is_released(&name).then(|| REPLACE.to_owned()));
             if self.sent.get(name).is_none_or(|(sent, at)| *sent != patch || now.since(*at) >= REPEAT_AFTER) {
                 self.sent.insert(name.clone(), (patch.clone(), now));
                 patches.push(patch);
@@ -124,4 +156,58 @@ impl NodeMarks {
         }
         patches
     }
+}
+
+/// The patches that close the nodes which are shutting down or `dead`, and open those of the `closed` ones that stay.
+fn shutdown_patches<'a>(
+    context: DisruptionContext<'_>,
+    offers: &'a Offers,
+    closed: &'a BTreeSet<Arc<str>>,
+    dead: &'a ByNode<UnixNanos>,
+) -> BTreeMap<&'a Arc<str>, NodePatch> {
+    let patch = |name: &'a Arc<str>| {
+        let (_, node) = context.cluster.node(name)?;
+        let patch = match offers.disruptions.evacuation(name) {
+            Some(evacuation) if evacuation.shutdown.is_some() => close(node),
+            _ if dead.contains_key(name) => NodePatch {
+                shutting_down: (!shutdown::is_tainted(node)).then_some(true),
+                ..NodePatch::default()
+            },
+            _ => open(node, context.machines.of_node(name).map(|(_, machine)| machine.binding)),
+        };
+        (patch != NodePatch::default()).then_some((name, patch))
+    };
+    offers
+        .disruptions
+        .evacuations()
+        .map(|(name, _)| name)
+        .chain(closed)
+        .chain(dead.keys())
+        .filter_map(patch)
+        .collect()
+}
+
+fn close(node: &Node) -> NodePatch {
+    let mut patch =
+        NodePatch { shutting_down: (!shutdown::is_tainted(node)).then_some(true), ..NodePatch::default() };
+    if !is_excluded(node) {
+        patch.labels.insert(NO_LOAD_BALANCERS.to_owned(), Some(EXCLUDED_BY_US.to_owned()));
+        patch.annotations.insert(OUR_EXCLUSION.to_owned(), "true".to_owned());
+    }
+    patch
+}
+
+fn open(node: &Node, binding: Option<Binding>) -> NodePatch {
+    let stays = binding != Some(Binding::Draining)
+        && (node_annotations::drain(node).is_none() || !node.unschedulable);
+    // A host that joins again with its old Node needs its DaemonSets before it is uncordoned.
+    let joins = binding == Some(Binding::Configuring);
+    let shutting_down = (shutdown::is_tainted(node) && (stays || joins)).then_some(false);
+    let mut patch = NodePatch { shutting_down, ..NodePatch::default() };
+    // The uncordon has usually removed the label, unless it overtook the patch that set it.
+    if stays && is_our_exclusion(node) {
+        patch.labels.insert(NO_LOAD_BALANCERS.to_owned(), None);
+        patch.removed_annotations.push(OUR_EXCLUSION.to_owned());
+    }
+    patch
 }

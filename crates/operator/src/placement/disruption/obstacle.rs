@@ -18,8 +18,6 @@ pub(super) enum Obstacle {
     Interrupted,
     /// The cluster's requests keep rising.
     Growing,
-    /// A rollout of nodes is still moving pods to it.
-    Filling,
     /// It costs nothing, and a paid node needs the same room.
     PaidFirst,
     /// A protection, described.
@@ -86,9 +84,6 @@ impl fmt::Display for Obstacle {
                 f.write_str("its provider is about to take it back, and its pods are being evicted")
             }
             Self::Growing => f.write_str("the cluster is growing, and would soon need it again"),
-            Self::Filling => {
-                f.write_str("it is new, and may get the pods of nodes that are due for replacement")
-            }
             Self::PaidFirst => f.write_str("nodes that cost money are removed first"),
             Self::Protected(why) | Self::Unfinished(why) | Self::FleetLimit(why) | Self::Held(why, None) => {
                 f.write_str(why)

@@ -5,9 +5,8 @@ mod destinations;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use bigfleet_types::{NanoDollars, UnixNanos};
+use bigfleet_types::NanoDollars;
 
 use super::budgets::Budgets;
 use super::context::DisruptionContext;
@@ -25,10 +24,6 @@ use crate::placement::scheduling::simulation::Simulation;
 
 /// The maximum number of nodes offered at once. Each scan rechecks all of them.
 const MAX_OFFERED: usize = 200;
-/// A rollout of nodes counts as stalled when it has had no node to remove for this long.
-const RENEWAL_PAUSE: Duration = Duration::from_secs(180);
-/// How long a new node is exempt from consolidation during a rollout, at most.
-const FILLS_WITHIN: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Default)]
 pub(super) struct Offers {
@@ -39,8 +34,6 @@ pub(super) struct Offers {
     pub(super) empty: BTreeSet<Arc<str>>,
     /// Nodes that will be movable or empty once their Jobs have finished.
     pub(super) finishing: BTreeSet<Arc<str>>,
-    /// When a due node was last offered or being emptied.
-    pub(super) last_renewal: Option<UnixNanos>,
     /// The destinations in the last simulation, each with whether it is unused and no evacuation needs it yet.
     reserved: ByNode<bool>,
     /// The destinations in the simulation before that.
@@ -191,17 +184,8 @@ impl Offers {
             Some(reason) => (self.admit(context, &node.name, reason))
                 .and_then(|()| self.reserve_for(simulation, context, node, Some(reason)))
                 .or_else(|obstacle| self.reserve_for(simulation, context, node, None).map_err(|_| obstacle)),
-            None if self.is_filling(context, node) => Err(Obstacle::Filling),
             None => self.reserve_for(simulation, context, node, None),
         }
-    }
-
-    /// Whether a rollout of nodes is still moving pods to this one. Removing it would move those pods twice.
-    fn is_filling(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
-        let machine = || context.machines.of_node(&node.name);
-        self.last_renewal.is_some_and(|at| context.now.since(at) < RENEWAL_PAUSE)
-            && !context.due.nodes.is_empty()
-            && machine().is_some_and(|(_, machine)| context.now.since(machine.bound_at) < FILLS_WITHIN)
     }
 
     /// Reserves destinations for a node that goes because it is `due`, or else for its cost.
@@ -220,7 +204,9 @@ impl Offers {
         let destinations = self.place(simulation, context, node, strategy, due.is_some())?;
         let is_unused =
             |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|one| context.is_unused(one));
-        let unused = Vec::from_iter(destinations.iter().filter(|name| is_unused(name)));
+        let unused = Vec::from_iter(destinations.iter().filter(|name| {
+            is_unused(name) && (self.disruptions.is_target(name) || !context.held.spare.contains(*name))
+        }));
         let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
         let replacement = self.disruptions.of(&node.name).filter(|record| !record.targets.is_empty());
         let cause = match (due, replacement) {

@@ -97,6 +97,11 @@ pub(super) fn of_workload(cluster: &Cluster, pod: &PodState) -> Option<&'static 
     if rollouts::is_rolling(cluster, pod) {
         return Some("moves by rollout, and its Deployment is in one already");
     }
+    if rollouts::is_blocked_by_claim(cluster, pod) {
+        return Some(
+            "moves by rollout, but its new pod could not use its volume while the old one runs; remove its move-by annotation",
+        );
+    }
     let (workloads, workload) = (&cluster.workloads, pod.workload());
     let (replicas, scale) = (workloads.replicas(workload), workloads.scale(workload));
     if scale.is_some_and(|scale| replicas.all < scale.replicas) {

@@ -121,7 +121,7 @@ pub(super) struct Disruptions {
     records: BTreeMap<Id, Disruption>,
     last: Id,
     by_source: ByNode<Id>,
-    /// The number of records of each target. The shard may give two small requests one machine.
+    /// The number of records of each target. A shard of release 0.2.0 may give two small requests one machine.
     targets: ByNode<usize>,
     offered: BTreeSet<Arc<str>>,
 }

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_types::chance::Seeded;
+use bigfleet_types::keys;
 
 use super::context::DisruptionContext;
 use super::obstacle::Obstacle;
 use super::rollouts::has_successor;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::provisioning::assign::{by_size, largest_first};
+use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::is_follower;
@@ -46,6 +48,7 @@ pub(super) fn runs_anywhere(pod: &PodState) -> bool {
         && spec.affinity.is_empty()
         && spec.anti_affinity.is_empty()
         && spec.spread.is_empty()
+        && spec.preferred_spread.iter().all(|spread| spread.topology_key == keys::HOSTNAME)
 }
 
 /// How a moved pod's destination is chosen among the nodes that fit it.
@@ -76,16 +79,34 @@ pub(super) fn move_pods<'a>(
         let mut destinations = BTreeSet::new();
         for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
             let first = replicas[0];
-            let search = Search::new(simulation, &first.template, context.cluster.replacement_size(first));
-            let mut search = search
-                .map_err(|why| Obstacle::Protected(format!("pod {} cannot move: {why}", first.display())))?;
-            for pod in replicas {
-                let destination = if strategy == PlacementStrategy::Fullest {
-                    search.place(simulation, &usable)
+            let search = |simulation: &Simulation<'a>| {
+                Search::new(simulation, &first.template, context.cluster.replacement_size(first))
+                    .map_err(|why| Obstacle::Protected(format!("pod {} cannot move: {why}", first.display())))
+            };
+            let rules = |simulation: &Simulation<'a>| {
+                if context.keeps_preferences(node) {
+                    preferences::rules(simulation, &first.pod.spec, node)
                 } else {
-                    search.place_like_scheduler(simulation, &usable, chance.as_mut())
+                    Vec::new()
+                }
+            };
+            let (mut current, mut kept) = (search(simulation)?, rules(simulation));
+            for (at, pod) in replicas.iter().enumerate() {
+                // Each replica changes what the next one must avoid.
+                if at > 0 && !kept.is_empty() {
+                    (current, kept) = (search(simulation)?, rules(simulation));
+                }
+                let allowed = |other: &NodeState| usable(other) && kept.iter().all(|rule| rule.allows(other));
+                let destination = if strategy == PlacementStrategy::Fullest {
+                    current.place(simulation, &allowed)
+                } else {
+                    current.place_like_scheduler(simulation, &allowed, chance.as_mut())
                 };
-                destinations.insert(destination.ok_or_else(|| Obstacle::NoRoom(pod.display()))?.name.clone());
+                let Some(destination) = destination else {
+                    let fits = !kept.is_empty() && search(simulation)?.place(simulation, &usable).is_some();
+                    return Err(if fits { Obstacle::Preference } else { Obstacle::NoRoom }(pod.display()));
+                };
+                destinations.insert(destination.name.clone());
             }
         }
         Ok(destinations)

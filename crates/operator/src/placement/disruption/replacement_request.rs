@@ -8,6 +8,7 @@ use super::context::DisruptionContext;
 use super::holds::Demand;
 use super::protection::kept_until;
 use super::relocation::pods_to_move;
+use super::split::{largest, split};
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::matching::{holds, selects};
@@ -17,6 +18,7 @@ use crate::placement::model::requests::Penalties;
 use crate::placement::provisioning::assign::by_size;
 use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions, profile};
 use crate::placement::scheduling::device_needs::total_size;
+use crate::placement::scheduling::preferences::{self, Rule};
 use crate::placement::scheduling::requirements::{
     Conditions, RequirementBuilder, condition, fixed_labels, needed_keys,
 };
@@ -32,7 +34,7 @@ const GROUP: &str = "replacement";
 pub(super) enum Purpose {
     /// To replace one node at half its effective cost or less.
     HalfCost,
-    /// To replace up to four nodes at a saving that pays for the evictions.
+    /// To replace up to four nodes by up to four machines, at a saving that pays for the evictions.
     Merge,
     Due(Reason),
 }
@@ -62,7 +64,10 @@ pub(super) struct Load<'a> {
     /// In the order of their eviction, each with its node.
     pods: Vec<(&'a PodState, &'a NodeState)>,
     penalties: Penalties,
+    keeps_preferences: bool,
     pub(super) demand: Demand,
+    /// The size on each machine.
+    pub(super) parts: Vec<Resources>,
 }
 
 impl<'a> Load<'a> {
@@ -71,20 +76,45 @@ impl<'a> Load<'a> {
         nodes: Vec<&'a NodeState>,
         purpose: Purpose,
         limit: NanoDollars,
+        machines: usize,
     ) -> Self {
         let cluster = context.cluster;
         let of_node = |node: &&'a NodeState| {
             Vec::from_iter(pods_to_move(cluster, node).into_iter().map(|pod| (pod, *node)))
         };
         let mut pods: Vec<_> = nodes.iter().flat_map(of_node).collect();
+        pods.extend(nodes.iter().flat_map(|node| context.held.headroom(&node.name).map(|pod| (pod, *node))));
+        let size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
+        let parts = if machines > 1 {
+            let sizes = Vec::from_iter(
+                pods.iter().map(|(pod, _)| total_size(cluster, context.types, [*pod].into_iter())),
+            );
+            let parts = split(sizes.iter(), &size, machines);
+            // The scheduler does not know the parts. A due node asks for them as they are, because nothing limits its cost.
+            if purpose == Purpose::Merge { vec![largest(&parts); parts.len()] } else { parts }
+        } else {
+            vec![size.clone()]
+        };
         if nodes.len() > 1 {
             pods.sort_by_cached_key(|&(pod, _)| (is_follower(cluster, &pod.pod.spec), by_size(pod)));
         }
-        pods.extend(nodes.iter().flat_map(|node| context.held.headroom(&node.name).map(|pod| (pod, *node))));
-        let size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
+        let keeps_preferences = nodes.iter().all(|node| context.keeps_preferences(node));
         let penalties =
             nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
-        Self { nodes, purpose, pods, penalties, demand: Demand { size, machines: 1, limit } }
+        Self {
+            nodes,
+            purpose,
+            pods,
+            penalties,
+            keeps_preferences,
+            demand: Demand { size, machines: parts.len(), limit },
+            parts,
+        }
+    }
+
+    /// Whether more machines would each have to hold less.
+    pub(super) fn is_divisible(&self) -> bool {
+        self.parts.len() < self.pods.len()
     }
 
     pub(super) fn needed_keys(&self) -> impl Iterator<Item = &String> {
@@ -114,21 +144,23 @@ impl ReplacementRequest {
             overhead: builder.types.overhead(builder.cluster, fixed_labels(&conditions)),
             profile: profile(builder.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
             group: if number == 1 { Group::new(GROUP) } else { Group::new(&format!("{GROUP}-{number}")) },
-            max_effective_cost: Some(load.demand.limit),
+            max_effective_cost: Some(NanoDollars::from_nano(
+                load.demand.limit.nano() / i64::try_from(load.parts.len()).ok()?,
+            )),
             never_preempts: false,
-            atomic: false,
+            atomic: load.parts.len() > 1,
             headroom: false,
         };
-        let units = vec![Arc::new(row.unit(&load.demand.size, 0))];
+        let units = load.parts.iter().map(|size| Arc::new(row.unit(size, 0))).collect();
         Some(Self { purpose: load.purpose, demand: load.demand.clone(), number, row, units })
     }
 }
 
-/// What one pod requires of the new machine, to which the whole load moves.
+/// What one pod requires of the new machines. The scheduler may put any pod of the load on any of them.
 fn pod_conditions<'a>(
     simulation: &Simulation<'a>,
     builder: RequirementBuilder<'a>,
-    node: &NodeState,
+    node: &'a NodeState,
     pod: &'a PodState,
     load: &Load<'a>,
 ) -> Option<Conditions> {
@@ -151,6 +183,7 @@ fn pod_conditions<'a>(
         |anchor| !has_failed || (load.purpose.reason().is_due() && fits_nowhere(simulation, anchor));
     if search.topology.self_affine
         || load.nodes.len() > 1
+        || load.parts.len() > 1
         || !earlier
             .any(|other| is_anchor(simulation.cluster, spec, &other.pod.spec) && is_on_new_machine(other))
     {
@@ -162,8 +195,28 @@ fn pod_conditions<'a>(
         };
         let pods = neighbours().filter(|other| counts(&other.pod.spec)).count();
         conditions.extend(spread_conditions(spread, u32::try_from(pods).ok()?)?);
+        // Several machines could each bring a new domain, and the spread would then decide which pods go where.
+        let key = &spread.constraint.topology_key;
+        if load.parts.len() > 1 && key != keys::HOSTNAME {
+            conditions.push(condition(key, "In", [node.label(key)?]));
+        }
+    }
+    let rules = if load.keeps_preferences { preferences::rules(simulation, spec, node) } else { Vec::new() };
+    for rule in rules {
+        let pods = neighbours().filter(|other| rule.counts(simulation.cluster, &other.pod.spec)).count();
+        conditions.extend(preference_condition(&rule, u32::try_from(pods).ok()?)?);
     }
     Some(conditions)
+}
+
+/// Conditions for a machine that keeps a preference when it gets `pods` of those that the rule counts, or `None` if none
+/// can.
+fn preference_condition(rule: &Rule<'_>, pods: u32) -> Option<Conditions> {
+    rule.most.is_none_or(|most| pods <= most).then(|| match rule.home {
+        Some(home) => vec![condition(rule.key, "In", [home])],
+        None if rule.key == keys::HOSTNAME || rule.closed.is_empty() => Conditions::new(),
+        None => vec![condition(rule.key, "NotIn", &rule.closed)],
+    })
 }
 
 fn fits_nowhere<'a>(simulation: &Simulation<'a>, pod: &'a PodState) -> bool {

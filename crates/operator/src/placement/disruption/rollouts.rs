@@ -28,3 +28,13 @@ pub(super) fn restart(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Opti
         at: print_time(now),
     })
 }
+
+/// Whether a pod would move by a restart, and has a volume that its successor cannot share from another node.
+pub(super) fn is_blocked_by_claim(cluster: &Cluster, pod: &PodState) -> bool {
+    let spec = &pod.pod.spec;
+    // An ephemeral volume is named after its pod, and the successor gets its own.
+    let mut shared = spec.claims.iter().filter(|name| !name.starts_with(&*pod.pod.name));
+    let claim = |name: &String| cluster.storage.claims.get(&(spec.namespace.clone(), name.clone()));
+    restart(UnixNanos(0), cluster, pod).is_some()
+        && shared.any(|name| claim(name).is_some_and(|claim| claim.exclusive))
+}

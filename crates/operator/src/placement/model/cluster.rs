@@ -132,6 +132,21 @@ impl NodeState {
     }
 }
 
+/// The Services through which a load balancer may send traffic to any node.
+#[derive(Debug, Default)]
+pub(crate) struct LoadBalancers {
+    /// By namespace and name.
+    pub(crate) services: BTreeSet<(String, String)>,
+    /// Whether Services cannot be read.
+    pub(crate) is_unknown: bool,
+}
+
+impl LoadBalancers {
+    pub(crate) fn may_exist(&self) -> bool {
+        self.is_unknown || !self.services.is_empty()
+    }
+}
+
 /// Everything that the watches have delivered.
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
@@ -151,14 +166,13 @@ pub(crate) struct Cluster {
     pub(crate) requests: Requests,
     pub(crate) storage: Storage,
     pub(crate) devices: Devices,
+    pub(crate) load_balancers: LoadBalancers,
     /// The pods that name a ProvisioningRequest.
     pub(crate) consumers: BTreeSet<Uid>,
     /// The largest requests of the pods that buffers and ProvisioningRequests describe.
     pub(crate) reserved_requests: Resources,
     pub(crate) daemon_sets: DaemonSets,
     pub(crate) workloads: Workloads,
-    /// The requests of pod templates, by the controller's uid.
-    pub(crate) controllers: BTreeMap<Uid, Resources>,
     /// By namespace, then name.
     pub(crate) budgets: BTreeMap<String, BTreeMap<String, Budget>>,
     pub(crate) namespaces: BTreeMap<String, Labels>,
@@ -455,7 +469,7 @@ impl Cluster {
     /// than the pod does.
     pub(crate) fn replacement_size(&self, pod: &PodState) -> Resources {
         let size = &pod.template.size;
-        let larger = self.controllers.get(pod.workload()).filter(|requests| !size.covers(requests));
+        let larger = self.workloads.requests(pod.workload()).filter(|requests| !size.covers(requests));
         larger.map_or_else(|| size.clone(), |requests| size.max(requests))
     }
 }

@@ -123,3 +123,29 @@ pub struct DeviceClaim {
     /// The pods for which it is reserved. Empty if anything else holds it.
     pub consumers: Vec<Uid>,
 }
+
+/// A DeviceTaintRule.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct DeviceTaintRule {
+    /// The driver of the devices that it taints; `None` for any.
+    pub driver: Option<String>,
+    /// Their pool; `None` for any.
+    pub pool: Option<String>,
+    /// Their name; `None` for any.
+    pub device: Option<String>,
+    /// Key, value and effect.
+    pub taint: (String, String, String),
+}
+
+impl DeviceTaintRule {
+    pub(super) fn selects(&self, device: &SliceDevice) -> bool {
+        // Only a pool's name may contain a slash.
+        let parts =
+            device.id.split_once('/').and_then(|(driver, rest)| Some((driver, rest.rsplit_once('/')?)));
+        parts.is_some_and(|(driver, (pool, name))| {
+            let wanted = [(&self.driver, driver), (&self.pool, pool), (&self.device, name)];
+            wanted.into_iter().all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == own))
+        })
+    }
+}

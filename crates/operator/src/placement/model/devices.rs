@@ -7,7 +7,10 @@ use bigfleet_input::shown;
 use bigfleet_types::{ResourceName, Resources};
 use hashbrown::HashMap;
 
-use super::device_objects::{Device, DeviceClaim, DeviceClass, DeviceRequest, ResourceSlice, SliceDevice};
+use super::device_objects::{
+    Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice, SliceDevice,
+};
+use super::matching::Taint;
 use super::selector::Selector;
 
 /// Followed by a class's name: the resource by which any class can be requested.
@@ -52,6 +55,7 @@ pub(crate) struct Devices {
     /// By namespace and name.
     claims: BTreeMap<(String, String), DeviceClaim>,
     pub(crate) templates: BTreeMap<(String, String), DeviceClaim>,
+    pub(crate) taint_rules: BTreeMap<String, DeviceTaintRule>,
     /// The claim of each allocated device.
     holders: HashMap<String, (String, String)>,
     cache: Mutex<Cache>,
@@ -112,6 +116,14 @@ impl Devices {
 
     pub(crate) fn holder(&self, device: &SliceDevice) -> Option<&DeviceClaim> {
         self.claims.get(self.holders.get(&device.id)?)
+    }
+
+    /// The taints that a device's driver and the DeviceTaintRules give it.
+    pub(crate) fn taints<'a>(&'a self, device: &'a SliceDevice) -> impl Iterator<Item = &'a Taint> {
+        device
+            .taints
+            .iter()
+            .chain(self.taint_rules.values().filter(|rule| rule.selects(device)).map(|rule| &rule.taint))
     }
 
     /// The devices in the complete pools of a node.

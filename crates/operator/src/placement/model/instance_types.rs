@@ -35,7 +35,8 @@ const STARTUP_TAINTS: [&str; 10] = [
     "ignore-taint.cluster-autoscaler.kubernetes.io/",
 ];
 /// The prefixes of taints that describe the state of one node.
-const STATE_TAINTS: [&str; 6] = [
+const STATE_TAINTS: [&str; 7] = [
+    super::io::SHUTDOWN_TAINT,
     "node.kubernetes.io/",
     "node.cloudprovider.kubernetes.io/shutdown",
     "ToBeDeletedByClusterAutoscaler",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bigfleet_types::Resources;
 use sha2::{Digest as _, Sha256};
 
-use super::device_objects::{DeviceClaim, DeviceClass, ResourceSlice};
+use super::device_objects::{DeviceClaim, DeviceClass, DeviceTaintRule, ResourceSlice};
 use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
 use super::policy::DisruptionPolicy;
 use super::reservation_objects::{PodTemplate, PriorityClass, Reservation};
@@ -77,6 +77,12 @@ pub enum Observation {
     PodTemplate((&'static str, String, String), Option<PodTemplate>),
     /// A PriorityClass by name, for reservations.
     PriorityClass(String, Option<PriorityClass>),
+    /// A Service by namespace and name: whether it exists and has the type `LoadBalancer` or `NodePort`.
+    NodeService((String, String), bool),
+    /// Whether Services are listed and watched. After `false`, every node is taken to be behind a load balancer.
+    ServicesWatched(bool),
+    /// A DeviceTaintRule by name.
+    DeviceTaintRule(String, Option<DeviceTaintRule>),
 }
 
 impl From<Input> for Observation {
@@ -104,7 +110,27 @@ pub enum Effect {
     ReservationEvent(&'static str, PodEvent),
     /// Add a toleration to a pod. Placement repeats it until the watch shows it.
     Tolerate(PodToleration),
+    /// Evict a DaemonSet's pod with its own grace period. Placement repeats it until the pod is terminating.
+    EvictDaemon(PodEviction),
+    /// Return a Deployment to the pod template that it had before this [`Self::RestartDeployment`], unless it has been
+    /// restarted since. It is not repeated.
+    UndoRestart(DeploymentRestart),
 }
+
+/// A pod to evict.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct PodEviction {
+    /// The pod's uid.
+    pub uid: Uid,
+    /// The pod's namespace.
+    pub namespace: String,
+    /// The pod's name.
+    pub name: String,
+}
+
+/// The key of the `NoSchedule` taint on an emptied node that is about to go. Unlike a cordon, it keeps DaemonSets away.
+pub const SHUTDOWN_TAINT: &str = "bigfleet.lucy.sh/shutting-down";
 
 /// The key of the `NoSchedule` taint that keeps a new node for the pods that were planned for it. Its value is that of
 /// the node's machine label.
@@ -175,6 +201,22 @@ pub struct NodePatch {
     pub removed_annotations: Vec<String>,
     /// Whether to remove [`STEERING_TAINT`].
     pub ends_steering: bool,
+    /// Whether to add or remove [`SHUTDOWN_TAINT`].
+    pub shutting_down: Option<bool>,
+    /// Labels to set, or with `None` to remove.
+    pub labels: BTreeMap<String, Option<String>>,
+}
+
+impl NodePatch {
+    /// The key of each taint that it changes, with the effect if it is added and `None` if it is removed.
+    pub fn taints(&self) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
+        let changes = [
+            (CANDIDATE_TAINT, "PreferNoSchedule", self.candidate),
+            (STEERING_TAINT, "NoSchedule", self.ends_steering.then_some(false)),
+            (SHUTDOWN_TAINT, "NoSchedule", self.shutting_down),
+        ];
+        changes.into_iter().filter_map(|(key, effect, is_added)| Some((key, is_added?.then_some(effect))))
+    }
 }
 
 /// Placement's settings. [`Config::default`] gives the defaults.

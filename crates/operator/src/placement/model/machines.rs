@@ -75,8 +75,8 @@ pub(crate) struct Machine {
     pub(crate) recovered_at: Option<UnixNanos>,
     /// Whether its node has had workload pods. That is assumed if it joined long before this process started.
     pub(crate) was_used: bool,
-    /// Whether this process has seen its price rise.
-    pub(crate) price_rose: bool,
+    /// Whether a Node was seen that registered for this binding.
+    had_node: bool,
     configured_at: Option<UnixNanos>,
     /// When this process saw it join.
     joined_at: Option<UnixNanos>,
@@ -123,7 +123,6 @@ impl Machine {
     /// provider may declare a high probability for every machine.
     fn update_cost(&mut self, cost: (NanoDollars, Probability)) -> bool {
         let Some(before) = self.cost.replace(cost) else { return false };
-        self.price_rose |= cost.0 > before.0;
         before.1.nano() < NOTICE && self.is_about_to_be_interrupted()
     }
 
@@ -222,13 +221,6 @@ impl Machines {
         self.of_node(node).is_some_and(|(_, machine)| machine.health == Health::Joining)
     }
 
-    pub(crate) fn any_joining(&self) -> bool {
-        self.unsettled
-            .iter()
-            .filter_map(|id| self.all.get(id))
-            .any(|machine| machine.health == Health::Joining)
-    }
-
     pub(crate) fn joining_nodes(&self) -> impl Iterator<Item = &Arc<str>> {
         let unsettled = self.unsettled.iter().filter_map(|id| self.all.get(id));
         unsettled
@@ -256,6 +248,12 @@ impl Machines {
             machine.was_used = machine.was_used || node.is_some_and(|(node, _)| cluster.has_workload(node));
             let ready = node.filter(|(_, object)| object.ready);
             let waited = machine.configured_at.filter(|at| now.since(*at) >= config.node_failure_timeout);
+            let own = node.filter(|(node, _)| node.status.created >= machine.bound_at);
+            // A kubelet registers only once, and a Node with pods has been Ready. Neither is still on its way.
+            let is_lost = machine.binding == Binding::Configured
+                && ((machine.had_node && node.is_none())
+                    || own.is_some_and(|(node, _)| cluster.has_workload(node)));
+            machine.had_node |= own.is_some();
             let before = machine.health;
             machine.health = match (before, ready, waited) {
                 (Health::Joining, Some((node, object)), None) => {
@@ -270,6 +268,7 @@ impl Machines {
                 }
                 (_, Some(_), _) => Health::Healthy,
                 (Health::Joining, None, Some(since)) => Health::NeverJoined(since),
+                (Health::Joining, None, None) if is_lost => Health::Unready(now),
                 (Health::Healthy, None, _) => Health::Unready(
                     node.and_then(|(node, _)| node.status.ready_changed).map_or(now, |at| at.min(now)),
                 ),
@@ -335,7 +334,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         failed_at: None,
         recovered_at: None,
         was_used: is_old,
-        price_rose: false,
+        had_node: false,
         configured_at: None,
         joined_at: None,
         labels: Labels::new(),

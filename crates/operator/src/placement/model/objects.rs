@@ -121,9 +121,19 @@ pub struct PodSpec {
     pub device_claims: Vec<ClaimSource>,
     /// The name of the ProvisioningRequest that it is annotated to consume.
     pub consumes: Option<String>,
+    /// Topology spread constraints with `ScheduleAnyway`.
+    pub preferred_spread: Vec<Spread>,
+    /// Preferred pod anti-affinity, of any weight.
+    pub preferred_anti_affinity: Vec<PodTerm>,
+    /// The annotation `cluster-autoscaler.kubernetes.io/enable-ds-eviction` of a DaemonSet's pod.
+    pub evicted_with_node: Option<bool>,
 }
 
 impl PodSpec {
+    pub(crate) fn has_preferences(&self) -> bool {
+        !(self.preferred_spread.is_empty() && self.preferred_anti_affinity.is_empty())
+    }
+
     pub(crate) fn shares_claim(&self) -> bool {
         self.device_claims.iter().any(|one| matches!(one, ClaimSource::Shared(_)))
     }
@@ -167,7 +177,7 @@ pub struct HostPort {
     pub ip: String,
 }
 
-/// A required pod affinity or anti-affinity term.
+/// A pod affinity or anti-affinity term.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 #[non_exhaustive]
 pub struct PodTerm {
@@ -181,7 +191,7 @@ pub struct PodTerm {
     pub namespace_selector: Option<LabelSelector>,
 }
 
-/// An enforced topology spread constraint.
+/// A topology spread constraint.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 #[non_exhaustive]
 pub struct Spread {
@@ -241,6 +251,8 @@ pub struct Claim {
     pub storage_class: Option<String>,
     /// Whether it is being deleted.
     pub deleting: bool,
+    /// Whether its access modes let only one node or one pod use it at a time.
+    pub exclusive: bool,
 }
 
 /// A PersistentVolume.

@@ -45,6 +45,11 @@ fn failed_at(machine: &Machine) -> Option<UnixNanos> {
     }
 }
 
+/// Whether this many failing nodes are more than two, and more than a fifth of the machines.
+pub(crate) fn is_mass(failing: usize, machines: &Machines) -> bool {
+    failing > 2 && failing * 5 > machines.all.len()
+}
+
 fn healthy(machines: &Machines) -> impl Iterator<Item = &Machine> {
     machines.all.values().filter(|machine| machine.health == Health::Healthy)
 }
@@ -61,7 +66,7 @@ impl Outages {
         });
         let (count, last) =
             unready.fold((0, None), |(count, last), (_, at)| (count + 1, last.max(Some(*at))));
-        self.mass_failure = if count <= 2 || count * 5 <= machines.all.len() {
+        self.mass_failure = if !is_mass(count, machines) {
             MassFailure::None
         } else if healthy(machines).any(|machine| Some(machine.bound_at) >= last) {
             MassFailure::Contained
@@ -78,11 +83,20 @@ impl Outages {
             let (count, last) = by_zone.entry(zone).or_insert((0, *at));
             (*count, *last) = (*count + 1, (*last).max(*at));
         }
-        let healthy_in = |zone: &str| {
-            Vec::from_iter(healthy(machines).filter(|machine| machine.label(keys::ZONE) == Some(zone)))
-        };
+        if by_zone.is_empty() && self.zones.is_empty() {
+            return;
+        }
+        // By zone: the healthy machines, and when the last of them came up.
+        let mut working: BTreeMap<&str, (usize, UnixNanos)> = BTreeMap::new();
+        for (machine, zone) in
+            healthy(machines).filter_map(|machine| Some((machine, machine.label(keys::ZONE)?)))
+        {
+            let at = machine.recovered_at.unwrap_or(machine.bound_at);
+            let (count, last) = working.entry(zone).or_insert((0, at));
+            (*count, *last) = (*count + 1, (*last).max(at));
+        }
         for (zone, (count, at)) in by_zone {
-            if count > healthy_in(zone).len() {
+            if count > working.get(zone).map_or(0, |(count, _)| *count) {
                 // One failed machine is weak evidence, and counts only while it is there.
                 let until = if count > 1 { now.after(REMEMBER) } else { now };
                 let known = self.zones.entry(zone.to_owned()).or_insert(ZoneFailure { at, until });
@@ -90,8 +104,8 @@ impl Outages {
             }
         }
         self.zones.retain(|zone, failure| {
-            let came_up = |machine: &&Machine| machine.recovered_at.unwrap_or(machine.bound_at) >= failure.at;
-            now <= failure.until && !healthy_in(zone).iter().any(came_up)
+            now <= failure.until
+                && working.get(zone.as_str()).is_none_or(|(_, came_up)| *came_up < failure.at)
         });
     }
 

@@ -11,6 +11,7 @@ use super::window::Window;
 const FORMAT: &str = "bigfleet.disruption/v1";
 const MAX_ENTRIES: usize = 50;
 const DEFAULT_EVICTION_COST: i64 = 70_000_000;
+const DEFAULT_DEREGISTRATION_DELAY: Duration = Duration::from_secs(30);
 const DEFAULT_PERCENT: usize = 10;
 
 /// The contents of a disruption file. The default is what applies without one.
@@ -21,6 +22,8 @@ pub struct DisruptionPolicy {
     pub(crate) unhealthy: Vec<Symptom>,
     pub(crate) interruption: bool,
     pub(crate) eviction_cost: NanoDollars,
+    pub(crate) ignore_preferences: bool,
+    pub(crate) deregistration_delay: Duration,
     budgets: Vec<NodeBudget>,
 }
 
@@ -60,6 +63,8 @@ impl Default for DisruptionPolicy {
             unhealthy: Vec::new(),
             interruption: true,
             eviction_cost: NanoDollars::from_nano(DEFAULT_EVICTION_COST),
+            ignore_preferences: false,
+            deregistration_delay: DEFAULT_DEREGISTRATION_DELAY,
             budgets: Vec::new(),
         }
     }
@@ -87,6 +92,12 @@ impl DisruptionPolicy {
                 unhealthy: object.take("unhealthy", |node| list(node, symptom)).unwrap_or_default(),
                 interruption: object.take("interruption", Node::boolean).unwrap_or(default.interruption),
                 eviction_cost: object.take("evictionCost", dollars).unwrap_or(default.eviction_cost),
+                ignore_preferences: object
+                    .take("ignorePreferences", Node::boolean)
+                    .unwrap_or(default.ignore_preferences),
+                deregistration_delay: object
+                    .take("deregistrationDelay", any_duration)
+                    .unwrap_or(default.deregistration_delay),
                 budgets: object.take("budgets", |node| list(node, budget)).unwrap_or_default(),
             };
             object.finish().map(|()| policy)

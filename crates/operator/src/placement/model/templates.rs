@@ -118,6 +118,10 @@ impl Templates {
         }
     }
 
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Template> {
+        self.entries.values().map(|entry| &*entry.template)
+    }
+
     /// A superset of the templates that a selector matches.
     pub(crate) fn selected_by(&self, selector: Option<&LabelSelector>) -> Vec<&Entry> {
         match selector.map(anchors) {
@@ -127,7 +131,7 @@ impl Templates {
         }
     }
 
-    /// A superset of the templates whose anti-affinity or host ports conflict with a pod.
+    /// A superset of the templates whose anti-affinity, even if only preferred, or host ports conflict with a pod.
     pub(crate) fn repelling(&self, spec: &PodSpec) -> Vec<&Entry> {
         let labels = spec.labels.iter().map(|(key, value)| Key::Repels(key, value));
         let ports = spec.host_ports.iter().map(|port| Key::Port(port.port));
@@ -157,7 +161,12 @@ enum Key<'a> {
 fn keys(spec: &PodSpec) -> Vec<Key<'_>> {
     let mut keys: Vec<_> = spec.labels.iter().map(|(key, value)| Key::Label(key, value)).collect();
     keys.extend(spec.host_ports.iter().map(|port| Key::Port(port.port)));
-    for selector in spec.anti_affinity.iter().filter_map(|term| term.selector.as_ref()) {
+    for selector in spec
+        .anti_affinity
+        .iter()
+        .chain(&spec.preferred_anti_affinity)
+        .filter_map(|term| term.selector.as_ref())
+    {
         match anchors(selector) {
             Some(labels) => keys.extend(labels.into_iter().map(|(key, value)| Key::Repels(key, value))),
             None => keys.push(Key::RepelsAny),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use bigfleet_types::Resources;
 use hashbrown::HashMap;
 
 use super::objects::{Pod, Readiness, Scale};
@@ -22,6 +23,8 @@ pub(crate) struct Replicas {
 pub(crate) struct Workloads {
     replicas: HashMap<Uid, Replicas>,
     scales: HashMap<Uid, Scale>,
+    /// Those of the pod template.
+    requests: HashMap<Uid, Resources>,
     /// The ReplicaSets of each Deployment that should have pods.
     children: HashMap<Uid, BTreeSet<Uid>>,
 }
@@ -43,6 +46,18 @@ impl Workloads {
         if replicas.all == 0 {
             self.replicas.remove(&owner.uid);
         }
+    }
+
+    /// Stores the requests of a controller's pod template, or removes the controller. Returns `false` if it is unchanged.
+    pub(crate) fn set_requests(&mut self, uid: Uid, requests: Option<Resources>) -> bool {
+        match requests {
+            Some(requests) => self.requests.insert(uid, requests.clone()) != Some(requests),
+            None => self.set_scale(&uid, None) | self.requests.remove(&uid).is_some(),
+        }
+    }
+
+    pub(crate) fn requests(&self, workload: &str) -> Option<&Resources> {
+        self.requests.get(workload)
     }
 
     /// Stores or removes a controller's scale. Returns `false` if it is unchanged.

@@ -23,6 +23,15 @@ pub(crate) struct Failures {
 }
 
 impl Failures {
+    /// Those of at most `limit` workloads that have any.
+    pub(super) fn to_save<'a>(
+        all: impl Iterator<Item = (&'a Uid, Self)>,
+        limit: usize,
+    ) -> BTreeMap<String, Self> {
+        let failed = all.filter(|(_, failures)| failures.rounds > 0).take(limit);
+        failed.map(|(workload, failures)| (workload.to_string(), failures)).collect()
+    }
+
     /// How many of the workload's pods may be listed.
     pub(crate) fn allowance(self, now: UnixNanos) -> u64 {
         if self.rounds < ROUNDS { u64::MAX } else { u64::from(now.0 >= self.retry_unix_nanos) }
@@ -56,6 +65,8 @@ pub(crate) struct Attempt {
     counted: BTreeSet<MachineId>,
     /// Whether a machine of the current round has joined.
     delivered: bool,
+    /// How many rounds have been forgiven, because their machines were smaller than declared.
+    forgiven: u32,
     last_pending: Option<UnixNanos>,
 }
 
@@ -73,6 +84,15 @@ impl Attempt {
             if useless {
                 self.fail_round(now);
             }
+        }
+    }
+
+    /// Ends the round without a failure, because a machine of it is smaller than declared, which the next purchase
+    /// allows for. It does so only a few times, in case that does not help.
+    pub(crate) fn machine_too_small(&mut self, machine: &MachineId) {
+        if self.coming.contains(machine) && self.forgiven < ROUNDS {
+            self.forgiven += 1;
+            self.counted.append(&mut self.coming);
         }
     }
 
@@ -129,8 +149,7 @@ impl Attempts {
 
     /// The failures to save, of at most `limit` workloads.
     pub(crate) fn failures(&self, limit: usize) -> BTreeMap<String, Failures> {
-        let failed = self.0.iter().filter(|(_, attempt)| attempt.failures.rounds > 0).take(limit);
-        failed.map(|(workload, attempt)| (workload.to_string(), attempt.failures)).collect()
+        Failures::to_save(self.0.iter().map(|(workload, attempt)| (workload, attempt.failures)), limit)
     }
 
     pub(crate) fn restore(&mut self, saved: BTreeMap<String, Failures>) {

@@ -96,8 +96,7 @@ impl Losses {
 
     /// The failures to save, of at most `limit` workloads.
     pub(crate) fn failures(&self, limit: usize) -> BTreeMap<String, Failures> {
-        let failed = self.0.iter().filter(|(_, record)| record.failures.rounds > 0).take(limit);
-        failed.map(|(workload, record)| (workload.to_string(), record.failures)).collect()
+        Failures::to_save(self.0.iter().map(|(workload, record)| (workload, record.failures)), limit)
     }
 
     pub(crate) fn restore(&mut self, saved: BTreeMap<String, Failures>) {

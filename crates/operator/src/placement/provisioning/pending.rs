@@ -20,10 +20,11 @@ use super::scale_up::{self, Inputs, Listed};
 use super::steering::Steering;
 use super::unreported::{Absence, Unreported};
 use crate::io::Uid;
-use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
+use crate::placement::model::cluster::{ByNode, Cluster, INDEXED, NodeState, PodState};
 use crate::placement::model::io::{Config, PodEvent};
 use crate::placement::model::listing::Listing;
 use crate::placement::model::machines::{Health, Machines};
+use crate::placement::model::objects::PodSpec;
 use crate::placement::model::outages::MassFailure;
 use crate::placement::model::requests::Importance;
 use crate::placement::model::reservations::Reservations;
@@ -78,12 +79,7 @@ impl Pending {
         self.admission.is_filling_nodes()
     }
 
-    /// Batches the new pending pods. It precedes [`Self::plan`].
-    pub(crate) fn admit(&mut self, now: UnixNanos, cluster: &Cluster, has_new_nodes: bool) {
-        self.admission.update(now, cluster, has_new_nodes);
-    }
-
-    /// Assigns and lists the pending pods. `settled` are the machines that have just stopped joining.
+    /// Batches, assigns and lists the pending pods. `settled` are the machines that have just stopped joining.
     pub(crate) fn plan<'a>(
         &mut self,
         now: UnixNanos,
@@ -98,6 +94,7 @@ impl Pending {
         (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
+        self.admission.update(now, cluster, !builder.supply.claimed(settled).is_empty());
         self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
         let scope = Scope { now, machines, attempts: &self.attempts, offered };
         let planned = |pod: &PodState| self.destinations.node(&pod.pod.uid, cluster, machines);
@@ -160,6 +157,13 @@ impl Pending {
             let used = node
                 .is_some_and(|node| assigned.contains(&*node.name) || simulation.cluster.has_workload(node));
             for (workload, attempt) in self.attempts.iter_mut() {
+                let is_too_small = |(node, spec): (&NodeState, &&PodSpec)| {
+                    node.schedulable_since.is_some()
+                        && INDEXED.iter().any(|name| node.free.get(name) < spec.requests.get(name))
+                };
+                if !used && node.zip(without_room.get(workload)).is_some_and(is_too_small) {
+                    attempt.machine_too_small(id);
+                }
                 attempt.machine_settled(
                     now,
                     id,

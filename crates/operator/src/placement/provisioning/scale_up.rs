@@ -15,11 +15,13 @@ use super::shapes::Shapes;
 use crate::io::Uid;
 use crate::placement::model::cluster::{INDEXED, PodState};
 use crate::placement::model::listing::{Listing, UnitKey};
+use crate::placement::model::objects::PodSpec;
 use crate::placement::model::zones;
 use crate::placement::scheduling::choices::{Choice, Choices, exclusion};
 use crate::placement::scheduling::requirements::{RequirementBuilder, needed_keys};
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
+use crate::placement::scheduling::topology::{is_anchor, is_follower};
 
 const NOT_HELPED: &str = "the machines that were added for it did not get it scheduled, so BigFleet now tries one \
                           machine at a time, every 5 to 60 minutes; see its FailedScheduling events, and check that new \
@@ -65,6 +67,8 @@ struct Lister<'a, 's> {
     budget_used: bool,
     /// The units in which a pod tries a type with unknown devices.
     trials: HashSet<Arc<UnitKey>>,
+    /// The retried pods for which the shard has not confirmed a machine, one of each template.
+    unconfirmed: BTreeMap<u64, &'a PodSpec>,
 }
 
 /// Turns the waiting pods into listed, assigned or blocked ones.
@@ -82,6 +86,7 @@ pub(crate) fn run<'a>(
         per_workload: BTreeMap::new(),
         budget_used: false,
         trials: HashSet::new(),
+        unconfirmed: BTreeMap::new(),
     };
     let penalties = |pod: &PodState| simulation.cluster.requests.penalties(&pod.pod);
     let runs: Vec<_> = outcomes
@@ -107,6 +112,13 @@ impl<'a> Lister<'a, '_> {
             return;
         }
         if needed_keys(spec).any(|key| builder.supply.values(key).is_none()) {
+            return;
+        }
+        // If the pod that it follows gets no machine, its own would not be used.
+        let cluster = simulation.cluster;
+        if is_follower(cluster, spec)
+            && self.unconfirmed.values().any(|other| is_anchor(cluster, spec, other))
+        {
             return;
         }
         let Ok(mut search) = Search::of_pod(simulation, first) else {
@@ -145,6 +157,7 @@ impl<'a> Lister<'a, '_> {
                         && admission.is_retry(self.inputs.scope.now, pod)
                     {
                         confirmed_limits.get_or_insert_with(|| search.topology.spread_limits());
+                        self.unconfirmed.insert(first.template.id, spec);
                     }
                     site.into_iter().for_each(|site| search.put(simulation, site));
                     outcome

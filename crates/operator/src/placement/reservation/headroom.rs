@@ -53,6 +53,7 @@ impl Headroom {
         if std::mem::replace(&mut self.was_complete, is_complete) {
             self.lacking_since = Some(now);
         }
+        let mut incoming = Vec::new();
         if is_complete {
             let spare = planner.spare_nodes(&parts);
             let unwanted =
@@ -62,7 +63,7 @@ impl Headroom {
             let tested =
                 (planner.inputs.tick && !spare.is_empty()).then(|| (spare[self.turn % spare.len()], None));
             for node in unwanted.into_iter().chain(tested) {
-                self.leave_node(planner, checkpoint, &mut parts, node);
+                incoming.extend(self.leave_node(planner, checkpoint, &mut parts, node));
             }
         }
         let may_buy = self.lacking_since.is_none_or(|since| now.since(since) >= REFILL_AFTER);
@@ -90,25 +91,30 @@ impl Headroom {
             });
             entry.nodes = planner.keep(own.to_vec());
         }
-        planner.held.spare = planner.spare_nodes(&parts).into_iter().map(|node| node.name.clone()).collect();
+        planner.held.spare =
+            planner.spare_nodes(&parts).into_iter().chain(incoming).map(|node| node.name.clone()).collect();
     }
 
     /// Moves the headroom off a node that has nothing else, if that is better. With a cost limit it asks for machines to
-    /// move to, and keeps the node until they have joined.
+    /// move to, and keeps the node until they have joined. Returns the new nodes of a due one, which must stay until the rest
+    /// have joined, or they would be bought again and again.
     fn leave_node<'a>(
         &mut self,
         planner: &mut Planner<'a, '_>,
         checkpoint: usize,
         parts: &mut Vec<Part<'a>>,
         (node, limit): (&'a NodeState, Option<NanoDollars>),
-    ) {
-        let mut moved = parts.clone();
+    ) -> Vec<&'a NodeState> {
+        let (mut moved, mut incoming) = (parts.clone(), Vec::new());
         planner.simulation.roll_back(checkpoint);
         planner.simulation.vacated.insert(&node.name);
         planner.fill(&mut moved);
         if planner.score(&moved) < planner.score(parts) {
             (*parts, self.moves) = (moved, Attempt::default());
         } else if let Some(limit) = limit {
+            if (planner.inputs.is_due)(&node.name) {
+                incoming = planner.spare_nodes(&moved);
+            }
             // Machines that hold all the pods and are no better were bought in vain.
             planner.judge_purchases(if missing(&moved) == 0 { &[] } else { &moved }, &mut self.moves);
             planner.purchase(&mut moved, Terms::Headroom(limit), &mut self.moves);
@@ -116,6 +122,7 @@ impl Headroom {
         planner.simulation.vacated.remove(&*node.name);
         planner.simulation.roll_back(checkpoint);
         planner.fill(parts);
+        incoming
     }
 }
 

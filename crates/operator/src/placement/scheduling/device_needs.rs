@@ -119,7 +119,7 @@ impl<'a> DeviceNeeds<'a> {
             let one = all[at];
             !is_taken(&one.id)
                 && !cluster.holds(one)
-                && one.taints.iter().all(|taint| admits(taint, &request.tolerations))
+                && cluster.devices.taints(one).all(|taint| admits(taint, &request.tolerations))
         };
         let extended = self.extended.iter().filter(|(name, _)| node.status.allocatable.get(name) == 0);
         let properties = Vec::from_iter(all.iter().map(|one| &one.device));

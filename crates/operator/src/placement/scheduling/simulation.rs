@@ -85,7 +85,7 @@ impl<'a> Simulation<'a> {
             let taken = self.taken.entry(&node.name).or_default();
             *taken = taken.add(size);
         }
-        if is_exclusive(spec) {
+        if is_exclusive(spec) || !spec.preferred_anti_affinity.is_empty() {
             self.exclusive.push(self.placed.len());
         }
         for (key, value) in &spec.labels {

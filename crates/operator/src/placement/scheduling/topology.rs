@@ -43,6 +43,10 @@ impl SpreadCounts<'_> {
         self.counts.get(domain).copied().unwrap_or(0)
     }
 
+    pub(super) fn all(&self) -> impl Iterator<Item = (&str, u32)> {
+        self.counts.iter().map(|(domain, count)| (domain.as_str(), *count))
+    }
+
     /// The most matching pods that a domain may hold; `None` while there is no domain at all.
     pub(crate) fn limit(&self) -> Option<u32> {
         // The first new node is a domain, so a minimum of one is always met.
@@ -220,7 +224,7 @@ impl<'a> Topology<'a> {
     }
 }
 
-fn spread_counts<'a>(
+pub(super) fn spread_counts<'a>(
     simulation: &Simulation<'a>,
     spec: &'a PodSpec,
     constraint: &'a Spread,
@@ -257,7 +261,7 @@ fn spread_counts<'a>(
     spread
 }
 
-fn term_occupants<'a, 't>(
+pub(super) fn term_occupants<'a, 't>(
     simulation: &'t Simulation<'a>,
     term: &'t PodTerm,
 ) -> impl Iterator<Item = Occupant<'a>> + 't {
@@ -271,7 +275,7 @@ fn covers(cluster: &Cluster, term: &PodTerm, namespace: &str) -> bool {
         })
 }
 
-fn matches(cluster: &Cluster, term: &PodTerm, pod: &PodSpec) -> bool {
+pub(super) fn matches(cluster: &Cluster, term: &PodTerm, pod: &PodSpec) -> bool {
     covers(cluster, term, &pod.namespace) && selects(term.selector.as_ref(), &pod.labels)
 }
 

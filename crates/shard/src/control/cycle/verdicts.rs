@@ -52,6 +52,7 @@ impl VerdictPublisher<'_> {
             undelivered: self.being_acquired(),
         };
         let mut unserved = [0_i64; UNSERVED_REASONS.len()];
+        let mut refused = BTreeSet::new();
         for packing in self.engine.decided().packings().iter().filter(|packing| !packing.units.is_empty()) {
             let key = &packing.key;
             let undelivered = self.undelivered(packing);
@@ -77,6 +78,8 @@ impl VerdictPublisher<'_> {
                 for unit in &packing.units {
                     unserved[reason(unit.reason).1] += count(unit.unserved);
                 }
+            } else if is_unserved {
+                refused.insert(key.cluster.clone());
             }
         }
         let metrics = &self.ctx.placement_metrics;
@@ -86,7 +89,7 @@ impl VerdictPublisher<'_> {
         metrics.pending_pods.set(count(view.pending.values().map(|row| row.pending_pods).sum::<u64>()));
         metrics.blocked_pods.set(count(view.pending.values().map(|row| row.blocked_pods).sum::<u64>()));
         metrics.machines_awaiting_repair.set(self.inventory.gauges().awaiting_repair());
-        self.send_price_lists(now);
+        self.send_price_lists(now, refused);
         self.send_placement_updates(&view.verdicts);
         debug_assert!(view.undelivered.values().all(|machines| *machines > 0), "zero counts are left out");
         self.results.view = Arc::new(view);
@@ -146,9 +149,11 @@ impl VerdictPublisher<'_> {
     }
 
     /// Sends the price list to every cluster that asks for it and has not received it.
-    fn send_price_lists(&mut self, now: UnixNanos) {
+    fn send_price_lists(&mut self, now: UnixNanos, refused: BTreeSet<ClusterId>) {
         let SentCaches { prices, updates, .. } = &mut *self.sent;
-        let outdated = prices.refresh(now, self.inventory.capacity_counts());
+        let counts = self.inventory.capacity_counts();
+        let mut outdated = prices.watch_stock(now, refused, (counts, &self.restrictions.avoidance));
+        outdated.extend(prices.refresh(now, counts));
         for cluster in outdated.iter().chain(&updates.stale) {
             if let Some(known) = self.placement.reports.get(cluster).filter(|known| known.report.wants_prices)
                 && self.sessions.of(cluster) == Some(known.position.session)

@@ -37,6 +37,11 @@ impl DisruptionController {
         }
         let machine = context.machines.all.get(id)?;
         let mut disposition = self.disposition(context, machine)?;
+        let is_dead = matches!(disposition, Disposition::Failed(_)) && machine.health != Health::Healthy;
+        if machine.node.as_ref().is_some_and(|node| self.marks.awaits_taint(context, node, is_dead)) {
+            disposition =
+                Disposition::Keep("its node is not Ready, and is being tainted for its release".to_owned());
+        }
         let Some(node) = machine.node.as_ref().and_then(|name| context.cluster.nodes.get(name)) else {
             return Some(Classified { disposition, progress: String::new(), retire: false });
         };

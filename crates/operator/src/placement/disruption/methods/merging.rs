@@ -1,8 +1,7 @@
-//! Replaces one to four nodes by one machine, if the saving pays for the evictions.
+//! Replaces one to four nodes by one to four machines, if the saving pays for the evictions.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, keys};
 
@@ -10,29 +9,31 @@ use crate::io::Uid;
 use crate::placement::disruption::budgets::backoff;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
-use crate::placement::disruption::relocation::{fit_on, runs_anywhere};
+use crate::placement::disruption::relocation::{fit_on, pods_to_move, runs_anywhere};
 use crate::placement::disruption::replacement_request::{Load, Purpose};
+use crate::placement::disruption::split::{largest, split};
 use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
 use crate::placement::model::matching::ports_conflict;
 use crate::placement::model::objects::PodSpec;
 use crate::placement::model::prices::Prices;
 use crate::placement::model::reason::Reason;
 use crate::placement::model::templates::{PODS, is_exclusive};
+use crate::placement::scheduling::preferences::{self, Rule};
+use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::repel;
 
 const MAX_NODES: usize = 4;
+const MAX_MACHINES: usize = 4;
 /// A set is grown from each of this many of the most wasteful nodes,
 const SEEDS: usize = 4;
 /// among this many.
 const POOL: usize = 12;
 /// The number of new, unused nodes that are tried before a machine is requested.
-const UNUSED_TRIES: usize = 3;
+const UNUSED_TRIES: usize = MAX_MACHINES;
 /// The saving counts for this many hours.
 const PAYBACK_HOURS: i128 = 4;
 /// The old nodes count as paid for a quarter of an hour more, which is this part of the payback time.
 const OVERLAP_DIVISOR: i128 = 16;
-/// Spot prices rise and fall, and a merge for each rise would move pods back and forth.
-const PRICE_SETTLES: Duration = Duration::from_secs(3600);
 /// From this many replicas, an eviction takes at most 2 % of a workload and counts as half the `evictionCost`.
 const MANY_REPLICAS: u32 = 50;
 const HALF_DOLLAR: i128 = 500_000_000;
@@ -57,25 +58,19 @@ impl Method for Merging {
         let mut nodes = planner.stable(&candidates);
         nodes.retain(|node| planner.lifecycle.offers.holds.may_merge(&node.name, 1));
         let pool = most_wasteful(context, prices, nodes);
+        let holds = &planner.lifecycle.offers.holds;
         let price = |set: &Set<'_, '_>| {
-            prices
-                .cheapest(&set.load.add(&set.overhead), set.penalty, set.capacity_type)
-                .filter(|_| set.fits_slots())
-                .filter(|_| {
-                    set.members.iter().all(|one| {
-                        planner.lifecycle.offers.holds.may_merge(&one.node.name, set.members.len())
-                    })
-                })
+            let may_merge = set.members.iter().all(|one| holds.may_merge(&one.node.name, set.members.len()));
+            may_merge.then(|| set.cheapest(prices)).flatten()
         };
-        let Some((nodes, limit)) = best_set(context, &pool, price) else { return };
-        let load = Load::of(context, nodes, Purpose::Merge, limit);
-        if !planner.request(&load) {
-            *planner.next_pass = context.now;
-        }
+        let Some((nodes, limit, machines)) = best_set(context, &pool, price) else { return };
+        planner.request(&Load::of(context, nodes, Purpose::Merge, limit, machines));
+        // The next scan tries another set, beside this one or instead of it.
+        *planner.next_pass = context.now;
     }
 }
 
-/// Uses a machine that has joined and never had pods, such as that of a merge that a restart has interrupted.
+/// Uses machines that have joined and never had pods, such as those of a merge that a restart has interrupted.
 fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, candidates: &[&mut NodeCandidate<'a>]) -> bool {
     let (context, offers) = (planner.context, &planner.lifecycle.offers);
     let is_new = |name: &str| context.machines.of_node(name).is_some_and(|(_, machine)| !machine.was_used);
@@ -88,14 +83,20 @@ fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, candidates: &[&mut NodeC
     }
     let nodes = candidates.iter().map(|candidate| candidate.node).filter(|node| planner.is_free(node));
     let pool = most_wasteful(context, &planner.builder.supply.prices, nodes.collect());
-    for new in unused {
-        let price =
-            |set: &Set<'_, '_>| context.cost(&new.name, set.penalty).filter(|_| new.free.covers(&set.load));
-        if let Some((nodes, _)) = best_set(context, &pool, price)
-            && fit_on(planner.simulation, context, &nodes, std::slice::from_ref(&new.name))
+    for new in unused.chunks(1).chain(Some(&unused[..]).filter(|all| all.len() > 1)) {
+        let free = new.iter().fold(Resources::EMPTY, |sum, node| sum.add(&node.free));
+        let price = |set: &Set<'_, '_>| {
+            let cost = new
+                .iter()
+                .map(|node| Some(context.cost(&node.name, set.penalty)?.nano()))
+                .sum::<Option<i64>>()?;
+            free.covers(&set.load).then_some((NanoDollars::from_nano(cost), new.len()))
+        };
+        let targets = Vec::from_iter(new.iter().map(|node| node.name.clone()));
+        if let Some((nodes, ..)) = best_set(context, &pool, price)
+            && fit_on(planner.simulation, context, &nodes, &targets)
         {
-            let sources = nodes.iter().map(|node| node.name.clone()).collect();
-            planner.lifecycle.adopt(context, sources, vec![new.name.clone()]);
+            planner.lifecycle.adopt(context, nodes.iter().map(|node| node.name.clone()).collect(), targets);
             *planner.next_pass = context.now;
             return true;
         }
@@ -107,6 +108,10 @@ fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, candidates: &[&mut NodeC
 struct Member<'a> {
     node: &'a NodeState,
     pods: Vec<&'a PodState>,
+    /// Of its pods, in the order of their eviction.
+    sizes: Vec<Resources>,
+    /// The preferences that keep its pods apart from others.
+    preferences: Vec<Rule<'a>>,
     load: Resources,
     /// What its DaemonSets and its kubelet take.
     overhead: Resources,
@@ -122,12 +127,12 @@ struct Member<'a> {
 impl<'a> Member<'a> {
     fn of(context: DisruptionContext<'a>, node: &'a NodeState) -> Option<Self> {
         let (cluster, (_, machine)) = (context.cluster, context.machines.of_node(&node.name)?);
-        if machine.price_rose && context.now.since(machine.bound_at) < PRICE_SETTLES {
-            return None;
-        }
-        let pods: Vec<&PodState> =
-            cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none()).collect();
-        let load = pods.iter().fold(Resources::EMPTY, |sum, pod| sum.add(&cluster.replacement_size(pod)));
+        let pods = pods_to_move(cluster, node);
+        let sizes = Vec::from_iter(pods.iter().map(|pod| cluster.replacement_size(pod)));
+        let load = sizes.iter().fold(Resources::EMPTY, |sum, size| sum.add(size));
+        let has_preferences = |spec: &&PodSpec| context.keeps_preferences(node) && spec.has_preferences();
+        let specs = pods.iter().map(|pod| &*pod.pod.spec).filter(has_preferences);
+        let preferences = specs.flat_map(|spec| preferences::rules(&Simulation::new(cluster), spec, node));
         let eviction = |pod: &&PodState| {
             let penalties = cluster.requests.penalties(&pod.pod);
             let half_dollars =
@@ -142,6 +147,8 @@ impl<'a> Member<'a> {
         Some(Self {
             node,
             overhead: Resources::from_amounts(overhead.map(|(name, amount)| (name.clone(), amount))),
+            preferences: preferences.filter(Rule::separates).collect(),
+            sizes,
             load,
             penalty: context.penalties(node).interruption,
             evictions: pods.iter().map(eviction).sum::<Option<i128>>()?,
@@ -158,10 +165,13 @@ impl<'a> Member<'a> {
             |one: Option<&str>, other: Option<&str>| one.zip(other).is_none_or(|(one, other)| one == other);
         let excludes = |one: &Self, other: &Self| {
             let mut exclusive = one.pods.iter().map(|pod| &*pod.pod.spec).filter(|spec| is_exclusive(spec));
-            exclusive.any(|spec| {
-                let mut others = other.pods.iter().map(|pod| &*pod.pod.spec);
-                others.any(|other| ports_conflict(spec, other) || repel(context.cluster, spec, other))
-            })
+            let is_counted =
+                |rule: &Rule<'_>| other.pods.iter().any(|pod| rule.counts(context.cluster, &pod.pod.spec));
+            one.preferences.iter().any(is_counted)
+                || exclusive.any(|spec| {
+                    let mut others = other.pods.iter().map(|pod| &*pod.pod.spec);
+                    others.any(|other| ports_conflict(spec, other) || repel(context.cluster, spec, other))
+                })
         };
         agree(self.zone, other.zone)
             && agree(self.capacity_type, other.capacity_type)
@@ -194,7 +204,7 @@ fn most_wasteful<'a>(
     ranked.into_iter().take(POOL).map(|(_, member)| member).collect()
 }
 
-/// Nodes that would give way to one machine.
+/// Nodes that would give way to new machines.
 #[derive(Clone)]
 struct Set<'a, 'p> {
     members: Vec<&'p Member<'a>>,
@@ -220,9 +230,31 @@ impl<'a, 'p> Set<'a, 'p> {
         }
     }
 
-    /// Providers do not declare how many pods a node takes, so the old nodes stand in for the new one.
-    fn fits_slots(&self) -> bool {
-        self.members.iter().any(|one| one.node.free.get(PODS) + one.load.get(PODS) >= self.load.get(PODS))
+    /// Providers do not declare how many pods a node takes, so the old nodes stand in for the new ones.
+    fn fits_slots(&self, part: &Resources) -> bool {
+        self.members.iter().any(|one| one.node.free.get(PODS) + one.load.get(PODS) >= part.get(PODS))
+    }
+
+    /// The lowest hourly effective cost of machines for the pods, and their number. Each must hold any of the parts.
+    fn cheapest(&self, prices: &Prices) -> Option<(NanoDollars, usize)> {
+        let price = |part: &Resources| {
+            prices
+                .cheapest(&part.add(&self.overhead), self.penalty, self.capacity_type)
+                .filter(|_| self.fits_slots(part))
+        };
+        let mut best = price(&self.load).map(|cost| (cost.nano(), 1));
+        // A pod with affinity could be parted from its anchor.
+        let is_divisible =
+            self.members.iter().flat_map(|one| &one.pods).all(|pod| pod.pod.spec.affinity.is_empty());
+        for machines in (2..=MAX_MACHINES).filter(|_| is_divisible) {
+            let parts = split(self.members.iter().flat_map(|one| &one.sizes), &self.load, machines);
+            let cost = price(&largest(&parts))
+                .and_then(|price| price.nano().checked_mul(i64::try_from(parts.len()).ok()?));
+            if let Some(cost) = cost.filter(|cost| best.is_none_or(|(best, _)| *cost < best)) {
+                best = Some((cost, parts.len()));
+            }
+        }
+        best.map(|(cost, machines)| (NanoDollars::from_nano(cost), machines))
     }
 
     /// The highest hourly effective cost, in billionths of a dollar, at which the merge pays.
@@ -250,14 +282,14 @@ impl<'a, 'p> Set<'a, 'p> {
     }
 }
 
-/// The set with the highest gain, and the hourly effective cost that its machine may have. `price` gives the cost of the
-/// machine for a set.
+/// The set with the highest gain, the hourly effective cost that its machines may have, and their number. `price` gives the
+/// cost and the number of the machines for a set.
 fn best_set<'a>(
     context: DisruptionContext<'a>,
     pool: &[Member<'a>],
-    price: impl Fn(&Set<'a, '_>) -> Option<NanoDollars>,
-) -> Option<(Vec<&'a NodeState>, NanoDollars)> {
-    let gain = |set: &Set<'a, '_>| Some(set.limit(context)? - i128::from(price(set)?.nano()));
+    price: impl Fn(&Set<'a, '_>) -> Option<(NanoDollars, usize)>,
+) -> Option<(Vec<&'a NodeState>, NanoDollars, usize)> {
+    let gain = |set: &Set<'a, '_>| Some(set.limit(context)? - i128::from(price(set)?.0.nano()));
     let mut sets = Vec::new();
     for seed in pool.iter().take(SEEDS) {
         let first = Set::new().with(seed);
@@ -278,7 +310,8 @@ fn best_set<'a>(
     }
     sets.retain(|(gain, _)| *gain >= 0);
     sets.sort_by_key(|(gain, _)| Reverse(*gain));
-    let (_, set) = sets.into_iter().find(|(_, set)| !set.gathers_replicas(context))?;
+    let mut sets = sets.into_iter().filter_map(|(_, set)| Some((price(&set)?.1, set)));
+    let (machines, set) = sets.find(|(machines, set)| *machines > 1 || !set.gathers_replicas(context))?;
     let limit = NanoDollars::from_nano(i64::try_from(set.limit(context)?).ok()?);
-    Some((set.members.iter().map(|member| member.node).collect(), limit))
+    Some((set.members.iter().map(|member| member.node).collect(), limit, machines))
 }

@@ -1,10 +1,12 @@
-//! Offers due nodes, and first asks for a machine if their pods fit nowhere else.
+//! Offers due nodes, and first asks for machines if their pods fit nowhere else.
 
 use bigfleet_types::NanoDollars;
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
 use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::replacement_request::{Load, Purpose};
+use crate::placement::model::cluster::NodeState;
+use crate::placement::model::reason::Reason;
 
 /// Per hour, in billionths of a dollar. The limit marks the row as a replacement, which never preempts.
 const ANY_COST: i64 = 1_000_000 * 1_000_000_000;
@@ -28,14 +30,34 @@ impl Method for Renewal {
             if !planner.lifecycle.offers.disruptions.targets_of(&node.name).is_empty() {
                 continue;
             }
-            let load = Load::of(context, vec![*node], Purpose::Due(reason), NanoDollars::from_nano(ANY_COST));
             if let Some(limit) = &limit {
                 *blocked = Some(Obstacle::FleetLimit(limit.clone()));
             } else if planner.free_number().is_none() {
                 *blocked = Some(Obstacle::TooManyRequests);
-            } else if planner.request(&load) {
+            } else if request(planner, node, reason) {
                 *blocked = Some(Obstacle::AwaitsMachine(reason));
             }
         }
+    }
+}
+
+/// Asks for one machine, or if the shard has refused that, for twice as many as it has refused.
+fn request<'a>(planner: &mut Planner<'a, '_>, node: &'a NodeState, reason: Reason) -> bool {
+    let mut machines = 1;
+    loop {
+        let load = Load::of(
+            planner.context,
+            vec![node],
+            Purpose::Due(reason),
+            NanoDollars::from_nano(ANY_COST),
+            machines,
+        );
+        if planner.request(&load) {
+            return true;
+        }
+        if !load.is_divisible() || load.parts.len() < machines {
+            return false;
+        }
+        machines *= 2;
     }
 }

@@ -7,13 +7,13 @@ use super::Offers;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::relocation::{PlacementStrategy, move_pods};
-use crate::placement::model::cluster::NodeState;
+use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::is_follower;
 
 /// The maximum number of empty nodes tried as a destination for one candidate.
-const UNUSED_TRIES: usize = 3;
+const UNUSED_TRIES: usize = 4;
 
 impl Offers {
     /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
@@ -36,16 +36,25 @@ impl Offers {
         reason: Reason,
     ) -> Result<BTreeSet<Arc<str>>, Obstacle> {
         use PlacementStrategy::{Emptiest, Fullest};
+        // A replica that shared this node seems to meet its preference once the other has left. For any other pod, an
+        // evacuation is rather cancelled than a preference broken.
+        let evacuation = self.disruptions.evacuation(&node.name);
+        let has_begun =
+            |pod: &PodState| evacuation.is_some_and(|one| one.workloads.contains_key(pod.workload()));
+        let mut preferring = context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
+        let ignores_preferences = context.ignores_preferences || preferring.all(has_begun);
+        let lenient = DisruptionContext { ignores_preferences, ..context };
         let destinations = self
             .place(simulation, context, node, Fullest, reason.is_due())
-            .or_else(|_| move_pods(simulation, context, node, Fullest, |_| true))
-            .or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true))?;
+            .or_else(|_| self.place(simulation, lenient, node, Fullest, reason.is_due()))
+            .or_else(|_| move_pods(simulation, lenient, node, Fullest, |_| true))
+            .or_else(|_| move_pods(simulation, lenient, node, Emptiest, |_| true))?;
         self.changed.extend(destinations.iter().cloned());
         self.reserved.extend(destinations.iter().map(|node| (node.clone(), false)));
         Ok(destinations)
     }
 
-    /// Places a node's pods on nodes that stay, or else also on its targets or one unused node. With `as_due` that may cost anything,
+    /// Places a node's pods on nodes that stay, or else also on its targets or unused nodes. With `as_due` that may cost anything,
     /// but no destination may be due itself.
     pub(super) fn place<'a>(
         &self,
@@ -89,10 +98,22 @@ impl Offers {
         if result.is_ok() || is_waiting {
             return result;
         }
+        // A node with nothing but headroom stays in any case, and may have more room than that needs. The scheduler
+        // prefers it for every pod, so all must fit there.
+        if !context.held.spare.is_empty() {
+            let is_spare = |other: &NodeState| {
+                context.held.spare.contains(&other.name) && context.due.reason(&other.name).is_none()
+            };
+            let accepts = |other: &NodeState| is_spare(other) && !is_for_another(other);
+            result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
+        }
         // The fullest node may fit an anchor but not the pods that have affinity to it.
         let has_followers =
             || context.cluster.workload_pods(node).any(|pod| is_follower(context.cluster, &pod.pod.spec));
-        let others = self.unused_nodes(context, node, as_due).into_iter().map(std::slice::from_ref);
+        let others = Vec::from_iter(self.unused_nodes(context, node, as_due).into_iter().cloned());
+        // After a restart, the machines of a due node that needs several are no longer its targets.
+        let together = Some(&others[..]).filter(|others| as_due && others.len() > 1);
+        let others = others.iter().map(std::slice::from_ref).chain(together);
         for unused in std::iter::once(targets).filter(|targets| !targets.is_empty()).chain(others) {
             let accepts = |other: &NodeState| unused.contains(&other.name) || stays(other);
             result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));

@@ -7,13 +7,15 @@ use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
 use bigfleet_types::{ClusterId, UnixNanos, provider};
 
 use crate::control::state::inventory::capacity_counts::CapacityCounts;
+use crate::control::state::restrictions::avoidance::Avoidance;
 use crate::providers::NameSet;
 
 const REFRESH: Duration = Duration::from_secs(300);
 /// An empty list is looked at sooner, because a new shard gets its machines after its first cycles.
 const REFRESH_EMPTY: Duration = Duration::from_secs(10);
-/// How often a shard with named providers looks for free machines, for which operators give up a cloud's nodes.
-const CHECK_OWNED: Duration = Duration::from_secs(10);
+/// How often new stock is looked for after a refusal, and with named providers free machines, for which operators give up
+/// a cloud's nodes.
+const CHECK_EVERY: Duration = Duration::from_secs(10);
 const MAX_OFFERINGS: usize = 1024;
 
 #[derive(Debug, Default)]
@@ -24,9 +26,53 @@ pub(crate) struct SentPrices {
     next_owned_check: UnixNanos,
     /// The clusters whose session has the current list.
     receivers: BTreeSet<ClusterId>,
+    /// The clusters that were refused a replacement. An operator asks again when it gets a list.
+    refused: BTreeSet<ClusterId>,
+    /// The numbers of the classes that have been in stock ever since those refusals.
+    in_stock: Option<BTreeSet<usize>>,
+    next_stock_check: UnixNanos,
+    /// Whether `lists` may be newer than what some receivers have.
+    is_ahead: bool,
+}
+
+fn in_stock(counts: &CapacityCounts, avoidance: &Avoidance) -> BTreeSet<usize> {
+    let classes = counts.from(0).filter(|(_, class)| {
+        !class.idle.is_empty() || (!class.speculative.is_empty() && avoidance.level(&class.sample) == 0)
+    });
+    classes.map(|(number, _)| number).collect()
 }
 
 impl SentPrices {
+    /// Records the clusters that this cycle has `refused` a replacement. Returns those of earlier refusals that need a
+    /// list, because another class of machines is in stock now.
+    pub(crate) fn watch_stock(
+        &mut self,
+        now: UnixNanos,
+        refused: BTreeSet<ClusterId>,
+        (counts, avoidance): (&CapacityCounts, &Avoidance),
+    ) -> BTreeSet<ClusterId> {
+        if refused.is_subset(&self.refused) && (self.refused.is_empty() || now < self.next_stock_check) {
+            return BTreeSet::new();
+        }
+        self.next_stock_check = now.after(CHECK_EVERY);
+        let current = in_stock(counts, avoidance);
+        let has_grown = self.in_stock.as_ref().is_none_or(|before| !current.is_subset(before));
+        self.in_stock = Some(current);
+        let ended = if has_grown { std::mem::take(&mut self.refused) } else { BTreeSet::new() };
+        self.refused.extend(refused);
+        if !ended.is_empty() {
+            // Only these clusters get a current list at once. The others get it at the next refresh.
+            self.is_ahead |= !std::mem::take(&mut self.lists).is_empty();
+            self.receivers.retain(|cluster| !ended.contains(cluster));
+        }
+        ended
+    }
+
+    /// Lets every refused cluster ask again, because the limits have changed.
+    pub(crate) fn end_refusals(&mut self) {
+        (self.in_stock, self.next_stock_check) = (None, UnixNanos(i64::MIN));
+    }
+
     /// Rebuilds the list if that is due. Returns the clusters that now have an outdated one.
     pub(crate) fn refresh(&mut self, now: UnixNanos, counts: &CapacityCounts) -> BTreeSet<ClusterId> {
         if now < self.next_refresh && !self.has_owned_changed(now, counts) {
@@ -36,7 +82,7 @@ impl SentPrices {
         let lists = BTreeMap::from_iter(self.lists.keys().map(current));
         let is_empty = lists.is_empty() || lists.values().any(|list| list.offerings.is_empty());
         self.next_refresh = now.after(if is_empty { REFRESH_EMPTY } else { REFRESH });
-        if lists == self.lists {
+        if !std::mem::take(&mut self.is_ahead) && lists == self.lists {
             return BTreeSet::new();
         }
         self.lists.clear();
@@ -47,7 +93,7 @@ impl SentPrices {
         if now < self.next_owned_check {
             return false;
         }
-        self.next_owned_check = now.after(CHECK_OWNED);
+        self.next_owned_check = now.after(CHECK_EVERY);
         let is_free = |offering: &&PricedOffering| offering.price_per_hour <= 0.0;
         counts.from(0).any(|(_, class)| class.sample.provider() != provider::DEFAULT)
             && self.lists.iter().any(|(providers, sent)| {
@@ -74,6 +120,7 @@ impl SentPrices {
 
     pub(crate) fn forget(&mut self, cluster: &ClusterId) {
         self.receivers.remove(cluster);
+        self.refused.remove(cluster);
     }
 }
 

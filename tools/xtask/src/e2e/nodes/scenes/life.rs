@@ -63,9 +63,9 @@ pub(super) fn prestop(lab: &mut Lab) -> Result<()> {
     let second = lab.until("a third pod gets another host", |lab| lab.host_of(lab.a(), "slow"))?;
     lab.a().scale("filler", 0)?;
     lab.until("that pod moves once it fits on the first", |lab| lab.runs_on(lab.a(), "slow", &first))?;
-    lab.check("the draining node is excluded from load balancers", |lab| {
+    lab.check("the draining node stays in its load balancers while its pod stops", |lab| {
         let labels = lab.a().node(&second)?.context("there is no Node")?["metadata"]["labels"].take();
-        ensure(labels.get(EXCLUDED).is_some(), || format!("it has {labels}"))
+        ensure(labels.get(EXCLUDED).is_none(), || format!("it has {labels}"))
     });
     lab.until("its machine becomes Idle", |lab| lab.machine_in("Idle"))?;
     lab.check("the preStop hook (20 s) and the TERM handler (5 s) ended before the provider's Drain", |_| {

@@ -1,0 +1,173 @@
+//! What a pod's move must keep: the soft spread and preferred anti-affinity that are met now.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bigfleet_types::keys;
+
+use super::simulation::{Occupant, Simulation, Site};
+use super::topology::{matches, spread_counts, term_occupants};
+use crate::placement::model::cluster::{Cluster, NodeState};
+use crate::placement::model::matching::selects;
+use crate::placement::model::objects::{PodSpec, PodTerm, Spread};
+
+/// The domains of one topology key that a pod may move to.
+#[derive(Debug)]
+pub(crate) struct Rule<'a> {
+    pub(crate) key: &'a str,
+    /// The domains that it must avoid.
+    pub(crate) closed: BTreeSet<String>,
+    /// For a spread over anything but hosts: the domain that it is in, where a move changes no count.
+    pub(crate) home: Option<&'a str>,
+    /// How many of the pods that the rule counts a new domain may get, if that is limited.
+    pub(crate) most: Option<u32>,
+    counted: Counted<'a>,
+}
+
+#[derive(Debug)]
+enum Counted<'a> {
+    Spread(&'a str, &'a Spread),
+    Term(&'a PodTerm),
+}
+
+impl Rule<'_> {
+    pub(crate) fn counts(&self, cluster: &Cluster, other: &PodSpec) -> bool {
+        match self.counted {
+            Counted::Spread(namespace, spread) => {
+                other.namespace == namespace && selects(spread.selector.as_ref(), &other.labels)
+            }
+            Counted::Term(term) => matches(cluster, term, other),
+        }
+    }
+
+    /// Whether the pods that it counts should not be brought together from several nodes.
+    pub(crate) fn separates(&self) -> bool {
+        self.home.is_none()
+    }
+
+    pub(crate) fn allows(&self, node: &NodeState) -> bool {
+        node.label(self.key).map_or(self.home.is_none(), |domain| !self.closed.contains(domain))
+    }
+}
+
+/// The rules for the next pod of `spec` that leaves `source`, which must count as vacated in the simulation.
+pub(crate) fn rules<'a>(
+    simulation: &Simulation<'a>,
+    spec: &'a PodSpec,
+    source: &'a NodeState,
+) -> Vec<Rule<'a>> {
+    let present = Simulation::new(simulation.cluster);
+    let spread =
+        spec.preferred_spread.iter().filter_map(|one| of_spread(simulation, &present, spec, one, source));
+    let own = spec
+        .preferred_anti_affinity
+        .iter()
+        .filter_map(|one| of_term(simulation, &present, spec, one, source));
+    spread.chain(own).chain(of_others(simulation, &present, spec, source)).collect()
+}
+
+fn of_spread<'a>(
+    simulation: &Simulation<'a>,
+    present: &Simulation<'a>,
+    spec: &'a PodSpec,
+    spread: &'a Spread,
+    source: &'a NodeState,
+) -> Option<Rule<'a>> {
+    let (key, home) = (&*spread.topology_key, source.label(&spread.topology_key)?);
+    let (before, after) = (spread_counts(present, spec, spread), spread_counts(simulation, spec, spread));
+    let counts = || before.all().map(|(_, count)| count);
+    let most = counts().max().filter(|most| Some(most.saturating_sub(spread.max_skew)) <= counts().min())?;
+    // The domains stay those of today. Otherwise removing a zone's last node would always meet the spread.
+    let counts = || before.all().map(|(domain, _)| (domain, after.count(domain)));
+    let is_by_host = key == keys::HOSTNAME;
+    let least = counts().map(|(_, count)| count).min()?;
+    let limit = if is_by_host { most.max(spread.max_skew) } else { least.saturating_add(spread.max_skew) };
+    let must_stay =
+        !is_by_host && counts().any(|(_, count)| count.saturating_sub(spread.max_skew) > after.count(home));
+    let closed = counts().filter(|(domain, count)| *domain != home && (must_stay || *count >= limit));
+    before.counts_itself.then(|| Rule {
+        key,
+        closed: closed.map(|(domain, _)| domain.to_owned()).collect(),
+        home: (!is_by_host).then_some(home),
+        most: is_by_host.then_some(limit),
+        counted: Counted::Spread(&spec.namespace, spread),
+    })
+}
+
+fn by_domain<'a>(term: &PodTerm, occupants: impl Iterator<Item = Occupant<'a>>) -> BTreeMap<String, u32> {
+    let mut counts = BTreeMap::new();
+    for occupant in occupants.filter(|occupant| occupant.live > 0) {
+        if let Some(domain) = occupant.site.label(&term.topology_key) {
+            *counts.entry(domain.to_owned()).or_default() += occupant.live;
+        }
+    }
+    counts
+}
+
+fn of_term<'a>(
+    simulation: &Simulation<'a>,
+    present: &Simulation<'a>,
+    spec: &'a PodSpec,
+    term: &'a PodTerm,
+    source: &'a NodeState,
+) -> Option<Rule<'a>> {
+    let (home, itself) = (source.label(&term.topology_key)?, matches(simulation.cluster, term, spec));
+    let before = by_domain(term, term_occupants(present, term));
+    let is_met = before.get(home).copied().unwrap_or(0) <= u32::from(itself);
+    // The scheduler counts an evicted pod until it has terminated, so its successor has no reason to stay in the domain.
+    // Only a StatefulSet waits for that.
+    let waits = spec.owner.as_ref().is_some_and(|owner| owner.kind == "StatefulSet");
+    let after = by_domain(term, term_occupants(simulation, term).filter(|other| !(waits && other.vacated)));
+    let closed = if is_met {
+        after.into_keys().collect()
+    } else if itself && before.len() == 2 {
+        // Replicas that share their domains already are still not gathered in one.
+        before.into_keys().filter(|domain| domain != home).collect()
+    } else {
+        BTreeSet::new()
+    };
+    let most = is_met.then_some(u32::from(itself));
+    Some(Rule { key: &term.topology_key, closed, home: None, most, counted: Counted::Term(term) })
+}
+
+/// Keeps the pod away from the pods that prefer to avoid it, and do so now.
+fn of_others<'a>(
+    simulation: &Simulation<'a>,
+    present: &Simulation<'a>,
+    spec: &'a PodSpec,
+    source: &'a NodeState,
+) -> Vec<Rule<'a>> {
+    let cluster = simulation.cluster;
+    let avoids =
+        |other: &PodSpec| other.preferred_anti_affinity.iter().any(|term| matches(cluster, term, spec));
+    let mut found: Vec<(&PodTerm, BTreeMap<String, u32>, BTreeSet<String>)> = Vec::new();
+    let bound = present.repelling(spec, avoids).filter(|other| {
+        other.live > 0 && !matches!(other.site, Site::Node(node) if simulation.vacated.contains(&*node.name))
+    });
+    for other in bound.chain(simulation.repelling(spec, avoids).filter(|other| other.moved)) {
+        for term in other.spec.preferred_anti_affinity.iter().filter(|term| matches(cluster, term, spec)) {
+            let at = found.iter().position(|(known, ..)| *known == term).unwrap_or_else(|| {
+                found.push((term, by_domain(term, term_occupants(present, term)), BTreeSet::new()));
+                found.len() - 1
+            });
+            let (_, before, closed) = &mut found[at];
+            let itself = u32::from(matches(cluster, term, other.spec));
+            let domain = other
+                .site
+                .label(&term.topology_key)
+                .filter(|one| Some(*one) != source.label(&term.topology_key));
+            closed.extend(
+                domain.filter(|one| before.get(*one).is_none_or(|count| *count <= itself)).map(str::to_owned),
+            );
+        }
+    }
+    let rules = found.into_iter().filter(|(.., closed)| !closed.is_empty());
+    rules
+        .map(|(term, _, closed)| Rule {
+            key: &term.topology_key,
+            closed,
+            home: None,
+            most: None,
+            counted: Counted::Term(term),
+        })
+        .collect()
+}
