@@ -59,6 +59,20 @@ impl Coverage {
         }
     }
 
+    /// Adds the counts to those of this thread.
+    pub(crate) fn put_back(self) {
+        COUNTS.with_borrow_mut(|counts| counts.add(self));
+    }
+
+    /// Each excuse of this thread with its count, and the occasions of its check.
+    pub(crate) fn excuses() -> Vec<(&'static str, u64, u64)> {
+        let of_check = |tally: &Tally| {
+            let all = tally.judged + tally.excused.values().sum::<u64>();
+            Vec::from_iter(tally.excused.iter().map(|(excuse, count)| (*excuse, *count, all)))
+        };
+        COUNTS.with_borrow(|counts| counts.0.values().flat_map(of_check).collect())
+    }
+
     /// How often the checks of a rule were judged, and how often excused.
     #[must_use]
     pub fn of_rule(&self, rule: impl fmt::Debug) -> (u64, u64) {

@@ -3,6 +3,7 @@
 
 mod awkward;
 mod monitor;
+mod preferences;
 mod real;
 mod renewals;
 mod replicas;
@@ -20,15 +21,14 @@ use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
 use self::settled::Costs;
 use crate::Call;
-use crate::coverage::{self, Excuse};
+use crate::coverage::{self, Coverage, Excuse};
 use crate::history::Event;
 use crate::provider::Slot;
 use crate::settings::{Mode, Settings};
 use crate::time::seconds;
 use crate::world::{Process, World};
 
-/// How long the clusters must be quiet before their state is checked. It exceeds the ten minutes after which
-/// the operator asks again for a cheaper machine.
+/// How long the clusters must be quiet before their state is checked. It exceeds the failure timeout.
 const QUIET: Duration = seconds(690);
 /// How long to observe after the final restarts: longer than a replacement or a reclaim takes to begin.
 const AFTER_RESTARTS: Duration = seconds(200);
@@ -36,8 +36,30 @@ const AFTER_RESTARTS: Duration = seconds(200);
 /// node moves a StatefulSet pod by pod, each with a grace period of up to 15 minutes.
 const SETTLE_LIMIT: Duration = seconds(12 * 3600);
 
+/// How long a pod may wait although a machine for it can be bought: two rounds of the slowest machines, and a margin.
+const WAIT_LIMIT: Duration = seconds(270);
+/// The default `--node-failure-timeout`.
+const FAILURE_TIMEOUT: Duration = seconds(600);
+const CHECK_WAITS_EVERY: Duration = seconds(45);
+
 /// The share of all settled nodes' cost, in percent, that may go to nodes whose pods fit elsewhere only with luck.
 const MAX_EXCUSED_PERCENT: usize = 2;
+/// The share of its check, in percent, that an excuse may have, if that is more than [`MAX_EXCUSED_PERCENT`]. Most of these
+/// measure how often the scenarios contain something that BigFleet must respect.
+const EXCUSED_PERCENT: [(&str, u64); 12] = [
+    ("a pod is protected", 33),
+    ("a pod has a preference", 8),
+    ("the fit is not certain", 6),
+    ("the node is kept for an hour", 3),
+    ("no node in the failed zone", 45),
+    ("a machine never joins", 10),
+    ("one for each Pending pod", 12),
+    ("the cluster's first tainted machines", 12),
+    ("the user or a fault changed the cluster meanwhile", 75),
+    ("a new pod took its room", 40),
+    ("the buffer needs it", 3),
+    ("the first machines of a type that is smaller than declared", 12),
+];
 
 /// A guarantee.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,11 +142,24 @@ pub fn check_well_behaved(seed: u64) -> Result<BTreeMap<&'static str, usize>, Vi
 }
 
 /// Checks the sums of many results of [`check`]: nodes that it excuses because their pods' fit elsewhere is not
-/// certain must cost little.
+/// certain must cost little, and no excuse in this thread's [`coverage`] may be common.
 ///
 /// # Errors
-/// They are more than 2 % of the cost of all settled nodes.
+/// Such nodes are more than 2 % of the cost of all settled nodes, or an excuse exceeds its share.
 pub fn check_excused_cost(sums: &BTreeMap<&'static str, usize>) -> Result<(), Violation> {
+    for (excuse, count, all) in Coverage::excuses() {
+        let percent = EXCUSED_PERCENT
+            .iter()
+            .find(|(name, _)| *name == excuse)
+            .map_or(MAX_EXCUSED_PERCENT as u64, |(_, most)| *most);
+        // The margin allows for chance in a short run.
+        if count > percent * all / 100 + 10 + 3 * count.isqrt() {
+            violated(
+                Rule::NoDefect,
+                format!("\"{excuse}\" excuses {count} of {all} checks; the limit is {percent} %"),
+            )?;
+        }
+    }
     let [all, excused] = ["settled_cents", "excused_cents"].map(|name| sums.get(name).copied().unwrap_or(0));
     if 100 * excused <= MAX_EXCUSED_PERCENT * all {
         return Ok(());
@@ -190,6 +225,14 @@ struct Run {
     world: World,
     monitor: Monitor,
     costs: Costs,
+    /// By cluster and pod: since when it has been Pending although a machine for it could be bought.
+    waits: BTreeMap<(usize, String), UnixNanos>,
+    next_wait_check: UnixNanos,
+    /// An outage has its own deadline.
+    outage_ends: UnixNanos,
+    /// How often machines were made not to join.
+    failed_joins: u32,
+    has_deleted_node: bool,
 }
 
 impl Run {
@@ -198,28 +241,40 @@ impl Run {
         // A step that restarts the pod controller starts it in either case, as during a switch.
         world.set_pod_demand(settings.mode == Mode::Placement && settings.seed.is_multiple_of(2));
         world.flags.operator.steering = real::has_steering(settings.seed);
-        Ok(Self { world, monitor, costs: Costs::default() })
+        let (costs, waits, next_wait_check, outage_ends, failed_joins) = Default::default();
+        Ok(Self {
+            world,
+            monitor,
+            costs,
+            waits,
+            next_wait_check,
+            outage_ends,
+            failed_joins,
+            has_deleted_node: false,
+        })
     }
 
     fn play(&mut self, steps: &[Step]) -> Result<(), Violation> {
         self.world.start_all();
         steps.iter().try_for_each(|step| self.step(step))?;
         self.settle()?;
-        let settled = self.world.history().len();
-        // A merge that was refused while its machine was being deleted waits ten minutes, unless the operator restarts.
-        let mut deleted = self.monitor.deleted.clone();
-        deleted.retain(|_, at| self.world.now.since(*at) < QUIET);
-        let is_retry = |event: &Event| matches!(event, Event::Called { call: Call::Create, machine } if deleted.contains_key(machine));
+        let (settled, restarted) = (self.world.history().len(), self.world.now);
         for process in self.world.processes() {
             self.step(&Step::Restart(process, 5))?;
             self.wait(seconds(20))?;
         }
         self.wait(AFTER_RESTARTS)?;
         let action = self.world.history()[settled..].iter().find(|entry| entry.event.is_action());
-        let excuse = (action.is_some_and(|entry| is_retry(&entry.event)), "a refused merge is retried");
-        Rule::SteadyDemandIsQuiet.require("restarts cause no action", action.is_none(), &[excuse], || {
-            format!("after restarts alone: {}", action.map(ToString::to_string).unwrap_or_default())
-        })
+        // A restart ends the refusals, and a refused merge may have hidden another. Its purchase is judged like any.
+        let is_merge = action
+            .is_some_and(|entry| matches!(entry.event, Event::Called { call: Call::Create, .. }))
+            && self.monitor.last_replacement >= restarted;
+        Rule::SteadyDemandIsQuiet.require(
+            "restarts cause no action",
+            action.is_none(),
+            &[(is_merge, "a merge is found")],
+            || format!("after restarts alone: {}", action.map(ToString::to_string).unwrap_or_default()),
+        )
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
@@ -231,6 +286,11 @@ impl Run {
             }
             Step::Wait(time) => self.wait(seconds((*time).into()))?,
             Step::Restart(process, down) => {
+                // A new operator cannot tell a young machine whose Node was deleted from one that is still booting.
+                let has_lost_node = settled::broken_machine(&self.world, &self.monitor).is_some();
+                self.failed_joins += u32::from(
+                    self.has_deleted_node && has_lost_node && matches!(process, Process::Operator(_)),
+                );
                 self.world.kill(*process);
                 self.monitor.process_is_down(self.world.now.after(seconds((*down).into())));
                 self.wait(seconds((*down).into()))?;
@@ -244,20 +304,29 @@ impl Run {
             Step::BreakNewPods(cluster, app) => self.world.break_new_pods(*cluster, app),
             Step::Outage(zone, time) => {
                 self.monitor.disturb_all(self.world.now);
-                // A cluster without a node there, or whose machine never joins, must wait for the failure timeout.
+                // To a cluster without a node there, or whose machine never joins, a failed zone looks like a slow boot.
+                // Buying again before the failure timeout would double every purchase of slow machines.
                 let provider = &self.world.provider;
-                let can_tell = |at: &usize| {
-                    let has_node = provider.bound_to(*at).any(|slot| &*slot.machine.zone == *zone);
+                let limit = |at: usize| {
+                    let has_node = provider.bound_to(at).any(|slot| &*slot.machine.zone == *zone);
                     let excuses = [
                         (!has_node, "no node in the failed zone"),
                         (provider.failing_joins > 0, "a machine never joins"),
                     ];
-                    coverage::judges(Rule::PodsRun, "pods leave a failed zone", &excuses)
+                    let can_tell =
+                        coverage::judges(Rule::PodsRun, "pods leave a failed zone at once", &excuses);
+                    if can_tell { WAIT_LIMIT } else { WAIT_LIMIT + FAILURE_TIMEOUT }
                 };
-                let clusters: Vec<_> = (0..self.world.sites.len()).filter(can_tell).collect();
+                let limits: Vec<_> = (0..self.world.sites.len()).map(limit).collect();
                 self.world.fail_zone(zone);
+                self.failed_joins += 1;
+                self.outage_ends = self.world.now.after(seconds((*time).into()));
                 self.wait(seconds((*time).into()))?;
-                clusters.into_iter().try_for_each(|at| settled::check_outage(&self.world, at, zone))?;
+                for (at, limit) in limits.into_iter().enumerate() {
+                    settled::needless_waits(&self.world, at, Some(zone), limit)
+                        .pop()
+                        .map_or(Ok(()), |(_, wait)| Err(wait))?;
+                }
                 self.world.recover_zone(zone);
                 self.monitor.disturb_all(self.world.now);
             }
@@ -291,6 +360,7 @@ impl Run {
 
     fn drift(&mut self) -> Result<(), Violation> {
         self.world.flags.operator.bootstrap_revision.push('+');
+        self.monitor.renewals.drifted = Some(self.world.now);
         for cluster in 0..self.world.sites.len() {
             // An operator that has not yet saved the old revision finds nothing outdated.
             let has_history = self.world.sites[cluster].stored.state.is_some();
@@ -302,7 +372,7 @@ impl Run {
             let due: Vec<String> = bound().filter(settled).filter_map(Slot::node).collect();
             self.monitor.renewals.maybe_due.extend(bound().filter_map(Slot::node));
             self.monitor.renewals.due.extend(due.into_iter().filter(|_| self.monitor.renewals.is_enabled));
-            self.monitor.reset_evictions(cluster);
+            self.monitor.reset_evictions(self.world.now, cluster);
             self.step(&Step::Restart(Process::Operator(cluster), 1))?;
         }
         Ok(())
@@ -310,14 +380,17 @@ impl Run {
 
     fn inject(&mut self, cluster: usize, fault: Fault, choice: usize) -> Result<(), Violation> {
         let nodes = self.world.nodes(cluster);
-        self.monitor.had_fault = true;
         match (fault, nodes.get(choice % nodes.len().max(1))) {
-            (Fault::NeverJoins, _) => self.world.fail_joins(1),
+            (Fault::NeverJoins, _) => {
+                self.failed_joins += 1;
+                self.world.fail_joins(1);
+            }
             (_, None) => {}
             (Fault::KubeletDies, Some(node)) => {
                 self.world.kubectl(cluster, &format!("annotate node {node} bigfleet-e2e/kubelet-off=yes"))?;
             }
             (Fault::NodeDeleted, Some(node)) => {
+                self.has_deleted_node = true;
                 self.world.kubectl(cluster, &format!("delete node {node}"))?
             }
             (Fault::NodeCordoned, Some(node)) => {
@@ -333,10 +406,44 @@ impl Run {
         loop {
             let goes_on = self.world.step(end)?;
             self.monitor.observe(&self.world)?;
+            self.check_waits()?;
             if !goes_on {
                 return Ok(());
             }
         }
+    }
+
+    /// Gives every Pending pod a deadline.
+    fn check_waits(&mut self) -> Result<(), Violation> {
+        let (world, now) = (&self.world, self.world.now);
+        if now < self.next_wait_check {
+            return Ok(());
+        }
+        self.next_wait_check = now.after(CHECK_WAITS_EVERY);
+        let mut before = std::mem::take(&mut self.waits);
+        for at in 0..world.sites.len() {
+            for (pod, wait) in settled::needless_waits(world, at, None, Duration::ZERO) {
+                let since = before
+                    .remove(&(at, pod.clone()))
+                    .unwrap_or(now)
+                    .max(self.monitor.down_until)
+                    .max(self.outage_ends);
+                self.waits.insert((at, pod), since);
+                let waited = now.since(since);
+                // Only its timeout tells a machine that never joins from a slow one, and a back-off follows the second.
+                let excuses = [(
+                    waited <= WAIT_LIMIT + (FAILURE_TIMEOUT + WAIT_LIMIT) * self.failed_joins,
+                    "a machine never joins",
+                )];
+                Rule::PodsRun.require(
+                    "a Pending pod gets its machine in time",
+                    waited <= WAIT_LIMIT,
+                    &excuses,
+                    || format!("after {} s, {}", waited.as_secs(), wait.message),
+                )?;
+            }
+        }
+        Ok(())
     }
 
     /// Waits until nothing has happened for [`QUIET`], then checks the state.

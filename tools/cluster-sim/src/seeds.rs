@@ -15,7 +15,7 @@ const PROGRESS_EVERY: u64 = 100;
 
 /// Checks `count` seeds from `first` on all cores, and prints the failures, the coverage of each rule and the sums of
 /// what `check` counts.
-/// `name` is the subcommand of `cargo xtask sim`. Returns whether all passed.
+/// `name` is the subcommand of `cargo xtask sim`. Returns whether all passed. The coverage stays with the calling thread.
 ///
 /// # Errors
 /// The number of cores is unknown.
@@ -56,6 +56,7 @@ pub fn run_seeds<N: AddAssign + Default + Send + std::fmt::Debug, E: Display>(
         }
     });
     println!("{coverage}{} of {count} seeds passed, with {events:?}", count - failures.len() as u64);
+    coverage.put_back();
     if let Some(seed) = failures.iter().min() {
         println!("for a timeline, run: cargo xtask sim {name} --seed {seed}");
     }

@@ -63,6 +63,8 @@ pub(crate) struct Shard {
     pub(crate) providers: Vec<String>,
     ignores_extensions: bool,
     trace: bool,
+    /// By cluster: the highest hourly cost that a replacement in its last roll-up may have.
+    pub(crate) replacement_limits: BTreeMap<usize, Option<f64>>,
     /// Messages for operators: cluster, session and message.
     pub(crate) outbox: Vec<(usize, u64, ToOperator)>,
     /// Events that are not in the history yet, with their cluster.
@@ -108,6 +110,7 @@ impl Shard {
             providers: Vec::new(),
             ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,
             trace: settings.trace,
+            replacement_limits: BTreeMap::new(),
             outbox: Vec::new(),
             events: Vec::new(),
         }
@@ -225,6 +228,9 @@ impl Shard {
         if self.ignores_extensions {
             rollup = frames::strip_rollup(rollup);
         }
+        let limits =
+            rollup.needs.iter().filter(|need| !need.headroom).filter_map(|need| need.max_effective_cost);
+        self.replacement_limits.insert(session.cluster, limits.reduce(f64::max));
         if self.trace {
             let texts = [
                 Some(frames::describe_rollup(&rollup)),

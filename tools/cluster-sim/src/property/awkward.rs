@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::preferences;
 use super::scenario::{Scenario, Step};
 use crate::kube::CRASHES;
 use crate::mix::ZONES;
@@ -24,6 +25,11 @@ impl Scenario {
             return self;
         }
         let mut steps = Vec::new();
+        if self.settings.seed % 4 == 1 {
+            let service =
+                json!({"kind": "Service", "metadata": {"name": "web"}, "spec": {"type": "LoadBalancer"}});
+            steps.push(Step::Manifest(0, service));
+        }
         for cluster in 0..self.settings.clusters {
             if rng.percent(20) {
                 // Its pod is created once the node is Ready, and may then preempt one that was bound first.
@@ -59,8 +65,9 @@ impl Scenario {
                 }
                 Step::Settle if !has_outage && rng.percent(15) => {
                     has_outage = true;
-                    // A node that recovers at the very moment of its failure timeout is released all the same.
-                    steps.extend([step, Step::Outage(rng.pick(&ZONES), rng.pick(&[100, 570, 900]))]);
+                    // Nodes become unready 40 to 50 s into an outage, so these end around their failure timeout.
+                    let close = 625 + u32::try_from(self.settings.seed % 40).unwrap_or(0);
+                    steps.extend([step, Step::Outage(rng.pick(&ZONES), rng.pick(&[100, close, 900]))]);
                 }
                 _ => steps.push(step),
             }
@@ -79,6 +86,7 @@ fn misbehave(rng: &mut Rng, workload: Workload) -> Workload {
             let cordon = json!({"key": "node.kubernetes.io/unschedulable", "operator": "Exists"});
             workload.spec("tolerations", json!([cordon]))
         }
+        choice @ 10..=13 => preferences::add(workload, choice < 12),
         _ => workload,
     }
 }

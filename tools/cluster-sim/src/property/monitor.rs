@@ -1,11 +1,14 @@
 //! Checks each of BigFleet's actions when it happens.
 
+mod purchases;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
 use super::awkward::PERIODIC;
+use super::preferences;
 use super::renewals::Renewals;
 use super::replicas::Evictions;
 use super::reservations::{self, Room};
@@ -13,6 +16,7 @@ use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
 use crate::coverage;
 use crate::history::{Call, Event};
+use crate::kube::filter::View;
 use crate::kube::objects::{Node, Pod, annotation};
 use crate::provider::Slot;
 use crate::time::{START, seconds};
@@ -28,6 +32,7 @@ const EMPTY_LIMIT: Duration = seconds(180);
 pub(super) const HOLD: Duration = seconds(3660);
 
 const DISPLACED: &str = "an Unschedulable successor of an evicted pod needs no new node";
+const NO_HOLD: &str = "a removal needs no second attempt";
 const PROCESS_WAS_DOWN: &str = "a process was down";
 
 /// The monitor's state for one cluster.
@@ -51,8 +56,12 @@ struct Memory {
     evictions: Evictions,
     /// By controller uid: its evictions so far, each as a share of its replicas.
     moved: BTreeMap<String, f64>,
-    /// The pods that were bound to a cordoned node.
-    intruders: BTreeSet<String>,
+    /// By [`successor_key`]: whether the workload's preference was met when the node of such a pod was last cordoned.
+    was_met: BTreeMap<String, bool>,
+    /// The pods that were bound without replacing an evicted one.
+    newcomers: BTreeSet<String>,
+    /// The highest hourly cost of a replacement that was asked for, and when a roll-up last had one as high.
+    asked: Vec<(f64, UnixNanos)>,
     /// When the user last acted.
     changed: UnixNanos,
     /// Unschedulable replacements of evicted pods, with the time of the eviction.
@@ -62,10 +71,14 @@ struct Memory {
     /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
     unschedulable: usize,
     unused_machines: usize,
-    /// Whether a machine with a taint has been released. The cluster cannot know the taint before it has had one.
-    knows_taint: bool,
-    /// The merges that were cancelled in this phase. Each leaves its new machine unused.
-    cancelled_merges: usize,
+    /// When the first machine with a taint was released. The cluster cannot know the taint before it has had one.
+    learned_taint: Option<UnixNanos>,
+    /// The same for each instance type that is smaller than declared.
+    learned_sizes: BTreeMap<String, UnixNanos>,
+    /// When a node was last kept after a failure.
+    kept: UnixNanos,
+    /// The machines that were bought for a replacement.
+    replacements: BTreeSet<String>,
     /// The most pods that reservations have asked for in this phase.
     reserved_pods: usize,
     /// The reserved pods at the last observation, and when there last were any.
@@ -83,9 +96,8 @@ pub(super) struct Monitor {
     pub(super) busy_until: UnixNanos,
     /// When the last process that was killed started again.
     pub(super) down_until: UnixNanos,
-    /// By machine: when the provider was last asked to delete it.
-    pub(super) deleted: BTreeMap<String, UnixNanos>,
-    pub(super) had_fault: bool,
+    /// When a machine was last bought for a replacement.
+    pub(super) last_replacement: UnixNanos,
     pub(super) cordoned_by_user: BTreeSet<String>,
     pub(super) renewals: Renewals,
 }
@@ -98,8 +110,7 @@ impl Monitor {
             preempted: BTreeSet::new(),
             busy_until: START,
             down_until: START,
-            deleted: BTreeMap::new(),
-            had_fault: false,
+            last_replacement: START,
             cordoned_by_user: BTreeSet::new(),
             renewals: Renewals::default(),
         }
@@ -115,12 +126,16 @@ impl Monitor {
 
     /// Records a fault that may leave pods of every cluster without room.
     pub(super) fn disturb_all(&mut self, now: UnixNanos) {
-        self.had_fault = true;
         self.clusters.iter_mut().for_each(|memory| (memory.disturbed, memory.changed) = (now, now));
     }
 
     /// Checks the events since the last call.
     pub(super) fn observe(&mut self, world: &World) -> Result<(), Violation> {
+        for (at, limit) in world.shards.iter().flatten().flat_map(|shard| &shard.replacement_limits) {
+            let asked = &mut self.clusters[*at].asked;
+            asked.retain(|(before, seen)| Some(*before) > *limit && world.now.since(*seen) <= STALENESS);
+            asked.extend(limit.map(|limit| (limit, world.now)));
+        }
         let entries = &world.history()[std::mem::replace(&mut self.seen, world.history().len())..];
         // Traces are skipped so that enabling them cannot change the result.
         let mut entries = entries.iter().filter(|entry| !matches!(entry.event, Event::Trace(_))).peekable();
@@ -133,45 +148,36 @@ impl Monitor {
                 Event::Defect(text) => return violated(Rule::NoDefect, text.clone()),
                 Event::Told { .. } => {}
                 Event::Bound { pod, .. } if pod.starts_with(PERIODIC) => {}
-                Event::Called { call: Call::Delete, machine } => {
-                    self.deleted.insert(machine.clone(), world.now);
+                Event::Called { call: Call::Delete, .. } => {}
+                // The scheduler may place pods otherwise than predicted. The node is then kept, and says until when.
+                Event::Annotated { .. } => {
+                    coverage::judges(
+                        Rule::WasteIsReleased,
+                        NO_HOLD,
+                        &[(true, "the node is kept for an hour")],
+                    );
+                    self.busy_until = world.now.after(HOLD);
                 }
-                Event::Annotated { .. } | Event::Uncordoned { .. } => self.busy_until = world.now.after(HOLD),
+                Event::Called { call: Call::Drain, .. } => {
+                    coverage::judges(Rule::WasteIsReleased, NO_HOLD, &[]);
+                    self.busy_until = self.busy_until.max(world.now);
+                }
                 _ => self.busy_until = self.busy_until.max(world.now),
             }
             if let Some(cluster) = entry.cluster {
                 self.renewals.observe(world, cluster, &entry.event)?;
                 self.remember(world, cluster, &entry.event)?;
                 self.judge(world, cluster, &entry.event)?;
+                self.renewals.forget_drained(world, &entry.event);
             }
         }
         Ok(())
     }
 
-    /// Limits the unused machines of a phase to two per Unschedulable or reserved pod, plus one abandoned replacement.
-    pub(super) fn end_phase(&mut self) -> Result<(), Violation> {
-        for (cluster, memory) in self.clusters.iter_mut().enumerate() {
-            let (unused, pods) =
-                (std::mem::take(&mut memory.unused_machines), std::mem::take(&mut memory.unschedulable));
-            let pods = pods + std::mem::replace(&mut memory.reserved_pods, memory.reserved.0);
-            let cancelled = std::mem::take(&mut memory.cancelled_merges);
-            let excuses = [
-                (unused <= 2 * pods + 1, "two for each Pending pod, and one more"),
-                (unused <= 2 * pods + 1 + cancelled, "a cancelled merge"),
-            ];
-            Rule::PurchasesAreBounded.require(
-                "a phase has no unused machine",
-                unused == 0,
-                &excuses,
-                || format!("c{cluster} released {unused} unused machines for {pods} Unschedulable pods"),
-            )?;
-        }
-        Ok(())
-    }
-
-    /// The user has asked for new nodes, so every pod may move again.
-    pub(super) fn reset_evictions(&mut self, cluster: usize) {
-        self.clusters[cluster].evictions = Evictions::default();
+    /// The user has asked for new nodes, so every pod may move again, and taints are learned again.
+    pub(super) fn reset_evictions(&mut self, now: UnixNanos, cluster: usize) {
+        let memory = &mut self.clusters[cluster];
+        (memory.evictions, memory.learned_taint, memory.disturbed) = (Evictions::default(), None, now);
     }
 
     fn look(&mut self, world: &World, at: usize) -> Result<(), Violation> {
@@ -199,15 +205,27 @@ impl Monitor {
             }
         }
 
-        let is_disturbed = |evicted: &UnixNanos| memory.disturbed.after(STALENESS) >= *evicted;
-        memory.displaced.retain(|pod, evicted| {
-            let stays = cluster.pods.contains_key(pod) && !is_disturbed(evicted);
-            if !stays {
-                let excuses =
-                    [(is_disturbed(evicted), "another pod changed meanwhile"), (true, "the pod was deleted")];
-                coverage::judges(Rule::ScaleDownIsHarmless, DISPLACED, &excuses);
+        let Memory { displaced, newcomers, bound, changed, .. } = memory;
+        // Whether the pod would fit without those that were bound since the operator last looked.
+        let has_lost_room = |pod: &Pod, evicted: UnixNanos| {
+            let is_new =
+                |other: &&Pod| newcomers.contains(other.name()) && bound[other.name()].after(RACE) >= evicted;
+            let mut view = View::of(cluster);
+            let had_room = !view.feasible(pod).is_empty();
+            for node in &mut view.nodes {
+                node.pods.clone().into_iter().filter(is_new).for_each(|other| node.remove(other));
             }
-            stays
+            !had_room && !view.feasible(pod).is_empty()
+        };
+        displaced.retain(|name, evicted| {
+            let pod = cluster.pods.get(name);
+            let excuses = [
+                (pod.is_none(), "the pod was deleted"),
+                (changed.after(RACE) >= *evicted, "the user or a fault changed the cluster meanwhile"),
+                (pod.is_some_and(|pod| has_lost_room(pod, *evicted)), "a new pod took its room"),
+            ];
+            !excuses.iter().any(|(applies, _)| *applies)
+                || coverage::judges(Rule::ScaleDownIsHarmless, DISPLACED, &excuses)
         });
         for pod in memory.displaced.keys().filter_map(|name| cluster.pods.get(name)) {
             // A replacement may have to wait until its predecessor has terminated.
@@ -240,7 +258,12 @@ impl Monitor {
             Event::Told { object, message, .. } if message.contains("being replaced (cheaper") => {
                 memory.merged.insert(object.trim_start_matches("Node/").to_owned());
             }
-            Event::Uncordoned { node } if memory.merged.contains(node) => memory.cancelled_merges += 1,
+            Event::Annotated { .. } => memory.kept = now,
+            Event::Cordoned { node } => {
+                for (key, pod) in cluster.pods_on(node).filter_map(|pod| Some((successor_key(pod)?, pod))) {
+                    memory.was_met.insert(key.to_owned(), preferences::is_met(cluster, pod));
+                }
+            }
             Event::Unschedulable { pod } => {
                 memory.unschedulable += 1;
                 match eviction_behind(memory, pod) {
@@ -250,11 +273,15 @@ impl Monitor {
             }
             Event::Bound { pod, node } => {
                 memory.bound.insert(pod.clone(), now);
-                if cluster.nodes.get(node).is_some_and(Node::is_cordoned) {
-                    memory.intruders.insert(pod.clone());
-                }
-                if eviction_behind(memory, pod).is_none() && !memory.displaced.contains_key(pod) {
-                    memory.disturbed = now;
+                let evicted = eviction_behind(memory, pod).or(memory.displaced.get(pod).copied());
+                match evicted.zip(cluster.pods.get(pod)) {
+                    Some((evicted, pod)) => {
+                        judge_preference(world, at, (memory, &self.renewals), pod, evicted)?
+                    }
+                    None => {
+                        memory.disturbed = now;
+                        memory.newcomers.insert(pod.clone());
+                    }
                 }
                 let (joined, used) = memory.joined.entry(node.clone()).or_default();
                 *used = true;
@@ -264,30 +291,7 @@ impl Monitor {
                     })?;
                 }
             }
-            Event::Called { call: Call::Drain, machine } => {
-                let node =
-                    world.provider.slots.get(machine.as_str()).and_then(Slot::node).unwrap_or_default();
-                // The user may have made a new node due, or changed the pods that it was for. After a drift, taints
-                // are learned again.
-                let maybe_due = &self.renewals.maybe_due;
-                let is_overtaken =
-                    memory.configured.get(machine).is_some_and(|at| *at < memory.changed.after(seconds(10)));
-                let is_tainted = world
-                    .provider
-                    .slots
-                    .get(machine.as_str())
-                    .is_some_and(|slot| slot.class.name == "dedicated");
-                let is_first_taint = is_tainted && !std::mem::replace(&mut memory.knows_taint, true);
-                let excuses = [
-                    (is_first_taint, "the cluster's first tainted machine"),
-                    (maybe_due.contains(&node), "it may have become due"),
-                    (!maybe_due.is_empty() && (is_overtaken || is_tainted), "it was bought during a drift"),
-                ];
-                let is_used = memory.joined.get(&node).is_none_or(|(_, used)| *used);
-                let check = "an unused machine counts against its phase";
-                memory.unused_machines +=
-                    usize::from(!is_used && coverage::judges(Rule::PurchasesAreBounded, check, &excuses));
-            }
+            Event::Called { call: Call::Drain, machine } => self.judge_release(world, at, machine),
             Event::Called { call: Call::Configure, machine } => {
                 memory.configured.insert(machine.clone(), now);
             }
@@ -314,17 +318,8 @@ impl Monitor {
             Event::Evicted { pod, node } | Event::GraceCut { pod, node } | Event::Killed { pod, node }
                 if !self.is_preempted(world, node) =>
             {
-                // Such a pod tolerates the cordon, and may have come when the drain could no longer be cancelled.
-                let intruder = (self.clusters[at].intruders.contains(pod), "it was bound to a cordoned node");
+                coverage::judges(Rule::ScaleDownIsHarmless, "a pod ends gracefully", &[]);
                 match event {
-                    _ if !coverage::judges(
-                        Rule::ScaleDownIsHarmless,
-                        "a pod ends gracefully",
-                        &[intruder],
-                    ) =>
-                    {
-                        Ok(())
-                    }
                     Event::Evicted { .. } => self.judge_eviction(world, at, pod, node),
                     _ => violated(Rule::ScaleDownIsHarmless, event.to_string()),
                 }
@@ -340,30 +335,6 @@ impl Monitor {
     /// While a process is down, the others act on its last messages.
     fn knowledge_may_be_old(&self, world: &World) -> bool {
         world.now <= self.down_until.after(STALENESS)
-    }
-
-    /// Whether a node of the cluster is due, or four of them cost a fifteenth more than a machine of this price.
-    fn may_replace(&self, world: &World, at: usize, machine: &str, price: f64) -> bool {
-        let others = || world.provider.bound_to(at).filter(|other| other.machine.id.as_str() != machine);
-        let mut prices: Vec<f64> = others().map(|other| other.class.price_per_hour).collect();
-        prices.sort_by(|one, other| other.total_cmp(one));
-        prices.iter().take(4).sum::<f64>() * 15.0 / 16.0 > price
-            || others().filter_map(Slot::node).any(|node| self.renewals.maybe_due.contains(&node))
-    }
-
-    fn judge_purchase(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
-        let price = world.provider.slots.get(machine).map_or(0.0, |slot| slot.class.price_per_hour);
-        let may_replace = self.may_replace(world, at, machine, price);
-        let was_wanted = self.clusters[at]
-            .pending
-            .values()
-            .chain(&self.clusters[at].reserved.1)
-            .any(|seen| world.now.since(*seen) <= STALENESS);
-        let excuses =
-            [(may_replace, "it may replace a node"), (self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
-        Rule::PurchasesAreBounded.require("a pod needs the machine", was_wanted, &excuses, || {
-            format!("{machine} joins c{at}, where no pod needs it")
-        })
     }
 
     /// A forced drain is acceptable only for a broken or empty node, or if a higher-priority pod is waiting.
@@ -413,13 +384,48 @@ impl Monitor {
         let is_merging =
             memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned));
         let excuses = [
-            (!self.renewals.maybe_due.is_empty(), "a node has been due"),
+            (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
             (is_merging, "a merge is under way"),
+            (
+                memory.pending.values().any(|seen| world.now.since(*seen) <= EMPTY_LIMIT),
+                "it may be kept for a Pending pod",
+            ),
         ];
         Rule::ScaleDownIsHarmless.require("empty nodes go first", skipped.is_none(), &excuses, || {
             format!("{name} is evicted while {} is empty", skipped.map_or("", |(empty, _)| empty))
         })
     }
+}
+
+/// Checks the successor of an evicted pod when it is bound.
+fn judge_preference(
+    world: &World,
+    at: usize,
+    (memory, renewals): (&Memory, &Renewals),
+    pod: &Pod,
+    evicted: UnixNanos,
+) -> Result<(), Violation> {
+    let cluster = &world.sites[at].cluster;
+    if successor_key(pod).and_then(|key| memory.was_met.get(key)) != Some(&true) {
+        return Ok(());
+    }
+    let mut replicas = cluster.pods.values().filter(|other| other.owner_uid() == pod.owner_uid());
+    // The spread is complete only once all replicas have been recreated.
+    if replicas
+        .any(|other| other.node().is_none() || (other.is_owned_by("StatefulSet") && !other.is_active()))
+    {
+        return Ok(());
+    }
+    let excuses = [
+        (memory.disturbed.after(RACE) >= evicted, "another pod changed meanwhile"),
+        (renewals.has_due_node(cluster), "a node of the cluster is due"),
+    ];
+    Rule::ScaleDownIsHarmless.require(
+        "a preference stays met",
+        preferences::is_met(cluster, pod),
+        &excuses,
+        || format!("{} breaks a preference that was met before the eviction", pod.name()),
+    )
 }
 
 /// What a pod shares with its replacement: the name in a StatefulSet, otherwise only the controller.

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use bigfleet_types::UnixNanos;
+
 use super::scenario::{Scenario, Step};
 use super::{Rule, Violation};
 use crate::history::{Call, Event};
+use crate::kube::Cluster;
 use crate::kube::objects::Pod;
 use crate::provider::Slot;
-use crate::time::Rng;
+use crate::time::{Rng, seconds};
 use crate::world::{Process, World};
 
 const BUDGET: usize = 2;
@@ -46,11 +49,26 @@ pub(super) struct Renewals {
     pub(super) maybe_due: BTreeSet<String>,
     /// Those of the first that were annotated. No pod is moved to them.
     pub(super) requested: BTreeSet<String>,
+    /// When the bootstrap data last changed. A machine that was being created then is outdated too.
+    pub(super) drifted: Option<UnixNanos>,
     /// The nodes that are cordoned for a replacement.
     emptying: BTreeSet<String>,
 }
 
 impl Renewals {
+    /// Whether a node of a cluster may be due.
+    pub(super) fn has_due_node(&self, cluster: &Cluster) -> bool {
+        cluster.nodes.keys().any(|node| self.maybe_due.contains(node))
+    }
+
+    /// Call it after all checks of an event. A host that joins again has the present bootstrap data.
+    pub(super) fn forget_drained(&mut self, world: &World, event: &Event) {
+        if let Event::Called { call: Call::Drain, machine } = event {
+            self.maybe_due
+                .remove(&world.provider.slots.get(machine.as_str()).and_then(Slot::node).unwrap_or_default());
+        }
+    }
+
     pub(super) fn observe(&mut self, world: &World, at: usize, event: &Event) -> Result<(), Violation> {
         let cluster = &world.sites[at].cluster;
         match event {
@@ -61,13 +79,19 @@ impl Renewals {
                     nodes.remove(&node);
                 }
             }
+            Event::Called { call: Call::Configure, machine }
+                if self.drifted.is_some_and(|at| world.now.since(at) < seconds(10)) =>
+            {
+                self.maybe_due.extend(world.provider.slots.get(machine.as_str()).and_then(Slot::node));
+            }
             // A host keeps its name when it joins again, with the present bootstrap data.
             Event::Joined { node } => drop(self.due.remove(node)),
             Event::Uncordoned { node } => drop(self.emptying.remove(node)),
             Event::Told { object, message, .. }
                 if self.is_enabled && message.contains("is being replaced") =>
             {
-                self.emptying.insert(object.trim_start_matches("Node/").to_owned());
+                let node = object.trim_start_matches("Node/");
+                self.emptying.insert(node.to_owned());
                 let has_pods = |node: &&String| {
                     cluster.pods_on(node).any(|pod| Pod::is_workload(pod) && pod.is_active())
                 };

@@ -2,27 +2,32 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_types::UnixNanos;
+
 use super::awkward::{NEVER, STOPS_IN};
 use super::{Rule, Violation};
 use crate::kube::matching::{affinity_terms, term_matches};
 use crate::kube::objects::{self, Pod, annotation};
 use crate::kube::{CRASHES, Cluster};
+use crate::time::seconds;
 
 /// How often each replica may be evicted without a change by the user. A pod may move to a node that is later
 /// replaced by a cheaper one, and a cancelled scale-down is tried again.
 const EVICTIONS_PER_REPLICA: i32 = 4;
 
-/// The evictions of each workload since the user's last action.
+/// The evictions of each workload since the user's last action or an hour's pause, and the time of the last.
 #[derive(Debug, Default, Clone)]
-pub(super) struct Evictions(BTreeMap<String, i32>);
+pub(super) struct Evictions(BTreeMap<String, (i32, UnixNanos)>);
 
 impl Evictions {
     /// Checks a pod that scale-down has just evicted. With `is_racing`, the workload has changed so recently that
     /// the operator may not have seen it.
     pub(super) fn check(&mut self, cluster: &Cluster, pod: &Pod, is_racing: bool) -> Result<(), Violation> {
         let Some((workload, replicas)) = cluster.scale_of(pod) else { return Ok(()) };
-        let evictions = self.0.entry(workload.to_owned()).or_default();
-        *evictions += 1;
+        let (evictions, last) = self.0.entry(workload.to_owned()).or_default();
+        // Cheaper machines may come into stock one after another. An hourly loop would keep the clusters from settling.
+        *evictions = if cluster.now.since(*last) < seconds(3600) { *evictions + 1 } else { 1 };
+        *last = cluster.now;
         let (rule, name) = (Rule::ScaleDownIsHarmless, pod.name());
         rule.require(
             "evictions are bounded",

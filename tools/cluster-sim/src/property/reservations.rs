@@ -112,8 +112,15 @@ impl Room {
         let is_open = !view.node.is_cordoned()
             && view.node.taints().iter().all(|taint| taint.effect == "PreferNoSchedule");
         let leaving = view.pods.iter().filter(|pod| pod.deletion.is_some() && !pod.is_overdue(cluster.now));
+        let slots = view.free.pod_slots() + leaving.clone().map(|_| 1).sum::<i64>();
         let free = view.free.cpu + leaving.map(|pod| pod.requests.cpu).sum::<i64>();
-        if is_open { free.max(0) / self.milli_cpu } else { 0 }
+        if is_open { (free / self.milli_cpu).min(slots).max(0) } else { 0 }
+    }
+
+    /// The most millicores and pod slots that these pods can take on a node.
+    pub(super) fn most_on(self, cluster: &Cluster, view: &NodeView<'_>) -> (i64, i64) {
+        let pods = self.on(cluster, view).min(self.pods);
+        (pods * self.milli_cpu, pods)
     }
 
     /// For how many more pods than these the cluster has room; negative if it lacks room.

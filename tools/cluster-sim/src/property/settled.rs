@@ -8,6 +8,7 @@ use bigfleet_types::{MachineState, keys};
 
 use super::awkward::PERIODIC;
 use super::monitor::{HOLD, Monitor, protection};
+use super::preferences::has_preference;
 use super::renewals::Renewals;
 use super::replicas;
 use super::reservations::Room;
@@ -28,9 +29,6 @@ const WARNING_LIMIT: Duration = seconds(40);
 
 /// The number of random placements that must also succeed before pods count as certain to fit.
 const RANDOM_PLACEMENTS: usize = 32;
-
-/// How long a pod may wait for a machine outside a failed zone: two rounds of the slowest machines, and a margin.
-const OUTAGE_LIMIT: Duration = seconds(270);
 
 /// From the last new pod until a node that was kept for growth is gone: a quarter of an hour, and the timers of a reclaim.
 const GROWTH_ENDS: Duration = seconds(1200);
@@ -112,28 +110,24 @@ pub(super) fn check(
         violated(Rule::WasteIsReleased, format!("{} has no working node and stays bound", slot.machine.id))?;
     }
     let cluster = &world.sites[at].cluster;
-    // A machine that was released as failed is Idle, but must not be used again.
-    let is_available = |slot: &&Slot| {
-        slot.machine.state == MachineState::Speculative
-            || (slot.machine.state == MachineState::Idle && !monitor.had_fault)
-    };
+    let is_available =
+        |slot: &&Slot| matches!(slot.machine.state, MachineState::Speculative | MachineState::Idle);
     let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
     let offers = offers(cluster, &available);
     let view = View::of(cluster);
-    let has_idle = world.provider.slots.values().any(|slot| slot.machine.state == MachineState::Idle);
     // A pod that was bound to a dead node stays Pending there, and has been replaced.
     for pod in world.pending_pods(at).filter(|pod| pod.node().is_none()) {
         check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod))?;
-        let hidden = (has_idle && monitor.had_fault, "Idle machines are ignored after a fault");
-        coverage::judges(Rule::PodsRun, "no machine could run a Pending pod", &[hidden]);
+        coverage::judges(Rule::PodsRun, "no machine could run a Pending pod", &[]);
         check_told(pod, monitor)?;
     }
     check_headroom(cluster, &view, &offers)?;
-    let mut is_final = true;
+    let (mut is_final, mut movable) = (true, Vec::new());
     for slot in world.provider.bound_to(at) {
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
         if let Some(node) = node.and_then(|node| view.position(&node)) {
-            let needed = check_needed(cluster, &view, (node, slot), &offers, &monitor.renewals, costs);
+            let needed =
+                check_needed(cluster, &view, (node, slot), &offers, &monitor.renewals, (costs, &mut movable));
             if needed.as_ref().is_err_and(|violation| violation.rule == Rule::WasteIsReleased)
                 && view.nodes[node].pods.iter().any(|pod| pod.is_workload())
                 && may_be_growing(world, at)
@@ -143,11 +137,7 @@ pub(super) fn check(
             }
             let Some(cheaper) = needed? else { continue };
             let (name, old, new) = (view.nodes[node].node.name(), &slot.machine.id, &cheaper.machine.id);
-            // A machine is unavailable while it is being deleted. A request at that moment is rightly refused, and is
-            // repeated only after ten minutes.
-            if monitor.deleted.get(new.as_str()).is_some_and(|at| world.now.since(*at) < QUIET) {
-                is_final = false;
-            } else if monitor.renewals.due.contains(name) {
+            if monitor.renewals.due.contains(name) {
                 // Failed replacements delay the next one by up to an hour.
                 if world.now.since(monitor.busy_until) > HOLD {
                     violated(
@@ -157,7 +147,7 @@ pub(super) fn check(
                 }
                 is_final = false;
             } else if !monitor.renewals.due.is_empty() && world.now.since(monitor.busy_until) < 2 * QUIET {
-                // A rollout waits ten minutes for an evicted pod's successor, and keeps its new nodes for three more.
+                // A rollout waits ten minutes for an evicted pod's successor.
                 is_final = false;
             } else {
                 let excuses = [(monitor.renewals.maybe_due.contains(name), "it may be due")];
@@ -167,7 +157,62 @@ pub(super) fn check(
             }
         }
     }
+    if is_final && !monitor.renewals.maybe_due.iter().any(|node| cluster.nodes.contains_key(node)) {
+        check_merges(cluster, &view, &movable, &offers)?;
+    }
     Ok(is_final)
+}
+
+/// A node whose pods may be evicted: its position, its hourly price, and those pods.
+type Movable<'a> = (usize, f64, Vec<&'a Pod>);
+
+/// Checks that no two nodes stay whose pods one available machine would hold, at a saving well above their evictions.
+fn check_merges<'a>(
+    cluster: &Cluster,
+    view: &View<'a>,
+    nodes: &[Movable<'a>],
+    offers: &'a [Offer<'a>],
+) -> Result<(), Violation> {
+    let pairs =
+        nodes.iter().enumerate().flat_map(|(at, one)| nodes[..at].iter().map(move |other| (one, other)));
+    for ((one, price, pods), (other, other_price, other_pods)) in pairs {
+        let all = [&pods[..], other_pods].concat();
+        let gathers = pods.iter().any(|pod| {
+            let here = all.iter().filter(|other| other.owner_uid() == pod.owner_uid()).count();
+            other_pods.iter().any(|other| other.owner_uid() == pod.owner_uid())
+                && cluster
+                    .scale_of(pod)
+                    .is_none_or(|(_, replicas)| here >= usize::try_from(replicas).unwrap_or(0))
+        });
+        let limit = 0.75 * (price + other_price) - 0.02 * all.len() as f64;
+        let holds_all = |offer: &&Offer<'a>| {
+            let (view, new) = offer.added_to(view);
+            !gathers && certainly_fit(&view, *one, &all, |at| at == new)
+        };
+        let cheaper = offers
+            .iter()
+            .filter(|offer| offer.slot.class.price_per_hour <= limit)
+            .find(|offer| holds_all(offer));
+        // The price list has no labels, so a merge whose machine a pod cannot use hides the next best one.
+        let excuses = [(
+            nodes.iter().flat_map(|(.., pods)| pods).any(|pod| is_constrained(pod)),
+            "a pod has constraints",
+        )];
+        Rule::WasteIsReleased.require("two nodes cannot merge", cheaper.is_none(), &excuses, || {
+            let [one, other] = [one, other].map(|at| view.nodes[*at].node.name());
+            format!("{one} and {other} stay, but one cheaper machine holds their pods")
+        })?;
+    }
+    Ok(())
+}
+
+fn is_constrained(pod: &Pod) -> bool {
+    let spec = pod.spec();
+    spec.node_selector.is_some()
+        || spec.affinity.is_some()
+        || spec.topology_spread_constraints.is_some()
+        || spec.volumes.is_some()
+        || spec.resource_claims.is_some()
 }
 
 /// Whether the operator may still keep underused nodes for the cluster's growth.
@@ -213,19 +258,30 @@ fn offers<'a>(cluster: &Cluster, available: &[&'a Slot]) -> Vec<Offer<'a>> {
     offers
 }
 
-/// Checks that no pod has waited long for a failed zone, if it could run in another.
-pub(super) fn check_outage(world: &World, at: usize, zone: &str) -> Result<(), Violation> {
+/// The pods that have been Unschedulable for longer than `time`, each with what is wrong if a machine that can be bought
+/// outside the `failed` zone could run it.
+pub(super) fn needless_waits(
+    world: &World,
+    at: usize,
+    failed: Option<&str>,
+    time: Duration,
+) -> Vec<(String, Violation)> {
     let cluster = &world.sites[at].cluster;
+    let has_waited = |pod: &&Pod| {
+        !pod.name().starts_with(HOPELESS)
+            && pod.node().is_none()
+            && pod.unschedulable_since.is_some_and(|at| world.now.since(at) > time)
+    };
+    let pods = Vec::from_iter(world.pending_pods(at).filter(has_waited));
+    if pods.is_empty() {
+        return Vec::new();
+    }
     let is_available =
-        |slot: &&Slot| slot.machine.state == MachineState::Speculative && &*slot.machine.zone != zone;
+        |slot: &&Slot| slot.machine.state == MachineState::Speculative && Some(&*slot.machine.zone) != failed;
     let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
     let (view, offers) = (View::of(cluster), offers(cluster, &available));
-    let has_waited =
-        |pod: &&Pod| pod.unschedulable_since.is_some_and(|at| world.now.since(at) > OUTAGE_LIMIT);
-    world
-        .pending_pods(at)
-        .filter(has_waited)
-        .try_for_each(|pod| check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod)))
+    let check = |pod| check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod)).err();
+    pods.into_iter().filter_map(|pod| Some((pod.name().to_owned(), check(pod)?))).collect()
 }
 
 /// The size of the pod's gang if none of its pods is bound, else 1. An unplaced gang gets all its machines or
@@ -278,7 +334,7 @@ fn check_needed<'a>(
     (at, slot): (usize, &Slot),
     offers: &'a [Offer<'a>],
     renewals: &Renewals,
-    costs: &mut Costs,
+    (costs, movable): (&mut Costs, &mut Vec<Movable<'a>>),
 ) -> Result<Option<&'a Slot>, Violation> {
     let name = view.nodes[at].node.name();
     if view.nodes[at].node.is_cordoned() {
@@ -288,21 +344,28 @@ fn check_needed<'a>(
     let counts =
         |pod: &&Pod| pod.is_workload() && !pod.is_overdue(cluster.now) && !pod.name().starts_with(PERIODIC);
     let pods: Vec<&Pod> = view.nodes[at].pods.iter().copied().filter(counts).collect();
+    // A Job avoids a node whose pods are about to be moved.
     let is_open = |other: usize| {
-        let mut taints = view.nodes[other].node.taints().iter();
-        other != at && taints.all(|taint| taint.effect == "PreferNoSchedule")
+        let NodeView { node, free, pods } = &view.nodes[other];
+        let is_empty = !pods.iter().any(counts);
+        other != at
+            && free.pod_slots() > 0
+            && node.taints().iter().all(|taint| is_empty && taint.effect == "PreferNoSchedule")
     };
-    // Whether pods could move around a buffer depends on where the operator has put it, so only empty nodes are judged.
-    let may_hold_buffer = Room::of_buffer(cluster).is_some_and(|room| {
-        !pods.is_empty()
-            || room.surplus(cluster).max(0)
-                < room.on(cluster, &view.nodes[at]) + i64::from(!cluster.cron_jobs.is_empty())
+    let buffer = Room::of_buffer(cluster);
+    let may_hold_buffer = buffer.is_some_and(|room| {
+        room.surplus(cluster).max(0)
+            < room.on(cluster, &view.nodes[at]) + i64::from(!cluster.cron_jobs.is_empty())
     });
     let is_protected = |pod: &&Pod| protection(pod).is_some() || cluster.disruptions_allowed(pod) == Some(0);
     let excuses = [
         (!cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open), "the periodic Job needs it"),
-        (may_hold_buffer, "the cluster has a buffer"),
+        (may_hold_buffer, "the buffer needs it"),
         (pods.iter().any(is_protected), "a pod is protected"),
+        (
+            pods.iter().any(|pod| has_preference(pod)) && !renewals.due.contains(name),
+            "a pod has a preference",
+        ),
         (pods.iter().any(|pod| replicas::may_stay(cluster, pod)), "a workload is unhealthy"),
     ];
     if !coverage::judges(Rule::WasteIsReleased, "a node is needed", &excuses) {
@@ -311,9 +374,25 @@ fn check_needed<'a>(
     if pods.is_empty() {
         violated(Rule::WasteIsReleased, format!("{name} is empty and stays"))?;
     }
+    // The operator may have put the buffer anywhere, so every node counts as holding as much of it as it can, and as
+    // getting this node's part too. The pod of a periodic Job may take a slot on any node.
+    let held = |view: &NodeView<'_>| buffer.map_or((0, 0), |room| room.most_on(cluster, view));
+    let ((own_cpu, own_slots), mut view) = (held(&view.nodes[at]), view.clone());
+    for node in &mut view.nodes {
+        let (cpu, slots) = held(node);
+        node.free.take(cpu + own_cpu, slots + own_slots + i64::from(!cluster.cron_jobs.is_empty()));
+    }
+    // Pods go to nodes with nothing but headroom only if all of them fit there, which the tests of headroom check.
+    let takes_pods = |node: &NodeView<'_>| {
+        node.free.cpu >= 0 && (buffer.is_none() || node.pods.iter().any(|pod| pod.is_workload()))
+    };
+    let view = &view;
     let is_certain = certainly_fit(view, at, &pods, |other| {
         let name = view.nodes[other].node.name();
-        other != at && !cluster.awaits_daemon(name) && !renewals.requested.contains(name)
+        other != at
+            && takes_pods(&view.nodes[other])
+            && !cluster.awaits_daemon(name)
+            && !renewals.requested.contains(name)
     });
     let fits = is_certain || may_fit(view, at, &pods);
     let excuses = [(!is_certain, "the fit is not certain")];
@@ -323,12 +402,14 @@ fn check_needed<'a>(
     costs.excused += if fits { slot.cents() } else { 0 };
     let is_half = |offer: &Offer<'_>| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour;
     for offer in offers.iter().filter(|offer| renewals.due.contains(name) || is_half(offer)) {
-        let (view, new) = offer.added_to(view);
-        if certainly_fit(&view, at, &pods, |other| other == new) {
+        let (mut view, new) = offer.added_to(view);
+        view.nodes[new].free.take(own_cpu, own_slots);
+        if view.nodes[new].free.cpu >= 0 && certainly_fit(&view, at, &pods, |other| other == new) {
             return Ok(Some(offer.slot));
         }
     }
     coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &[]);
+    movable.extend(buffer.is_none().then_some((at, slot.class.price_per_hour, pods)));
     Ok(None)
 }
 

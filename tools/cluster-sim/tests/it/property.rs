@@ -125,7 +125,7 @@ fn evicted_pods_are_kept_off_booked_nodes() {
 }
 
 #[test]
-fn new_nodes_are_not_consolidated_while_a_rollout_fills_them() {
+fn a_rollout_does_not_move_pods_again_and_again() {
     property::check(2903, Mode::Placement).unwrap();
 }
 
@@ -210,4 +210,44 @@ fn a_seed_always_gives_the_same_timeline() {
     for seed in 0..2 {
         assert_eq!(property::explain(seed, false), property::explain(seed, false));
     }
+}
+
+#[test]
+fn no_machine_is_bought_after_a_restart_for_a_pod_whose_affinity_target_cannot_get_one() {
+    property::check(1918, Mode::Placement).unwrap();
+}
+
+#[test]
+fn the_machines_of_a_split_hold_the_pods_wherever_the_scheduler_puts_them() {
+    property::check(2275, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_split_does_not_add_zones_to_a_spread() {
+    property::check(317, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_reused_host_whose_old_node_was_still_ready_is_waited_for() {
+    property::check(779, Mode::Placement).unwrap();
+}
+
+#[test]
+fn an_evacuation_that_waits_for_a_spread_does_not_cancel_another() {
+    property::check(179, Mode::Placement).unwrap();
+}
+
+#[test]
+fn moved_pods_do_not_push_headroom_to_a_new_machine_again_and_again() {
+    property::check(2929, Mode::Placement).unwrap();
+}
+
+#[test]
+fn the_machines_for_the_headroom_of_a_due_node_are_kept_until_all_have_joined() {
+    property::check(3521, Mode::Placement).unwrap();
+}
+
+#[test]
+fn an_evacuation_is_cancelled_when_an_earlier_pod_takes_the_room_that_a_preference_needs() {
+    property::check(392, Mode::Placement).unwrap();
 }

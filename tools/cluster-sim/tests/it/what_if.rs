@@ -138,20 +138,27 @@ fn compare(seed: u64) -> [[i64; 3]; 2] {
 #[test]
 fn generated_manifests_end_as_predicted() {
     let seeds: u64 = std::env::var("WHAT_IF_SEEDS").map_or(16, |count| count.parse().unwrap());
-    let (mut exact, mut same_cost) = (0, 0);
+    let (mut exact, mut same_cost, mut gangs_bought_twice) = (0, 0, 0);
     for seed in 0..seeds {
         let [predicted, live] = compare(seed);
         let [bought, cents, unmet] = [0, 1, 2].map(|at| predicted[at].abs_diff(live[at]));
         // Only the first workload can be a gang. If the scheduler starts it in another zone, each of its up to seven
-        // pods may need a second machine.
+        // pods may need a second machine. Only steering can keep the scheduler from that, and it is off by default.
         let has_gang = generate(&mut Rng::new(seed))[0].to_string().contains("podAffinity");
         assert!(
             unmet == 0 && cents <= 80 && bought <= if has_gang { 7 } else { 4 },
             "seed {seed}: predicted {predicted:?}, live {live:?}"
         );
+        gangs_bought_twice += u64::from(bought > 4);
         exact += u64::from(predicted == live);
         same_cost += u64::from(cents == 0);
     }
-    println!("of {seeds} seeds, {exact} are exact and {same_cost} have the same cost");
+    println!(
+        "of {seeds} seeds, {exact} are exact and {same_cost} have the same cost; {gangs_bought_twice} buy twice for a gang"
+    );
+    assert!(
+        gangs_bought_twice <= 1 + seeds / 100,
+        "{gangs_bought_twice} of {seeds} seeds buy twice for a gang"
+    );
     assert!(exact * 10 >= seeds * 7 && same_cost * 10 >= seeds * 8);
 }

@@ -1,0 +1,100 @@
+//! Checks that every purchase has a cause, and that its machine is used.
+
+use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
+use crate::coverage;
+use crate::property::{Rule, Violation};
+use crate::provider::Slot;
+use crate::world::World;
+
+impl Monitor {
+    /// Whether a node of the cluster is due, or four of them cost a fifteenth more than a machine of this price.
+    fn may_replace(&self, world: &World, at: usize, machine: &str, price: f64) -> bool {
+        let others = || world.provider.bound_to(at).filter(|other| other.machine.id.as_str() != machine);
+        let mut prices: Vec<f64> = others().map(|other| other.class.price_per_hour).collect();
+        prices.sort_by(|one, other| other.total_cmp(one));
+        prices.iter().take(4).sum::<f64>() * 15.0 / 16.0 > price
+            || others().filter_map(Slot::node).any(|node| self.renewals.maybe_due.contains(&node))
+    }
+
+    pub(super) fn judge_purchase(
+        &mut self,
+        world: &World,
+        at: usize,
+        machine: &str,
+    ) -> Result<(), Violation> {
+        let price = world.provider.slots.get(machine).map_or(0.0, |slot| slot.class.price_per_hour);
+        let memory = &self.clusters[at];
+        let is_replacement = memory.asked.iter().any(|(limit, _)| price <= limit + 1e-9)
+            && self.may_replace(world, at, machine, price);
+        let was_wanted =
+            memory.pending.values().chain(&memory.reserved.1).any(|seen| world.now.since(*seen) <= STALENESS);
+        self.clusters[at].replacements.extend(is_replacement.then(|| machine.to_owned()));
+        if is_replacement {
+            self.last_replacement = world.now;
+        }
+        let excuses = [(self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
+        let check = "a pod or a requested replacement needs the machine";
+        Rule::PurchasesAreBounded.require(check, was_wanted || is_replacement, &excuses, || {
+            format!("{machine} joins c{at}, where nothing needs it")
+        })
+    }
+
+    /// Counts a machine that is released without ever having held a pod.
+    pub(super) fn judge_release(&mut self, world: &World, at: usize, machine: &str) {
+        let (now, memory) = (world.now, &mut self.clusters[at]);
+        let node = world.provider.slots.get(machine).and_then(Slot::node).unwrap_or_default();
+        let is_replacement = memory.replacements.remove(machine);
+        let is_overtaken = memory
+            .configured
+            .get(machine)
+            .is_some_and(|at| *at < memory.changed.max(memory.disturbed).after(STALENESS));
+        let is_tainted = world.provider.slots.get(machine).is_some_and(|slot| slot.class.name == "dedicated");
+        // Providers do not declare taints, so the cluster learns them from a node.
+        let bought = memory.configured.get(machine).copied().unwrap_or_default();
+        let is_due = self.renewals.maybe_due.contains(&node);
+        let is_first_taint = is_tainted && !is_due && bought < *memory.learned_taint.get_or_insert(now);
+        let class = world.provider.slots.get(machine).map(|slot| &slot.class);
+        let is_first_size = class.is_some_and(|class| {
+            !class.reserved.is_empty()
+                && bought < *memory.learned_sizes.entry(class.name.clone()).or_insert(now)
+        });
+        let excuses = [
+            (is_first_size, "the first machines of a type that is smaller than declared"),
+            (is_first_taint, "the cluster's first tainted machines"),
+            (is_due, "the user made it due"),
+            (is_replacement && is_overtaken, "the pods that it was to take have changed"),
+            // Open replacements are not saved, and a rollout starts again with one node.
+            (is_replacement && self.down_until > bought, "a process restarted meanwhile"),
+            // Room may have become free elsewhere, and the scheduler may prefer it.
+            (
+                is_replacement && memory.evicted.values().any(|at| at.after(STALENESS) > bought),
+                "the pods went elsewhere",
+            ),
+            // Its real size, its attach limits, and how its pods start show only once it has joined.
+            (is_replacement && memory.kept > bought, "its replacement failed, and the node is kept"),
+        ];
+        let is_used = memory.joined.get(&node).is_none_or(|(_, used)| *used);
+        let check = "a machine was used, or counts against its phase";
+        let excuses = if is_used { &[][..] } else { &excuses };
+        memory.unused_machines +=
+            usize::from(coverage::judges(Rule::PurchasesAreBounded, check, excuses) && !is_used);
+    }
+
+    /// Limits the unused machines of a phase to one per Unschedulable or reserved pod.
+    pub(crate) fn end_phase(&mut self) -> Result<(), Violation> {
+        for (cluster, memory) in self.clusters.iter_mut().enumerate() {
+            let (unused, pods) =
+                (std::mem::take(&mut memory.unused_machines), std::mem::take(&mut memory.unschedulable));
+            let pods = pods + std::mem::replace(&mut memory.reserved_pods, memory.reserved.0);
+            // The scheduler may bind a pod to another node while its machine boots.
+            let excuses = [(unused <= pods, "one for each Pending pod")];
+            Rule::PurchasesAreBounded.require(
+                "a phase has no unused machine",
+                unused == 0,
+                &excuses,
+                || format!("c{cluster} released {unused} unused machines for {pods} Unschedulable pods"),
+            )?;
+        }
+        Ok(())
+    }
+}
