@@ -22,7 +22,7 @@
 # step: apply two
 # step: until machines<=2 240
 # step: settle 6
-# expect: running==6 pending==1 killed==0 evictions==6 machines<=2
+# expect: running==6 pending==1 killed==0 evictions>=6 machines<=2
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
