@@ -251,3 +251,13 @@ fn the_machines_for_the_headroom_of_a_due_node_are_kept_until_all_have_joined() 
 fn an_evacuation_is_cancelled_when_an_earlier_pod_takes_the_room_that_a_preference_needs() {
     property::check(392, Mode::Placement).unwrap();
 }
+
+#[test]
+fn two_due_nodes_do_not_keep_each_other_for_headroom() {
+    property::check(2609, Mode::Placement).unwrap();
+}
+
+#[test]
+fn an_empty_node_is_released_when_the_rest_of_a_due_nodes_headroom_cannot_be_bought() {
+    property::check(2693, Mode::Placement).unwrap();
+}

@@ -96,8 +96,8 @@ impl Headroom {
     }
 
     /// Moves the headroom off a node that has nothing else, if that is better. With a cost limit it asks for machines to
-    /// move to, and keeps the node until they have joined. Returns the new nodes of a due one, which must stay until the rest
-    /// have joined, or they would be bought again and again.
+    /// move to, and keeps the node until they have joined. Returns the new nodes of a due one, which must stay while the rest
+    /// are joining, or they would be bought again and again.
     fn leave_node<'a>(
         &mut self,
         planner: &mut Planner<'a, '_>,
@@ -112,12 +112,14 @@ impl Headroom {
         if planner.score(&moved) < planner.score(parts) {
             (*parts, self.moves) = (moved, Attempt::default());
         } else if let Some(limit) = limit {
-            if (planner.inputs.is_due)(&node.name) {
-                incoming = planner.spare_nodes(&moved);
-            }
+            let joined = planner.spare_nodes(&moved);
             // Machines that hold all the pods and are no better were bought in vain.
             planner.judge_purchases(if missing(&moved) == 0 { &[] } else { &moved }, &mut self.moves);
-            planner.purchase(&mut moved, Terms::Headroom(limit), &mut self.moves);
+            let lack = planner.purchase(&mut moved, Terms::Headroom(limit), &mut self.moves);
+            let is_due = |node: &NodeState| (planner.inputs.is_due)(&node.name);
+            if is_due(node) && lack.is_some_and(|lack| lack.state == PendingState::MachineComing) {
+                incoming.extend(joined.into_iter().filter(|node| !is_due(node)));
+            }
         }
         planner.simulation.vacated.remove(&*node.name);
         planner.simulation.roll_back(checkpoint);
