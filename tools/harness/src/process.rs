@@ -99,19 +99,30 @@ impl Process {
 
     /// Waits for an output line that starts with `begins` and returns the rest of it.
     pub fn line_after(&mut self, begins: &str, within: Duration) -> Result<String> {
+        let found = self.poll(within, |process| {
+            // Checked first, so that a line that was printed just before the exit is still found.
+            let (runs, printed) = (process.check(), process.printed()?);
+            let mut whole_lines = printed.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+            match whole_lines.find_map(|line| line.strip_prefix(begins)) {
+                Some(rest) => Ok(Some(rest.trim().to_owned())),
+                None => runs.map(|()| None),
+            }
+        })?;
+        found.with_context(|| format!("{} did not print `{begins}...` within {} s", self.name, within.as_secs()))
+    }
+
+    /// Calls `look` until it finds something. `None` after `within`.
+    fn poll<T>(
+        &mut self,
+        within: Duration,
+        mut look: impl FnMut(&mut Self) -> Result<Option<T>>,
+    ) -> Result<Option<T>> {
         let start = Instant::now();
         loop {
-            // Checked first, so that a line that was printed just before the exit is still found.
-            let (runs, printed) = (self.check(), self.printed()?);
-            let mut whole_lines = printed.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-            if let Some(rest) = whole_lines.find_map(|line| line.strip_prefix(begins)) {
-                return Ok(rest.trim().to_owned());
+            match look(self)? {
+                None if start.elapsed() <= within => std::thread::sleep(Duration::from_millis(20)),
+                found => return Ok(found),
             }
-            runs?;
-            if start.elapsed() > within {
-                bail!("{} did not print `{begins}...` within {} s", self.name, within.as_secs());
-            }
-            std::thread::sleep(Duration::from_millis(20));
         }
     }
 
@@ -124,17 +135,11 @@ impl Process {
 
     /// Waits for the process to exit.
     pub fn wait(&mut self, within: Duration) -> Result<ExitStatus> {
-        let start = Instant::now();
-        loop {
-            if let Some(status) = self.ended()? {
-                return Ok(status);
-            }
-            if start.elapsed() > within {
-                let last = tail(&self.logged()?, LAST_LINES);
-                bail!("{} did not end within {} s; it logged last\n{last}", self.name, within.as_secs());
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        let Some(status) = self.poll(within, Self::ended)? else {
+            let last = tail(&self.logged()?, LAST_LINES);
+            bail!("{} did not end within {} s; it logged last\n{last}", self.name, within.as_secs());
+        };
+        Ok(status)
     }
 
     /// Sends SIGKILL and waits for the process to exit.

@@ -223,7 +223,7 @@ impl Out<'_> {
         self.gauge("disruption_file_invalid", help, u64::from(stats.disruption_file_invalid))?;
         // A series of zeros tells "no node is due" from "no data".
         let mut counts = stats.due_nodes.clone();
-        for reason in ["requested", "drifted", "expired", "unhealthy"] {
+        for reason in placement::Stats::due_reasons() {
             counts.entry((reason, "none")).or_default();
         }
         let series = counts

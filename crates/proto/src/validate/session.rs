@@ -15,6 +15,8 @@ pub const PROTOCOL_VERSION: &str = "v1alpha1";
 pub const MAX_BLOB_BYTES: usize = 256 << 10;
 /// The lifetime of a blob for which the operator gives no TTL.
 pub const UNKNOWN_TTL: Duration = Duration::from_secs(600);
+/// The shard discards a blob that is valid for this long or less.
+pub const UNUSABLE_TTL: Duration = Duration::from_secs(30);
 /// The length in bytes at which an operator's error is truncated.
 const MAX_REASON_BYTES: usize = 4 << 10;
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bigfleet_kubernetes::operator::{Minting, external_endpoint, statics};
 use bigfleet_operator::template::bootstrap::Bootstrap;
 use bigfleet_operator::template::{NodeTaints, Template};
+use bigfleet_proto::validate::session::UNUSABLE_TTL;
 use bigfleet_types::ClusterId;
 
 use crate::config::kind::{FilePath, Line, Optional, PositiveDuration, ProviderName, Repeated, Switch, Text};
@@ -14,8 +15,6 @@ use crate::outcome::Failure;
 
 /// Limits the harm that a leaked bootstrap token can do.
 const LONGEST_TOKEN_TTL: Duration = Duration::from_hours(24);
-/// The shard discards bootstrap data that is valid for this long or less, so no machine would ever join.
-const UNUSABLE_TTL: Duration = Duration::from_secs(30);
 
 settings! {
     pub(crate) struct JoiningFlags {

@@ -31,6 +31,34 @@ pub(super) enum Judgement {
     Unused,
 }
 
+/// How the two kinds of replacement differ.
+#[derive(Debug, Clone, Copy)]
+struct Goal {
+    /// Whether the new machines are kept only if they cost less.
+    must_save: bool,
+    /// Whether a source stops counting once it is no longer due.
+    ends_with_cause: bool,
+    /// Whether machines that have no pods yet wait for a blocked source.
+    awaits_source: bool,
+    /// The result when other pods have taken the room.
+    without_room: Judgement,
+}
+
+impl Goal {
+    const RENEWAL: Self =
+        Self { must_save: false, ends_with_cause: true, awaits_source: true, without_room: Judgement::AskAgain };
+    const SAVING: Self =
+        Self { must_save: true, ends_with_cause: false, awaits_source: false, without_room: Judgement::Unused };
+
+    fn of(reason: Reason) -> Self {
+        if reason.is_due() { Self::RENEWAL } else { Self::SAVING }
+    }
+
+    fn moves(self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+        context.cluster.has_workload(node) && (!self.ends_with_cause || context.due.reason(&node.name).is_some())
+    }
+}
+
 fn existing<'a>(context: DisruptionContext<'a>, names: &[Arc<str>]) -> Vec<&'a NodeState> {
     names.iter().filter_map(|name| context.cluster.nodes.get(name)).collect()
 }
@@ -44,7 +72,7 @@ pub(super) fn cause(
 ) -> Cause {
     let price = |node: &Arc<str>| Some(context.machines.of_node(node)?.1.price()?.nano());
     let sum = |nodes: &[Arc<str>]| nodes.iter().map(price).sum::<Option<i64>>();
-    let prices = sum(sources).zip(sum(targets)).filter(|_| !reason.is_due());
+    let prices = sum(sources).zip(sum(targets)).filter(|_| Goal::of(reason).must_save);
     Cause { reason, saving: prices.map(|(before, after)| NanoDollars::from_nano((before - after).max(0))) }
 }
 
@@ -94,7 +122,7 @@ pub(super) fn judge_delivery<'a>(
     offers: &Offers,
     record: &Disruption,
 ) -> Judgement {
-    let Some(purchase) = record.purchase().filter(|_| !record.cause.reason.is_due()) else {
+    let Some(purchase) = record.purchase().filter(|_| Goal::of(record.cause.reason).must_save) else {
         return Judgement::Continue;
     };
     let sources = existing(context, &record.names());
@@ -118,17 +146,14 @@ pub(super) fn judge_progress(
     offers: &Offers,
     record: &mut Disruption,
 ) -> Judgement {
-    let (reason, is_used) = (record.cause.reason, is_any_target_used(context, record));
+    let (goal, is_used) = (Goal::of(record.cause.reason), is_any_target_used(context, record));
     let is_shared = record.targets.iter().any(|node| offers.disruptions.is_target(node));
     // The old Node of a reused host stays Ready for a while, and then is not until the new kubelet has started.
     let is_unready = |node: &Arc<str>| {
         context.cluster.nodes.get(node).is_some_and(|node| node.schedulable_since.is_none())
     };
     let awaits_target = record.targets.iter().any(is_unready);
-    let must_move = |name: &Arc<str>| {
-        context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
-            && (!reason.is_due() || context.due.reason(name).is_some())
-    };
+    let must_move = |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|node| goal.moves(context, node));
     let Disruption { sources, stage: Stage::Moving { progress, has_begun }, .. } = record else {
         return Judgement::Continue;
     };
@@ -146,12 +171,12 @@ pub(super) fn judge_progress(
     } else if lacks_room && !is_used && !is_shared {
         Judgement::Unusable
     } else if lacks_room {
-        if reason.is_due() || is_shared { Judgement::AskAgain } else { Judgement::Unused }
+        if is_shared { Judgement::AskAgain } else { goal.without_room }
     } else if remaining().all(|(node, _)| offers.is_queued(node)) {
         Judgement::Continue
     } else {
         // A merge that is given up halfway would be undone, and then tried again.
-        let may_wait = (reason.is_due() || is_used) && context.now.since(*progress) < WAIT_FOR_SOURCE;
+        let may_wait = (goal.awaits_source || is_used) && context.now.since(*progress) < WAIT_FOR_SOURCE;
         if may_wait { Judgement::Continue } else { Judgement::Unused }
     }
 }

@@ -10,6 +10,7 @@ use sha2::{Digest as _, Sha256};
 use super::device_objects::{DeviceClaim, DeviceClass, DeviceTaintRule, ResourceSlice};
 use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
 use super::policy::DisruptionPolicy;
+use super::reason::Reason;
 use super::reservation_objects::{PodTemplate, PriorityClass, Reservation};
 use crate::io::{CapacityRequest, Input, LabelSelector, Node, Uid};
 
@@ -323,4 +324,11 @@ pub struct Stats {
     pub disruption_file_invalid: bool,
     /// Counter: steered nodes that were opened to all pods, by cause: their pods were `bound`, or a `timeout`.
     pub steered_nodes: BTreeMap<&'static str, u64>,
+}
+
+impl Stats {
+    /// The reasons that [`Self::due_nodes`] can have.
+    pub fn due_reasons() -> impl Iterator<Item = &'static str> {
+        Reason::ALL.into_iter().filter(|reason| reason.is_due()).map(Reason::name)
+    }
 }

@@ -112,13 +112,13 @@ impl Headroom {
         if planner.score(&moved) < planner.score(parts) {
             (*parts, self.moves) = (moved, Attempt::default());
         } else if let Some(limit) = limit {
-            let joined = planner.spare_nodes(&moved);
+            let is_due = planner.inputs.is_due;
+            let joined = if is_due(&node.name) { planner.spare_nodes(&moved) } else { Vec::new() };
             // Machines that hold all the pods and are no better were bought in vain.
             planner.judge_purchases(if missing(&moved) == 0 { &[] } else { &moved }, &mut self.moves);
             let lack = planner.purchase(&mut moved, Terms::Headroom(limit), &mut self.moves);
-            let is_due = |node: &NodeState| (planner.inputs.is_due)(&node.name);
-            if is_due(node) && lack.is_some_and(|lack| lack.state == PendingState::MachineComing) {
-                incoming.extend(joined.into_iter().filter(|node| !is_due(node)));
+            if lack.is_some_and(|lack| lack.state == PendingState::MachineComing) {
+                incoming.extend(joined.into_iter().filter(|node| !is_due(&node.name)));
             }
         }
         planner.simulation.vacated.remove(&*node.name);

@@ -15,6 +15,7 @@ use crate::placement::model::templates::Template;
 use crate::placement::provisioning::assign::{Outcome, Outcomes, by_size, largest_first};
 use crate::placement::provisioning::scale_up::Listed;
 use crate::placement::provisioning::steering::Steering;
+use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
@@ -80,13 +81,19 @@ impl<'a, 'p> Planner<'a, 'p> {
         let (cluster, start) = (simulation.cluster, simulation.checkpoint());
         // The pods that are about to be evicted are real, so they get their room first.
         let emptied = simulation.vacated.iter().filter_map(|name| cluster.nodes.get(*name));
-        let mut moving = Vec::from_iter(emptied.flat_map(|node| cluster.workload_pods(node)));
-        moving.retain(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet"));
-        moving.sort_by_cached_key(|pod| by_size(pod));
-        for pod in moving {
-            if let Ok(mut search) = Search::new(simulation, &pod.template, cluster.replacement_size(pod)) {
-                search.place(simulation, &|node| !inputs.machines.is_joining(&node.name));
-            }
+        let mut moving =
+            Vec::from_iter(emptied.flat_map(|node| cluster.workload_pods(node).map(move |pod| (pod, node))));
+        moving.retain(|(pod, _)| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet"));
+        moving.sort_by_cached_key(|(pod, _)| by_size(pod));
+        for (pod, source) in moving {
+            // Room that breaks a preference is of no use to an evacuation that keeps them.
+            let rules = preferences::rules(simulation, &pod.pod.spec, source);
+            [&rules[..], &[]].into_iter().find_map(|rules| {
+                let mut search = Search::new(simulation, &pod.template, cluster.replacement_size(pod)).ok()?;
+                search.place(simulation, &|node| {
+                    !inputs.machines.is_joining(&node.name) && rules.iter().all(|rule| rule.allows(node))
+                })
+            });
         }
         let is_limited = inputs.outcomes.iter().any(|(_, outcome)| matches!(outcome, Outcome::Listed { key, short: true, .. } if inputs.builder.supply.is_limited(key)));
         Self {
@@ -156,8 +163,9 @@ impl<'a, 'p> Planner<'a, 'p> {
         self.simulation.roll_back(checkpoint);
         self.fill(&mut fresh);
         // Scale-down depends on the layout, so of two equal ones that is taken which a restart would find. While a node is
-        // offered or being replaced, a change could withdraw the offer or leave the new machine too small.
-        let may_change = self.inputs.movable.is_empty() && !self.inputs.is_replacing;
+        // offered, emptied or replaced, a change could take the room of its pods or leave the new machine too small.
+        let may_change =
+            self.inputs.movable.is_empty() && self.simulation.vacated.is_empty() && !self.inputs.is_replacing;
         let spare = |parts| Vec::from_iter(self.spare_nodes(parts).into_iter().map(|node| &node.name));
         if self.score(&fresh) < score
             || (may_change && missing(&fresh) == score.0 && spare(&fresh) == spare(parts))

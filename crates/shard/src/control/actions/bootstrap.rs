@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage};
+use bigfleet_proto::validate::session::UNUSABLE_TTL;
 use bigfleet_types::{Attribution, Machine, MachineId, MachineState, UnixNanos};
 use bytes::Bytes;
 use tracing::warn;
@@ -15,7 +16,6 @@ use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::machines::update::MachineUpdater;
-use crate::control::state::config::BLOB_SAFETY;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::operators::bootstraps::SILENT_LIMIT;
@@ -135,9 +135,9 @@ impl BootstrapHandler<'_> {
                 if let Some((key, machine)) = key.zip(self.inventory.machine(&id)) {
                     self.operators.bootstraps.accepted(&key, machine);
                 }
-                if blob.ttl > BLOB_SAFETY {
+                if blob.ttl > UNUSABLE_TTL {
                     // Half of the safety margin may pass while the call waits for a worker.
-                    self.configure(now, &id, blob.user_data, blob.ttl - BLOB_SAFETY / 2);
+                    self.configure(now, &id, blob.user_data, blob.ttl - UNUSABLE_TTL / 2);
                 } else if again && reissued {
                     PollScheduler!(self).start_polling(&id, now, None);
                 } else if again {

@@ -2,8 +2,7 @@
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
 use crate::placement::disruption::obstacle::Obstacle;
-use crate::placement::disruption::relocation::{PlacementStrategy, move_pods};
-use crate::placement::model::cluster::NodeState;
+use crate::placement::disruption::relocation::PlacementStrategy;
 
 pub(super) struct Consolidation;
 
@@ -19,15 +18,12 @@ impl Method for Consolidation {
         for candidate in candidates {
             let (node, offers) = (candidate.node, &planner.lifecycle.offers);
             let cpu = node.status.allocatable.get("cpu");
-            let stays = |other: &NodeState| offers.stays(context, other);
-            // Its pods stay placed in the simulation, so that only room beyond the growth is released.
-            let is_needed_soon = (1..=expected).contains(&cpu)
-                && candidate.due.is_none()
-                && planner.is_free(node)
-                && move_pods(planner.simulation, context, node, PlacementStrategy::Fullest, stays).is_ok();
+            let is_needed_soon = (1..=expected).contains(&cpu) && candidate.due.is_none() && planner.is_free(node);
             candidate.blocked = if is_needed_soon {
-                expected -= cpu;
-                Some(Obstacle::Growing)
+                // Its pods stay placed in the simulation, so that only room beyond the growth is released.
+                let placed = offers.place(planner.simulation, context, node, PlacementStrategy::Fullest, false);
+                expected -= if placed.is_ok() { cpu } else { 0 };
+                Some(placed.err().unwrap_or(Obstacle::Growing))
             } else {
                 planner.lifecycle.offer(planner.simulation, context, node).err()
             };

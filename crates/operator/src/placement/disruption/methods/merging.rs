@@ -1,7 +1,7 @@
 //! Replaces one to four nodes by one to four machines, if the saving pays for the evictions.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, keys};
 
@@ -51,13 +51,21 @@ impl Method for Merging {
             || context.is_mass_failure()
             || backoff(&planner.lifecycle.offers.holds, context.now, Reason::Cheaper).is_some()
             || !planner.may_save()
-            || merge_onto_unused(planner, &candidates)
         {
             return;
         }
-        let mut nodes = planner.stable(&candidates);
-        nodes.retain(|node| planner.lifecycle.offers.holds.may_merge(&node.name, 1));
-        let pool = most_wasteful(context, prices, nodes);
+        let (unused, stable) = (unused_nodes(planner), planner.stable(&candidates));
+        let stable = stable.into_iter().map(|node| &*node.name);
+        let stable = BTreeSet::from_iter(stable.filter(|node| planner.lifecycle.offers.holds.may_merge(node, 1)));
+        // Pods that still change are no reason to leave a machine unused that has been bought already.
+        let is_wanted =
+            |node: &&NodeState| stable.contains(&*node.name) || (!unused.is_empty() && planner.is_free(node));
+        let mut pool = by_waste(context, prices, candidates.iter().map(|one| one.node).filter(is_wanted));
+        if merge_onto_unused(planner, &pool[..POOL.min(pool.len())], &unused) {
+            return;
+        }
+        pool.retain(|member| stable.contains(&*member.node.name));
+        pool.truncate(POOL);
         let holds = &planner.lifecycle.offers.holds;
         let price = |set: &Set<'_, '_>| {
             let may_merge = set.members.iter().all(|one| holds.may_merge(&one.node.name, set.members.len()));
@@ -70,20 +78,18 @@ impl Method for Merging {
     }
 }
 
-/// Uses machines that have joined and never had pods, such as those of a merge that a restart has interrupted.
-fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, candidates: &[&mut NodeCandidate<'a>]) -> bool {
+/// Machines that have joined and never had pods, such as those of a merge that a restart has interrupted.
+fn unused_nodes<'a>(planner: &Planner<'a, '_>) -> Vec<&'a NodeState> {
     let (context, offers) = (planner.context, &planner.lifecycle.offers);
     let is_new = |name: &str| context.machines.of_node(name).is_some_and(|(_, machine)| !machine.was_used);
     let unused = offers.empty.iter().filter(|name| is_new(name) && !offers.is_destination(name));
     let unused = unused.filter(|name| context.due.reason(name).is_none());
-    let unused: Vec<&NodeState> =
-        unused.filter_map(|name| context.cluster.nodes.get(name)).take(UNUSED_TRIES).collect();
-    if unused.is_empty() {
-        return false;
-    }
-    let nodes = candidates.iter().map(|candidate| candidate.node).filter(|node| planner.is_free(node));
-    let pool = most_wasteful(context, &planner.builder.supply.prices, nodes.collect());
-    for new in unused.chunks(1).chain(Some(&unused[..]).filter(|all| all.len() > 1)) {
+    unused.filter_map(|name| context.cluster.nodes.get(name)).take(UNUSED_TRIES).collect()
+}
+
+fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, pool: &[Member<'a>], unused: &[&'a NodeState]) -> bool {
+    let context = planner.context;
+    for new in unused.chunks(1).chain(Some(unused).filter(|all| all.len() > 1)) {
         let free = new.iter().fold(Resources::EMPTY, |sum, node| sum.add(&node.free));
         let price = |set: &Set<'_, '_>| {
             let cost = new
@@ -93,7 +99,7 @@ fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, candidates: &[&mut NodeC
             free.covers(&set.load).then_some((NanoDollars::from_nano(cost), new.len()))
         };
         let targets = Vec::from_iter(new.iter().map(|node| node.name.clone()));
-        if let Some((nodes, ..)) = best_set(context, &pool, price)
+        if let Some((nodes, ..)) = best_set(context, pool, price)
             && fit_on(planner.simulation, context, &nodes, &targets)
         {
             planner.lifecycle.adopt(context, nodes.iter().map(|node| node.name.clone()).collect(), targets);
@@ -185,13 +191,13 @@ fn selects_by(spec: &PodSpec, key: &str) -> bool {
     spec.node_selector.contains_key(key) || conditions.any(|condition| condition.key == key)
 }
 
-/// The nodes that cost the most beyond the worth of their load, for each pod that would have to move.
-fn most_wasteful<'a>(
+/// The nodes that cost more than their load is worth, by that excess for each pod that would have to move.
+fn by_waste<'a>(
     context: DisruptionContext<'a>,
     prices: &Prices,
-    nodes: Vec<&'a NodeState>,
+    nodes: impl Iterator<Item = &'a NodeState>,
 ) -> Vec<Member<'a>> {
-    let mut ranked: Vec<(i128, Member<'a>)> = (nodes.into_iter())
+    let mut ranked: Vec<(i128, Member<'a>)> = nodes
         .filter_map(|node| {
             let member = Member::of(context, node)?;
             let cost = i128::from(context.cost(&node.name, member.penalty)?.nano());
@@ -201,7 +207,7 @@ fn most_wasteful<'a>(
         })
         .collect();
     ranked.sort_by_key(|(waste, _)| Reverse(*waste));
-    ranked.into_iter().take(POOL).map(|(_, member)| member).collect()
+    ranked.into_iter().map(|(_, member)| member).collect()
 }
 
 /// Nodes that would give way to new machines.

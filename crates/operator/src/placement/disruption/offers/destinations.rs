@@ -17,7 +17,7 @@ const UNUSED_TRIES: usize = 4;
 
 impl Offers {
     /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
-    pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+    fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         self.disruptions.of(&node.name).is_none()
             && (self.is_reserved(&node.name) || !context.is_unused(node))
             && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))
@@ -56,7 +56,7 @@ impl Offers {
 
     /// Places a node's pods on nodes that stay, or else also on its targets or unused nodes. With `as_due` that may cost anything,
     /// but no destination may be due itself.
-    pub(super) fn place<'a>(
+    pub(in crate::placement::disruption) fn place<'a>(
         &self,
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
