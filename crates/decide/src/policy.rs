@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bigfleet_engine::fleet_policy::{FleetPolicy, Measure};
 use bigfleet_input::{Limits, ParseError, shown};
+use bigfleet_types::{ResourceName, is_resource_name};
 
 use crate::input::fleet_policy;
 
@@ -41,6 +42,22 @@ impl PolicyFile {
         text.and_then(|text| bigfleet_input::parse(&text, Limits::SETTINGS, fleet_policy::file))
             .map(|(whole, shares)| Self { whole, shares })
             .map_err(|error| PolicyError { name: name.to_owned(), error })
+    }
+
+    /// A shard loads such a file and reports the problem, because earlier releases accepted it.
+    ///
+    /// # Errors
+    /// A limit or floor names a resource that no pod can request.
+    pub fn check_resources(&self) -> Result<(), String> {
+        let names = self.whole.resources().into_iter().map(ResourceName::as_str);
+        match &Vec::from_iter(names.filter(|name| !is_resource_name(name)).map(shown))[..] {
+            [] => Ok(()),
+            wrong => Err(format!(
+                "resources: Kubernetes has no resource called {}; write cpu, memory, or a device with its domain, \
+                 such as nvidia.com/gpu",
+                wrong.join(" or ")
+            )),
+        }
     }
 
     /// The policy of one shard. Its part of each fleet limit is rounded down, so the parts never exceed the whole.

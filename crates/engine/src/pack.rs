@@ -21,6 +21,7 @@ mod offer;
 mod packer;
 mod plan;
 mod planner;
+mod pools;
 mod result;
 mod shared_supply;
 mod single;

@@ -7,6 +7,7 @@ mod context;
 mod domain_capacity;
 mod offer;
 mod order;
+mod pool_limits;
 mod queue;
 mod supply_cache;
 mod view;

@@ -23,25 +23,27 @@ pub enum Dimension {
     State,
     /// The name of the provider.
     Provider,
+    /// The CapacityPool.
+    Pool,
 }
 
 impl Dimension {
-    /// Every dimension but [`Self::Provider`].
+    /// Every dimension but [`Self::Provider`] and [`Self::Pool`].
     pub const ALL: [Self; 5] = [Self::Cluster, Self::Type, Self::Zone, Self::Capacity, Self::State];
 
     /// Every dimension.
     pub fn all() -> impl Iterator<Item = Self> + Clone {
-        Self::ALL.into_iter().chain([Self::Provider])
+        Self::ALL.into_iter().chain([Self::Provider, Self::Pool])
     }
 
     /// The dimension's name as users type it.
     #[must_use]
     pub fn name(self) -> &'static str {
-        ["cluster", "type", "zone", "capacity", "state", "provider"][self as usize]
+        ["cluster", "type", "zone", "capacity", "state", "provider", "pool"][self as usize]
     }
 
     fn facet(self) -> &'static str {
-        ["cluster", "instance_type", "zone", "capacity_type", "state", "provider"][self as usize]
+        ["cluster", "instance_type", "zone", "capacity_type", "state", "provider", "pool"][self as usize]
     }
 }
 

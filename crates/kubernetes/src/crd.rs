@@ -5,6 +5,7 @@
 //! | [`CapacityRequest`] | namespace | users, pod controller; operator (status) | one pod's demand |
 //! | [`UpcomingNode`] | cluster | operator | a machine that is joining, in or leaving this cluster |
 //! | [`AvailableCapacity`] | cluster | operator | a hint of what the fleet could provide |
+//! | `CapacityPool` | cluster | users; operator (status) | which machines the cluster may use |
 //!
 //! The types accept unknown fields and enum values from newer versions, whereas the schemas validate
 //! strictly. [`manifest`] generates the CRDs, [`install`] applies them to a cluster, and [`names`] and
@@ -16,6 +17,7 @@
 )]
 
 mod available_capacity;
+mod capacity_pool;
 mod capacity_request;
 pub mod convert;
 pub mod install;
@@ -33,7 +35,7 @@ pub use capacity_request::{
 };
 pub use upcoming_node::{UpcomingNode, UpcomingNodePhase, UpcomingNodeSpec, UpcomingNodeStatus};
 
-/// The API group of all three kinds.
+/// The API group of all kinds.
 pub const GROUP: &str = "bigfleet.lucy.sh";
 /// The only version so far.
 pub const VERSION: &str = "v1alpha1";

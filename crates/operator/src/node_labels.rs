@@ -25,7 +25,7 @@ const KUBELET_KEYS: [&str; 11] = [
 const KUBELET_DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 const RESERVED_DOMAINS: [&str; 2] = ["kubernetes.io", "k8s.io"];
 /// These labels attract control-plane pods, so they are never copied from a provider.
-const CONTROL_PLANE_KEYS: [&str; 2] =
+pub(crate) const CONTROL_PLANE_KEYS: [&str; 2] =
     ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
 
 /// The key and value of the label that names a machine on its Node.

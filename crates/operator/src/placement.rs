@@ -7,9 +7,10 @@
 //! 2. `provisioning` assigns pending pods to free capacity on existing nodes, lists the remaining ones as units, and
 //!    stops buying when that does not help. It finds nodes and requirements with `scheduling`.
 //! 3. `reservation` does the same for the virtual pods of ProvisioningRequests and CapacityBuffers.
-//! 4. `disruption` finds the nodes that can be removed, in the same simulation, and supervises the evictions once
+//! 4. `pools` labels the nodes of CapacityPools, lists those that a pool lacks, and writes the pools' status.
+//! 5. `disruption` finds the nodes that can be removed, in the same simulation, and supervises the evictions once
 //!    the shard has proposed one.
-//! 5. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
+//! 6. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
 //!
 //! Each of these modules uses only those named before it.
 
@@ -17,6 +18,7 @@ mod binding;
 mod disruption;
 mod model;
 mod plan;
+mod pools;
 mod provisioning;
 mod report;
 mod reservation;
@@ -26,7 +28,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceList};
+use bigfleet_proto::v1alpha1::{BootstrapRequest, PlacementUpdate, PriceList};
 use bigfleet_types::{MachineId, UnixNanos};
 
 use self::disruption::controller::DisruptionController;
@@ -40,7 +42,7 @@ pub use self::model::device_objects::{
 use self::model::instance_types::InstanceTypes;
 pub use self::model::io::{
     CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, PodEviction,
-    PodToleration, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
+    PodToleration, PoolMode, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
 };
 use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};
@@ -52,6 +54,9 @@ pub use self::model::objects::{
 use self::model::outages::Outages;
 use self::model::pod_demand::{self, PodDemand};
 pub use self::model::policy::DisruptionPolicy;
+pub use self::model::pool::karpenter::Conversion;
+pub use self::model::pool::{CapacityPool, PoolStatus};
+use self::model::pools::Pools;
 use self::model::prices::Prices;
 pub use self::model::reservation_objects::{
     Buffer, Condition, PodTemplate, PriorityClass, Reservation, ReservationStatus, Shortage,
@@ -84,6 +89,9 @@ pub(crate) struct Placement {
     outages: Outages,
     types: InstanceTypes,
     supply: Supply,
+    pools: Pools,
+    membership: pools::Membership,
+    statuses: pools::Statuses,
     pending: Pending,
     steering: Steering,
     vacancies: provisioning::vacancies::Vacancies,
@@ -102,11 +110,15 @@ pub(crate) struct Placement {
     dirty: bool,
     /// Whether the units or the joined machines have changed, and no roll-up has been scheduled for that yet.
     awaits_rollup: bool,
+    /// Whether the last plan was made for a shard with other abilities.
+    is_outdated: bool,
 }
 
 impl Placement {
     pub(crate) fn new(config: Config) -> Self {
-        Self { config, ..Self::default() }
+        let mut this = Self { config, ..Self::default() };
+        this.pools.changed = true;
+        this
     }
 
     /// Applies an object change to the model. The caller handles all other observations.
@@ -175,6 +187,7 @@ impl Placement {
             Observation::SavedState(text) => return self.restore(now, &text),
             Observation::DisruptionFile(policy) => {
                 self.stats.disruption_file_invalid = policy.is_none();
+                self.pools.changed = true;
                 policy.map(|policy| config.disruption = policy).is_some()
             }
             Observation::Input(_) | Observation::Synced | Observation::Forbidden(_) => false,
@@ -197,6 +210,17 @@ impl Placement {
             Observation::DeviceClaim(name, claim) => devices.set_claim(name, claim),
             Observation::DeviceClaimTemplate(name, claim) => return set(&mut devices.templates, name, claim),
             Observation::DevicesWatched(is) => devices.is_watched = is,
+            Observation::Pool(name, pool) => {
+                let known = self.pools.objects.get(&name);
+                let is_same = known.zip(pool.as_deref()).is_some_and(|(known, pool)| known.has_spec_of(pool));
+                self.dirty |= set(&mut self.pools.objects, name, pool.map(|pool| *pool));
+                self.pools.changed |= !is_same;
+                return !is_same;
+            }
+            Observation::NodePool(name, pool) => {
+                self.pools.changed |= set(&mut self.pools.node_pools, name, pool.map(|pool| *pool));
+                return self.pools.changed;
+            }
             Observation::DeviceTaintRule(name, rule) => return set(&mut devices.taint_rules, name, rule),
             Observation::NodeService(name, true) => return load_balancers.services.insert(name),
             Observation::NodeService(name, false) => return load_balancers.services.remove(&name),
@@ -250,6 +274,7 @@ impl Placement {
         match Saved::parse(text) {
             Ok(saved) if self.last_plan.is_none() => {
                 self.types = saved.instance_types.clone();
+                (self.pools.were_used, self.pools.changed) = (saved.pools, true);
                 self.cluster.daemon_sets.restore(&saved.daemon_sets);
                 self.disruption.holds().restore(&saved.setbacks, &saved.backoffs);
                 self.due.revisions.clone_from(&saved.revisions);
@@ -296,7 +321,7 @@ impl Placement {
     }
 
     pub(crate) fn replaces_drifted(&self) -> bool {
-        self.config.disruption.drift
+        self.config.disruption.drift || self.pools.valid.iter().any(|pool| pool.spec.policy.drift)
     }
 
     /// Updates a machine. Without a `view`, it is not bound to the cluster.
@@ -340,7 +365,7 @@ impl Placement {
     }
 
     pub(crate) fn set_prices(&mut self, list: PriceList) {
-        self.supply.prices = Prices::new(list);
+        (self.supply.prices, self.pools.changed) = (Prices::new(list), true);
         self.disruption.holds().end_refusals();
         self.invalidate();
     }
@@ -349,6 +374,23 @@ impl Placement {
     pub(crate) fn set_outage(&mut self, now: UnixNanos, error: Option<&Arc<str>>) {
         let since = self.supply.outage.as_ref().map_or(now, |(since, _)| *since);
         self.supply.outage = error.map(|error| (since, error.clone()));
+    }
+
+    pub(crate) fn set_shard_has_pools(&mut self, has_pools: bool) {
+        if self.supply.has_pools.replace(has_pools) != Some(has_pools) {
+            (self.is_outdated, self.pools.changed) = (true, true);
+            self.invalidate();
+        }
+    }
+
+    /// Whether pods get machines only through pools.
+    pub(crate) fn uses_pools(&self) -> bool {
+        self.pools.are_in_use(&self.config)
+    }
+
+    /// See [`pools::complete_bootstrap`].
+    pub(crate) fn complete_bootstrap(&self, request: &BootstrapRequest) -> Result<BootstrapRequest, String> {
+        pools::complete_bootstrap(&self.pools, request)
     }
 
     pub(crate) fn set_server_version(&mut self, version: &str) {
@@ -403,7 +445,7 @@ impl Placement {
     }
 
     pub(crate) fn has_planned(&self) -> bool {
-        self.last_plan.is_some()
+        self.last_plan.is_some() && !self.is_outdated
     }
 
     /// When the next plan may run.
@@ -427,6 +469,8 @@ impl Placement {
     fn has_timers(&self) -> bool {
         !(self.cluster.pending.is_empty()
             && self.machines.unsettled.is_empty()
+            && self.membership.is_idle()
+            && !self.statuses.is_behind
             && self.disruption.is_idle()
             && !self.steering.has_closed_nodes()
             && self.reservations.asked.is_empty()

@@ -1,11 +1,16 @@
 //! What a shard tells operators about machines and decisions. `what-if` sends the same messages without a shard.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bigfleet_engine::{Packing, Placed, UnitPacking, Unserved};
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
-use bigfleet_proto::v1alpha1::{LabelValues, MachineComing, NodeStateUpdate, RowVerdict, UnitVerdict};
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, keys};
+use bigfleet_proto::v1alpha1::{
+    LabelValues, MachineComing, NodeStateUpdate, PriceList, PricedOffering, RowVerdict, UnitVerdict,
+};
+use bigfleet_proto::validate::session::{MAX_CATALOGUE_OFFERINGS, MAX_OFFERINGS};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NanoDollars, keys, pool};
 
 use crate::convert::count;
 
@@ -71,7 +76,48 @@ pub fn node_labels(machine: &Machine) -> BTreeMap<String, String> {
             labels.insert(key.to_owned(), value.to_owned());
         }
     }
+    let group = machine.attribution.group.as_deref().unwrap_or_default();
+    if let Some(name) = pool::name(group) {
+        labels.extend(machine.hardware().labels(|key| machine.attribute(key)));
+        let chosen = pool::labels(group).chain([(keys::POOL, name)]);
+        labels.extend(chosen.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    }
     labels
+}
+
+/// The cheapest of each kind among some machines, each given with its price and whether it is available. With `keys` the
+/// list is a catalogue.
+pub fn price_list<'a>(
+    machines: impl Iterator<Item = (&'a Machine, NanoDollars, bool)>,
+    keys: &[Arc<str>],
+) -> PriceList {
+    let (mut kinds, is_catalogue) = (BTreeMap::new(), !keys.is_empty());
+    for (machine, price, is_available) in machines.filter(|(.., is_available)| *is_available || is_catalogue)
+    {
+        let values = Vec::from_iter(keys.iter().map(|key| machine.described(key).unwrap_or_default()));
+        let (best, sample, zones) = kinds
+            .entry((&machine.instance_type, machine.capacity_type, machine.provider(), values))
+            .or_insert(((!is_available, price), machine, BTreeSet::new()));
+        if (!is_available, price) < *best {
+            (*best, *sample) = ((!is_available, price), machine);
+        }
+        zones.extend(is_catalogue.then_some(&machine.zone));
+    }
+    let mut kinds = Vec::from_iter(kinds);
+    kinds.sort_by_key(|(_, ((_, price), ..))| *price);
+    kinds.truncate(if is_catalogue { MAX_CATALOGUE_OFFERINGS } else { MAX_OFFERINGS });
+    let offerings =
+        kinds.into_iter().map(|((.., values), ((unavailable, price), machine, zones))| PricedOffering {
+            instance_type: machine.instance_type.to_string(),
+            capacity_type: machine.capacity_type.label().unwrap_or_default().to_owned(),
+            resources: machine.resources.to_strings(),
+            price_per_hour: price.dollars(),
+            interruption_probability: machine.interruption_probability.value(),
+            label_values: values.into_iter().map(Cow::into_owned).collect(),
+            zones: zones.into_iter().map(ToString::to_string).collect(),
+            unavailable,
+        });
+    PriceList { offerings: offerings.collect(), label_keys: keys.iter().map(ToString::to_string).collect() }
 }
 
 /// The coalescing key of a machine's state updates.

@@ -14,9 +14,11 @@ mod resources;
 mod state;
 mod time;
 
+pub mod attributes;
 pub mod chance;
 pub mod duration;
 pub mod placement;
+pub mod pool;
 pub mod provider;
 
 pub use id::{ClusterId, Fingerprint, Group, IdError, MachineId, ShardId};
@@ -26,6 +28,6 @@ pub use need::{Need, NeedKey, Precedence};
 pub use penalty::{PenaltyBucket, UnknownBucket};
 pub use profile::{Operator, Profile, Requirement, SpreadTerm, WhenUnsatisfiable, keys};
 pub use quantity::{Family, Quantity, QuantityError};
-pub use resources::{ResourceName, Resources, Rounding, family, is_extended};
+pub use resources::{ResourceName, Resources, Rounding, family, is_extended, is_resource_name};
 pub use state::{IllegalTransition, MachineState, Observed, Rollback};
 pub use time::{Clock, ManualClock, UnixNanos};

@@ -6,10 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{MachineId, NanoDollars, PenaltyBucket, Resources};
+use crate::{MachineId, NanoDollars, PenaltyBucket, Requirement, Resources, pool};
 
 /// The maximum number of units in one row.
 pub const MAX_UNITS: usize = 64;
+
+/// The maximum number of terms in all of a row's [`ConditionalOverhead`].
+pub const MAX_OVERHEAD_TERMS: usize = 64;
 
 /// Followed by a CSI driver's name: the resource that counts the volumes which a node can attach.
 pub const ATTACHABLE_VOLUMES: &str = "attachable-volumes-csi-";
@@ -56,6 +59,18 @@ pub struct UnitDemand {
     pub headroom: bool,
     /// Whether the scheduler will put the pods where they are planned. Otherwise plans leave it some slack.
     pub steered: bool,
+    /// What further DaemonSets request on some machines.
+    pub conditional_overhead: Vec<ConditionalOverhead>,
+}
+
+/// The requests of DaemonSets that select some machines only.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct ConditionalOverhead {
+    /// It applies to a machine that meets all requirements of one term.
+    pub terms: Vec<Vec<Requirement>>,
+    /// The requests on each such machine.
+    pub resources: Resources,
 }
 
 /// How a machine's node is used.
@@ -100,6 +115,8 @@ pub struct NodeUsage {
     pub interruption: PenaltyBucket,
     /// The highest reclamation penalty of its pods.
     pub reclamation: PenaltyBucket,
+    /// Whether the operator has applied the waiting time of the node's pool, so that the shard adds none.
+    pub has_waited: bool,
 }
 
 impl NodeUsage {
@@ -111,6 +128,7 @@ impl NodeUsage {
             priority: i32::MIN,
             interruption: PenaltyBucket::ZERO,
             reclamation: PenaltyBucket::ZERO,
+            has_waited: false,
         }
     }
 }
@@ -135,4 +153,8 @@ pub struct NodeReport {
     pub nodes: BTreeMap<MachineId, NodeUsage>,
     /// The actual node capacity, by instance type.
     pub types: BTreeMap<Arc<str>, TypeAllocatable>,
+    /// The cluster's pools with their limits, by name.
+    pub pools: BTreeMap<Arc<str>, Vec<pool::Limit>>,
+    /// The specs of the valid ones in JSON, by name. The engine does not read them.
+    pub pool_specs: BTreeMap<Arc<str>, Arc<str>>,
 }

@@ -47,6 +47,14 @@ pub mod keys {
     /// A number from 1 to 255 on the shard's copy of a slot that is like others whose Creates have failed. The engine
     /// takes such a slot only when none with a lower number, or without the label, holds the pods. No node has it.
     pub const AVOIDED: &str = "bigfleet.lucy.sh/avoided";
+    /// The name of the node's CapacityPool.
+    pub const POOL: &str = "bigfleet.lucy.sh/pool";
+    /// Karpenter's name for [`POOL`].
+    pub const POOL_KARPENTER: &str = "karpenter.sh/nodepool";
+    /// A provider's name for the recipe, such as a launch template, by which it starts the machine.
+    pub const NODE_CLASS: &str = "bigfleet.lucy.sh/node-class";
+    /// The taints that a provider declares for a machine, as `KEY=VALUE:EFFECT` with commas between them. No node has it.
+    pub const TAINTS: &str = "bigfleet.lucy.sh/taints";
     /// The labels whose values come from a machine's own fields.
     pub const OF_FIELDS: &[&str] =
         &[INSTANCE_TYPE, INSTANCE_TYPE_BETA, ZONE, ZONE_BETA, CAPACITY_TYPE, CAPACITY_TYPE_KARPENTER];

@@ -60,6 +60,14 @@ pub fn is_extended(name: &str) -> bool {
         || name.starts_with("attachable-volumes-"))
 }
 
+/// Whether a Node can have a resource of this name: a standard one, or any with a domain.
+#[must_use]
+pub fn is_resource_name(name: &str) -> bool {
+    ["cpu", "memory", "pods", "ephemeral-storage"].contains(&name)
+        || ["hugepages-", "attachable-volumes-"].iter().any(|prefix| name.starts_with(prefix))
+        || name.split_once('/').is_some_and(|(domain, name)| !domain.is_empty() && !name.is_empty())
+}
+
 /// The notation in which amounts of a resource print: binary for memory and storage, decimal for the rest.
 #[must_use]
 pub fn family(name: &str) -> Family {

@@ -112,6 +112,7 @@ fn cluster_named<'a>(world: &'a mut World, name: &str) -> Result<&'a mut Cluster
 
 fn set_policy(world: &mut World, text: &str, notes: &mut Vec<String>) -> Result<(), String> {
     let file = PolicyFile::parse("the policy", text.as_bytes()).map_err(|error| error.to_string())?;
+    file.check_resources().map_err(|error| format!("the policy: {error}"))?;
     let policy = file.for_saved_fleet(world.shard.as_deref())?;
     let known: BTreeSet<&ClusterId> = world.cluster_ids().collect();
     let unknown =

@@ -13,10 +13,10 @@ use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{self, Input, Output, Render, Rendered};
 use bigfleet_operator::placement::{self, Effect, NodeStatus, Observation, PodSpec};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
-use bigfleet_proto::v1alpha1::{Acknowledgement, BootstrapRequest, PlacementUpdate, ShardMessage};
+use bigfleet_proto::v1alpha1::{Acknowledgement, BootstrapRequest, PlacementUpdate, PriceList, ShardMessage};
 use bigfleet_proto::validate::rollup::{Ingest, Report, Row, RowKey, row_key};
 use bigfleet_shard::frames;
-use bigfleet_types::{ClusterId, Machine, MachineState, Resources, UnixNanos, keys};
+use bigfleet_types::{ClusterId, Machine, MachineState, Resources, UnixNanos, attributes, keys};
 use prost::Message as _;
 
 use self::pace::Pace;
@@ -26,8 +26,6 @@ use crate::workload::Workload;
 
 /// The interval of roll-ups, and half the time that one step takes.
 const STEP: Duration = Duration::from_secs(10);
-/// The labels that a kubelet sets when the provider declares none.
-const KUBELET_LABELS: [(&str, &str); 2] = [("kubernetes.io/os", "linux"), ("kubernetes.io/arch", "amd64")];
 const SCALE_DOWN_DISABLED: &str = "cluster-autoscaler.kubernetes.io/scale-down-disabled";
 
 struct NoBootstrap;
@@ -54,6 +52,8 @@ pub(crate) struct Operator {
     nodes: BTreeMap<Arc<str>, Node>,
     ingest: Ingest,
     answered: PlacementUpdate,
+    /// The labels of the catalogue that it was last sent.
+    catalogue_keys: Vec<Arc<str>>,
     /// The rows of its last roll-up.
     pub(crate) rows: BTreeMap<RowKey, Row>,
     pub(crate) report: Arc<Report>,
@@ -77,6 +77,7 @@ impl Operator {
             nodes: BTreeMap::new(),
             ingest: Ingest::default(),
             answered: PlacementUpdate::default(),
+            catalogue_keys: Vec::new(),
             rows: BTreeMap::new(),
             report: Arc::default(),
         };
@@ -103,7 +104,12 @@ impl Operator {
     }
 
     fn acknowledge(&mut self, echo: &str, rollup_timestamp_unix_nanos: i64) {
-        let ack = Acknowledgement { echo: echo.to_owned(), placement: true, ..Acknowledgement::default() };
+        let ack = Acknowledgement {
+            echo: echo.to_owned(),
+            placement: true,
+            pools: true,
+            ..Acknowledgement::default()
+        };
         self.send(Payload::Ack(Acknowledgement { rollup_timestamp_unix_nanos, ..ack }));
     }
 
@@ -118,12 +124,13 @@ impl Operator {
         let name = machine.id.as_str();
         let mut labels = frames::node_labels(machine);
         labels.insert(keys::HOSTNAME.to_owned(), name.to_owned());
-        for (key, usual) in KUBELET_LABELS {
+        let arch = machine.described(attributes::ARCH).unwrap_or_default();
+        for (key, usual) in [("kubernetes.io/os", "linux"), ("kubernetes.io/arch", &arch)] {
             let value = labels.entry(key.to_owned()).or_insert_with(|| usual.to_owned()).clone();
             labels.insert(format!("beta.{key}"), value);
         }
-        let taints =
-            Vec::from_iter(taint.map(|key| (key.to_owned(), String::new(), "NoSchedule".to_owned())));
+        let mut taints = self.core.complete_node(&mut labels);
+        taints.extend(taint.map(|key| (key.to_owned(), String::new(), "NoSchedule".to_owned())));
         let object = io::Node {
             name: name.to_owned(),
             uid: name.into(),
@@ -273,6 +280,15 @@ impl Operator {
         if update != self.answered {
             self.answered.clone_from(&update);
             self.send(Payload::PlacementUpdate(update));
+            self.pace.news();
+        }
+    }
+
+    /// Sends the catalogue that its pools need, if it has not had that one.
+    pub(crate) fn send_catalogue(&mut self, list: impl FnOnce(&[Arc<str>]) -> PriceList) {
+        if self.catalogue_keys != self.report.catalogue_keys {
+            self.catalogue_keys.clone_from(&self.report.catalogue_keys);
+            self.send(Payload::PriceList(list(&self.catalogue_keys)));
             self.pace.news();
         }
     }

@@ -217,14 +217,19 @@ impl World {
                     self.machines.values().filter(|(machine, _)| machine.state != MachineState::Failed);
                 let values = || {
                     let values =
-                        BTreeSet::from_iter(working.filter_map(|(machine, _)| machine.attribute(key)));
-                    frames::label_values(key, values)
+                        BTreeSet::from_iter(working.filter_map(|(machine, _)| machine.described(key)));
+                    frames::label_values(key, values.iter().map(|value| &**value))
                 };
                 self.labels.entry(key.clone()).or_insert_with(values).clone()
             });
             let update =
                 PlacementUpdate { rows: rows.remove(id).unwrap_or_default(), labels: labels.collect() };
             operator.answer(update);
+            let is_free =
+                |machine: &Machine| matches!(machine.state, MachineState::Speculative | MachineState::Idle);
+            let all =
+                self.machines.values().map(|(machine, _)| (&**machine, machine.price, is_free(machine)));
+            operator.send_catalogue(|keys| frames::price_list(all, keys));
         }
     }
 

@@ -70,7 +70,7 @@ impl Extensions {
             priority: usage.priority,
             interruption_penalty_bucket: wire::PenaltyBucket::from(usage.interruption).into(),
             reclamation_penalty_bucket: wire::PenaltyBucket::from(usage.reclamation).into(),
-            retire: false,
+            ..wire::NodeUsage::default()
         });
         let types = report.types.iter().map(|(name, offer)| wire::TypeAllocatable {
             instance_type: name.to_string(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use bigfleet_operator::placement::DisruptionPolicy;
+use bigfleet_operator::placement::{DisruptionPolicy, PoolMode};
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::settings::Flags;
@@ -23,7 +23,7 @@ impl World {
             self.flags.operator.set_bootstrap("", "");
             self.provider.bootstrap_taints.clear();
         }
-        flags.split_whitespace().try_for_each(|flag| {
+        flags.replace("--node-taints ", "--node-taints=").split_whitespace().try_for_each(|flag| {
             self.set_flag(program, flag).with_context(|| format!("cannot simulate `{program} {flag}`"))
         })
     }
@@ -67,8 +67,10 @@ impl World {
             ("operator", "--node-taints") => {
                 operator.set_bootstrap("", value);
                 let taints = value.split(',').map(taint).collect::<Option<_>>();
-                self.provider.bootstrap_taints = taints.context("write taints as KEY=VALUE:EFFECT")?;
+                self.provider.bootstrap_taints =
+                    taints.context("write taints as KEY=VALUE:EFFECT[@LABEL=VALUE]")?;
             }
+            ("operator", "--pools") if value == "off" => operator.pools = PoolMode::Off,
             ("provider", "--async-stock-out") => {
                 self.provider.sold_out = value.split(',').map(Into::into).collect()
             }
@@ -83,9 +85,12 @@ impl World {
     }
 }
 
-fn taint(text: &str) -> Option<Taint> {
+/// A taint, and the label that a machine needs to get it.
+fn taint(text: &str) -> Option<(Taint, Option<String>)> {
+    let (text, label) =
+        text.split_once('@').map_or((text, None), |(text, label)| (text, Some(label.to_owned())));
     let (pair, effect) = text.split_once(':')?;
     let (key, value) = pair.split_once('=')?;
     let value = Some(value.to_owned());
-    Some(Taint { key: key.to_owned(), value, effect: effect.to_owned(), time_added: None })
+    Some((Taint { key: key.to_owned(), value, effect: effect.to_owned(), time_added: None }, label))
 }

@@ -121,7 +121,7 @@ pub(crate) struct Provider {
     /// The instance types whose Creates are accepted and then fail.
     pub(crate) sold_out: BTreeSet<Arc<str>>,
     /// The taints that operators put into bootstrap data.
-    pub(crate) bootstrap_taints: Vec<Taint>,
+    pub(crate) bootstrap_taints: Vec<(Taint, Option<String>)>,
     pub(crate) configure_time: Duration,
     pub(crate) real_hosts: bool,
     /// Whether Nodes register with their machine's label even without `real_hosts`.
@@ -250,7 +250,11 @@ impl Provider {
                 (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
                 let label = || (keys::MACHINE_HASH.to_owned(), keys::machine_hash(id.as_str()));
                 slot.labels.extend(self.has_machine_labels.then(label));
-                slot.taints.extend(self.bootstrap_taints.iter().cloned());
+                let has = |label: &String| {
+                    slot.labels.iter().any(|(key, value)| *label == format!("{key}={value}"))
+                };
+                let own = self.bootstrap_taints.iter().filter(|(_, label)| label.as_ref().is_none_or(has));
+                slot.taints.extend(own.map(|(taint, _)| taint.clone()));
             }
             slot.operations += 1;
             let time = if call == Call::Configure { self.configure_time } else { OPERATION_TIME };

@@ -108,7 +108,9 @@ impl Process {
                 None => runs.map(|()| None),
             }
         })?;
-        found.with_context(|| format!("{} did not print `{begins}...` within {} s", self.name, within.as_secs()))
+        found.with_context(|| {
+            format!("{} did not print `{begins}...` within {} s", self.name, within.as_secs())
+        })
     }
 
     /// Calls `look` until it finds something. `None` after `within`.

@@ -63,7 +63,7 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
 }
 
 fn print_definitions(flags: &PrintFlags) -> Outcome {
-    let definitions = manifest::all()?;
+    let definitions = manifest::definitions()?;
     let Some(folder) = &flags.dir else {
         let texts: Result<Vec<String>, _> = definitions.iter().map(manifest::Definition::yaml).collect();
         return print(&texts?.concat());

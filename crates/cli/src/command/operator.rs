@@ -10,6 +10,7 @@ use bigfleet_kubernetes::operator::{self, Features, Options};
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::{connect, crd, lease, shell};
 use bigfleet_net::tls::{Expect, Role};
+use bigfleet_operator::placement::PoolMode;
 use bigfleet_operator::{placement, service};
 use bigfleet_types::ClusterId;
 use tokio_util::sync::CancellationToken;
@@ -52,6 +53,11 @@ impl Choice for DaemonSetOverhead {
     const WORDS: &'static [(&'static str, Self)] = &[("off", Self::Off), ("auto", Self::Auto)];
 }
 
+impl Choice for PoolMode {
+    const WORDS: &'static [(&'static str, Self)] =
+        &[("auto", Self::Auto), ("required", Self::Required), ("off", Self::Off)];
+}
+
 settings! {
     pub(super) struct Flags {
         /// ID of this cluster in the fleet. It must not change during the cluster's life
@@ -81,6 +87,8 @@ settings! {
         /// Take demand from pods directly, so that no pod controller is needed. CapacityRequests that pods own are
         /// ignored; all others still count
         "pod-demand" => pod_demand: Switch = "false",
+        /// Whether CapacityPools choose the machines: auto once the cluster has had one, required even before that, or off
+        "pools" => pools: OneOf<PoolMode> = "auto",
         /// Keep each new node for the pods that it was bought for, with a taint and tolerations. Needs the right to
         /// patch pods
         "steering" => steering: Switch = "false",
@@ -184,7 +192,7 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
     config.drain_stall_timeout = flags.drain_stall_timeout;
     config.replace_after = flags.replace_after;
     config.report_names = flags.report_names;
-    config.steering = flags.steering;
+    (config.steering, config.pools) = (flags.steering, flags.pools);
     config.excluded_namespaces = flags.demand.exclude_namespaces.iter().cloned().collect();
     config.set_bootstrap(joining.template_source(), &flags.joining.node_taints);
     config.bootstrap_revision = flags.bootstrap_revision.clone().unwrap_or_default();
@@ -201,6 +209,7 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
         ("--capacity-buffers", flags.capacity_buffers),
         ("--provisioning-requests", flags.provisioning_requests),
         ("--steering", flags.steering),
+        ("--pools", flags.pools == PoolMode::Required),
     ];
     if let Some((flag, _)) =
         switches.iter().find(|(_, is_on)| *is_on && flags.rollup_mode == RollupMode::Aggregate)

@@ -206,7 +206,7 @@ fn cost() -> Command {
         .args([
             cluster(),
             namespace(),
-            option("by", "DIMENSIONS", "Group by namespace, by workload, or by any of cluster, type, zone, capacity, state and provider, separated by commas")
+            option("by", "DIMENSIONS", "Group by namespace, by workload, or by any of cluster, type, zone, capacity, state, provider and pool, separated by commas")
                 .default_value("cluster,type,state"),
             option("days", "N", "Show the last 1 to 35 days (UTC), including today, by cluster, namespace or workload")
                 .value_parser(value_parser!(i32).range(1..=35)),

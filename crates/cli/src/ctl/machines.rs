@@ -61,6 +61,7 @@ pub(super) struct Standing {
     interruption_penalty: Option<Cost>,
     reclamation_penalty: Option<Cost>,
     pub(super) node_use: String,
+    pub(super) pool: String,
     /// `None` unless the machine's cluster reports its node.
     node: Option<Node>,
 }
@@ -289,6 +290,7 @@ pub(super) fn shard_row(machine: MachineRow, now: i64) -> Row {
         interruption_penalty: machine.interruption_penalty.map(Cost),
         reclamation_penalty: machine.reclamation_penalty.map(Cost),
         node_use: machine.node_use,
+        pool: machine.pool,
         node: machine.node.map(|node| Node {
             name: node.name,
             pods: node.pods,

@@ -10,9 +10,10 @@ use super::output::{List, optional, or_dash};
 use super::{Context, text, time};
 use crate::outcome::{Failure, Outcome};
 
-const HEADERS: [&str; 13] = [
+const HEADERS: [&str; 14] = [
     "NODE",
     "CLUSTER",
+    "POOL",
     "MACHINE",
     "TYPE",
     "ZONE",
@@ -87,6 +88,7 @@ fn cells(row: &Row) -> [String; HEADERS.len()] {
     [
         or_dash(row.node()),
         row.cluster.clone(),
+        or_dash(standing.map_or("", |standing| &standing.pool)),
         row.id.clone(),
         or_dash(&row.instance_type),
         or_dash(&row.zone),

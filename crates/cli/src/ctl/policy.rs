@@ -150,8 +150,9 @@ fn check(context: &Context, path: &Path) -> Outcome {
     let refused = |problem: String| Failure::Refused(output::printable(&problem));
     let content = bigfleet_input::read_bytes(path, Limits::of_bytes(PolicyFile::MAX_BYTES))
         .map_err(|error| refused(format!("{name}: cannot be read: {error}")))?;
-    let is_limited =
-        PolicyFile::parse(&name, &content).map_err(|error| refused(error.to_string()))?.is_limited();
+    let file = PolicyFile::parse(&name, &content).map_err(|error| refused(error.to_string()))?;
+    file.check_resources().map_err(|error| refused(format!("{name}: {error}")))?;
+    let is_limited = file.is_limited();
     output::document(context.format, &json!({ "file": name, "limited": is_limited }), || {
         vec![format!("{name} is valid")]
     })?;

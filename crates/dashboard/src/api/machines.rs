@@ -50,6 +50,8 @@ pub(super) struct Machine {
     reclamation_penalty: Option<Dollars>,
     /// What its cluster reports: `empty`, `movable`, `drained`, `failed` or `busy`.
     node_use: Option<String>,
+    /// Its CapacityPool.
+    pool: Option<String>,
     /// Null unless its cluster reports its Node.
     node: Option<Node>,
     host: Option<String>,
@@ -108,6 +110,7 @@ impl Machine {
             interruption_penalty: row.interruption_penalty.map(Dollars::from),
             reclamation_penalty: row.reclamation_penalty.map(Dollars::from),
             node_use: text(&row.node_use),
+            pool: text(&row.pool),
             node: row.node.map(Node::from),
             host: machine.host.and_then(|host| text(&host.r#ref)),
             allocatable: amounts(allocatable.or(machine.resources.as_ref())),

@@ -152,7 +152,7 @@ fn need(node: Node<'_>) -> Result<(Need, Option<UnitDemand>), Refused> {
     Ok((need, demand))
 }
 
-fn requirement(node: Node<'_>, has_same: &mut bool) -> Result<Requirement, Refused> {
+pub(super) fn requirement(node: Node<'_>, has_same: &mut bool) -> Result<Requirement, Refused> {
     let mut object = node.object()?;
     let key = object.take("key", Node::text).unwrap_or_default();
     let operator = object.take("operator", |node| {

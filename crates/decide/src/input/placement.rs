@@ -6,10 +6,11 @@ use bigfleet_input::{Ids, Node, Object, Refused};
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_proto::validate::rollup::{MAX_NODES, MAX_PODS, MAX_TYPES};
 use bigfleet_types::placement::{
-    MAX_UNITS, NodeReport, NodeUsage, NodeUse, TypeAllocatable, Unit, UnitDemand,
+    ConditionalOverhead, MAX_UNITS, NodeReport, NodeUsage, NodeUse, TypeAllocatable, Unit, UnitDemand,
 };
-use bigfleet_types::{MachineId, PenaltyBucket, Rounding};
+use bigfleet_types::{MachineId, PenaltyBucket, Rounding, pool};
 
+use super::demand::requirement;
 use super::values::{amounts, bucket, enum_number, price, unknown};
 
 /// Reads the members of a Need that describe its units. Returns `None` for a plain Need.
@@ -25,6 +26,8 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     demand.atomic = need.take("atomic", Node::boolean).unwrap_or_default();
     demand.headroom = need.take("headroom", Node::boolean).unwrap_or_default();
     demand.steered = need.take("steered", Node::boolean).unwrap_or_default();
+    demand.conditional_overhead =
+        need.take("conditionalOverhead", |node| node.each(|_, node| overhead(node))).unwrap_or_default();
     // For display only, and accepted so that a roll-up can be copied from the wire.
     need.take("pendingPods", |node| node.integer(0, i64::MAX));
     need.take("blockedPods", |node| node.integer(0, i64::MAX));
@@ -40,6 +43,7 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
         false if !demand.overhead.is_empty() => needs_units("overhead"),
         false if demand.max_effective_cost.is_some() => needs_units("maxEffectiveCost"),
         false if demand.never_preempts => needs_units("neverPreempts"),
+        false if !demand.conditional_overhead.is_empty() => needs_units("conditionalOverhead"),
         false if demand.steered => needs_units("steered"),
         false => Ok(None),
     }
@@ -53,6 +57,19 @@ fn limited<T>(list: Result<Vec<T>, Refused>, most: usize, things: &str) -> Resul
         }
         list => list,
     }
+}
+
+fn overhead(node: Node<'_>) -> Result<ConditionalOverhead, Refused> {
+    let (mut object, mut overhead) = (node.object()?, ConditionalOverhead::default());
+    let term = |_, node: Node<'_>| {
+        let mut term = node.object()?;
+        let requirements =
+            term.take("requirements", |node| node.each(|_, node| requirement(node, &mut false)));
+        term.finish().map(|()| requirements.unwrap_or_default())
+    };
+    overhead.terms = object.take("terms", |node| node.each(term)).unwrap_or_default();
+    overhead.resources = object.take("resources", |node| amounts(node, Rounding::Up)).unwrap_or_default();
+    object.finish().map(|()| overhead)
 }
 
 fn unit(node: Node<'_>) -> Result<Unit, Refused> {
@@ -85,6 +102,9 @@ pub(super) fn merge(first: Option<&mut UnitDemand>, other: Option<UnitDemand>) -
     if (first.atomic, first.headroom) != (other.atomic, other.headroom) {
         return refuse("but another atomic or headroom; give it another group");
     }
+    if first.conditional_overhead != other.conditional_overhead {
+        return refuse("but another conditionalOverhead; give it another group");
+    }
     if first.units.len() + other.units.len() > MAX_UNITS {
         return refuse(&format!("and together they have more than {MAX_UNITS} units"));
     }
@@ -104,7 +124,11 @@ pub(super) fn node_report(node: Node<'_>) -> Result<NodeReport, Refused> {
     let known = object.take("types", |node| {
         limited(node.each(|_, node| allocatable(node, &mut types)), MAX_TYPES, "types")
     });
-    object.take("labelKeys", |node| node.each(|_, node| node.text()));
+    let mut names = Ids::default();
+    object.take("pools", |node| node.each(|_, node| add_pool(node, &mut names, &mut report)));
+    for keys in ["labelKeys", "catalogueKeys"] {
+        object.take(keys, |node| node.each(|_, node| node.text()));
+    }
     object.finish()?;
     report.nodes = BTreeMap::from_iter(nodes.unwrap_or_default());
     report.types = known.into_iter().flatten().map(|(name, known)| (name.into(), known)).collect();
@@ -117,11 +141,34 @@ fn name(node: Node<'_>, names: &mut Ids) -> Result<String, Refused> {
     Ok(text)
 }
 
+fn add_pool(node: Node<'_>, names: &mut Ids, report: &mut NodeReport) -> Result<(), Refused> {
+    let limit = |_, node: Node<'_>| {
+        let mut object = node.object()?;
+        let name = object.take("name", Node::text);
+        let [limit, used] = ["limit", "used"]
+            .map(|key| object.take(key, |node| node.integer(0, i64::MAX)).unwrap_or_default());
+        object.finish()?;
+        Ok(pool::Limit::new(&name.ok_or_else(|| Refused::at("name", "must not be empty"))?, limit, used))
+    };
+    let mut object = node.object()?;
+    let (name, limits) =
+        (object.take("name", |node| name(node, names)), object.take("limits", |node| node.each(limit)));
+    let spec = object.take("spec", Node::text).filter(|spec| !spec.is_empty());
+    object.take("problem", Node::text);
+    object.finish()?;
+    let name = name.ok_or_else(|| Refused::at("name", "must not be empty"))?;
+    report.pool_specs.extend(spec.map(|spec| (name.as_str().into(), spec.into())));
+    report.pools.insert(name.into(), limits.unwrap_or_default());
+    Ok(())
+}
+
 fn usage(node: Node<'_>, machines: &mut Ids) -> Result<(MachineId, NodeUsage), Refused> {
     let mut object = node.object()?;
     let id = object.take("machineId", |node| name(node, machines));
     let node_use = object.take("use", node_use);
     object.take("reason", Node::text);
+    object.take("pool", Node::text);
+    let has_waited = object.take("hasWaited", Node::boolean).unwrap_or_default();
     let priority = object.take("priority", Node::int32).unwrap_or_default();
     let interruption = object.take("interruptionPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
     let reclamation = object.take("reclamationPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
@@ -129,6 +176,7 @@ fn usage(node: Node<'_>, machines: &mut Ids) -> Result<(MachineId, NodeUsage), R
     let id = id.ok_or_else(|| Refused::at("machineId", "must not be empty"))?;
     let mut usage = NodeUsage::new(node_use.ok_or_else(|| Refused::at("use", "must be specified"))?);
     (usage.priority, usage.interruption, usage.reclamation) = (priority, interruption, reclamation);
+    usage.has_waited = has_waited;
     Ok((MachineId::trusted(id), usage))
 }
 

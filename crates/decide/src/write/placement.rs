@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_types::NanoDollars;
-use bigfleet_types::placement::{NodeReport, Unit, UnitDemand};
+use bigfleet_proto::v1alpha1::NodeSelectorRequirement;
+use bigfleet_types::placement::{ConditionalOverhead, NodeReport, Unit, UnitDemand};
+use bigfleet_types::{NanoDollars, Requirement};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::bucket;
 
@@ -28,6 +30,8 @@ pub(super) struct UnitDemandView {
     headroom: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     steered: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    conditional_overhead: Vec<Value>,
 }
 
 #[derive(Serialize)]
@@ -44,6 +48,18 @@ pub(crate) fn unit(unit: &Unit) -> UnitView {
     UnitView { resources: unit.resources.to_strings(), count: unit.count, max_per_machine }
 }
 
+fn overhead(overhead: &ConditionalOverhead) -> Value {
+    let requirement = |one: &Requirement| {
+        let values = Vec::from_iter(one.values.iter().map(|value| &**value));
+        json!({"key": &*one.key, "operator": NodeSelectorRequirement::from(one).operator().as_str_name(), "values": values})
+    };
+    let terms = overhead
+        .terms
+        .iter()
+        .map(|term| json!({"requirements": Vec::from_iter(term.iter().map(requirement))}));
+    json!({"terms": Vec::from_iter(terms), "resources": overhead.resources.to_strings()})
+}
+
 pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
     UnitDemandView {
         by_units: true,
@@ -54,6 +70,7 @@ pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
         atomic: demand.atomic,
         headroom: demand.headroom,
         steered: demand.steered,
+        conditional_overhead: demand.conditional_overhead.iter().map(overhead).collect(),
     }
 }
 
@@ -61,6 +78,8 @@ pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
 pub(super) struct ReportView<'a> {
     nodes: Vec<UsageView<'a>>,
     types: Vec<TypeView<'a>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pools: Vec<Value>,
 }
 
 #[derive(Serialize)]
@@ -71,6 +90,8 @@ struct UsageView<'a> {
     priority: i32,
     interruption_penalty_bucket: &'static str,
     reclamation_penalty_bucket: &'static str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_waited: bool,
 }
 
 #[derive(Serialize)]
@@ -89,6 +110,7 @@ pub(super) fn report(report: &NodeReport) -> ReportView<'_> {
         priority: usage.priority,
         interruption_penalty_bucket: bucket(usage.interruption),
         reclamation_penalty_bucket: bucket(usage.reclamation),
+        has_waited: usage.has_waited,
     });
     let types = report.types.iter().map(|(instance_type, known)| TypeView {
         instance_type,
@@ -96,5 +118,11 @@ pub(super) fn report(report: &NodeReport) -> ReportView<'_> {
         overhead: known.overhead.to_strings(),
         reserved: known.reserved.to_strings(),
     });
-    ReportView { nodes: nodes.collect(), types: types.collect() }
+    let pools = report.pools.iter().map(|(name, limits)| {
+        let limits =
+            limits.iter().map(|one| json!({"name": &*one.name, "limit": one.limit, "used": one.used}));
+        let spec = report.pool_specs.get(name).map_or("", |spec| &**spec);
+        json!({"name": &**name, "limits": Vec::from_iter(limits), "spec": spec})
+    });
+    ReportView { nodes: nodes.collect(), types: types.collect(), pools: pools.collect() }
 }

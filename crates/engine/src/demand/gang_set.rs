@@ -105,6 +105,7 @@ impl FoldTemplates {
             arrival: arrival.unwrap_or_default(),
             cluster: first.cluster,
             profile: matching.retain(&fold.profile, symbols),
+            overhead_terms: Box::default(),
             attribution: symbols
                 .attribution(NeedAttribution::of(fold.profile.fingerprint(), &fold.group).bytes()),
             aggregate: first.aggregate.times(number),

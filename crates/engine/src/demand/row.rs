@@ -5,7 +5,7 @@ use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
 use bigfleet_types::placement::UnitDemand;
-use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, UnixNanos, is_extended};
+use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, Profile, UnixNanos, is_extended};
 
 use crate::base::index::{AttributionIx, ClusterIx, ProfileIx};
 use crate::model::attribution::{NeedAttribution, Owner, OwnerName};
@@ -61,6 +61,13 @@ pub(crate) struct Row {
     pub(crate) gangs: Option<Arc<[Arc<Need>]>>,
     /// `None` for a row that is served by its aggregate.
     pub(crate) units: Option<Arc<UnitDemand>>,
+    /// For each term of its conditional overhead: the row's machines that meet it, and the index of the overhead.
+    pub(crate) overhead_terms: Box<[(ProfileIx, usize)]>,
+}
+
+/// Whether a row with these units can be updated to the others without being compiled again.
+pub(super) fn is_compatible(one: Option<&UnitDemand>, other: Option<&UnitDemand>) -> bool {
+    one.map(|one| &one.conditional_overhead) == other.map(|other| &other.conditional_overhead)
 }
 
 impl Row {
@@ -71,6 +78,11 @@ impl Row {
             Some(demand) if demand.max_effective_cost.is_some() => Mode::Replacement,
             Some(_) => Mode::Packed,
         }
+    }
+
+    /// Its profile, and the narrower ones that tell machines with different overhead apart.
+    pub(crate) fn profiles(&self) -> impl Iterator<Item = ProfileIx> {
+        std::iter::once(self.profile).chain(self.overhead_terms.iter().map(|(profile, _)| *profile))
     }
 
     pub(crate) fn is_headroom(&self) -> bool {
@@ -139,7 +151,16 @@ pub(super) fn compile(
         None => [&need.aggregate, &need.min_unit].map(|amounts| symbols.dimensions.vector(amounts)),
         Some(_) => Default::default(),
     };
+    let mut overhead_terms = Vec::new();
+    for (at, overhead) in units.iter().flat_map(|units| &units.conditional_overhead).enumerate() {
+        for term in &overhead.terms {
+            let (both, zero) = ([need.profile.requirements(), term].concat(), PenaltyBucket::ZERO);
+            let narrower = Arc::new(Profile::new(both, Vec::new(), 0, zero, zero));
+            overhead_terms.push((matching.retain(&narrower, symbols), at));
+        }
+    }
     Row {
+        overhead_terms: overhead_terms.into(),
         precedence: precedence(&need, units.as_deref()),
         arrival: need.arrival.unwrap_or_default(),
         cluster,

@@ -9,7 +9,7 @@ use hashbrown::HashTable;
 
 use super::gang_set::{FoldTemplates, Folding, GangSet};
 use super::merge::merge;
-use super::row::{Row, compile};
+use super::row::{Row, compile, is_compatible};
 use crate::base::hash::{Keyed, KeyedMap, KeyedSet, Set};
 use crate::base::index::{ClusterIx, RowIx};
 use crate::model::matching::Matching;
@@ -122,7 +122,7 @@ impl Demand {
         let before = cluster_demand.rows.len() + gone.len();
         let (mut fresh, mut touched): (Vec<RowIx>, Set<RowIx>) = (Vec::new(), gone.iter().copied().collect());
         // A row that gains or loses its units may become a gang or stop being one, so it is replaced and not
-        // updated.
+        // updated. So is one whose overhead has other terms.
         let mut replaced: Set<RowIx> = Set::default();
         for (place, mut need, units) in located {
             let mut ix =
@@ -132,7 +132,9 @@ impl Demand {
             if old.is_some_and(|row| *row.need == need && row.units == units) {
                 continue;
             }
-            if let Some(ix) = ix.take_if(|_| old.is_some_and(|row| row.units.is_some() != units.is_some())) {
+            if let Some(ix) =
+                ix.take_if(|_| old.is_some_and(|row| !is_compatible(row.units.as_deref(), units.as_deref())))
+            {
                 self.remove_keys(&mut cluster_demand, &[ix]);
                 replaced.insert(ix);
                 touched.insert(ix);
@@ -261,7 +263,7 @@ impl Demand {
 
     fn withdraw(&mut self, ix: RowIx, matching: &mut Matching) {
         if let Some(row) = self.rows[ix.at()].take() {
-            matching.release(row.profile);
+            row.profiles().for_each(|profile| matching.release(profile));
             self.withdrawn += 1;
             self.free.push(ix);
         }

@@ -53,7 +53,7 @@ impl Snapshot {
     /// All machines, in no particular order.
     ///
     /// The engine does not store the host, the last error, or the cluster of a machine that no phase uses, so
-    /// these are missing. `resources` holds the machine's capacity.
+    /// these are missing. `allocatable` is empty if it equals `resources`.
     pub fn machines(&self) -> impl Iterator<Item = (Machine, Facts)> {
         self.fleet.machines(&self.texts)
     }

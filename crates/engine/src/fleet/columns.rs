@@ -122,7 +122,10 @@ impl Columns {
         machine.capacity_type = shape.capacity_type;
         machine.price = shape.price;
         machine.interruption_probability = shape.probability;
-        machine.resources = shape.capacity.clone();
+        machine.resources = shape.hardware.clone();
+        if shape.hardware != shape.capacity {
+            machine.allocatable = shape.capacity.clone();
+        }
         machine.labels = shape.labels().map(|(key, value)| (key.clone(), value.clone())).collect();
         if let Some(host) = self.hosts.get(&slot) {
             machine.labels.insert(keys::HOSTNAME.into(), Arc::from(&**host));

@@ -39,6 +39,17 @@ pub enum Restraint {
     Provider(Arc<str>),
     /// The machines of a provider are unknown, and would have to be counted.
     Uncounted,
+    /// A limit of the Need's CapacityPool.
+    PoolLimit {
+        /// The pool's name.
+        pool: Arc<str>,
+        /// What it counts.
+        measure: Measure,
+        /// Its value.
+        limit: i64,
+        /// The usage once the decision has been carried out.
+        used: i64,
+    },
 }
 
 impl Restraint {
@@ -54,13 +65,14 @@ impl Restraint {
             Self::PriorityCeiling(_) => "PRIORITY_CEILING",
             Self::Provider(_) => "PROVIDER",
             Self::Uncounted => "UNCOUNTED",
+            Self::PoolLimit { .. } => "POOL_LIMIT",
         }
     }
 }
 
 impl fmt::Display for Restraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !matches!(self, Self::Provider(_) | Self::Uncounted) {
+        if !matches!(self, Self::Provider(_) | Self::Uncounted | Self::PoolLimit { .. }) {
             f.write_str("the fleet policy ")?;
         }
         match self {
@@ -73,6 +85,10 @@ impl fmt::Display for Restraint {
             Self::ClusterLimit { measure, limit, used } => {
                 let (limit, used) = (measure.describe(*limit), measure.describe(*used));
                 write!(f, "limits this cluster to {limit}, and it has {used}")
+            }
+            Self::PoolLimit { pool, measure, limit, used } => {
+                let (limit, used) = (measure.describe(*limit), measure.describe(*used));
+                write!(f, "the pool {pool} is limited to {limit}, and it has {used}")
             }
             Self::FleetLimit { measure, limit, used } => {
                 let (limit, used) = (measure.describe(*limit), measure.describe(*used));

@@ -1,6 +1,6 @@
 //! The rules of a fleet policy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,6 +134,17 @@ impl FleetPolicy {
     #[must_use]
     pub fn rules(&self, cluster: &ClusterId) -> &Arc<ClusterRules> {
         self.clusters.get(cluster).unwrap_or(&self.defaults)
+    }
+
+    /// The resources that its limits and floors name.
+    #[must_use]
+    pub fn resources(&self) -> BTreeSet<&ResourceName> {
+        let rules = self.clusters.values().chain([&self.defaults]);
+        let bounds = rules.flat_map(|rules| [&rules.limits, &rules.floor]).chain([&self.fleet_limits]);
+        let measures = bounds.flat_map(Bounds::keys);
+        measures
+            .filter_map(|measure| if let Measure::Resource(name) = measure { Some(name) } else { None })
+            .collect()
     }
 }
 

@@ -41,10 +41,10 @@ impl Traits {
         let attributes = (0..symbols.mentioned_keys().len())
             .map(|position| {
                 let key = symbols.mentioned_keys()[position].clone();
-                match shape.attribute(&key) {
+                match shape.described(&key) {
                     _ if &*key == keys::HOSTNAME => host,
                     None => ValueIx::ABSENT,
-                    Some(value) => symbols.value(value),
+                    Some(value) => symbols.value(&value),
                 }
             })
             .collect();

@@ -19,7 +19,10 @@ use crate::base::index::{ClassIx, KeyIx, ProfileIx, ValueIx};
 /// This is the definition; [`crate::Engine`] caches its results per machine class.
 #[must_use]
 pub fn matches(profile: &Profile, machine: &Machine) -> bool {
-    profile.requirements().iter().all(|requirement| meets(requirement, machine.attribute(&requirement.key)))
+    profile
+        .requirements()
+        .iter()
+        .all(|requirement| meets(requirement, machine.described(&requirement.key).as_deref()))
 }
 
 fn meets(requirement: &Requirement, value: Option<&str>) -> bool {

@@ -3,9 +3,11 @@
 //! A shape keeps all labels, so machines can be reclassified by other labels without asking the caller again.
 //! The hostname is stored separately, because it is unique.
 
+use std::borrow::Cow;
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use bigfleet_types::attributes::Hardware;
 use bigfleet_types::{CapacityType, Machine, NanoDollars, Probability, Resources, keys};
 use hashbrown::HashTable;
 
@@ -21,6 +23,8 @@ pub(crate) struct MachineShape {
     pub(crate) price: NanoDollars,
     pub(crate) probability: Probability,
     pub(crate) capacity: Resources,
+    /// What derived attributes are read from.
+    pub(crate) hardware: Resources,
     /// Sorted by key, without the hostname.
     labels: Box<[(Arc<str>, Arc<str>)]>,
     /// Caches the class of its machines whose hostname no requirement mentions. Cleared by a rebuild.
@@ -31,12 +35,14 @@ pub(crate) struct MachineShape {
 
 impl MachineShape {
     fn is_of(&self, machine: &Machine) -> bool {
+        let hardware = machine.hardware().resources;
         self.capacity_type == machine.capacity_type
             && self.price == machine.price
             && self.probability == machine.interruption_probability
             && *self.instance_type == *machine.instance_type
             && *self.zone == *machine.zone
             && (self.capacity.is_shared_with(machine.capacity()) || self.capacity == *machine.capacity())
+            && (self.hardware.is_shared_with(hardware) || self.hardware == *hardware)
             && self.has_labels_of(machine)
     }
 
@@ -53,7 +59,14 @@ impl MachineShape {
         self.labels.iter().map(|(key, value)| (key, value))
     }
 
-    /// The value that requirements on `key` see, as in [`Machine::attribute`]. Not for the hostname.
+    /// As [`Machine::described`]. Not for the hostname.
+    pub(crate) fn described(&self, key: &str) -> Option<Cow<'_, str>> {
+        let derived =
+            || Hardware::new(&self.instance_type, &self.hardware).get(key, |key| self.attribute(key));
+        self.attribute(key).map(Cow::Borrowed).or_else(derived)
+    }
+
+    /// As [`Machine::attribute`]. Not for the hostname.
     pub(crate) fn attribute(&self, key: &str) -> Option<&str> {
         let field = match key {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => Some(&*self.instance_type),
@@ -138,6 +151,7 @@ impl Shapes {
             price: machine.price,
             probability: machine.interruption_probability,
             capacity: machine.capacity().clone(),
+            hardware: machine.hardware().resources.clone(),
             labels: labels_of(machine).map(|(key, value)| (self.text(key), self.text(value))).collect(),
             class: None,
             machines: 0,

@@ -217,6 +217,11 @@ impl Symbols {
         &self.names[cluster.at()]
     }
 
+    /// The group of an attribution; empty if it has none.
+    pub(crate) fn group(&self, attribution: AttributionIx) -> &str {
+        NeedAttribution::split(self.attributions().get(attribution.at())).map_or("", |(_, group)| group)
+    }
+
     /// Translates an owner from the tables of `old` to these.
     pub(crate) fn renumbered(&mut self, Owner { cluster, attribution }: Owner, old: &Self) -> Owner {
         Owner {

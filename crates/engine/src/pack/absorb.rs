@@ -28,7 +28,10 @@ impl Cluster<'_> {
         for member in &self.joining {
             if member.claim.get() == Step::NOBODY && !self.replacements.contains(&member.attribution) {
                 let offer = self.offers.of(pass, member.class).clone();
-                targets.push(Bin::new(member.slot, member.class, Tier::Joining, usize::MAX, offer));
+                targets.push(
+                    Bin::new(member.slot, member.class, Tier::Joining, usize::MAX, offer)
+                        .in_pool(self.pool_of(member)),
+                );
             }
         }
         for Load { job: number, unit, mut pods } in loads().copied() {
@@ -40,7 +43,9 @@ impl Cluster<'_> {
                 return;
             }
         }
-        pass.cancel(self.jobs[0].row, self.bins.iter().filter(|bin| is_purchase(bin)).map(|bin| bin.slot));
+        for bin in self.bins.iter().filter(|bin| is_purchase(bin)) {
+            pass.cancel(self.jobs[bin.owner].row, [bin.slot]);
+        }
         self.bins.retain(|bin| !is_purchase(bin) && !is_target(bin));
         for mut bin in targets {
             let Some(first) = bin.loads.iter().map(|load| load.job).min() else { continue };

@@ -47,6 +47,7 @@ impl Attempt<'_> {
         pods: &Pods,
     ) -> Pods {
         let mut left = pods.clone();
+        self.allowance.enter_pool(availability.pass, job.row);
         if job.is_replacement() {
             // A replacement keeps the machine that was bought for it, even if room appears elsewhere.
             let is_own = |source: &Source<'_>| (source.tier, source.rank) == (Tier::Joining, 0);
@@ -111,7 +112,7 @@ impl Attempt<'_> {
     ) -> Vec<(usize, usize)> {
         let usable = self.sources.iter().enumerate().filter(|(_, source)| is_allowed(source)).filter_map(
             |(at, source)| {
-                let kind = job.kind(source.class)?;
+                let kind = job.kind(source.class).filter(|_| source.pool.shares_with(job.pool))?;
                 // A replacement would keep a machine that joins for another row, whatever it costs.
                 let is_foreign = source.rank > 0 && !job.demand.headroom;
                 let limit = job.demand.max_effective_cost.filter(|_| {
@@ -183,6 +184,7 @@ impl Attempt<'_> {
         pods: &Pods,
     ) -> Pods {
         let catalog = &job.catalog;
+        self.allowance.enter_pool(availability.pass, job.row);
         let kind_of = |source: &Source<'_>| job.kind(source.class).filter(|_| source.tier == Tier::Victim);
         let (mut plan, mut inventory, mut picked) =
             (Arc::new(Plan::none(pods)), vec![0; catalog.kind_count()], Vec::new());
@@ -268,9 +270,9 @@ impl Attempt<'_> {
         debug_assert_eq!(batches.clone().map(|batch| batch.machines).sum::<u64>(), picks.len() as u64);
         let loads = batches.flat_map(|batch| (0..batch.machines).map(|_| &batch.pods));
         for ((slot, at), pods) in picks.into_iter().zip(loads) {
-            let Source { class, tier, rank, .. } = self.sources[at];
-            let mut bin =
-                Bin::new(slot, pass.fleet.class(slot), tier, number, offers.of(pass, class).clone());
+            let Source { class, tier, rank, pool, .. } = self.sources[at];
+            let offer = offers.of(pass, class).clone();
+            let mut bin = Bin::new(slot, pass.fleet.class(slot), tier, number, offer).in_pool(pool);
             for (shape, pods) in pods {
                 let (number, job, unit) = unit_of(*shape);
                 let taken = bin.take(number, job, unit, *pods);

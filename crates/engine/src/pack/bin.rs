@@ -3,6 +3,7 @@
 use smallvec::SmallVec;
 
 use super::job::Job;
+use super::pools::PoolTag;
 use super::tier::Tier;
 use crate::base::index::{ClassIx, Slot};
 use crate::model::resource_vector::ResourceVector;
@@ -27,13 +28,18 @@ pub(super) struct Bin {
     /// counts.
     room: ResourceVector,
     overhead: ResourceVector,
+    pool: PoolTag,
     pub(super) loads: SmallVec<[Load; 2]>,
 }
 
 impl Bin {
     pub(super) fn new(slot: Slot, class: ClassIx, tier: Tier, owner: usize, offer: ResourceVector) -> Self {
-        let (overhead, loads) = Default::default();
-        Self { slot, class, tier, owner, room: offer, overhead, loads }
+        let (overhead, pool, loads) = Default::default();
+        Self { slot, class, tier, owner, room: offer, overhead, pool, loads }
+    }
+
+    pub(super) fn in_pool(self, pool: PoolTag) -> Self {
+        Self { pool, ..self }
     }
 
     /// Whether the machine first has to leave another cluster.
@@ -45,23 +51,24 @@ impl Bin {
     pub(super) fn may_help(&self, job: &Job<'_>) -> bool {
         let mut shapes = job.catalog.shapes.iter().zip(&job.left);
         job.kind(self.class).is_some()
+            && self.pool.shares_with(job.pool)
             && shapes.any(|(shape, left)| *left > 0 && self.room.covers(&shape.request))
     }
 
     /// Adds up to `pods` pods of a unit and returns how many fit. `number` is the job's number.
     pub(super) fn take(&mut self, number: usize, job: &Job<'_>, unit: usize, pods: u64) -> u64 {
         let shape = &job.catalog.shapes[unit];
-        if pods == 0 || !self.room.covers(&shape.request) {
+        if pods == 0 || !self.pool.shares_with(job.pool) || !self.room.covers(&shape.request) {
             return 0;
         }
         let (mut overhead, mut free) = (self.overhead.clone(), self.room.clone());
-        overhead.raise(&job.overhead);
+        overhead.raise(job.overhead(self.class));
         free.subtract(&overhead);
         let known = self.loads.iter().position(|load| (load.job, load.unit) == (number, unit));
         let pods = pods.min(shape.fit(&free)).min(shape.limit - known.map_or(0, |at| self.loads[at].pods));
         if pods > 0 {
             shape.occupy(&mut self.room, pods);
-            self.overhead = overhead;
+            (self.overhead, self.pool) = (overhead, self.pool.or(job.pool));
             match known {
                 Some(at) => self.loads[at].pods += pods,
                 None => self.loads.push(Load { job: number, unit, pods }),

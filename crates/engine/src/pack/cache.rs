@@ -16,6 +16,7 @@ use super::plan::{Plan, Pods};
 use super::planner::{self, Found};
 use crate::base::hash::KeyedMap;
 use crate::base::index::{KeyIx, ProfileIx};
+use crate::demand::Row;
 use crate::model::matching::Serial;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::pass::Pass;
@@ -53,8 +54,8 @@ pub(super) type Shapes = SmallVec<[PodShape; 1]>;
 /// A number that stands for a cached value in the keys of others. It is never reused.
 pub(super) type Id = u64;
 
-/// A profile, its cluster's offers, the requested devices and the row's overhead.
-type KindsKey = (Selection, Id, DimensionSet, ResourceVector);
+/// A profile, its cluster's offers, the requested devices and the row's overhead with its terms.
+type KindsKey = (Selection, Id, DimensionSet, SmallVec<[ResourceVector; 1]>, Vec<(Serial, usize)>);
 
 /// A catalog, the pods, and one bit for each kind that is available.
 type PlanKey = (Id, Pods, SmallVec<[u64; 1]>);
@@ -101,14 +102,16 @@ impl PlanCache {
         *self.offers.get(inputs, |_| next(&mut self.last_id))
     }
 
-    /// The kinds of a profile. `build` must depend only on the arguments.
+    /// The kinds of a row. `build` must depend only on the arguments.
     pub(super) fn kinds(
         &mut self,
-        (pass, profile): (&Pass<'_>, ProfileIx),
-        (offers, requested, overhead): (Id, &DimensionSet, &ResourceVector),
+        (pass, row, profiles): (&Pass<'_>, &Row, &[ProfileIx]),
+        (offers, requested, overheads): (Id, &DimensionSet, &[ResourceVector]),
         build: impl FnOnce() -> Kinds,
     ) -> Arc<(Id, Arc<Kinds>)> {
-        let key = (selection(pass, &[profile]), offers, requested.clone(), overhead.clone());
+        let terms =
+            row.overhead_terms.iter().map(|(profile, at)| (pass.matching.serial(*profile), *at)).collect();
+        let key = (selection(pass, profiles), offers, requested.clone(), overheads.into(), terms);
         self.kinds.get(key, |_| (next(&mut self.last_id), Arc::new(build())))
     }
 

@@ -1,5 +1,6 @@
 //! The packing state of one cluster during a pass.
 
+use bigfleet_types::pool;
 use smallvec::SmallVec;
 
 use super::bin::Bin;
@@ -7,6 +8,7 @@ use super::cache::PlanCache;
 use super::job::Job;
 use super::kept::KeptLoads;
 use super::offer::Offers;
+use super::pools::{PoolTag, PoolTags};
 use super::shared_supply::SharedSupply;
 use crate::base::hash::{KeyedMap, Map, Set};
 use crate::base::index::{AttributionIx, ClusterIx, RowIx, Slot};
@@ -36,6 +38,8 @@ pub(super) struct Cluster<'a> {
     /// Joining machines that the later row they were acquired for does not need.
     pub(super) surplus: Set<Slot>,
     pub(super) bins: Vec<Bin>,
+    /// The pools of the joining machines, if some row has one.
+    pools: Map<AttributionIx, PoolTag>,
 }
 
 impl<'a> Cluster<'a> {
@@ -60,15 +64,18 @@ impl<'a> Cluster<'a> {
         let mut jobs = Vec::with_capacity(packed.clone().count());
         let (mut members, mut leaders) =
             (Vec::<SmallVec<_>>::with_capacity(jobs.capacity()), KeyedMap::default());
+        let mut tags = PoolTags::default();
         for (handle, row_state) in packed {
             let Some(mut job) =
                 Job::new(pass, (shared_supply, &mut offers, offers_id), handle, row_state.ix, jobs.len())
             else {
                 continue;
             };
-            let group = &job.row.need.group;
+            job.pool = tags.of(job.row.need.group.as_str());
+            // The rows of one gang may be in several pools.
+            let (_, group) = pool::split(job.row.need.group.as_str());
             let key = pass.matching.same(row_state.profile).filter(|_| !job.demand.atomic);
-            if job.is_gang() && !group.as_str().is_empty() {
+            if job.is_gang() && !group.is_empty() {
                 job.leader =
                     *leaders.entry((group, key, row_state.mode == Mode::Replacement)).or_insert(job.leader);
             }
@@ -88,7 +95,10 @@ impl<'a> Cluster<'a> {
         pass.count_examined(fleet.membership.of(cluster).len());
         let replacements = jobs.iter().filter(|job| job.is_replacement() && !job.demand.headroom);
         let replacements = replacements.map(|job| job.row.attribution).collect();
+        let (symbols, has_pools) = (pass.symbols, jobs.iter().any(|job| job.pool != PoolTag::default()));
+        let pool = |member: &&Member| (member.attribution, tags.of(symbols.group(member.attribution)));
         let cluster = Self {
+            pools: joining.iter().take_while(|_| has_pools).map(pool).collect(),
             offers,
             numbers: jobs.iter().enumerate().map(|(number, job)| (job.handle.at, number)).collect(),
             jobs,
@@ -106,6 +116,10 @@ impl<'a> Cluster<'a> {
     pub(super) fn unmet(&self, leader: usize) -> impl Iterator<Item = RowIx> {
         let jobs = self.members[leader].iter().map(|job| &self.jobs[*job]);
         jobs.filter(|job| !job.is_served() && !job.is_replacement()).map(|job| job.ix)
+    }
+
+    pub(super) fn pool_of(&self, member: &Member) -> PoolTag {
+        self.pools.get(&member.attribution).copied().unwrap_or_default()
     }
 
     /// The joining machine of a slot.

@@ -35,7 +35,8 @@ impl Companions {
         let is_single = |job: &Job<'_>| !job.is_gang() && !job.is_replacement();
         let (at, other) = jobs.iter().enumerate().skip(number + 1).find(|(_, other)| {
             other.row.profile == job.row.profile
-                && other.overhead == job.overhead
+                && (&other.overheads, &other.row.overhead_terms, other.pool)
+                    == (&job.overheads, &job.row.overhead_terms, job.pool)
                 && other.requested != job.requested
                 && is_single(other)
         })?;

@@ -4,22 +4,69 @@ use std::sync::Arc;
 
 use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{is_extended, keys};
+use smallvec::SmallVec;
 
 use super::cache::Id;
 use super::catalog::{Catalog, PodShape};
 use super::cost::Cost;
-use super::groups::Groups;
+use super::groups::{Groups, Profiles};
 use super::kept::KeptLoads;
 use super::kinds::{Kind, Kinds};
 use super::offer::Offers;
 use super::plan::Pods;
+use super::pools::PoolTag;
 use super::shared_supply::SharedSupply;
-use crate::base::index::{ClassIx, KeyIx, RowIx};
+use crate::base::index::{ClassIx, KeyIx, ProfileIx, RowIx};
 use crate::demand::Row;
 use crate::model::cost::acquire_key;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::model::step::RowHandle;
 use crate::pass::Pass;
+
+/// The profiles in ascending order, each once.
+pub(super) fn distinct(profiles: impl Iterator<Item = ProfileIx>) -> Profiles {
+    let mut profiles: Profiles = profiles.collect();
+    profiles.sort_unstable();
+    profiles.dedup();
+    profiles
+}
+
+/// What DaemonSets request on the machines of a row.
+#[derive(PartialEq)]
+pub(super) struct Overheads {
+    /// That of every machine, and then each conditional one.
+    parts: SmallVec<[ResourceVector; 1]>,
+    /// The sums, or empty without conditions.
+    by_group: Vec<ResourceVector>,
+}
+
+impl Overheads {
+    fn new(
+        pass: &Pass<'_>,
+        (row, demand): (&Row, &UnitDemand),
+        offers: &Offers<'_>,
+        groups: &Groups,
+    ) -> Self {
+        let all = std::iter::once(&demand.overhead)
+            .chain(demand.conditional_overhead.iter().map(|one| &one.resources));
+        let parts: SmallVec<[ResourceVector; 1]> = all.map(|resources| offers.vector(resources)).collect();
+        let sum = |classes: &Vec<ClassIx>| {
+            let mut sum = parts[0].clone();
+            for terms in row.overhead_terms.chunk_by(|a, b| a.1 == b.1) {
+                if terms.iter().any(|(profile, _)| pass.matching.matches(*profile, classes[0])) {
+                    sum.add(&parts[1 + terms[0].1]);
+                }
+            }
+            sum
+        };
+        let by_group = groups.classes.iter().take_while(|_| parts.len() > 1).map(sum).collect();
+        Self { parts, by_group }
+    }
+
+    fn of_group(&self, group: usize) -> &ResourceVector {
+        self.by_group.get(group).unwrap_or(&self.parts[0])
+    }
+}
 
 /// A row, the kinds of machines that match it, and its progress.
 pub(super) struct Job<'a> {
@@ -33,7 +80,8 @@ pub(super) struct Job<'a> {
     pub(super) kinds: Arc<(Id, Arc<Kinds>)>,
     /// The devices that its pods request.
     pub(super) requested: DimensionSet,
-    pub(super) overhead: ResourceVector,
+    pub(super) overheads: Overheads,
+    pub(super) pool: PoolTag,
     /// The pods without a machine so far.
     pub(super) left: Pods,
     /// Empty for a gang and for a replacement.
@@ -57,20 +105,28 @@ impl<'a> Job<'a> {
     ) -> Option<Self> {
         let row = pass.demand.row(ix)?;
         let (demand, classes) = (row.units.as_deref()?, &pass.fleet.classes);
-        pass.matching.update(row.profile, classes);
-        let (overhead, dimensions) = (offers.vector(&demand.overhead), &pass.symbols.dimensions);
+        let profiles = distinct(row.profiles());
+        for profile in &profiles {
+            pass.matching.update(*profile, classes);
+        }
+        let dimensions = &pass.symbols.dimensions;
         let requested = row.requested(dimensions);
 
-        let groups = shared_supply.groups(pass, row.profile);
-        let mut kind = |ix: &ClassIx| {
+        let groups = shared_supply.groups(pass, &profiles);
+        let overheads = Overheads::new(pass, (row, demand), offers, &groups);
+        let mut kind = |(group, ix): (usize, &ClassIx)| {
             let key = acquire_key(classes.get(*ix), row.need.profile.interruption(), &requested, dimensions);
             let mut offer = offers.of(pass, *ix).clone();
-            offer.subtract(&overhead);
+            offer.subtract(overheads.of_group(group));
             Kind { cost: Cost::of(key), offer }
         };
-        let build = || Kinds::new(groups.classes.iter().map(|classes| kind(&classes[0])));
-        let kinds =
-            shared_supply.plan_cache.kinds((pass, row.profile), (offers_id, &requested, &overhead), build);
+        let build =
+            || Kinds::new(groups.classes.iter().map(|classes| &classes[0]).enumerate().map(&mut kind));
+        let kinds = shared_supply.plan_cache.kinds(
+            (pass, row, &profiles),
+            (offers_id, &requested, &overheads.parts),
+            build,
+        );
 
         let shape = |unit: &Unit| PodShape {
             request: offers.request(&unit.resources),
@@ -89,7 +145,8 @@ impl<'a> Job<'a> {
             groups,
             kinds,
             requested,
-            overhead,
+            overheads,
+            pool: PoolTag::default(),
             kept: KeptLoads::default(),
             left: demand.units.iter().map(|unit| unit.count).collect(),
             leader: number,
@@ -101,6 +158,14 @@ impl<'a> Job<'a> {
     /// The kind of a class; `None` if the class does not match.
     pub(super) fn kind(&self, class: ClassIx) -> Option<usize> {
         self.groups.of_class.get(&class).map(|group| self.catalog.kinds.numbers[*group])
+    }
+
+    /// What DaemonSets request on a machine of a matching class.
+    pub(super) fn overhead(&self, class: ClassIx) -> &ResourceVector {
+        if self.overheads.by_group.is_empty() {
+            return &self.overheads.parts[0];
+        }
+        self.overheads.of_group(self.groups.of_class.get(&class).copied().unwrap_or(usize::MAX))
     }
 
     /// Every class that matches and has a machine, with its kind, in no particular order.

@@ -79,8 +79,8 @@ impl SharedSupply {
         (self.views.entry(profiles.into()).or_insert_with(new), &mut self.plan_cache)
     }
 
-    pub(super) fn groups(&mut self, pass: &Pass<'_>, profile: ProfileIx) -> Arc<Groups> {
-        self.view(pass, &[profile]).0.groups.clone()
+    pub(super) fn groups(&mut self, pass: &Pass<'_>, profiles: &[ProfileIx]) -> Arc<Groups> {
+        self.view(pass, profiles).0.groups.clone()
     }
 
     pub(super) fn domains(&mut self, pass: &Pass<'_>, profiles: &[ProfileIx], key: KeyIx) -> &mut Domains {

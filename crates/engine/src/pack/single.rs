@@ -48,7 +48,10 @@ impl<'a> Cluster<'a> {
             if !places.contains_key(&slot) {
                 let Some(tier) = tier.filter(|_| kept.allowance.take(pass, slot)) else { continue };
                 places.insert(slot, kept.bins.len());
-                kept.bins.push(Bin::new(slot, class, tier, number, self.offers.of(pass, class).clone()));
+                let pool = self.member(pass, slot).map(|member| self.pool_of(member)).unwrap_or_default();
+                kept.bins.push(
+                    Bin::new(slot, class, tier, number, self.offers.of(pass, class).clone()).in_pool(pool),
+                );
             }
             let taken = kept.bins[places[&slot]].take(number, job, unit, pods.min(left[unit]));
             left[unit] -= taken;

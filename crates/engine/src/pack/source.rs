@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::pools::PoolTag;
 use super::tier::Tier;
 use crate::base::hash::Map;
 use crate::base::index::{ClassIx, PoolIx, Slot};
@@ -23,6 +24,8 @@ pub(super) struct Source<'s> {
     next: usize,
     /// How many are available. For victims an upper bound.
     pub(super) free: u64,
+    /// The CapacityPool that its machines are joining.
+    pub(super) pool: PoolTag,
 }
 
 #[derive(Debug, Clone)]
@@ -42,7 +45,12 @@ pub(super) struct Availability<'g, 'a> {
 
 impl<'s> Source<'s> {
     pub(super) fn new(class: ClassIx, tier: Tier, rank: usize, slots: Cow<'s, [Slot]>) -> Self {
-        Self { class, tier, rank, next: 0, free: slots.len() as u64, slots: Slots::Whole(slots) }
+        let (free, pool) = (slots.len() as u64, PoolTag::default());
+        Self { class, tier, rank, next: 0, free, pool, slots: Slots::Whole(slots) }
+    }
+
+    pub(super) fn in_pool(self, pool: PoolTag) -> Self {
+        Self { pool, ..self }
     }
 
     /// The first `most` of some machines that any row may take.
@@ -54,6 +62,7 @@ impl<'s> Source<'s> {
             rank: 1,
             next: 0,
             free: length as u64,
+            pool: PoolTag::default(),
             slots: Slots::Prefix(slots.clone(), length),
         }
     }
@@ -81,7 +90,7 @@ impl<'s> Source<'s> {
     /// A source of its first machine only.
     pub(super) fn first(mut self, availability: Availability<'_, '_>) -> Option<Self> {
         let slot = self.peek(availability)?;
-        Some(Self::new(self.class, self.tier, self.rank, vec![slot].into()))
+        Some(Self::new(self.class, self.tier, self.rank, vec![slot].into()).in_pool(self.pool))
     }
 }
 

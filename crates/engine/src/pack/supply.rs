@@ -4,7 +4,8 @@ use smallvec::SmallVec;
 
 use super::cluster::Cluster;
 use super::groups::Profiles;
-use super::job::Job;
+use super::job::{Job, distinct};
+use super::pools::PoolTag;
 use super::shared_supply::SharedSupply;
 use super::source::{Availability, Source};
 use super::tier::Tier;
@@ -44,10 +45,7 @@ impl<'a> Cluster<'a> {
 
     /// The distinct profiles of some jobs.
     pub(super) fn profiles(&self, jobs: &[usize]) -> Profiles {
-        let mut profiles: Profiles = jobs.iter().map(|job| self.jobs[*job].row.profile).collect();
-        profiles.sort_unstable();
-        profiles.dedup();
-        profiles
+        distinct(jobs.iter().flat_map(|job| self.jobs[*job].row.profiles()))
     }
 
     /// The source rank, for some jobs, of a machine with this attribution; `None` if another row may still
@@ -65,7 +63,7 @@ impl<'a> Cluster<'a> {
         jobs: &[&Job<'_>],
         is_open: impl Fn(&Member) -> bool,
     ) -> Vec<Source<'static>> {
-        let mut found: Map<(ClassIx, Tier, usize), Vec<Slot>> = Map::default();
+        let mut found: Map<(ClassIx, Tier, usize, PoolTag), Vec<Slot>> = Map::default();
         for member in
             self.joining.iter().filter(|member| is_open(member) && !availability.taken.has(member.slot))
         {
@@ -77,11 +75,13 @@ impl<'a> Cluster<'a> {
                 None if self.surplus.contains(&member.slot) => (Tier::Joining, 1),
                 None => (Tier::Borrowed, 1),
             };
-            found.entry((member.class, tier, rank)).or_default().push(member.slot);
+            found.entry((member.class, tier, rank, self.pool_of(member))).or_default().push(member.slot);
         }
         found
             .into_iter()
-            .map(|((class, tier, rank), slots)| Source::new(class, tier, rank, slots.into()))
+            .map(|((class, tier, rank, pool), slots)| {
+                Source::new(class, tier, rank, slots.into()).in_pool(pool)
+            })
             .collect()
     }
 

@@ -2,11 +2,12 @@
 //! commit one.
 
 use bigfleet_types::placement::NodeUse;
-use bigfleet_types::{Fingerprint, MachineState, NanoDollars};
+use bigfleet_types::{Fingerprint, MachineState, NanoDollars, pool};
 use smallvec::SmallVec;
 
 use super::budgets::{Account, Meter, Refusal, Room, Rooms, charge};
 use super::context::Pass;
+use super::pool_limits::PoolAccount;
 use crate::base::index::{CapacityIx, ClusterIx, RowIx, Slot};
 use crate::demand::{Mode, Row};
 use crate::fleet_policy::is_elastic;
@@ -24,6 +25,12 @@ struct Spending {
     is_plain: bool,
     own: Account,
     fleet: Rooms,
+    /// The pools that it has spent from. Only a gang can have several.
+    pools: Vec<PoolAccount>,
+    /// The index in `pools` of the pool of the row that is being packed.
+    pool: Option<usize>,
+    /// Whether the row may pass a limit by one machine while that holds back no pod.
+    may_surge: bool,
     /// The accounts of the clusters that it has taken victims from.
     victims: SmallVec<[(ClusterIx, Account); 1]>,
     floors_only: bool,
@@ -61,6 +68,11 @@ impl Spending {
         pass.fleet.owner(slot).cluster == self.cluster
     }
 
+    /// The limits of the row's pool, unless the machine is in the pool's usage already.
+    fn pool_for(&self, pass: &Pass<'_>, slot: Slot) -> Option<usize> {
+        self.pool.filter(|_| !self.is_counted(pass, slot) || pass.fleet.state(slot) == MachineState::Draining)
+    }
+
     /// The cluster that would lose a machine, and its account.
     fn victim(&self, pass: &Pass<'_>, slot: Slot) -> Option<(ClusterIx, Account)> {
         let cluster =
@@ -87,11 +99,17 @@ impl Spending {
 
     /// How many of `wanted` machines like this one are allowed. Records the rule that refuses the others.
     fn allowed(&mut self, pass: &Pass<'_>, slot: Slot, wanted: u64) -> u64 {
-        if self.is_counted(pass, slot) {
-            return wanted;
-        }
         let class = pass.fleet.classes.get(pass.fleet.class(slot));
         let mut wanted = i128::from(wanted);
+        let pool = self.pool_for(pass, slot).map(|at| &self.pools[at]);
+        let in_pool = pool.and_then(|pool| fitting(&pool.limits, class, self.may_surge && !pool.holds_pods));
+        if let Some((most, at)) = in_pool.filter(|(most, _)| *most < wanted) {
+            self.refuse(Refusal::PoolLimit(at));
+            wanted = most;
+        }
+        if self.is_counted(pass, slot) {
+            return u64::try_from(wanted).unwrap_or(0);
+        }
         if self.floors_only {
             let lacking =
                 |room: &Room| (room.left.max(0) + room.amount(class) - 1).checked_div(room.amount(class));
@@ -124,10 +142,13 @@ impl Spending {
     }
 
     fn spend(&mut self, pass: &Pass<'_>, slot: Slot, machines: i64) {
+        let class = pass.fleet.classes.get(pass.fleet.class(slot));
+        if let Some(at) = self.pool_for(pass, slot) {
+            charge(&mut self.pools[at].limits, class, machines.into());
+        }
         if machines == 0 || self.is_counted(pass, slot) {
             return;
         }
-        let class = pass.fleet.classes.get(pass.fleet.class(slot));
         charge(&mut self.own.limits, class, machines.into());
         charge(&mut self.own.to_floor, class, machines.into());
         if is_purchase(pass, slot) {
@@ -143,10 +164,26 @@ impl Spending {
 }
 
 impl Allowance {
+    /// Charges further machines to the pool of this row, which is the allowance's own or another of its gang.
+    pub(crate) fn enter_pool(&mut self, pass: &Pass<'_>, row: &Row) {
+        let name = pool::name(row.need.group.as_str());
+        let mut pools = self.0.iter().flat_map(|spending| &spending.pools);
+        let known = pools.position(|pool| Some(&*pool.name) == name);
+        let new = known.is_none().then(|| pass.pool_account(row)).flatten();
+        if new.is_some() && self.0.is_none() {
+            self.0 = Some(pass.spending(row, Account::default()));
+        }
+        if let Some(spending) = &mut self.0 {
+            spending.pool = known.or(new.as_ref().map(|_| spending.pools.len()));
+            spending.pools.extend(new);
+        }
+    }
+
     /// Whether it may refuse a free machine.
     pub(crate) fn restricts_acquisition(&self) -> bool {
-        self.0.as_deref().is_some_and(|Spending { own, fleet, floors_only, .. }| {
+        self.0.as_deref().is_some_and(|Spending { own, fleet, floors_only, pool, .. }| {
             *floors_only
+                || pool.is_some()
                 || !own.limits.is_empty()
                 || !fleet.is_empty()
                 || own.rules.capacity_types.is_some()
@@ -196,7 +233,9 @@ impl Allowance {
     /// What a free or draining machine would cost it.
     pub(crate) fn charge_for(&self, pass: &Pass<'_>, slot: Slot) -> Charge {
         let class = pass.fleet.classes.get(pass.fleet.class(slot));
-        let is_charged = self.0.as_ref().is_some_and(|spending| !spending.is_counted(pass, slot));
+        let is_charged = self.0.as_ref().is_some_and(|spending| {
+            !spending.is_counted(pass, slot) || spending.pool_for(pass, slot).is_some()
+        });
         is_charged.then(|| (class.price, class.capacity, is_purchase(pass, slot)))
     }
 
@@ -212,30 +251,33 @@ impl Allowance {
 impl Pass<'_> {
     /// What a row may take now. Only one allowance may be committed of those that exist at once.
     pub(crate) fn allowance(&self, row: &Row) -> Allowance {
+        let mut allowance = Allowance(self.budgets.account(row.cluster).map(|own| self.spending(row, own)));
+        allowance.enter_pool(self, row);
+        allowance
+    }
+
+    fn spending(&self, row: &Row, mut own: Account) -> Box<Spending> {
         let (budgets, is_replacement) = (&self.budgets, row.mode() == Mode::Replacement);
-        Allowance(budgets.account(row.cluster).map(|mut own| {
-            let may_surge = is_replacement && own.rules.surge && !row.is_headroom();
-            let surges = (may_surge && !own.holds_pods, may_surge && !budgets.fleet_holds_pods);
-            if is_replacement {
-                // A floor is for pods that wait.
-                own.to_floor.clear();
-            }
-            let (victims, refusal, met_rate) = Default::default();
-            let (cluster, fleet, floors_only) = (row.cluster, budgets.fleet.clone(), budgets.floors_only);
-            let (profile, is_plain) = (row.need.profile.fingerprint(), row.mode() == Mode::Plain);
-            Box::new(Spending {
-                cluster,
-                profile,
-                is_plain,
-                own,
-                fleet,
-                victims,
-                floors_only,
-                surges,
-                refusal,
-                met_rate,
-            })
-        }))
+        let may_surge = is_replacement && own.rules.surge && !row.is_headroom();
+        if is_replacement {
+            // A floor is for pods that wait.
+            own.to_floor.clear();
+        }
+        Box::new(Spending {
+            cluster: row.cluster,
+            profile: row.need.profile.fingerprint(),
+            is_plain: row.mode() == Mode::Plain,
+            surges: (may_surge && !own.holds_pods, may_surge && !budgets.fleet_holds_pods),
+            own,
+            fleet: budgets.fleet.clone(),
+            pools: Vec::new(),
+            pool: None,
+            may_surge,
+            victims: SmallVec::new(),
+            floors_only: budgets.floors_only,
+            refusal: None,
+            met_rate: false,
+        })
     }
 
     /// Writes an allowance back to the budgets. `unmet` are the rows that it was for and that still lack machines.
@@ -247,6 +289,9 @@ impl Pass<'_> {
                 let known = budgets.refusals.entry(row).or_insert(refusal);
                 *known = refusal.min(*known);
                 spending.own.holds_pods |= matches!(refusal, Refusal::ClusterLimit(_));
+                if let (Refusal::PoolLimit(_), Some(at)) = (refusal, spending.pool) {
+                    spending.pools[at].holds_pods = true;
+                }
                 budgets.fleet_holds_pods |= matches!(refusal, Refusal::FleetLimit(_));
             }
         }
@@ -256,6 +301,9 @@ impl Pass<'_> {
         }
         budgets.awaits_refill |= spending.met_rate;
         budgets.fleet = spending.fleet;
+        budgets
+            .pools
+            .extend(spending.pools.into_iter().map(|pool| ((pool.cluster, pool.name.clone()), pool)));
         budgets.accounts.extend(spending.victims.into_iter().chain([(spending.cluster, spending.own)]));
     }
 

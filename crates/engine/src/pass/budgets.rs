@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{UnixNanos, pool};
 use smallvec::SmallVec;
 
-use crate::base::hash::Map;
+use super::pool_limits::PoolAccount;
+use crate::base::hash::{KeyedMap, Map};
 use crate::base::index::{ClusterIx, RowIx};
 use crate::demand::Row;
 use crate::fleet_policy::{
@@ -113,7 +114,7 @@ fn rooms(bounds: &Bounds, symbols: &Symbols, left: impl Fn(&Measure, i128) -> i1
 }
 
 /// What one cluster may still acquire and lose.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Account {
     pub(super) rules: Arc<ClusterRules>,
     pub(super) access: Option<Arc<ClusterAccess>>,
@@ -138,6 +139,7 @@ impl Account {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Refusal {
     ClusterLimit(usize),
+    PoolLimit(usize),
     FleetLimit(usize),
     Uncounted,
     PreemptionRate,
@@ -155,6 +157,7 @@ pub(crate) struct Budgets<'a> {
     now: UnixNanos,
     /// The accounts that the pass has changed.
     pub(super) accounts: Map<ClusterIx, Account>,
+    pub(super) pools: KeyedMap<(ClusterIx, Arc<str>), PoolAccount>,
     pub(super) fleet: Rooms,
     pub(super) fleet_holds_pods: bool,
     /// Only clusters below their floor get machines, up to that floor and at any priority.
@@ -172,9 +175,20 @@ impl<'a> Budgets<'a> {
                 limit - i128::from(usage.fleet().get(measure))
             })
         };
-        let (accounts, fleet_holds_pods, floors_only, refusals, awaits_refill) = Default::default();
+        let (accounts, pools, fleet_holds_pods, floors_only, refusals, awaits_refill) = Default::default();
         let fleet = input.map(fleet).unwrap_or_default();
-        Self { input, symbols, now, accounts, fleet, fleet_holds_pods, floors_only, refusals, awaits_refill }
+        Self {
+            input,
+            symbols,
+            now,
+            accounts,
+            pools,
+            fleet,
+            fleet_holds_pods,
+            floors_only,
+            refusals,
+            awaits_refill,
+        }
     }
 
     /// The budgets as they were at the start of the pass.
@@ -184,6 +198,11 @@ impl<'a> Budgets<'a> {
 
     pub(crate) fn has_policy(&self) -> bool {
         self.input.is_some()
+    }
+
+    /// Whether a policy or a pool's limit may have held back a row.
+    pub(crate) fn may_restrain(&self) -> bool {
+        self.has_policy() || !self.pools.is_empty()
     }
 
     /// Whether the fleet has limits whose usage is unknown.
@@ -259,30 +278,37 @@ impl<'a> Budgets<'a> {
         self.with_figures(cluster, refusal?)
     }
 
-    /// What held back a row of a cluster.
-    pub(crate) fn restraint(&self, cluster: ClusterIx, row: RowIx) -> Option<Restraint> {
-        self.with_figures(cluster, *self.refusals.get(&row)?)
+    /// What held back a row.
+    pub(crate) fn restraint(&self, row: &Row, ix: RowIx) -> Option<Restraint> {
+        let refusal = *self.refusals.get(&ix)?;
+        let Refusal::PoolLimit(at) = refusal else { return self.with_figures(row.cluster, refusal) };
+        let account = self.pools.get(&(row.cluster, pool::name(row.need.group.as_str())?.into()))?;
+        let (measure, limit, used) = self.figures(*account.limits.get(at)?);
+        Some(Restraint::PoolLimit { pool: account.name.clone(), measure, limit, used })
+    }
+
+    /// What a room counts, its limit, and the usage so far in the pass.
+    fn figures(&self, room: Room) -> (Measure, i64, i64) {
+        let measure = match room.meter {
+            Meter::Machines => Measure::Machines,
+            Meter::Dollars => Measure::Dollars,
+            Meter::Dimension(at) => Measure::Resource(self.symbols.dimensions.name(at).clone()),
+        };
+        (measure, room.value, i64::try_from(i128::from(room.value) - room.left).unwrap_or(i64::MAX))
     }
 
     /// Adds the limit and the usage so far in the pass.
     fn with_figures(&self, cluster: ClusterIx, refusal: Refusal) -> Option<Restraint> {
-        let figures = |room: Room| {
-            let measure = match room.meter {
-                Meter::Machines => Measure::Machines,
-                Meter::Dollars => Measure::Dollars,
-                Meter::Dimension(at) => Measure::Resource(self.symbols.dimensions.name(at).clone()),
-            };
-            (measure, room.value, i64::try_from(i128::from(room.value) - room.left).unwrap_or(i64::MAX))
-        };
         Some(match refusal {
             Refusal::ClusterLimit(at) => {
-                let (measure, limit, used) = figures(self.account(cluster)?.limits[at]);
+                let (measure, limit, used) = self.figures(self.account(cluster)?.limits[at]);
                 Restraint::ClusterLimit { measure, limit, used }
             }
             Refusal::FleetLimit(at) => {
-                let (measure, limit, used) = figures(self.fleet[at]);
+                let (measure, limit, used) = self.figures(self.fleet[at]);
                 Restraint::FleetLimit { measure, limit, used }
             }
+            Refusal::PoolLimit(_) => return None,
             Refusal::PreemptionRate => Restraint::PreemptionRate,
             Refusal::Floor => Restraint::Floor,
             Refusal::CapacityTypes => Restraint::CapacityTypes,

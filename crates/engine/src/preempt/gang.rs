@@ -84,7 +84,7 @@ fn best_move(
     policy: &Policy,
 ) -> Option<Move> {
     let recorded = outcome.choice.as_ref().and_then(|choice| choice.domain);
-    let was_refused = pass.budgets.restraint(row.cluster, outcome.request.ix).is_some();
+    let was_refused = pass.budgets.restraint(row, outcome.request.ix).is_some();
     let mut released = unspent.clone();
     outcome.acquired.iter().for_each(|slot| released.give_back(pass, *slot));
     let mut available = available(pass, row, key, taken);

@@ -14,7 +14,11 @@ pub(super) const AT_ONCE: UnixNanos = UnixNanos(i64::MIN);
 
 /// Whether an excess machine is reclaimed without delay.
 pub(super) fn goes_at_once(fleet: &Fleet, slot: Slot) -> bool {
-    matches!(fleet.node_use(slot), Some(NodeUse::Drained | NodeUse::Failed))
+    fleet.usage(slot).is_some_and(|usage| match usage.node_use {
+        NodeUse::Drained | NodeUse::Failed => true,
+        NodeUse::Empty | NodeUse::Movable => usage.has_waited,
+        _ => false,
+    })
 }
 
 /// Indexes clusters by the oldest timer among their releasable excess machines. A cluster's entry is

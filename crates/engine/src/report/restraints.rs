@@ -12,13 +12,13 @@ use crate::pass::Pass;
 
 /// `outcomes` is parallel to `pass.rows`.
 pub(crate) fn of(pass: &Pass<'_>, packer: &Packer<'_>, outcomes: &[Outcome]) -> BTreeMap<NeedKey, Restraint> {
-    let rows = pass.rows.iter().zip(outcomes).take_while(|_| pass.budgets.has_policy());
+    let rows = pass.rows.iter().zip(outcomes).take_while(|_| pass.budgets.may_restrain());
     let unmet = rows.filter(|(_, outcome)| match outcome.is_packed {
         true => packer.has_unserved_pods(outcome.request.handle),
         false => outcome.unresolved().is_some(),
     });
     let restraint = |(row, outcome): (&&Row, &Outcome)| {
-        let refused = pass.budgets.restraint(row.cluster, outcome.request.ix);
+        let refused = pass.budgets.restraint(row, outcome.request.ix);
         // Without a machine to refuse, a reached limit is still named, so that the shard borrows none for the row.
         let restraint = refused
             .or_else(|| pass.budgets.reached_limit(row))

@@ -23,7 +23,7 @@ const POLL: Duration = Duration::from_millis(200);
 pub enum Mode {
     /// Creates missing definitions and updates existing ones.
     Install,
-    /// Updates the definitions, and fails if one is missing.
+    /// Updates the definitions, and fails if one that every release has had is missing.
     Upgrade,
 }
 
@@ -97,13 +97,13 @@ pub enum Error {
     Manifest(#[from] manifest::Error),
 }
 
-/// Applies the three definitions and waits up to `patience` for each to become Established. All are checked
+/// Applies the definitions and waits up to `patience` for each to become Established. All are checked
 /// before the first is changed.
 ///
 /// # Errors
 /// Every variant of [`Error`]. Definitions applied before the failure are not rolled back.
 pub async fn apply(client: &Client, mode: Mode, patience: Duration) -> Result<Vec<(String, Change)>, Error> {
-    let definitions = manifest::all()?;
+    let definitions = manifest::definitions()?;
     let version = client.apiserver_version().await.map_err(|error| Error::Unreachable(Box::new(error)))?;
     let digits = |text: &str| text.chars().take_while(char::is_ascii_digit).collect::<String>();
     let minor: u32 = digits(&version.minor).parse().unwrap_or(0);
@@ -116,7 +116,10 @@ pub async fn apply(client: &Client, mode: Mode, patience: Duration) -> Result<Ve
         let name = &definition.name;
         let existing = api.get_opt(name).await.map_err(|source| failed("read", name, source))?;
         match &existing {
-            None if mode == Mode::Upgrade => return Err(Error::NotInstalled(name.clone())),
+            // Earlier releases did not have it.
+            None if mode == Mode::Upgrade && name != manifest::POOLS => {
+                return Err(Error::NotInstalled(name.clone()));
+            }
             None => {}
             Some(existing) => check_stored(definition, existing)?,
         }

@@ -9,6 +9,8 @@ use serde_json::{Map, Number, Value, json};
 
 use super::{AvailableCapacity, CapacityRequest, UpcomingNode};
 
+pub(super) const POOLS: &str = "capacitypools.bigfleet.lucy.sh";
+
 /// A failure to generate a definition. It indicates a bug in the types, not bad input.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -50,7 +52,17 @@ impl Definition {
     }
 }
 
-/// Returns all three definitions, sorted by file name.
+/// Returns every definition, sorted by file name.
+///
+/// # Errors
+/// [`Error::Serialise`].
+pub fn definitions() -> Result<Vec<Definition>, Error> {
+    let ([available, request, upcoming], mut object) = (all()?, super::capacity_pool::definition());
+    tidy(&mut object);
+    Ok(vec![available, Definition { name: POOLS.to_owned(), object }, request, upcoming])
+}
+
+/// Returns the three definitions that the Go implementation has too, sorted by file name.
 ///
 /// # Errors
 /// [`Error::Serialise`].

@@ -16,17 +16,30 @@ pub(crate) fn node_terms(spec: &PodSpec) -> Option<Vec<NodeTerm>> {
     affinity.required_during_scheduling_ignored_during_execution.as_ref().map(selector_terms)
 }
 
+/// The preferred node affinity, the highest weight first.
+pub(super) fn preferred_nodes(spec: &PodSpec) -> Vec<NodeTerm> {
+    let affinity = spec.affinity.iter().flat_map(|affinity| &affinity.node_affinity);
+    let mut terms = Vec::from_iter(
+        affinity.flat_map(|one| &one.preferred_during_scheduling_ignored_during_execution).flatten(),
+    );
+    terms.sort_by_key(|term| std::cmp::Reverse(term.weight));
+    terms.into_iter().map(|term| node_term(&term.preference)).collect()
+}
+
 pub(super) fn selector_terms(selector: &NodeSelector) -> Vec<NodeTerm> {
+    selector.node_selector_terms.iter().map(node_term).collect()
+}
+
+fn node_term(term: &NodeSelectorTerm) -> NodeTerm {
     let condition = |one: &NodeSelectorRequirement| NodeCondition {
         key: one.key.clone(),
         operator: one.operator.clone(),
         values: one.values.clone().unwrap_or_default(),
     };
-    let term = |term: &NodeSelectorTerm| NodeTerm {
+    NodeTerm {
         labels: term.match_expressions.iter().flatten().map(condition).collect(),
         fields: term.match_fields.iter().flatten().map(condition).collect(),
-    };
-    selector.node_selector_terms.iter().map(term).collect()
+    }
 }
 
 pub(super) fn is_in(key: &str, values: Vec<String>) -> NodeCondition {

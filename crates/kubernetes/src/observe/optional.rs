@@ -1,6 +1,6 @@
-//! The kinds that placement can do without: those of attach limits, devices, load balancers and reservations.
+//! The kinds that placement can do without: those of attach limits, devices, load balancers, pools and reservations.
 
-use bigfleet_operator::placement::Observation;
+use bigfleet_operator::placement::{CapacityPool, Observation};
 use kube::api::ObjectMeta;
 use serde::Deserialize;
 use serde_json::{Error, Value};
@@ -21,6 +21,8 @@ pub fn optional_gone(kind: &str, meta: &ObjectMeta) -> Option<Observation> {
         "ResourceClaimTemplate" => Observation::DeviceClaimTemplate((namespace, name), None),
         "DeviceTaintRule" => Observation::DeviceTaintRule(name, None),
         "Service" => Observation::NodeService((namespace, name), false),
+        "CapacityPool" => Observation::Pool(name, None),
+        "NodePool" => Observation::NodePool(name, None),
         "PriorityClass" => Observation::PriorityClass(name, None),
         "CapacityBuffer" | "ProvisioningRequest" => {
             Observation::Reservation(meta.uid.as_deref()?.into(), None)
@@ -33,7 +35,7 @@ pub fn optional_gone(kind: &str, meta: &ObjectMeta) -> Option<Observation> {
 }
 
 /// A CSINode, DeviceClass, ResourceSlice, ResourceClaim, ResourceClaimTemplate, DeviceTaintRule, Service, PriorityClass,
-/// CapacityBuffer or ProvisioningRequest, or the pod template of a PodTemplate, Deployment, StatefulSet, ReplicaSet or Job.
+/// CapacityPool, NodePool, CapacityBuffer or ProvisioningRequest, or the pod template of a PodTemplate, Deployment, StatefulSet, ReplicaSet or Job.
 ///
 /// # Errors
 /// The object does not have the form of its kind.
@@ -56,6 +58,10 @@ pub fn optional(kind: &str, object: &Value) -> Result<Option<Observation>, Error
         Some(Observation::NodeService(_, uses_nodes)) => {
             *uses_nodes = matches!(spec["type"].as_str(), Some("LoadBalancer" | "NodePort"))
         }
+        Some(Observation::Pool(_, pool)) if meta.deletion_timestamp.is_none() => {
+            *pool = Some(Box::new(CapacityPool::new(object)))
+        }
+        Some(Observation::NodePool(_, pool)) => *pool = CapacityPool::of_node_pool(object).map(Box::new),
         Some(Observation::PriorityClass(_, class)) => {
             *class = Some(reservations::priority_class(&read(object)?))
         }

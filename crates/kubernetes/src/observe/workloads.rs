@@ -216,6 +216,7 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
         namespace,
     );
     spec.spread = constraints::spread(declared, &spec.labels, "DoNotSchedule");
+    spec.preferred_nodes = constraints::preferred_nodes(declared);
     spec.preferred_spread = constraints::spread(declared, &spec.labels, "ScheduleAnyway");
     let preferred =
         apart.iter().flat_map(|one| &one.preferred_during_scheduling_ignored_during_execution).flatten();

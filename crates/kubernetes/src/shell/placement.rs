@@ -100,6 +100,7 @@ impl PlacementShell for KubernetesShell {
             Effect::PodEvent(event) => writers().pod_events.enqueue(inner, "Pod", &event),
             Effect::ReservationEvent(kind, event) => writers().pod_events.enqueue(inner, kind, &event),
             Effect::SetStatus(_, object) => writers().status.write(inner, &object).await,
+            Effect::SetPoolStatus(name, status) => writers().status.write_pool(inner, &name, &status).await,
             Effect::Tolerate(toleration) => writers().tolerations.write(inner, &toleration).await,
             Effect::PatchNode(patch) => node_patch::apply(inner, &patch).await,
             Effect::RestartDeployment(deployment) => restart::apply(inner, &deployment).await,

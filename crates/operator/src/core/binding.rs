@@ -1,6 +1,7 @@
 //! What a driver without a scheduler and a DaemonSet controller needs to bind pods itself. Every answer is empty without
 //! [`Core::enable_placement`].
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Core;
@@ -18,6 +19,12 @@ impl Core {
     #[must_use]
     pub fn shortages(&self) -> Vec<Shortage> {
         self.placement.as_ref().map(|placement| placement.model.shortages()).unwrap_or_default()
+    }
+
+    /// Adds to the labels that the shard sends for a machine those that its node registers with, and returns the node's
+    /// lasting taints as key, value and effect.
+    pub fn complete_node(&self, labels: &mut BTreeMap<String, String>) -> Vec<(String, String, String)> {
+        self.placement.as_ref().map(|placement| placement.model.complete_node(labels)).unwrap_or_default()
     }
 
     /// The pod templates of the DaemonSets that run on a node.

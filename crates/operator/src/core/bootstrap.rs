@@ -117,25 +117,30 @@ impl Core {
     }
 
     /// Answers a request that has had its turn `since` then, unless it still waits for tolerations.
-    fn steer_bootstrap(&mut self, now: UnixNanos, since: UnixNanos, mut request: BootstrapRequest) {
+    fn steer_bootstrap(&mut self, now: UnixNanos, since: UnixNanos, request: BootstrapRequest) {
         let mut steer = Steer::No;
+        // The pools may not be listed yet, and the node must not start without their taints.
+        let completed = self.placement.as_ref().map(|placement| placement.model.complete_bootstrap(&request));
+        let completed = match completed.transpose() {
+            Ok(completed) => completed,
+            Err(_) if now.since(since) < MAX_QUEUE_WAIT => return self.turns.steered.push((since, request)),
+            Err(error) => return self.refuse_bootstrap(&request, "no_pool", error),
+        };
         if let Some(id) =
             MachineId::parse(&request.machine_id).ok().filter(|_| self.active_placement().is_some())
         {
             self.with_placement(|placement| steer = placement.steer(&id, since));
         }
-        match steer {
-            Steer::NotYet if now.since(since) < MAX_QUEUE_WAIT => {
-                return self.turns.steered.push((since, request));
-            }
-            Steer::Yes(value) => {
-                request.taints.push(Taint {
-                    key: STEERING_TAINT.to_owned(),
-                    value,
-                    effect: "NoSchedule".to_owned(),
-                });
-            }
-            Steer::NotYet | Steer::No => {}
+        if steer == Steer::NotYet && now.since(since) < MAX_QUEUE_WAIT {
+            return self.turns.steered.push((since, request));
+        }
+        let mut request = completed.unwrap_or(request);
+        if let Steer::Yes(value) = steer {
+            request.taints.push(Taint {
+                key: STEERING_TAINT.to_owned(),
+                value,
+                effect: "NoSchedule".to_owned(),
+            });
         }
         self.answer_bootstrap(now, &request);
     }

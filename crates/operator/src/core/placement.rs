@@ -38,7 +38,8 @@ pub(super) struct State {
 
 impl State {
     fn plans(&self) -> bool {
-        self.watches == Watches::Synced && !self.plain_shard
+        // Pods are told why a shard without pools gives them no machine.
+        self.watches == Watches::Synced && (!self.plain_shard || self.model.uses_pools())
     }
 }
 
@@ -154,8 +155,9 @@ impl Core {
     }
 
     /// Records whether the shard supports placement.
-    pub(super) fn on_shard_placement(&mut self, understood: bool) {
+    pub(super) fn on_shard_placement(&mut self, understood: bool, has_pools: bool) {
         let Some(placement) = &mut self.placement else { return };
+        placement.model.set_shard_has_pools(has_pools);
         if !understood && !placement.plain_shard {
             tracing::warn!(
                 "the shard does not support placement, so roll-ups are aggregates: pods may stay \
@@ -163,6 +165,11 @@ impl Core {
             );
         }
         placement.plain_shard = !understood;
+        if !has_pools && placement.model.uses_pools() {
+            tracing::error!(
+                "the shard does not support CapacityPools, so no machine is requested; upgrade the shard"
+            );
+        }
     }
 
     /// The model, if this session's roll-ups carry units and node reports.
@@ -174,6 +181,12 @@ impl Core {
     /// Whether placement lets a roll-up be sent.
     pub(super) fn placement_is_known(&self) -> bool {
         self.placement.as_ref().is_none_or(|placement| match placement.watches {
+            // An aggregate would buy machines that no pool allows.
+            watches
+                if (placement.plain_shard || watches != Watches::Synced) && placement.model.uses_pools() =>
+            {
+                false
+            }
             Watches::Synced if placement.plain_shard => true,
             _ if placement.plain_shard => !placement.model.has_pod_demand(),
             Watches::Forbidden => true,
@@ -294,8 +307,8 @@ impl Core {
             Command::Evict { node, pods } => {
                 self.drains.get_mut(&*node).into_iter().for_each(|drain| drain.permit(&pods))
             }
-            Command::Interrupt { node, machine, deadline } => {
-                self.begin_interruption(now, &node, &machine, deadline)
+            Command::Interrupt { node, machine, deadline, is_overdue } => {
+                self.begin_interruption(now, &node, &machine, (deadline, is_overdue))
             }
             Command::Warn { node, reason, message } => self.event(("Node", &node), true, reason, message),
             Command::Cancel { node, machine, reason, is_kept } => {

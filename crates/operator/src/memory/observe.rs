@@ -55,6 +55,7 @@ impl Store {
             Effect::SaveState(text) => self.saved_state = Some(text),
             Effect::SetStatus(..)
             | Effect::ReservationEvent(..)
+            | Effect::SetPoolStatus(..)
             | Effect::Tolerate(_)
             | Effect::EvictDaemon(_) => {
                 return Err(WriteError::Gone);
@@ -74,6 +75,7 @@ fn apply_patch(node: &mut Node, patch: &NodePatch) {
         node.labels.remove(key);
         node.labels.extend(value.clone().map(|value| (key.clone(), value)));
     }
+    node.taints.extend(patch.added_taints.iter().cloned());
     for (key, effect) in patch.taints() {
         node.taints.retain(|taint| taint.0 != key);
         node.taints.extend(effect.map(|effect| (key.to_owned(), String::new(), effect.to_owned())));

@@ -6,6 +6,9 @@ use std::sync::Arc;
 use bigfleet_types::keys;
 
 use super::model::cluster::{Cluster, NodeState, PodState};
+use super::model::matching::{Taint, parse_taints};
+use super::model::objects::Labels;
+use super::model::pool::REVISION;
 use super::model::templates::is_exclusive;
 use super::provisioning::assign::{Outcome, are_alike, assign_planned, by_size};
 use super::scheduling::search::Search;
@@ -60,6 +63,16 @@ impl Placement {
             }
         }
         best.into_iter().map(|(pod, node)| (pod.pod.uid.clone(), node)).collect()
+    }
+
+    pub(crate) fn complete_node(&self, labels: &mut Labels) -> Vec<Taint> {
+        let mut taints = Vec::from_iter(parse_taints(&labels.remove(keys::TAINTS).unwrap_or_default()));
+        if let Some(pool) = self.pools.get(labels.get(keys::POOL).map(String::as_str)) {
+            labels.extend(pool.spec.labels.clone());
+            labels.insert(REVISION.to_owned(), pool.spec.revision.clone());
+            taints.extend(pool.spec.taints.iter().cloned());
+        }
+        taints
     }
 
     pub(crate) fn daemon_sets_on(&self, node: &str) -> Vec<PodSpec> {

@@ -14,6 +14,8 @@ pub(super) mod objects;
 pub(super) mod outages;
 pub(super) mod pod_demand;
 pub(super) mod policy;
+pub(super) mod pool;
+pub(super) mod pools;
 pub(super) mod prices;
 mod quantities;
 pub(super) mod reason;

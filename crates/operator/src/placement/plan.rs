@@ -1,9 +1,11 @@
 //! One plan, from the machines' health to the node report.
 
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{MachineId, UnixNanos, keys};
 
 use super::disruption::context::DisruptionContext;
 use super::disruption::controller::{DisruptionController, Progress};
@@ -14,7 +16,7 @@ use super::report::node_report::usage;
 use super::report::saved::Saved;
 use super::scheduling::requirements::RequirementBuilder;
 use super::scheduling::simulation::Simulation;
-use super::{Effect, Placement, PodEvent, reservation};
+use super::{Effect, Placement, PodEvent, PoolMode, pools, reservation};
 
 /// Timers are checked and nodes are scanned this often, or more often when the configured timers are shorter.
 const TICK: Duration = Duration::from_secs(5);
@@ -33,16 +35,31 @@ impl Placement {
         if self.last_plan.replace(now).is_none() && self.due.revisions.record(now, self.config.revision()) {
             self.disruption.restart_slowly(Reason::Drifted);
         }
-        self.dirty = false;
+        (self.dirty, self.is_outdated) = (false, false);
         self.workloads.invalidate();
         if self.reservations.changed || tick {
             self.cluster.reserved_requests = self.reservations.resolve(now, &self.config);
         }
-        let settled = self.update_machines(now, tick);
-        if std::mem::take(&mut self.cluster.daemon_sets.changed) || tick || !settled.is_empty() {
-            self.awaits_rollup |= self.report.set_types(self.types.report(&self.cluster));
+        let pools_changed = self.refresh_pools();
+        let settled = self.update_machines(now, (tick, pools_changed));
+        if std::mem::take(&mut self.cluster.daemon_sets.changed)
+            || tick
+            || pools_changed
+            || !settled.is_empty()
+        {
+            let types = self.types.report(&self.cluster, self.supply.has_pools != Some(false));
+            self.awaits_rollup |= self.report.set_types(types);
         }
-        let urgent = self.plan_pods(now, tick, &settled)
+        let is_recounted = tick || pools_changed || !self.machines.changed.is_empty();
+        if is_recounted {
+            self.statuses.count(&self.pools, &self.cluster, &self.machines);
+        }
+        let asks_anew = is_recounted
+            && self
+                .report
+                .set_pools(self.statuses.usage(&self.pools, &self.supply), &self.pools.catalogue_keys);
+        let urgent = asks_anew
+            | self.plan_pods(now, (tick, pools_changed), &settled)
             | (!self.pending.is_filling_nodes() && std::mem::take(&mut self.awaits_rollup));
         self.update_destinations(now);
         let (model, destinations) =
@@ -51,6 +68,8 @@ impl Placement {
         self.stats.steered_nodes.clone_from(&self.steering.opened);
         if tick {
             self.warn_of_annotations();
+        }
+        if tick || (pools_changed && self.pools.were_used) {
             self.save();
         }
         self.stats.nodes = self.report.counts(self.machines.all.len());
@@ -64,8 +83,31 @@ impl Placement {
         pending.destinations.update(now, &pending.outcomes, (supply, machines), prefers);
     }
 
+    /// Applies changes of the pools, the settings and the catalogue. Returns whether there were any.
+    fn refresh_pools(&mut self) -> bool {
+        let Self { config, pools, machines, types, supply, .. } = self;
+        // The stored state may be lost, but a machine in a pool shows that there have been pools.
+        let has_pool = |id| machines.all.get(id).is_some_and(|machine| machine.pool.is_some());
+        if !pools.were_used && config.pools == PoolMode::Auto && machines.changed.iter().any(has_pool) {
+            (pools.were_used, pools.changed) = (true, true);
+        }
+        if !pools.refresh(config, supply, &types.zones) {
+            return false;
+        }
+        let startup_taints = pools.valid.iter().flat_map(|pool| &pool.spec.startup_taints);
+        types.declared_startup_taints = startup_taints.map(|taint| taint.0.clone()).collect();
+        types.forget_changed_pools(|name, revision| {
+            pools.get(Some(name)).is_some_and(|pool| pool.spec.revision == revision)
+        });
+        if pools.were_used {
+            self.disruption.holds().end_refusals();
+            self.disruption.invalidate();
+        }
+        true
+    }
+
     /// Updates nodes and machine health. Returns the machines that have stopped joining.
-    fn update_machines(&mut self, now: UnixNanos, tick: bool) -> Vec<MachineId> {
+    fn update_machines(&mut self, now: UnixNanos, (tick, pools_changed): (bool, bool)) -> Vec<MachineId> {
         self.cluster.update_terminating(now);
         for bound in std::mem::take(&mut self.cluster.bound) {
             self.pending.attempts.get_mut(&bound.workload).into_iter().for_each(|attempt| attempt.bound());
@@ -75,21 +117,25 @@ impl Placement {
             self.machines.touch(&node);
             self.disruption.node_changed(&self.cluster, &node);
         }
-        let settled = self.machines.update_health(now, &self.config, &self.cluster, &mut self.types);
+        let checks_all = pools_changed && self.pools.were_used;
+        let model = (&self.pools, &self.cluster, &self.types);
+        self.membership.update(now, model, (&mut self.machines, checks_all), &mut self.effects);
+        let pools = (&self.pools, |node: &str| self.membership.is_incomplete(node));
+        let settled = self.machines.update_health(now, &self.config, &self.cluster, pools, &mut self.types);
         for node in settled.iter().filter_map(|id| self.machines.all.get(id)?.node.as_ref()) {
             self.cluster.renew_node(now, node);
             self.disruption.invalidate();
         }
         if tick {
-            self.machines.confirm_types(now, &self.cluster, &mut self.types);
+            self.machines.confirm_types(now, (&self.config, &self.cluster, &self.pools), &mut self.types);
             self.pending.losses.expire(now, &self.machines);
             self.cluster.daemon_sets.expire(now, |set| self.cluster.workloads.replicas(set).all > 0);
         }
-        let (policy, cluster, machines) = (&self.config.disruption, &self.cluster, &self.machines);
-        let changed = if tick {
-            self.due.update(now, policy, cluster, machines)
+        let (pools, cluster, machines) = (&self.pools, &self.cluster, &self.machines);
+        let changed = if tick || checks_all {
+            self.due.update(now, pools, cluster, machines)
         } else {
-            self.due.update_some(now, policy, cluster, settled.iter().filter_map(|id| machines.all.get(id)))
+            self.due.update_some(now, pools, cluster, settled.iter().filter_map(|id| machines.all.get(id)))
         };
         for node in changed {
             self.machines.touch(&node);
@@ -109,10 +155,24 @@ impl Placement {
 
     /// Plans scale-up, then scale-down, in the same simulation. Returns `true` for a change that must not wait
     /// for the open batch.
-    fn plan_pods(&mut self, now: UnixNanos, tick: bool, settled: &[MachineId]) -> bool {
+    fn plan_pods(
+        &mut self,
+        now: UnixNanos,
+        (tick, pools_changed): (bool, bool),
+        settled: &[MachineId],
+    ) -> bool {
+        let lacking = self.update_minimum();
         let Self { config, cluster, machines, types, supply, pending, disruption, report, .. } = self;
         let (config, cluster) = (&*config, &*cluster);
-        let builder = RequirementBuilder { now, cluster, outages: &self.outages, types, supply };
+        let builder = RequirementBuilder {
+            now,
+            cluster,
+            outages: &self.outages,
+            types,
+            supply,
+            pools: &self.pools,
+            pool: None,
+        };
         let mut simulation = Simulation::new(cluster);
         let interned = |name: &Arc<str>| Some(&*cluster.nodes.get(name)?.name);
         simulation.vacated.extend(disruption.evacuating().filter_map(interned));
@@ -161,6 +221,9 @@ impl Placement {
             disruption.invalidate();
         }
 
+        let waits = pools::list_minimum(builder, &lacking, &mut listed);
+        self.statuses.write(now, (&self.pools, builder.supply), &waits, &mut self.effects);
+
         let held = &self.reserver.held;
         let mut expected = held.with_bookings(&pending.assigned);
         self.vacancies.hold(now, cluster, machines, &pending.assigned, &mut expected);
@@ -177,7 +240,8 @@ impl Placement {
             due: &self.due,
             held,
             types,
-            ignores_preferences: config.disruption.ignore_preferences,
+            pools: &self.pools,
+            ignores_preferences: false,
         };
         let mut classify = |disruption: &mut DisruptionController, id: &MachineId| {
             report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))
@@ -190,7 +254,7 @@ impl Placement {
             *needs_rollup |= classify(disruption, id);
         };
         changed.iter().for_each(|id| record(disruption, id));
-        let progress = Progress { tick, settled, announced: &announced, outcomes: &outcomes };
+        let progress = Progress { tick, pools_changed, settled, announced: &announced, outcomes: &outcomes };
         let changed = disruption.plan(simulation, context, builder, progress);
         for (id, _) in changed.iter().filter_map(|node| context.machines.of_node(node)) {
             record(disruption, id);
@@ -202,6 +266,8 @@ impl Placement {
         listed.label_keys.extend(disruption.take_label_keys());
 
         supply.expire_limits(now, listed.avoided.iter().map(|key| &**key));
+        // Every pod needs this answer, so the first one must not wait for it.
+        listed.label_keys.extend((supply.has_pools == Some(true)).then(|| keys::TAINTS.to_owned()));
         if supply.ask(&listed.label_keys) {
             report.version += 1;
             urgent = true;
@@ -209,6 +275,19 @@ impl Placement {
         self.awaits_rollup |= !pending.listing.is_same(&listed.listing);
         pending.listing = listed.listing;
         urgent
+    }
+
+    /// Chooses the nodes that make up each pool's minimum. Returns how many each pool lacks.
+    fn update_minimum(&mut self) -> BTreeMap<Arc<str>, usize> {
+        let emptied = LazyCell::new(|| BTreeSet::from_iter(self.disruption.evacuating().map(|node| &**node)));
+        let rank = |node: &str| (!emptied.contains(node)).then(|| self.due.reason(node).is_some());
+        let (kept, lacking) = pools::minimum((&self.pools, &self.cluster, &self.machines), rank);
+        for node in kept.symmetric_difference(&self.pools.minimum) {
+            self.machines.touch(node);
+            self.disruption.invalidate();
+        }
+        self.pools.minimum = kept;
+        lacking
     }
 
     fn warn_of_annotations(&mut self) {
@@ -233,7 +312,7 @@ impl Placement {
             &self.pending,
             self.disruption.holds(),
             bootstrap,
-            (&self.due.revisions, &self.machines),
+            (&self.due.revisions, &self.machines, self.pools.were_used),
         );
         if saved.is_same(&self.saved) {
             return;

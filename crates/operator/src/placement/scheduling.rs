@@ -2,8 +2,10 @@
 
 pub(super) mod choices;
 pub(super) mod device_needs;
+pub(super) mod pool_choice;
 pub(super) mod preferences;
 pub(super) mod requirements;
 pub(super) mod search;
 pub(super) mod simulation;
+pub(super) mod target;
 pub(super) mod topology;

@@ -6,15 +6,21 @@ use std::str::FromStr;
 use bigfleet_proto::v1alpha1::Taint;
 
 use crate::node_labels;
-
-const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
+use crate::placement::matching::{self, EFFECTS};
 
 /// Taints for all machines, or for those with a label. Parsed from a comma-separated list of
 /// `KEY[=VALUE]:EFFECT[@LABEL=VALUE]`; the error names the entry that is wrong.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeTaints(Vec<(Taint, Option<(String, String)>)>);
 
 impl NodeTaints {
+    /// Each taint, with the label that a machine must have to get it.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (matching::Taint, Option<&(String, String)>)> {
+        self.0
+            .iter()
+            .map(|(one, label)| ((one.key.clone(), one.value.clone(), one.effect.clone()), label.as_ref()))
+    }
+
     /// The taints of a machine with these labels.
     pub(super) fn of<'a>(&'a self, labels: &'a BTreeMap<String, String>) -> impl Iterator<Item = &'a Taint> {
         let has = |(key, value): &(String, String)| labels.get(key) == Some(value);
@@ -33,10 +39,8 @@ fn entry(text: &str) -> Option<(Taint, Option<(String, String)>)> {
         }
         None => (text, None),
     };
-    let (pair, effect) = taint.split_once(':')?;
-    let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-    let taint = Taint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() };
-    is_valid(&taint).then(|| (taint, label.map(|(key, value)| (key.to_owned(), value.to_owned()))))
+    let (key, value, effect) = matching::parse_taint(taint)?;
+    Some((Taint { key, value, effect }, label.map(|(key, value)| (key.to_owned(), value.to_owned()))))
 }
 
 impl FromStr for NodeTaints {

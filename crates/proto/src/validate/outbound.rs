@@ -1,6 +1,6 @@
 //! Infallible conversions from domain types to wire messages.
 
-use bigfleet_types::placement::Unit;
+use bigfleet_types::placement::{ConditionalOverhead, Unit};
 use bigfleet_types::{
     CapacityType, Host, Machine, MachineState, Need, Operator, PenaltyBucket, Requirement, Resources,
     SpreadTerm, WhenUnsatisfiable,
@@ -71,6 +71,15 @@ impl From<&Unit> for wire::Unit {
     }
 }
 
+impl From<&ConditionalOverhead> for wire::ConditionalOverhead {
+    fn from(overhead: &ConditionalOverhead) -> Self {
+        let term = |term: &Vec<Requirement>| wire::conditional_overhead::Term {
+            requirements: term.iter().map(Into::into).collect(),
+        };
+        Self { terms: overhead.terms.iter().map(term).collect(), resources: overhead.resources.to_strings() }
+    }
+}
+
 impl Extension {
     /// Sets the extension fields of a row.
     pub fn write_to(&self, row: &mut wire::CapacityNeed) {
@@ -81,6 +90,7 @@ impl Extension {
             row.max_effective_cost = demand.max_effective_cost.map(|cost| cost.dollars());
             (row.never_preempts, row.steered) = (demand.never_preempts, demand.steered);
             (row.atomic, row.headroom) = (demand.atomic, demand.headroom);
+            row.conditional_overhead = demand.conditional_overhead.iter().map(Into::into).collect();
         }
         row.pending_pods = self.pending_pods.try_into().unwrap_or(i64::MAX);
         row.blocked_pods = self.blocked_pods.try_into().unwrap_or(i64::MAX);

@@ -25,7 +25,10 @@ mod update;
 
 pub use extension::{Extension, MAX_PODS, MAX_REASON_BYTES, Row};
 pub use ingest::{Heading, Ingest, Refused, carries_report};
-pub use report::{MAX_LABEL_KEYS, MAX_NODES, MAX_TYPES, Report};
+pub use report::{
+    MAX_CATALOGUE_KEYS, MAX_LABEL_KEYS, MAX_NODES, MAX_POOL_LIMITS, MAX_POOL_SPEC_BYTES, MAX_POOLS,
+    MAX_TYPES, Report,
+};
 pub use update::{Change, RowKey, Update, row_key};
 
 use super::{Error, MAX_TEXT_BYTES, Problem, Texts, amounts, shown};

@@ -13,6 +13,10 @@ use crate::v1alpha1::{BootstrapBlobResponse, Hello};
 pub const PROTOCOL_VERSION: &str = "v1alpha1";
 /// The maximum size of a bootstrap blob, in bytes.
 pub const MAX_BLOB_BYTES: usize = 256 << 10;
+/// The maximum number of offerings in a price list.
+pub const MAX_OFFERINGS: usize = 1024;
+/// The maximum number of offerings in a price list that is a catalogue.
+pub const MAX_CATALOGUE_OFFERINGS: usize = 8192;
 /// The lifetime of a blob for which the operator gives no TTL.
 pub const UNKNOWN_TTL: Duration = Duration::from_secs(600);
 /// The shard discards a blob that is valid for this long or less.

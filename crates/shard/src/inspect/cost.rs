@@ -13,7 +13,8 @@ use super::page::dollars;
 use crate::audit::penalty_in_dollars;
 use crate::control::MachineStanding;
 
-const DIMENSIONS: [&str; 6] = ["cluster", "instance_type", "zone", "capacity_type", "state", "provider"];
+const DIMENSIONS: [&str; 7] =
+    ["cluster", "instance_type", "zone", "capacity_type", "state", "provider", "pool"];
 const COUNTED_OFFERINGS: usize = 50_000;
 const LISTED_OFFERINGS: usize = 2000;
 const FLAGGED_IDS: usize = 5;
@@ -46,7 +47,7 @@ impl Sums {
         Self { total: Sum::default(), by: DIMENSIONS.map(Counter::new) }
     }
 
-    fn add(&mut self, machine: &Machine) {
+    fn add(&mut self, machine: &Machine, pool: &str) {
         let values = [
             machine.cluster.as_ref().map_or("", |cluster| cluster.as_str()),
             &machine.instance_type,
@@ -54,6 +55,7 @@ impl Sums {
             machine.capacity_type.label().unwrap_or_default(),
             machine.state.name(),
             machine.provider(),
+            pool,
         ];
         let sum = Sum::one(machine.price.nano());
         self.total.add(sum);
@@ -202,7 +204,8 @@ impl Collector for Cost {
         standing: impl Fn() -> &'a MachineStanding,
     ) -> ControlFlow<()> {
         self.add_to_offering(machine);
-        let price = billed(machine, &standing).inspect(|_| self.billed.add(machine)).unwrap_or(0);
+        let pool = || machine.cluster.as_ref().and_then(|_| standing().pool.as_deref()).unwrap_or_default();
+        let price = billed(machine, &standing).inspect(|_| self.billed.add(machine, pool())).unwrap_or(0);
         if machine.capacity_type == CapacityType::Spot && machine.interruption_probability.nano() == 0 {
             self.flag("spot_without_risk", machine, price);
         }
@@ -212,7 +215,7 @@ impl Collector for Cost {
                 self.flag("failed_with_host", machine, price)
             }
             (MachineState::Idle, CapacityType::OnDemand | CapacityType::Spot) => {
-                self.waste.add(machine);
+                self.waste.add(machine, "");
                 let MachineStanding { since, until, disposition, .. } = *standing();
                 let twice_the_hold = until.map(|until| until.after(until.since(since)));
                 if disposition == Disposition::Held && twice_the_hold.is_some_and(|end| end < self.now) {

@@ -125,6 +125,7 @@ fn row(machine: &Machine, standing: &MachineStanding, reports: &Snapshot) -> Mac
         interruption_penalty: machine.attribution.interruption.map(penalty_in_dollars),
         reclamation_penalty: machine.attribution.reclamation.map(penalty_in_dollars),
         node_use: standing.node_use.map_or("", |node_use| node_use.name()).to_owned(),
+        pool: standing.pool.as_deref().unwrap_or_default().to_owned(),
         node: reports.about(machine).and_then(|report| report.node(machine.id.as_str())),
     }
 }

@@ -183,7 +183,7 @@ pub(super) fn prices() -> PriceList {
             ..PricedOffering::default()
         }
     };
-    PriceList { offerings: (0..300).map(offering).collect() }
+    PriceList { offerings: (0..300).map(offering).collect(), ..PriceList::default() }
 }
 
 fn machine_labels(number: u32) -> BTreeMap<String, String> {

@@ -1,11 +1,11 @@
-//! The kinds that are stored as JSON: Services, and those of drivers and reservations. They are all in the default namespace.
+//! The kinds that are stored as JSON: Services, and those of drivers, pools and reservations. They are all in the default namespace.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
 use super::{Cluster, Kind};
 
-const KINDS: [&str; 11] = [
+const KINDS: [&str; 13] = [
     "CSINode",
     "DeviceClass",
     "ResourceSlice",
@@ -13,6 +13,8 @@ const KINDS: [&str; 11] = [
     "ResourceClaimTemplate",
     "DeviceTaintRule",
     "Service",
+    "CapacityPool",
+    "NodePool",
     "PriorityClass",
     "PodTemplate",
     "CapacityBuffer",

@@ -147,6 +147,12 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
                         ..Taint::default()
                     }));
                 }
+                let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
+                for (key, value, effect) in patch.added_taints.iter().cloned() {
+                    if !taints.iter().any(|taint| taint.key == key && taint.effect == effect) {
+                        taints.push(Taint { key, value: Some(value), effect, time_added: None });
+                    }
+                }
             });
             if patched.is_ok() {
                 let node = &patch.node;
@@ -191,6 +197,9 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
                     bigfleet_kubernetes::observe::status_json(&object.status),
                 );
             }
+        }
+        Effect::SetPoolStatus(name, status) => {
+            cluster.set_status("CapacityPool", &name, serde_json::json!(status))
         }
         Effect::RestartDeployment(restart) => {
             let deployment = cluster.deployments.get(&restart.name);

@@ -21,6 +21,7 @@ const DIMENSIONS = {
   state: "State",
   zone: "Zone",
   provider: "Provider",
+  pool: "Pool",
 };
 
 type Line = Schema<"CostLine">;

@@ -170,6 +170,7 @@ function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
             of={{
               Type: `${machine.instanceType} (${machine.capacityType})`,
               Zone: machine.zone,
+              ...(machine.pool ? { Pool: machine.pool } : {}),
               ...(machine.provider ? { Provider: machine.provider } : {}),
               Price: price(machine.pricePerHour),
               Interruption: `${percent(machine.interruptionProbability)} an hour`,

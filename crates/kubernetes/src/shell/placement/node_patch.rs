@@ -35,7 +35,7 @@ async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
     if !patch.labels.is_empty() {
         body["metadata"]["labels"] = json!(patch.labels);
     }
-    if patch.taints().next().is_some() {
+    if patch.taints().next().is_some() || !patch.added_taints.is_empty() {
         let node = Api::<Node>::all(inner.client.clone()).get(&patch.node).await.map_err(write_error)?;
         if node.metadata.uid.as_deref() != Some(&patch.uid) {
             return Err(WriteError::Gone);
@@ -51,6 +51,17 @@ async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
                     effect: effect.to_owned(),
                     ..Taint::default()
                 }));
+            }
+        }
+        for (key, value, effect) in patch.added_taints.iter().cloned() {
+            if !taints.iter().any(|taint| taint.key == key && taint.effect == effect) {
+                has_changed = true;
+                taints.push(Taint {
+                    key,
+                    value: Some(value).filter(|value| !value.is_empty()),
+                    effect,
+                    time_added: None,
+                });
             }
         }
         if has_changed {

@@ -93,6 +93,8 @@ kinds! {
     ResourceClaim: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceclaims",
     ResourceClaimTemplate: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "resourceclaimtemplates",
     DeviceTaintRule: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "devicetaintrules",
+    CapacityPool: "bigfleet.lucy.sh/v1alpha1" = "bigfleet.lucy.sh" "v1alpha1" "capacitypools",
+    NodePool: "karpenter.sh/v1" = "karpenter.sh" "v1" "nodepools",
     Service: "v1" = "" "v1" "services",
     ProvisioningRequest: "autoscaling.x-k8s.io/v1" = "autoscaling.x-k8s.io" "v1" "provisioningrequests",
     CapacityBuffer: "autoscaling.x-k8s.io/v1beta1" = "autoscaling.x-k8s.io" "v1beta1" "capacitybuffers",
@@ -144,6 +146,19 @@ const LOAD_BALANCERS: Feature = Feature {
     is_watched: Some(Observation::ServicesWatched),
     remedy: "every node that is removed waits for the deregistration delay until you apply deploy/rbac/operator.yaml",
 };
+const POOLS: Feature = Feature {
+    name: "CapacityPools",
+    kinds: &[follow::<CapacityPool>],
+    is_watched: None,
+    remedy: "run `bigfleet crds install`, and apply deploy/rbac/operator.yaml or upgrade the chart",
+};
+/// Most clusters do not run Karpenter, so its absence is no warning.
+const KARPENTER: Feature = Feature {
+    name: "checks of Karpenter's NodePools",
+    kinds: &[follow::<NodePool>],
+    is_watched: None,
+    remedy: "if Karpenter runs here, both may buy for a pod until you apply deploy/rbac/operator.yaml",
+};
 const REQUESTS: Feature = Feature {
     name: "ProvisioningRequests",
     kinds: &[follow::<ProvisioningRequest>, follow::<PodTemplate>, follow::<PriorityClass>],
@@ -171,7 +186,7 @@ pub(super) fn watches(
     sink: &Sink,
     wanted: Reservations,
 ) -> Vec<Task> {
-    let features = [ATTACH_LIMITS, DEVICES, DEVICE_TAINTS, LOAD_BALANCERS]
+    let features = [ATTACH_LIMITS, DEVICES, DEVICE_TAINTS, LOAD_BALANCERS, POOLS, KARPENTER]
         .into_iter()
         .chain(wanted.requests.then_some(REQUESTS))
         .chain(wanted.buffers.then_some(BUFFERS));
@@ -195,15 +210,18 @@ impl Feature {
         let mut missing = first.unwrap_or_else(|_| vec!["get an answer for their objects".to_owned()]);
         loop {
             let is_on = missing.is_empty();
-            if is_on {
-                tracing::info!("{} are on", self.name);
-            } else {
-                tracing::warn!(
+            let off = || {
+                format!(
                     "{} are off, because the operator cannot {}; {}",
                     self.name,
                     missing.join(", "),
                     self.remedy
-                );
+                )
+            };
+            match is_on {
+                true => tracing::info!("{} are on", self.name),
+                false if self.name == KARPENTER.name => tracing::info!("{}", off()),
+                false => tracing::warn!("{}", off()),
             }
             if let Some(is_watched) = self.is_watched {
                 sink.send(is_watched(is_on)).await?;

@@ -1,15 +1,16 @@
-//! Writes the status of a CapacityBuffer or ProvisioningRequest.
+//! Writes the status of a CapacityPool, CapacityBuffer or ProvisioningRequest.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use bigfleet_operator::io::WriteError;
-use bigfleet_operator::placement::Reservation;
+use bigfleet_operator::placement::{PoolStatus, Reservation};
 use kube::Api;
 use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
 use serde_json::json;
 
-use super::optional::{CapacityBuffer, ProvisioningRequest};
+use super::optional::{CapacityBuffer, CapacityPool, ProvisioningRequest};
+use crate::crd::OPERATOR;
 use crate::observe::status_json;
 use crate::shell::write::write_error;
 use crate::shell::{Inner, lock};
@@ -30,17 +31,42 @@ impl StatusWriter {
         let patch =
             json!({"metadata": {"resourceVersion": object.version}, "status": status_json(&object.status)});
         let api = Api::<DynamicObject>::namespaced_with(inner.client.clone(), &object.namespace, &resource);
-        match api.patch_status(&object.name, &PatchParams::default(), &Patch::Merge(patch)).await {
-            Err(kube::Error::Api(status)) if status.code == 403 => {
-                match lock(&self.forbidden).insert(object.kind()) {
-                    true => Err(WriteError::Other(format!(
-                        "{effect}, because the operator cannot patch {}/status; apply deploy/rbac/operator-reservations.yaml",
-                        resource.plural
-                    ))),
-                    false => Ok(()),
-                }
-            }
-            result => result.map(|_| _ = lock(&self.forbidden).remove(object.kind())).map_err(write_error),
+        let result = api.patch_status(&object.name, &PatchParams::default(), &Patch::Merge(patch)).await;
+        self.judge(result, (object.kind(), &resource), effect, "operator-reservations.yaml")
+    }
+
+    pub(super) async fn write_pool(
+        &self,
+        inner: &Inner,
+        name: &str,
+        status: &PoolStatus,
+    ) -> Result<(), WriteError> {
+        let resource = ApiResource::erase::<CapacityPool>(&());
+        // Unlike a merge, an apply removes the resources that the pool no longer has.
+        let patch = json!({"apiVersion": resource.api_version, "kind": resource.kind, "status": status});
+        let api = Api::<DynamicObject>::all_with(inner.client.clone(), &resource);
+        let result =
+            api.patch_status(name, &PatchParams::apply(OPERATOR).force(), &Patch::Apply(patch)).await;
+        self.judge(result, ("CapacityPool", &resource), "CapacityPools get no status", "operator.yaml")
+    }
+
+    /// Reports a missing permission once, with its `effect` and the `file` that grants it.
+    fn judge(
+        &self,
+        result: kube::Result<DynamicObject>,
+        (kind, resource): (&'static str, &ApiResource),
+        effect: &str,
+        file: &str,
+    ) -> Result<(), WriteError> {
+        match result {
+            Err(kube::Error::Api(status)) if status.code == 403 => match lock(&self.forbidden).insert(kind) {
+                true => Err(WriteError::Other(format!(
+                    "{effect}, because the operator cannot patch {}/status; apply deploy/rbac/{file}",
+                    resource.plural
+                ))),
+                false => Ok(()),
+            },
+            result => result.map(|_| _ = lock(&self.forbidden).remove(kind)).map_err(write_error),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Limits how many nodes are emptied at once. Replacements start slowly, so that a bad change does not spread.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bigfleet_types::UnixNanos;
 
@@ -14,7 +15,10 @@ use crate::placement::model::reason::Reason;
 
 #[derive(Debug, Default)]
 pub(super) struct Budgets {
+    /// Those that count every node of the cluster.
     limits: Vec<Limit>,
+    /// Those that count the nodes of one pool, or with an empty name those of none.
+    by_pool: BTreeMap<String, Vec<Limit>>,
     /// How many nodes may be replaced at once for a reason, after a slow start.
     widths: BTreeMap<Reason, usize>,
 }
@@ -29,14 +33,48 @@ impl Budgets {
     pub(super) fn refresh(&mut self, context: DisruptionContext<'_>) -> bool {
         // A machine that was added for a replacement must not widen the budget.
         let machines = context.machines.all.values();
-        let nodes = machines.filter(|one| one.was_used && one.binding != Binding::Draining).count();
-        let limits = context.config.disruption.limits(context.now, nodes);
-        std::mem::replace(&mut self.limits, limits) != self.limits
+        let mut sizes = BTreeMap::from([("", 0)]);
+        sizes.extend(context.pools.valid.iter().map(|pool| (&*pool.spec.name, 0)));
+        for one in machines {
+            let pool = one.pool.as_deref().filter(|_| context.pools.were_used).unwrap_or_default();
+            *sizes.entry(pool).or_default() += usize::from(one.was_used && one.binding != Binding::Draining);
+        }
+        let mut limits = context.config.disruption.limits(context.now, sizes.values().sum());
+        limits.retain(|limit| !limit.is_default);
+        let of_pool = |(name, size): (&str, usize)| {
+            let mut limits =
+                context.pools.policy(Some(name).filter(|name| !name.is_empty())).limits(context.now, size);
+            limits.retain(|limit| limit.is_default || !name.is_empty());
+            (name.to_owned(), limits)
+        };
+        let by_pool = sizes.into_iter().map(of_pool).collect();
+        (std::mem::replace(&mut self.limits, limits) != self.limits)
+            | (std::mem::replace(&mut self.by_pool, by_pool) != self.by_pool)
+    }
+
+    /// The limits of a node for a reason, each with the pool whose nodes it counts if it does not count all.
+    fn of<'c>(
+        &self,
+        context: DisruptionContext<'c>,
+        node: &str,
+        reason: Reason,
+    ) -> impl Iterator<Item = (&Limit, Option<&'c str>)> {
+        let pool = context.pool(node).unwrap_or_default();
+        // Without a node, the question is about the whole cluster.
+        let own = self
+            .by_pool
+            .get(pool)
+            .filter(|_| !(node.is_empty() && context.pools.were_used))
+            .into_iter()
+            .flatten();
+        let all =
+            self.limits.iter().map(|limit| (limit, None)).chain(own.map(move |limit| (limit, Some(pool))));
+        all.filter(move |(limit, _)| limit.reasons.contains(&reason))
     }
 
     /// Whether a budget of zero applies.
-    pub(super) fn forbids(&self, reason: Reason) -> bool {
-        self.limits.iter().any(|limit| limit.nodes == 0 && limit.reasons.contains(&reason))
+    pub(super) fn forbids(&self, context: DisruptionContext<'_>, node: &str, reason: Reason) -> bool {
+        self.of(context, node, reason).any(|(limit, _)| limit.nodes == 0)
     }
 
     /// # Errors
@@ -48,27 +86,34 @@ impl Budgets {
         node: &str,
         reason: Reason,
     ) -> Result<(), Obstacle> {
+        context.check_pool(node, reason)?;
         // A node that has its machine does not wait for others that have theirs, or none would go after a budget shrank.
         let has_machine = disruptions.of(node).is_some_and(|record| {
             record.is_replacement() && record.purchase().is_none_or(|purchase| purchase.limit.is_none())
         });
-        let is_full = |nodes: usize, reasons: &[Reason]| {
+        let is_full = |nodes: usize, reasons: &[Reason], pool: Option<&str>| {
             let others = disruptions.active().filter(|(other, _)| other.is_none_or(|other| &**other != node));
             let preparing =
                 disruptions.all().filter(|record| !has_machine && Disruption::is_preparing(record));
-            let all = others.map(|(_, reason)| reason).chain(preparing.map(|record| record.cause.reason));
-            all.filter(|reason| reasons.contains(reason)).count() >= nodes
+            let all = others.chain(
+                preparing.map(|record| (record.sources.first().map(|(node, _)| node), record.cause.reason)),
+            );
+            let is_in_pool =
+                |(other, pool): (&Arc<str>, &str)| context.pool(other).unwrap_or_default() == pool;
+            all.filter(|(other, reason)| reasons.contains(reason) && other.zip(pool).is_none_or(is_in_pool))
+                .count()
+                >= nodes
         };
-        let mut limits = self.limits.iter().filter(|limit| limit.reasons.contains(&reason));
+        let mut limits = self.of(context, node, reason);
         if reason.is_due() && context.is_mass_failure() {
             Err(Obstacle::MassFailure)
-        } else if let Some(limit) = limits.find(|one| is_full(one.nodes, &one.reasons)) {
+        } else if let Some((limit, _)) = limits.find(|(one, pool)| is_full(one.nodes, &one.reasons, *pool)) {
             Err(Obstacle::Budget(reason, limit.nodes))
         } else if !reason.is_due() {
             Ok(())
         } else if let Some(until) = backoff(holds, context.now, reason) {
             Err(Obstacle::Backoff(reason, until))
-        } else if is_full(self.width(holds, reason), &[reason]) {
+        } else if is_full(self.width(holds, reason), &[reason], None) {
             Err(Obstacle::Unproven)
         } else {
             Ok(())

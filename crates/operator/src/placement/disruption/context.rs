@@ -1,13 +1,19 @@
 //! The inputs of every scale-down decision.
 
+use std::time::Duration;
+
 use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::due::Due;
+use super::obstacle::Obstacle;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::Machines;
 use crate::placement::model::outages::MassFailure;
+use crate::placement::model::policy::DisruptionPolicy;
+use crate::placement::model::pools::Pools;
+use crate::placement::model::reason::Reason;
 use crate::placement::model::requests::{Importance, Penalties};
 use crate::placement::model::reservations::Held;
 
@@ -24,10 +30,51 @@ pub(crate) struct DisruptionContext<'a> {
     pub(crate) due: &'a Due,
     pub(crate) held: &'a Held,
     pub(crate) types: &'a InstanceTypes,
+    pub(crate) pools: &'a Pools,
+    /// Whatever the node's settings say.
     pub(crate) ignores_preferences: bool,
 }
 
-impl DisruptionContext<'_> {
+impl<'a> DisruptionContext<'a> {
+    /// The name of a node's pool.
+    pub(crate) fn pool(&self, node: &str) -> Option<&'a str> {
+        self.pools.were_used.then(|| self.machines.of_node(node)?.1.pool.as_deref())?
+    }
+
+    pub(crate) fn policy(&self, node: &str) -> &'a DisruptionPolicy {
+        self.pools.policy(self.pool(node))
+    }
+
+    /// From when a node's pool lets it go for its cost, if the pool has a waiting time.
+    pub(super) fn consolidates_at(&self, node: &NodeState) -> Option<UnixNanos> {
+        Some(node.pods_changed.after(self.policy(&node.name).consolidation.after?))
+    }
+
+    /// # Errors
+    /// The node's pool does not let it go for this reason now.
+    pub(super) fn check_pool(&self, node: &str, reason: Reason) -> Result<(), Obstacle> {
+        let Some(pool) = self.pool(node) else { return Ok(()) };
+        let (rule, waits) = (
+            self.policy(node).consolidation,
+            self.cluster.nodes.get(node).and_then(|node| self.consolidates_at(node)),
+        );
+        let why = match waits.filter(|until| self.now < *until) {
+            _ if reason.is_due() || (reason == Reason::Empty && self.due.reason(node).is_some()) => {
+                return Ok(());
+            }
+            _ if self.pools.minimum.contains(node) => "needs it for its minimum of nodes",
+            _ if rule.after == Some(Duration::MAX) => "is never consolidated",
+            _ if rule.only_empty && reason != Reason::Empty => match self.pools.get(Some(pool)) {
+                Some(_) => "removes only empty nodes",
+                None => "is gone or invalid, so it stays while it has pods",
+            },
+            // The end would change with every pod, and each change would be reported.
+            Some(_) => "waits for consolidateAfter since its pods changed",
+            None => return Ok(()),
+        };
+        Err(Obstacle::Protected(format!("its pool {pool} {why}")))
+    }
+
     /// Whether so many nodes are unready or unhealthy that none is replaced or merged.
     pub(super) fn is_mass_failure(&self) -> bool {
         self.mass_failure != MassFailure::None || self.due.is_mass_failure
@@ -35,7 +82,9 @@ impl DisruptionContext<'_> {
 
     /// Whether moving a node's pods must keep their soft spread and preferred anti-affinity.
     pub(super) fn keeps_preferences(&self, node: &NodeState) -> bool {
-        !self.ignores_preferences && self.due.reason(&node.name).is_none()
+        !self.ignores_preferences
+            && !self.policy(&node.name).ignore_preferences
+            && self.due.reason(&node.name).is_none()
     }
 
     /// The highest penalties of a node's pods.

@@ -37,6 +37,7 @@ const CHECKS_PER_SCAN: usize = 100;
 pub(crate) struct Progress<'p, 'a> {
     /// Whether the periodic timers are due.
     pub(crate) tick: bool,
+    pub(crate) pools_changed: bool,
     /// The machines that have just stopped joining.
     pub(crate) settled: &'p [MachineId],
     /// The machines whose interruption has just been announced.
@@ -185,7 +186,9 @@ impl DisruptionController {
         let is_delivered = self.lifecycle.follow_purchases(context, builder.supply, progress.settled);
         let offers = &mut self.lifecycle.offers;
         // A window may have opened since the last tick, so a proposal is checked against the present budgets.
-        if (progress.tick || !self.proposals.is_empty()) && offers.budgets.refresh(context) {
+        if (progress.tick || progress.pools_changed || !self.proposals.is_empty())
+            && offers.budgets.refresh(context)
+        {
             offers.changed.extend(offers.empty.iter().cloned());
             self.lifecycle.needs_scan = true;
         }
@@ -243,6 +246,9 @@ impl DisruptionController {
             *queue = in_order(context, nodes);
             // A protection may have ended with time alone, and no other check revisits a node without workload.
             offers.changed.extend(others.into_iter().map(|node| node.name.clone()));
+            let waits = context.cluster.nodes.values().take_while(|_| context.pools.were_used);
+            let waits = waits.filter_map(|node| context.consolidates_at(node)).filter(|at| *at > context.now);
+            *next_pass = waits.fold(*next_pass, Ord::min);
             offers.prune(context);
         }
         // A node whose machines are requested waits for them, so that no purchase is wasted.

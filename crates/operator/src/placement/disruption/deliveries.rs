@@ -45,17 +45,26 @@ struct Goal {
 }
 
 impl Goal {
-    const RENEWAL: Self =
-        Self { must_save: false, ends_with_cause: true, awaits_source: true, without_room: Judgement::AskAgain };
-    const SAVING: Self =
-        Self { must_save: true, ends_with_cause: false, awaits_source: false, without_room: Judgement::Unused };
+    const RENEWAL: Self = Self {
+        must_save: false,
+        ends_with_cause: true,
+        awaits_source: true,
+        without_room: Judgement::AskAgain,
+    };
+    const SAVING: Self = Self {
+        must_save: true,
+        ends_with_cause: false,
+        awaits_source: false,
+        without_room: Judgement::Unused,
+    };
 
     fn of(reason: Reason) -> Self {
         if reason.is_due() { Self::RENEWAL } else { Self::SAVING }
     }
 
     fn moves(self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
-        context.cluster.has_workload(node) && (!self.ends_with_cause || context.due.reason(&node.name).is_some())
+        context.cluster.has_workload(node)
+            && (!self.ends_with_cause || context.due.reason(&node.name).is_some())
     }
 }
 
@@ -153,7 +162,8 @@ pub(super) fn judge_progress(
         context.cluster.nodes.get(node).is_some_and(|node| node.schedulable_since.is_none())
     };
     let awaits_target = record.targets.iter().any(is_unready);
-    let must_move = |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|node| goal.moves(context, node));
+    let must_move =
+        |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|node| goal.moves(context, node));
     let Disruption { sources, stage: Stage::Moving { progress, has_begun }, .. } = record else {
         return Judgement::Continue;
     };

@@ -10,7 +10,7 @@ use crate::node_annotations::interruption_deadline;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::machines::{Health, Machine, Machines};
 use crate::placement::model::outages::is_mass;
-use crate::placement::model::policy::DisruptionPolicy;
+use crate::placement::model::pools::Pools;
 use crate::placement::model::reason::Reason;
 use crate::placement::model::revisions::Revisions;
 
@@ -44,11 +44,11 @@ impl Due {
     pub(crate) fn update(
         &mut self,
         now: UnixNanos,
-        policy: &DisruptionPolicy,
+        pools: &Pools,
         cluster: &Cluster,
         machines: &Machines,
     ) -> Vec<Arc<str>> {
-        let mut changed = self.update_some(now, policy, cluster, machines.all.values());
+        let mut changed = self.update_some(now, pools, cluster, machines.all.values());
         let is_gone = |node: &Arc<str>| machines.of_node(node).is_none() || cluster.node(node).is_none();
         changed.extend(self.nodes.extract_if(.., |node, _| is_gone(node)).map(|(node, _)| node));
         let with_node =
@@ -66,7 +66,7 @@ impl Due {
     pub(crate) fn update_some<'a>(
         &mut self,
         now: UnixNanos,
-        policy: &DisruptionPolicy,
+        pools: &Pools,
         cluster: &Cluster,
         machines: impl Iterator<Item = &'a Machine>,
     ) -> Vec<Arc<str>> {
@@ -75,7 +75,7 @@ impl Due {
             let Some((node, object)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else {
                 continue;
             };
-            let reason = self.check(now, policy, machine, node, object);
+            let reason = self.check(now, pools, machine, node, object);
             if reason != self.reason(&node.name) {
                 let since = self.nodes.remove(&node.name).map_or(now, |(_, since)| since);
                 self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, since))));
@@ -88,11 +88,14 @@ impl Due {
     fn check(
         &self,
         now: UnixNanos,
-        policy: &DisruptionPolicy,
+        pools: &Pools,
         machine: &Machine,
         node: &NodeState,
         object: &Node,
     ) -> Option<Reason> {
+        let (policy, pool) = (pools.policy(machine.pool.as_deref()), pools.get(machine.pool.as_deref()));
+        // A node that a pool has adopted must not expire because the pool was created.
+        let age = now.since(pool.map_or(machine.bound_at, |pool| machine.bound_at.max(pool.spec.created)));
         let is_unhealthy = || {
             policy.unhealthy.iter().any(|symptom| {
                 node.status.conditions.iter().any(|(kind, status, since)| {
@@ -103,7 +106,9 @@ impl Due {
         };
         let is_drifted = || {
             let versions = minor_version(&node.status.kubelet_version).zip(self.server);
-            self.revisions.is_outdated(machine.bound_at) || versions.is_some_and(|(own, server)| own < server)
+            self.revisions.is_outdated(machine.bound_at)
+                || versions.is_some_and(|(own, server)| own < server)
+                || pool.is_some_and(|pool| pool.is_drifted(machine, object))
         };
         if machine.health != Health::Healthy || interruption_deadline(object).is_some() {
             None
@@ -114,7 +119,7 @@ impl Due {
         } else if policy.drift && is_drifted() {
             Some(Reason::Drifted)
         } else {
-            policy.expire_after.filter(|age| now.since(machine.bound_at) >= *age).map(|_| Reason::Expired)
+            policy.expire_after.filter(|limit| age >= *limit).map(|_| Reason::Expired)
         }
     }
 }

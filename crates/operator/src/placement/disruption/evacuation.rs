@@ -44,7 +44,13 @@ pub(crate) enum Command {
     /// the proposal.
     Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId, String)> },
     /// Cordon a node and evict all its pods by the deadline.
-    Interrupt { node: Arc<str>, machine: MachineId, deadline: UnixNanos },
+    Interrupt {
+        node: Arc<str>,
+        machine: MachineId,
+        deadline: UnixNanos,
+        /// Whether the cause is the pool's `terminationGracePeriod`, and not the provider.
+        is_overdue: bool,
+    },
     /// Evict these pods of a node.
     Evict { node: Arc<str>, pods: Vec<Uid> },
     /// Stop evicting and uncordon. With `is_kept`, the node is not offered again for an hour.

@@ -12,7 +12,7 @@ use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
 use crate::placement::model::cluster::ByNode;
 
-const GRACE: Duration = Duration::from_secs(120);
+pub(super) const GRACE: Duration = Duration::from_secs(120);
 /// A machine that still runs this long after its deadline is uncordoned and used again.
 const FALSE_ALARM_AFTER: Duration = Duration::from_secs(60);
 /// Fewer machines are often interrupted together.
@@ -49,10 +49,16 @@ impl Interruptions {
         let DisruptionContext { now, machines, .. } = context;
         self.notices.retain(|_, notice| now < notice.deadline);
         self.is_mass &= !self.notices.is_empty();
-        let announced = if context.config.disruption.interruption { announced } else { &[] };
+        let is_heeded = |id: &&MachineId| {
+            context
+                .pools
+                .policy(machines.all.get(*id).and_then(|machine| machine.pool.as_deref()))
+                .interruption
+        };
+        let announced = Vec::from_iter(announced.iter().filter(is_heeded));
         let resumed = std::mem::take(&mut self.annotated).into_iter().filter(|(_, deadline)| now < *deadline);
         let resumed = resumed.filter_map(|(node, deadline)| Some((machines.of_node(&node)?.0, deadline)));
-        for (id, deadline) in resumed.chain(announced.iter().map(|id| (id, now.after(GRACE)))) {
+        for (id, deadline) in resumed.chain(announced.iter().map(|id| (*id, now.after(GRACE)))) {
             self.notices.entry(id.clone()).or_insert(Notice { deadline, is_draining: false });
         }
         self.counts.0 += announced.len() as u64;
@@ -74,7 +80,12 @@ impl Interruptions {
             let machine = machines.all.get(id).filter(|machine| machine.binding.may_be_proposed());
             if let Some(node) = machine.and_then(|machine| machine.node.clone()) {
                 notice.is_draining = true;
-                commands.push(Command::Interrupt { node, machine: id.clone(), deadline: notice.deadline });
+                commands.push(Command::Interrupt {
+                    node,
+                    machine: id.clone(),
+                    deadline: notice.deadline,
+                    is_overdue: false,
+                });
             }
         }
         commands

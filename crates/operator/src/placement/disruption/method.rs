@@ -79,8 +79,9 @@ impl<'a> Planner<'a, '_> {
         let context = self.context;
         let stable_at = |node: &NodeState| node.pods_changed.after(context.config.replace_after);
         let nodes = candidates.iter().map(|candidate| candidate.node);
-        let (stable, changing): (Vec<_>, Vec<_>) =
-            nodes.filter(|node| self.is_free(node)).partition(|node| stable_at(node) <= context.now);
+        let (stable, changing): (Vec<_>, Vec<_>) = nodes
+            .filter(|node| self.is_free(node) && self.pool_may_save(node))
+            .partition(|node| stable_at(node) <= context.now);
         *self.next_pass = changing.into_iter().map(stable_at).fold(*self.next_pass, Ord::min);
         stable
     }
@@ -96,6 +97,12 @@ impl<'a> Planner<'a, '_> {
         self.free_number().is_some() && self.lifecycle.offers.admit(self.context, "", Reason::Cheaper).is_ok()
     }
 
+    /// Whether a node's pool and its budgets let it be replaced to save money.
+    pub(super) fn pool_may_save(&self, node: &NodeState) -> bool {
+        !self.context.pools.were_used
+            || self.lifecycle.offers.admit(self.context, &node.name, Reason::Cheaper).is_ok()
+    }
+
     /// A number that no open request has, or `None` if too many are open.
     pub(super) fn free_number(&self) -> Option<usize> {
         let open = || self.lifecycle.offers.disruptions.purchases();
@@ -105,8 +112,11 @@ impl<'a> Planner<'a, '_> {
     /// Requests machines for a load, unless none can be had. Returns whether it did.
     pub(super) fn request(&mut self, load: &Load<'a>) -> bool {
         let nodes = Vec::from_iter(load.nodes.iter().map(|node| node.name.clone()));
+        if !load.ask(self.builder, self.label_keys) {
+            *self.next_pass = self.context.now;
+            return false;
+        }
         let Some(request) = self.build_request(load) else {
-            self.label_keys.extend(load.needed_keys().cloned());
             if load.purpose == Purpose::Merge {
                 self.lifecycle.offers.holds.refuse_merge(self.context.now, &nodes);
             }

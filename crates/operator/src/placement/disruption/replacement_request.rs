@@ -1,5 +1,6 @@
 //! Builds the request for the machines that hold all pods of some nodes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_types::{Group, NanoDollars, Resources, keys};
@@ -9,6 +10,7 @@ use super::holds::Demand;
 use super::protection::kept_until;
 use super::relocation::pods_to_move;
 use super::split::{largest, split};
+use crate::io::NodeTerm;
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::matching::{holds, selects};
@@ -16,14 +18,14 @@ use crate::placement::model::objects::PodSpec;
 use crate::placement::model::reason::Reason;
 use crate::placement::model::requests::Penalties;
 use crate::placement::provisioning::assign::by_size;
-use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions, profile};
+use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions};
 use crate::placement::scheduling::device_needs::total_size;
+use crate::placement::scheduling::pool_choice::Batch;
 use crate::placement::scheduling::preferences::{self, Rule};
-use crate::placement::scheduling::requirements::{
-    Conditions, RequirementBuilder, condition, fixed_labels, needed_keys,
-};
+use crate::placement::scheduling::requirements::{Conditions, RequirementBuilder, condition};
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
+use crate::placement::scheduling::target::{self, wants_accelerator};
 use crate::placement::scheduling::topology::{SpreadCounts, is_anchor, is_follower};
 
 /// The group of the first replacement row. Later ones add their number.
@@ -65,6 +67,9 @@ pub(super) struct Load<'a> {
     pods: Vec<(&'a PodState, &'a NodeState)>,
     penalties: Penalties,
     keeps_preferences: bool,
+    /// That of its first node.
+    pool: Option<&'a str>,
+    wants_accelerator: bool,
     pub(super) demand: Demand,
     /// The size on each machine.
     pub(super) parts: Vec<Resources>,
@@ -102,6 +107,9 @@ impl<'a> Load<'a> {
         let penalties =
             nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
         Self {
+            pool: nodes.first().and_then(|node| context.pool(&node.name)),
+            wants_accelerator: context.pools.were_used
+                && pods.iter().any(|(pod, _)| wants_accelerator(&pod.pod.spec)),
             nodes,
             purpose,
             pods,
@@ -117,14 +125,37 @@ impl<'a> Load<'a> {
         self.parts.len() < self.pods.len()
     }
 
-    pub(super) fn needed_keys(&self) -> impl Iterator<Item = &String> {
-        self.pods.iter().flat_map(|(pod, _)| needed_keys(&pod.pod.spec))
+    /// See [`RequirementBuilder::ask`].
+    pub(super) fn ask(&self, builder: RequirementBuilder<'_>, asked: &mut BTreeSet<String>) -> bool {
+        let templates = self.pods.chunk_by(|a, b| a.0.template.id == b.0.template.id);
+        templates.filter(|replicas| !builder.ask(&replicas[0].0.pod.spec, asked)).count() == 0
     }
 }
 
 impl ReplacementRequest {
     /// Returns `None` if the pods could not move to any new machine. The nodes must count as vacated.
     pub(super) fn new<'a>(
+        simulation: &Simulation<'a>,
+        builder: RequirementBuilder<'a>,
+        load: &Load<'a>,
+        number: usize,
+    ) -> Option<Self> {
+        if !builder.pools.were_used {
+            return Self::in_pool(simulation, builder, load, number);
+        }
+        // Only a node that must go, or that has no pool, is replaced in another.
+        let own = builder
+            .pools
+            .get(load.pool)
+            .filter(|pool| !pool.spec.is_static || load.purpose.reason().is_due());
+        let may_leave = load.purpose.reason().is_due() || load.pool.is_none();
+        let others = builder.pools.valid.iter().filter(|pool| may_leave && !pool.spec.is_static);
+        own.into_iter()
+            .chain(others)
+            .find_map(|pool| Self::in_pool(simulation, builder.in_pool(pool), load, number))
+    }
+
+    fn in_pool<'a>(
         simulation: &Simulation<'a>,
         builder: RequirementBuilder<'a>,
         load: &Load<'a>,
@@ -140,16 +171,17 @@ impl ReplacementRequest {
             }
         }
         let priority = load.pods.iter().map(|(pod, _)| pod.pod.spec.priority).max()?;
+        let group = &if number == 1 { Group::new(GROUP) } else { Group::new(&format!("{GROUP}-{number}")) };
+        let Load { penalties, wants_accelerator, .. } = *load;
+        let (row, _) = builder
+            .row(&conditions, target::Purpose { group, same: None, priority, penalties, wants_accelerator })
+            .ok()?;
         let row = Row {
-            overhead: builder.types.overhead(builder.cluster, fixed_labels(&conditions)),
-            profile: profile(builder.for_provider(conditions).ok()?, None, priority, load.penalties).ok()?,
-            group: if number == 1 { Group::new(GROUP) } else { Group::new(&format!("{GROUP}-{number}")) },
             max_effective_cost: Some(NanoDollars::from_nano(
                 load.demand.limit.nano() / i64::try_from(load.parts.len()).ok()?,
             )),
-            never_preempts: false,
             atomic: load.parts.len() > 1,
-            headroom: false,
+            ..row
         };
         let units = load.parts.iter().map(|size| Arc::new(row.unit(size, 0))).collect();
         Some(Self { purpose: load.purpose, demand: load.demand.clone(), number, row, units })
@@ -169,7 +201,20 @@ fn pod_conditions<'a>(
     if search.topology.starts_group() {
         return None;
     }
-    let mut alternatives = builder.alternatives(spec, &search, &[], false).ok()?;
+    // A cheaper machine must keep the preferred node affinity that is met, or it would undo the purchase.
+    let is_kept = |term: &&NodeTerm| {
+        load.keeps_preferences && term.labels.iter().all(|one| holds(one, node.label(&one.key)))
+    };
+    let preferred =
+        Vec::from_iter(spec.preferred_nodes.iter().filter(is_kept).flat_map(|term| term.labels.clone()));
+    let batch = Batch {
+        pods: 1,
+        penalty: load.penalties.interruption,
+        shares_accelerator: load.wants_accelerator,
+        last_pool: None,
+    };
+    let (_, mut alternatives) =
+        builder.usable_alternatives((spec, &search), &preferred, batch, false).ok()?;
     // Prefer an alternative that the current machine meets, because it is known to exist in the fleet.
     let is_met = |conditions: &Conditions| conditions.iter().all(|one| holds(one, node.label(&one.key)));
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));

@@ -82,7 +82,7 @@ impl Shutdown {
         // No API shows when a load balancer has deregistered a node.
         if cluster.load_balancers.may_exist()
             && is_our_exclusion(object)
-            && now.since(*self.excluded.get_or_insert(now)) < config.disruption.deregistration_delay
+            && now.since(*self.excluded.get_or_insert(now)) < context.policy(&node.name).deregistration_delay
         {
             return Step::Wait;
         }

@@ -112,14 +112,19 @@ impl DaemonSets {
         self.templates.values().map(|template| &**template)
     }
 
-    /// What the pods of the selected sets request on one node, with their `pods` slots.
-    pub(crate) fn requests(&self, runs: impl Fn(&PodSpec) -> bool) -> Resources {
-        let sets = self.templates.iter().filter(|(_, template)| runs(template));
-        sets.fold(Resources::EMPTY, |sum, (uid, template)| {
+    /// Each set's template, and what its pod requests with its `pods` slot.
+    pub(crate) fn sizes(&self) -> impl Iterator<Item = (&PodSpec, Resources)> {
+        self.templates.iter().map(|(uid, template)| {
             let size = with_slot(&template.requests);
-            sum.add(
-                &self.newest(uid, template).map_or_else(|| size.clone(), |newest| size.max(&newest.requests)),
+            (
+                &**template,
+                self.newest(uid, template).map_or_else(|| size.clone(), |newest| size.max(&newest.requests)),
             )
         })
+    }
+
+    /// What the pods of the selected sets request on one node.
+    pub(crate) fn requests(&self, runs: impl Fn(&PodSpec) -> bool) -> Resources {
+        self.sizes().filter(|(set, _)| runs(set)).fold(Resources::EMPTY, |sum, (_, size)| sum.add(&size))
     }
 }

@@ -1,5 +1,5 @@
-//! Properties of each instance type, learned from its nodes. Providers do not declare taints, the labels that a
-//! kubelet adds, or the resources that it reserves.
+//! What nobody declares about an instance type, learned from its nodes for each pool and node class: further taints, the
+//! labels that kubelets and agents add, and the resources that are reserved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::TypeAllocatable;
 use bigfleet_proto::validate::MAX_TEXT_BYTES;
-use bigfleet_types::{ResourceName, Resources, UnixNanos, is_extended, keys};
+use bigfleet_types::{ResourceName, Resources, UnixNanos, attributes, is_extended, keys};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, INDEXED, NodeState, PodState};
@@ -15,14 +15,16 @@ use super::confirmed::Confirmed;
 use super::device_objects::Device;
 use super::matching::{self, Taint};
 use super::objects::{Labels, PodSpec};
+use super::pool::REVISION;
 use super::quantities::parse;
 use super::volumes::{self, Attachment};
 use super::zones::{self, Zones};
 use crate::io::Node;
+use crate::node_annotations::NO_LOAD_BALANCERS;
 use crate::node_labels::type_key;
 
 /// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
-const STARTUP_TAINTS: [&str; 10] = [
+const STARTUP_TAINTS: [&str; 11] = [
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
     "node.kubernetes.io/network-unavailable",
@@ -31,6 +33,7 @@ const STARTUP_TAINTS: [&str; 10] = [
     "ebs.csi.aws.com/agent-not-ready",
     "efs.csi.aws.com/agent-not-ready",
     "cni.istio.io/not-ready",
+    "readiness.k8s.io/",
     "startup-taint.cluster-autoscaler.kubernetes.io/",
     "ignore-taint.cluster-autoscaler.kubernetes.io/",
 ];
@@ -63,7 +66,13 @@ pub(crate) struct Facts {
     reserved: BTreeMap<String, String>,
     /// The total requests of its static pods, and of the per-node pods of controllers that are not watched.
     static_pods: BTreeMap<String, String>,
+    /// By its provider and its pool.
     pub(crate) declared_labels: Labels,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    declared_taints: Vec<Taint>,
+    /// The keys among `node_labels` that an agent added after a node had joined.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    late_labels: BTreeSet<String>,
     /// The labels that the node has and the provider does not declare.
     pub(crate) node_labels: Labels,
     pub(crate) taints: Vec<Taint>,
@@ -100,7 +109,26 @@ mod shared_devices {
     }
 }
 
+/// Under which the facts of machines with these labels are stored. Without a pool and a node class it is the type.
+pub(crate) fn facts_key(labels: &Labels, pool: Option<&str>) -> Option<String> {
+    let name = labels.get(type_key(labels))?;
+    Some(match (pool.unwrap_or_default(), labels.get(keys::NODE_CLASS).map_or("", String::as_str)) {
+        ("", "") => name.clone(),
+        (pool, class) => format!("{name} {pool} {class}"),
+    })
+}
+
 impl Facts {
+    /// A label that is declared for its machines.
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        self.declared_labels.get(key).map(String::as_str)
+    }
+
+    /// The name of its instance type among those of all providers.
+    pub(crate) fn name(&self) -> &str {
+        self.label(type_key(&self.declared_labels)).unwrap_or_default()
+    }
+
     /// Whether its nodes have a resource as allocatable.
     pub(crate) fn lists(&self, resource: &str) -> bool {
         self.allocatable.contains_key(resource)
@@ -127,7 +155,14 @@ impl Facts {
     fn sample_node(&self) -> Node {
         let labels = self.declared_labels.iter().chain(&self.node_labels);
         let labels = labels.map(|(key, value)| (key.clone(), value.clone())).collect();
-        Node { labels, taints: self.taints.clone(), ..Node::default() }
+        Node { labels, taints: [&self.taints[..], &self.declared_taints].concat(), ..Node::default() }
+    }
+
+    /// Its node as far as it is known before the first one has joined.
+    fn predicted_node(&self) -> Node {
+        let mut node = Node { taints: self.declared_taints.clone(), ..self.sample_node() };
+        node.labels.retain(|key, _| self.declared_labels.contains_key(key) || is_kubelet_label(key));
+        node
     }
 }
 
@@ -135,8 +170,18 @@ impl Facts {
 pub(crate) struct Sample<'a> {
     pub(crate) node: &'a NodeState,
     pub(crate) object: &'a Node,
-    pub(crate) labels: &'a Labels,
+    /// With those of its pool.
+    pub(crate) labels: Labels,
+    pub(crate) taints: Vec<Taint>,
     pub(crate) resources: &'a Resources,
+    /// Whether it has an earlier template of its pool, so that its taints and labels say nothing about the next node.
+    pub(crate) is_outdated: bool,
+}
+
+impl Sample<'_> {
+    fn key(&self) -> Option<String> {
+        facts_key(&self.labels, self.labels.get(keys::POOL).map(String::as_str))
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -150,13 +195,18 @@ pub(crate) struct InstanceTypes {
     /// When this process found that the bootstrap data had changed.
     #[serde(skip)]
     bootstrap_changed: Option<UnixNanos>,
+    /// The keys of the pools' `startupTaints`.
+    #[serde(skip)]
+    pub(crate) declared_startup_taints: BTreeSet<String>,
 }
 
 impl InstanceTypes {
     /// Whether a new node with this taint is still starting.
     pub(crate) fn is_startup_taint(&self, key: &str) -> bool {
         let is_key = |known: &&str| if known.ends_with('/') { key.starts_with(known) } else { *known == key };
-        STARTUP_TAINTS.iter().any(is_key) || self.startup_taints.contains(key)
+        STARTUP_TAINTS.iter().any(is_key)
+            || self.startup_taints.contains(key)
+            || self.declared_startup_taints.contains(key)
     }
 
     /// Whether a taint is a property of the instance type rather than the state of one node.
@@ -180,34 +230,44 @@ impl InstanceTypes {
 
     /// Records a node that has just joined.
     pub(crate) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
-        self.zones.confirm(now, sample.labels, &sample.object.labels);
-        let Some(name) = sample.labels.get(type_key(sample.labels)) else { return };
+        self.zones.confirm(now, &sample.labels, &sample.object.labels);
+        let Some(name) = sample.key() else { return };
         // A kubelet that takes over an existing Node does not change its taints or labels.
-        if Some(sample.node.status.created) < self.bootstrap_changed {
-            return self.confirm(now, cluster, sample);
+        if sample.is_outdated || Some(sample.node.status.created) < self.bootstrap_changed {
+            return self.confirm(now, cluster, sample, false);
         }
         // A learned start-up taint that is still present after the node has joined was misclassified.
         self.startup_taints.retain(|key| sample.object.taints.iter().all(|taint| taint.0 != *key));
         let mut facts = label_facts(sample, |_| true);
-        facts.taints =
-            sample.object.taints.iter().filter(|taint| self.is_type_taint(taint)).cloned().collect();
-        if let Some(known) = self.types.remove(name) {
+        let undeclared = sample.object.taints.iter().filter(|taint| !sample.taints.contains(taint));
+        facts.taints = undeclared.filter(|taint| self.is_type_taint(taint)).cloned().collect();
+        if let Some(known) = self.types.remove(&name) {
+            facts.late_labels =
+                known.late_labels.into_iter().filter(|key| facts.node_labels.contains_key(key)).collect();
             facts.taints_repeated = !facts.taints.is_empty() && facts.taints == known.taints;
             (facts.allocatable, facts.confirmed_unix_nanos) = (known.allocatable, known.confirmed_unix_nanos);
             if cluster.devices.on_node(&sample.node.name).next().is_none() {
                 facts.devices = known.devices;
             }
         }
-        self.types.insert(name.clone(), facts);
-        self.confirm(now, cluster, sample);
+        self.types.insert(name, facts);
+        self.confirm(now, cluster, sample, false);
     }
 
-    /// Updates a type from its newest node. Taints and custom labels of an older node may have been set by hand,
-    /// so none is added.
-    pub(crate) fn confirm(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
-        let Some(name) = sample.labels.get(type_key(sample.labels)) else { return };
+    /// Updates a type from its newest node. Taints and custom labels may have been set by hand, so labels are
+    /// added only while the node `is_new`, and taints never.
+    pub(crate) fn confirm(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>, is_new: bool) {
+        let Some(name) = sample.key() else { return };
         let standard = || label_facts(sample, |key| key.starts_with("topology.") || is_kubelet_label(key));
-        let facts = self.types.entry(name.clone()).or_insert_with(standard);
+        let is_new =
+            is_new && !sample.is_outdated && Some(sample.node.status.created) >= self.bootstrap_changed;
+        let facts = self.types.entry(name).or_insert_with(standard);
+        if is_new {
+            let late =
+                label_facts(sample, |key| !facts.node_labels.contains_key(key) && key != NO_LOAD_BALANCERS);
+            facts.late_labels.extend(late.node_labels.keys().cloned());
+            facts.node_labels.extend(late.node_labels);
+        }
         let allocatable = &sample.node.status.allocatable;
         let missing = |name| (ResourceName::new(name), sample.resources.get(name) - allocatable.get(name));
         let is_static = |pod: &&PodState| {
@@ -225,7 +285,7 @@ impl InstanceTypes {
         facts.reserved = Resources::from_amounts(INDEXED.map(missing)).to_strings();
         facts.static_pods =
             mirrors.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size)).to_strings();
-        facts.taints.retain(|taint| sample.object.taints.contains(taint));
+        facts.taints.retain(|taint| sample.object.taints.contains(taint) && !sample.taints.contains(taint));
         facts.confirmed_unix_nanos.renew(now);
         // A driver that restarts withdraws its devices and its limit for a while.
         let devices =
@@ -244,8 +304,20 @@ impl InstanceTypes {
         self.bootstrap_changed = Some(now);
         for facts in self.types.values_mut() {
             facts.taints.clear();
+            facts.late_labels.clear();
             facts.node_labels.retain(|key, _| key.starts_with("topology.") || is_kubelet_label(key));
         }
+    }
+
+    /// Forgets the facts of pools whose template is no longer the one that `is_current` accepts, given name and revision.
+    pub(crate) fn forget_changed_pools(&mut self, is_current: impl Fn(&str, &str) -> bool) {
+        let is_kept = |facts: &Facts| {
+            facts
+                .label(keys::POOL)
+                .zip(facts.label(REVISION))
+                .is_none_or(|(pool, revision)| is_current(pool, revision))
+        };
+        self.types.retain(|_, facts| is_kept(facts));
     }
 
     /// Ages the facts of the types that have no healthy node.
@@ -257,7 +329,7 @@ impl InstanceTypes {
         self.zones.expire(now);
     }
 
-    /// The `DaemonSet` requests on a new node with these labels, whatever its type. A `DaemonSet` that
+    /// For a shard without conditional overhead: the `DaemonSet` requests on any new node with these labels. A `DaemonSet` that
     /// selects a known type is reported with that type instead.
     pub(crate) fn overhead(&self, cluster: &Cluster, labels: Labels) -> Resources {
         let (plain, labelled) = (plain_node(Labels::new()), plain_node(labels));
@@ -283,10 +355,7 @@ impl InstanceTypes {
 
     /// Whether a new node lacks a CSI driver or DRA devices that its type has had, or that its provider declares.
     pub(crate) fn awaits_drivers(&self, cluster: &Cluster, sample: &Sample<'_>) -> bool {
-        let (facts, name) = (
-            sample.labels.get(type_key(sample.labels)).and_then(|name| self.types.get(name)),
-            &*sample.node.name,
-        );
+        let (facts, name) = (sample.key().and_then(|key| self.types.get(&key)), &*sample.node.name);
         let (devices, limits) = (&cluster.devices, cluster.storage.attach_limits.get(name));
         let mut drivers = facts
             .iter()
@@ -298,22 +367,30 @@ impl InstanceTypes {
             || devices.resources().into_iter().any(|name| expected.get(name) > 0 && present.get(name) == 0)
     }
 
-    /// The types for the node report.
-    pub(crate) fn report(&self, cluster: &Cluster) -> Vec<TypeAllocatable> {
-        let plain = plain_node(Labels::new());
-        let report = |(name, facts): (&String, &Facts)| {
+    /// Whether a new node lacks a label that a pending pod selects, and that its type's last node got late.
+    pub(crate) fn awaits_labels(&self, cluster: &Cluster, sample: &Sample<'_>) -> bool {
+        let late = sample
+            .key()
+            .and_then(|key| self.types.get(&key))
+            .into_iter()
+            .flat_map(|facts| &facts.late_labels);
+        late.filter(|key| !sample.object.labels.contains_key(*key))
+            .any(|key| cluster.pending_pods().any(|pod| matching::selects_by(&pod.pod.spec, key)))
+    }
+
+    /// The types for the node report. With `is_exact`, rows have all the overhead that declared labels and taints imply.
+    pub(crate) fn report(&self, cluster: &Cluster, is_exact: bool) -> Vec<TypeAllocatable> {
+        let report = |facts: &Facts| {
             let node = facts.sample_node();
+            let plain = if is_exact { facts.predicted_node() } else { plain_node(Labels::new()) };
             let sets = &cluster.daemon_sets;
             let own = sets.requests(|set| matching::allows(set, &node) && !matching::allows(set, &plain));
-            // Every row subtracts these, so they are added back for a type whose taints keep them off.
-            let repelled = sets.requests(|set| {
-                matching::allows(set, &plain)
-                    && matching::selects_node(set, &node)
-                    && !matching::tolerates(set, &node.taints)
-            });
+            // Every row subtracts these, so they are added back for a type whose nodes keep them off.
+            let repelled =
+                sets.requests(|set| matching::allows(set, &plain) && !matching::allows(set, &node));
             // Facts come from a ConfigMap too, and a malformed one must not get the roll-up refused.
             Some(TypeAllocatable {
-                instance_type: name.clone(),
+                instance_type: facts.name().to_owned(),
                 allocatable: parse(&facts.allocatable)
                     .filter(|all| !all.is_empty())?
                     .add(&repelled)
@@ -326,11 +403,17 @@ impl InstanceTypes {
                 reserved: parse(&facts.reserved)?.to_strings(),
             })
         };
-        self.types
-            .iter()
-            .filter(|(name, _)| (1..=MAX_TEXT_BYTES).contains(&name.len()))
-            .filter_map(report)
-            .collect()
+        let named = self.types.values().filter(|facts| (1..=MAX_TEXT_BYTES).contains(&facts.name().len()));
+        let mut all = Vec::from_iter(named.filter_map(report));
+        // The shard has one size for a type, so of several pools and node classes it gets the smallest.
+        all.sort_by_cached_key(|one| {
+            let room = parse(&one.allocatable)
+                .zip(parse(&one.overhead))
+                .map(|(all, taken)| all.saturating_sub(&taken));
+            (one.instance_type.clone(), room.map(|room| INDEXED.map(|name| room.get(name))))
+        });
+        all.dedup_by(|later, first| later.instance_type == first.instance_type);
+        all
     }
 }
 
@@ -342,9 +425,19 @@ fn label_facts(sample: &Sample<'_>, wanted: impl Fn(&str) -> bool) -> Facts {
     let per_node = |key: &str| {
         [keys::HOSTNAME, keys::MACHINE_ID, keys::MACHINE_HASH].contains(&key) || zones::is_zone_key(key)
     };
+    let is_derived = |key: &str| {
+        sample.labels.contains_key(keys::POOL)
+            && !is_kubelet_label(key)
+            && attributes::is_key(&attributes::canonical(key))
+    };
     let mut node_labels = sample.object.labels.clone();
-    node_labels.retain(|key, _| wanted(key) && !per_node(key) && !sample.labels.contains_key(key));
-    Facts { declared_labels: sample.labels.clone(), node_labels, ..Facts::default() }
+    node_labels.retain(|key, _| {
+        wanted(key) && !per_node(key) && !is_derived(key) && !sample.labels.contains_key(key)
+    });
+    // Rows account for the DaemonSets that select attributes, and the stored state has to fit into a ConfigMap.
+    let mut declared_labels = sample.labels.clone();
+    declared_labels.retain(|key, _| !is_derived(key));
+    Facts { declared_labels, declared_taints: sample.taints.clone(), node_labels, ..Facts::default() }
 }
 
 /// An untainted node with the kubelet's labels and these.

@@ -10,9 +10,11 @@ use sha2::{Digest as _, Sha256};
 use super::device_objects::{DeviceClaim, DeviceClass, DeviceTaintRule, ResourceSlice};
 use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
 use super::policy::DisruptionPolicy;
+use super::pool::{CapacityPool, PoolStatus};
 use super::reason::Reason;
 use super::reservation_objects::{PodTemplate, PriorityClass, Reservation};
 use crate::io::{CapacityRequest, Input, LabelSelector, Node, Uid};
+use crate::template::NodeTaints;
 
 /// A change in the cluster. A `None` value means that the object is gone.
 #[derive(Debug, Clone)]
@@ -84,6 +86,10 @@ pub enum Observation {
     ServicesWatched(bool),
     /// A DeviceTaintRule by name.
     DeviceTaintRule(String, Option<DeviceTaintRule>),
+    /// A CapacityPool by name.
+    Pool(String, Option<Box<CapacityPool>>),
+    /// One of Karpenter's NodePools by name, from [`CapacityPool::of_node_pool`].
+    NodePool(String, Option<Box<CapacityPool>>),
 }
 
 impl From<Input> for Observation {
@@ -116,6 +122,8 @@ pub enum Effect {
     /// Return a Deployment to the pod template that it had before this [`Self::RestartDeployment`], unless it has been
     /// restarted since. It is not repeated.
     UndoRestart(DeploymentRestart),
+    /// Replace the status of the CapacityPool with this name. Placement repeats it.
+    SetPoolStatus(String, Box<PoolStatus>),
 }
 
 /// A pod to evict.
@@ -206,6 +214,8 @@ pub struct NodePatch {
     pub shutting_down: Option<bool>,
     /// Labels to set, or with `None` to remove.
     pub labels: BTreeMap<String, Option<String>>,
+    /// Taints to add, each as key, value and effect, unless the node has one with that key and effect.
+    pub added_taints: Vec<(String, String, String)>,
 }
 
 impl NodePatch {
@@ -257,16 +267,34 @@ pub struct Config {
     pub reservation_timeout: Duration,
     /// Whether new nodes are kept for the pods that were planned for them, with [`STEERING_TAINT`].
     pub steering: bool,
+    /// Whether machines are chosen by CapacityPools.
+    pub pools: PoolMode,
+    pub(crate) node_taints: NodeTaints,
 }
 
-fn short_hash(first: &str, second: &str) -> String {
+/// Whether machines are chosen by CapacityPools.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub enum PoolMode {
+    /// Once the cluster has had a pool.
+    #[default]
+    Auto,
+    /// Always, so nothing is bought before the first pool exists.
+    Required,
+    /// Never. Pools are ignored.
+    Off,
+}
+
+pub(super) fn short_hash(first: &str, second: &str) -> String {
     let digest = Sha256::new().chain_update(first).chain_update([0]).chain_update(second).finalize();
     digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
 impl Config {
-    /// Sets [`Self::bootstrap_fingerprint`] from the texts of the bootstrap template and of `--node-taints`.
+    /// Sets [`Self::bootstrap_fingerprint`] from the texts of the bootstrap template and of `--node-taints`. Those taints
+    /// then count before a machine is bought.
     pub fn set_bootstrap(&mut self, template: &str, taints: &str) {
+        self.node_taints = taints.parse().unwrap_or_default();
         self.bootstrap_fingerprint = short_hash(template, taints);
     }
 
@@ -294,6 +322,8 @@ impl Default for Config {
             disruption: Arc::default(),
             reservation_timeout: Duration::from_secs(600),
             steering: false,
+            pools: PoolMode::Auto,
+            node_taints: NodeTaints::default(),
         }
     }
 }

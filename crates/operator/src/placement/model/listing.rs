@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::{self as wire, CapacityNeed};
 use bigfleet_proto::validate::MAX_AMOUNT;
-use bigfleet_types::placement::MAX_UNITS;
+use bigfleet_types::placement::{ConditionalOverhead, MAX_UNITS};
 use bigfleet_types::{Fingerprint, Group, NanoDollars, Profile, Resources};
 use hashbrown::HashMap;
 
@@ -18,6 +18,7 @@ pub(crate) struct Row {
     pub(crate) group: Group,
     /// The `DaemonSet` requests on the row's machines.
     pub(crate) overhead: Resources,
+    pub(crate) conditional_overhead: Vec<ConditionalOverhead>,
     /// The cost limit per hour. Set only for a replacement and for headroom.
     pub(crate) max_effective_cost: Option<NanoDollars>,
     pub(crate) never_preempts: bool,
@@ -99,6 +100,7 @@ impl Listing {
     pub(crate) fn fill(&self, at: usize, need: &mut CapacityNeed) -> Vec<CapacityNeed> {
         let (row, units) = &self.rows[at];
         need.overhead = row.overhead.to_strings();
+        need.conditional_overhead = row.conditional_overhead.iter().map(Into::into).collect();
         need.max_effective_cost = row.max_effective_cost.map(NanoDollars::dollars);
         need.never_preempts = row.never_preempts;
         (need.atomic, need.headroom) = (row.atomic, row.headroom);
@@ -115,6 +117,7 @@ impl Listing {
             interruption_penalty_bucket: need.interruption_penalty_bucket,
             reclamation_penalty_bucket: need.reclamation_penalty_bucket,
             overhead: need.overhead.clone(),
+            conditional_overhead: need.conditional_overhead.clone(),
             by_units: true,
             never_preempts: need.never_preempts,
             ..CapacityNeed::default()

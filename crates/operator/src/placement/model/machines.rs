@@ -9,16 +9,19 @@ use bigfleet_types::{
 };
 use hashbrown::HashMap;
 
-use super::cluster::{Cluster, NodeState};
-use super::instance_types::{InstanceTypes, Sample};
+use super::cluster::Cluster;
+use super::instance_types::{InstanceTypes, Sample, facts_key};
 use super::io::Config;
-use super::matching::is_enforced;
+use super::matching::{Taint, is_enforced};
 use super::objects::Labels;
+use super::pool::REVISION;
+use super::pools::Pools;
 use super::prices::effective_cost;
 use super::quantities::parse;
 use super::zones;
 use crate::io::{Node, UpcomingNode};
 use crate::node_annotations::{interruption_deadline, is_our_cordon};
+use crate::node_labels::type_key;
 
 /// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
 const NOTICE: u32 = 900_000_000;
@@ -67,6 +70,8 @@ pub(crate) struct Machine {
     pub(crate) binding: Binding,
     pub(crate) node: Option<Arc<str>>,
     pub(crate) health: Health,
+    /// The name of its CapacityPool, which may be gone.
+    pub(crate) pool: Option<Arc<str>>,
     /// When it was bound, as its `UpcomingNode` records.
     pub(crate) bound_at: UnixNanos,
     /// When this process first saw it Failed.
@@ -80,7 +85,7 @@ pub(crate) struct Machine {
     configured_at: Option<UnixNanos>,
     /// When this process saw it join.
     joined_at: Option<UnixNanos>,
-    labels: Labels,
+    pub(crate) labels: Labels,
     /// What its provider declares.
     pub(crate) resources: Resources,
     cost: Option<(NanoDollars, Probability)>,
@@ -126,9 +131,25 @@ impl Machine {
         before.1.nano() < NOTICE && self.is_about_to_be_interrupted()
     }
 
-    fn sample<'a>(&'a self, cluster: &'a Cluster) -> Option<Sample<'a>> {
+    /// Under which the facts of its type are stored.
+    pub(crate) fn facts_key(&self, pools: &Pools) -> Option<String> {
+        facts_key(&self.labels, self.pool.as_deref().filter(|_| pools.were_used))
+    }
+
+    fn sample<'a>(&'a self, cluster: &'a Cluster, pools: &Pools) -> Option<Sample<'a>> {
         let (node, object) = cluster.node(self.node.as_deref()?)?;
-        Some(Sample { node, object, labels: &self.labels, resources: &self.resources })
+        let (name, mut labels) = (self.pool.as_deref().filter(|_| pools.were_used), self.labels.clone());
+        let pool = pools.get(name).map(|pool| &pool.spec);
+        labels.remove(keys::POOL);
+        labels.extend(name.map(|name| (keys::POOL.to_owned(), name.to_owned())));
+        if let Some(pool) = pool {
+            labels.extend(
+                pool.labels.clone().into_iter().chain([(REVISION.to_owned(), pool.revision.clone())]),
+            );
+        }
+        let is_outdated = name.is_some() && pool.map(|pool| &pool.revision) != object.labels.get(REVISION);
+        let taints = pools.declared_taints(name, &self.labels);
+        Some(Sample { node, object, labels, taints, resources: &self.resources, is_outdated })
     }
 }
 
@@ -160,6 +181,7 @@ impl Machines {
         }
         if machine.labels != view.object.labels || is_new {
             machine.labels.clone_from(&view.object.labels);
+            machine.pool = machine.label(keys::POOL).map(Arc::from).or(machine.pool.take());
             machine.resources = parse(&view.object.resources).unwrap_or_default();
         }
         if view.binding != Binding::Configuring {
@@ -228,12 +250,14 @@ impl Machines {
             .filter_map(|machine| machine.node.as_ref())
     }
 
-    /// Updates the health of changed and unsettled machines. Returns those that have stopped joining.
+    /// Updates the health of changed and unsettled machines. Returns those that have stopped joining. The `unlabelled`
+    /// nodes still lack labels or taints of their pool.
     pub(crate) fn update_health(
         &mut self,
         now: UnixNanos,
         config: &Config,
         cluster: &Cluster,
+        (pools, unlabelled): (&Pools, impl Fn(&str) -> bool),
         types: &mut InstanceTypes,
     ) -> Vec<MachineId> {
         self.changed.extend(self.unsettled.iter().cloned());
@@ -256,11 +280,12 @@ impl Machines {
             machine.had_node |= own.is_some();
             let before = machine.health;
             machine.health = match (before, ready, waited) {
-                (Health::Joining, Some((node, object)), None) => {
-                    let starting = Starting { now, config, cluster, types, node, object };
-                    let awaits_drivers =
-                        || machine.sample(cluster).is_some_and(|one| types.awaits_drivers(cluster, &one));
-                    if starting.is_over(&machine.resources) && !awaits_drivers() {
+                (Health::Joining, Some((node, _)), None) => {
+                    let is_over = |sample: Sample<'_>| {
+                        Starting { now, config, cluster, types, sample: &sample }.is_over()
+                            && !types.awaits_drivers(cluster, &sample)
+                    };
+                    if !unlabelled(&node.name) && machine.sample(cluster, pools).is_some_and(is_over) {
                         Health::Healthy
                     } else {
                         Health::Joining
@@ -277,7 +302,7 @@ impl Machines {
             if before == Health::Joining && machine.health != before {
                 machine.joined_at = Some(now);
                 settled.push(id.clone());
-                if let Some(sample) = machine.sample(cluster).filter(|_| ready.is_some()) {
+                if let Some(sample) = machine.sample(cluster, pools).filter(|_| ready.is_some()) {
                     types.joined(now, cluster, &sample);
                 }
             }
@@ -293,28 +318,32 @@ impl Machines {
     }
 
     /// Updates each instance type and zone from its newest healthy node.
-    pub(crate) fn confirm_types(&self, now: UnixNanos, cluster: &Cluster, types: &mut InstanceTypes) {
-        let mut newest: BTreeMap<&str, &Machine> = BTreeMap::new();
-        let mut newest_in_zone = newest.clone();
+    pub(crate) fn confirm_types(
+        &self,
+        now: UnixNanos,
+        (config, cluster, pools): (&Config, &Cluster, &Pools),
+        types: &mut InstanceTypes,
+    ) {
+        let (mut of_type, mut in_zone) = (BTreeMap::new(), BTreeMap::new());
         for machine in self.all.values().filter(|machine| machine.health == Health::Healthy) {
-            for (key, newest) in [
-                (crate::node_labels::type_key(&machine.labels), &mut newest),
-                (keys::ZONE, &mut newest_in_zone),
+            let kind = [type_key(&machine.labels), keys::NODE_CLASS].map(|key| machine.label(key));
+            for known in [
+                of_type.entry((kind, &machine.pool)).or_insert(machine),
+                in_zone.entry(machine.label(keys::ZONE)).or_insert(machine),
             ] {
-                let Some(name) = machine.labels.get(key) else { continue };
-                let known = newest.entry(name).or_insert(machine);
                 if machine.joined_at > known.joined_at {
                     *known = machine;
                 }
             }
         }
-        for sample in newest_in_zone.values().filter_map(|machine| machine.sample(cluster)) {
-            types.zones.confirm(now, sample.labels, &sample.object.labels);
+        for sample in in_zone.values().filter_map(|machine| machine.sample(cluster, pools)) {
+            types.zones.confirm(now, &sample.labels, &sample.object.labels);
         }
-        for sample in newest.values().filter_map(|machine| machine.sample(cluster)) {
-            types.confirm(now, cluster, &sample);
+        for (machine, sample) in of_type.values().filter_map(|one| Some((one, one.sample(cluster, pools)?))) {
+            types.confirm(now, cluster, &sample, machine.is_newer_than(now, config.node_failure_timeout));
         }
-        types.expire(now, |name| newest.contains_key(name));
+        let present = BTreeSet::from_iter(of_type.values().filter_map(|machine| machine.facts_key(pools)));
+        types.expire(now, |key| present.contains(key));
     }
 }
 
@@ -325,6 +354,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
     Machine {
         binding: view.binding,
         node: None,
+        pool: None,
         health: if is_old && view.binding != Binding::Configuring {
             Health::Healthy
         } else {
@@ -361,26 +391,33 @@ struct Starting<'a> {
     config: &'a Config,
     cluster: &'a Cluster,
     types: &'a InstanceTypes,
-    node: &'a NodeState,
-    object: &'a Node,
+    sample: &'a Sample<'a>,
 }
 
 impl Starting<'_> {
     /// Whether the node has finished starting. Reporting it earlier would cause another purchase for its
     /// pods.
-    fn is_over(&self, declared: &Resources) -> bool {
-        let taints = || self.object.taints.iter().filter(|taint| is_enforced(taint));
-        if taints().any(|taint| self.types.is_startup_taint(&taint.0)) || self.awaits_device_plugin(declared)
-        {
+    fn is_over(&self) -> bool {
+        // A pool's taint stays even if it is another pool's start-up taint.
+        let stays = |taint: &Taint| {
+            self.sample.taints.contains(taint)
+                && (self.types.declared_startup_taints.contains(&taint.0)
+                    || !self.types.is_startup_taint(&taint.0))
+        };
+        let taints = || self.sample.object.taints.iter().filter(|taint| is_enforced(taint) && !stays(taint));
+        if taints().any(|taint| self.types.is_startup_taint(&taint.0)) || self.awaits_device_plugin() {
             return false;
         }
         // A reused node keeps the operator's cordon until the machine is Configured.
-        if is_our_cordon(self.object) && interruption_deadline(self.object).is_none() {
+        if is_our_cordon(self.sample.object) && interruption_deadline(self.sample.object).is_none() {
             return false;
         }
-        let ready_for = self.node.status.ready_changed.map(|at| self.now.since(at));
-        let in_use = self.cluster.has_workload(self.node);
-        (taints().next().is_none() && !self.object.unschedulable && !self.awaits_csi_driver())
+        let ready_for = self.sample.node.status.ready_changed.map(|at| self.now.since(at));
+        let in_use = self.cluster.has_workload(self.sample.node);
+        (taints().next().is_none()
+            && !self.sample.object.unschedulable
+            && !self.awaits_csi_driver()
+            && !self.types.awaits_labels(self.cluster, self.sample))
             || in_use
             || ready_for.is_none_or(|time| time >= self.config.startup_taint_timeout)
     }
@@ -391,14 +428,15 @@ impl Starting<'_> {
             self.cluster.pending_pods().map(|pod| &pod.pod.spec).filter(|spec| !spec.claims.is_empty());
         let terms = specs.filter_map(|spec| self.cluster.storage.node_terms(spec).ok()).flatten().flatten();
         let mut conditions = terms.flat_map(|term| &term.labels);
-        conditions.any(|one| zones::is_driver_key(&one.key) && !self.object.labels.contains_key(&one.key))
+        conditions
+            .any(|one| zones::is_driver_key(&one.key) && !self.sample.object.labels.contains_key(&one.key))
     }
 
-    fn awaits_device_plugin(&self, declared: &Resources) -> bool {
-        let names = declared.iter().map(|(name, _)| name.as_str());
+    fn awaits_device_plugin(&self) -> bool {
+        let names = self.sample.resources.iter().map(|(name, _)| name.as_str());
         let mut missing =
-            names.filter(|name| is_extended(name) && self.node.status.allocatable.get(name) == 0);
-        let by_class = self.cluster.devices.published_resources(&self.node.name);
+            names.filter(|name| is_extended(name) && self.sample.node.status.allocatable.get(name) == 0);
+        let by_class = self.cluster.devices.published_resources(&self.sample.node.name);
         let is_wanted = |name: &str| {
             self.cluster.reserved_requests.get(name) > 0
                 || self.cluster.pending_pods().any(|pod| pod.pod.spec.requests.get(name) > 0)

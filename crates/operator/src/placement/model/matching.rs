@@ -6,6 +6,25 @@ use crate::io::{LabelSelector, Node, NodeCondition, NodeTerm, Toleration};
 /// Key, value and effect.
 pub(crate) type Taint = (String, String, String);
 
+pub(crate) const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
+
+pub(crate) fn print_taint((key, value, effect): &Taint) -> String {
+    format!("{key}{}{value}:{effect}", if value.is_empty() { "" } else { "=" })
+}
+
+/// Reads one taint in the form of [`print_taint`]; `None` if Kubernetes would refuse it.
+pub(crate) fn parse_taint(text: &str) -> Option<Taint> {
+    let (pair, effect) = text.split_once(':')?;
+    let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
+    (crate::node_labels::is_valid(key, value) && EFFECTS.contains(&effect))
+        .then(|| (key.to_owned(), value.to_owned(), effect.to_owned()))
+}
+
+/// The valid taints in a list with commas.
+pub(crate) fn parse_taints(text: &str) -> impl Iterator<Item = Taint> {
+    text.split(',').filter_map(|one| parse_taint(one.trim()))
+}
+
 /// The only field that a node selector term can test.
 pub(crate) const NODE_NAME_FIELD: &str = "metadata.name";
 
@@ -59,6 +78,27 @@ pub(crate) fn selects_node(spec: &PodSpec, node: &Node) -> bool {
         && spec.node_terms.as_ref().is_none_or(|terms| meets_any(terms, node))
 }
 
+/// A pod's node selector together with each term of its required affinity that names no node.
+pub(crate) fn label_terms(spec: &PodSpec) -> Vec<Vec<NodeCondition>> {
+    let is_in = |(key, value): (&String, &String)| NodeCondition {
+        key: key.clone(),
+        operator: "In".to_owned(),
+        values: vec![value.clone()],
+    };
+    let selector = Vec::from_iter(spec.node_selector.iter().map(is_in));
+    let Some(terms) = &spec.node_terms else { return vec![selector] };
+    terms
+        .iter()
+        .filter(|term| allows_new_nodes(term))
+        .map(|term| [&selector[..], &term.labels].concat())
+        .collect()
+}
+
+/// Whether a term can match a node whose name is not known yet.
+pub(crate) fn allows_new_nodes(term: &NodeTerm) -> bool {
+    term.fields.iter().all(|field| field.operator != "In") && term.labels.len() + term.fields.len() > 0
+}
+
 /// Whether a taint blocks pods that do not tolerate it.
 pub(crate) fn is_enforced((_, _, effect): &Taint) -> bool {
     matches!(effect.as_str(), "NoSchedule" | "NoExecute")
@@ -105,4 +145,10 @@ pub(crate) fn ports_conflict(one: &PodSpec, other: &PodSpec) -> bool {
         (a.port, &a.protocol) == (b.port, &b.protocol) && (a.ip == b.ip || a.ip.is_empty() || b.ip.is_empty())
     };
     one.host_ports.iter().any(|a| other.host_ports.iter().any(|b| conflict(a, b)))
+}
+
+/// Whether a pod's node selector or required affinity names a label.
+pub(crate) fn selects_by(spec: &PodSpec, key: &str) -> bool {
+    let mut conditions = spec.node_terms.iter().flatten().flat_map(|term| &term.labels);
+    spec.node_selector.contains_key(key) || conditions.any(|condition| condition.key == key)
 }

@@ -123,6 +123,8 @@ pub struct PodSpec {
     pub consumes: Option<String>,
     /// Topology spread constraints with `ScheduleAnyway`.
     pub preferred_spread: Vec<Spread>,
+    /// The terms of the preferred node affinity, the highest weight first.
+    pub preferred_nodes: Vec<NodeTerm>,
     /// Preferred pod anti-affinity, of any weight.
     pub preferred_anti_affinity: Vec<PodTerm>,
     /// The annotation `cluster-autoscaler.kubernetes.io/enable-ds-eviction` of a DaemonSet's pod.

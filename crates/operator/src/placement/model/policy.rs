@@ -24,7 +24,18 @@ pub struct DisruptionPolicy {
     pub(crate) eviction_cost: NanoDollars,
     pub(crate) ignore_preferences: bool,
     pub(crate) deregistration_delay: Duration,
+    pub(crate) consolidation: Consolidation,
+    /// How long protections may keep a due node.
+    pub(crate) termination_grace: Option<Duration>,
     budgets: Vec<NodeBudget>,
+}
+
+/// When a node may go for its cost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Consolidation {
+    pub(crate) only_empty: bool,
+    /// How long its pods must be unchanged, in place of the shard's `--reclaim-after`. `Never` is the maximum.
+    pub(crate) after: Option<Duration>,
 }
 
 /// A Node condition that makes a node unhealthy once it has lasted for `after`.
@@ -53,6 +64,8 @@ enum Amount {
 pub(crate) struct Limit {
     pub(crate) nodes: usize,
     pub(crate) reasons: Vec<Reason>,
+    /// Whether it applies because no budget covers these reasons.
+    pub(crate) is_default: bool,
 }
 
 impl Default for DisruptionPolicy {
@@ -65,6 +78,8 @@ impl Default for DisruptionPolicy {
             eviction_cost: NanoDollars::from_nano(DEFAULT_EVICTION_COST),
             ignore_preferences: false,
             deregistration_delay: DEFAULT_DEREGISTRATION_DELAY,
+            consolidation: Consolidation::default(),
+            termination_grace: None,
             budgets: Vec::new(),
         }
     }
@@ -81,27 +96,61 @@ impl DisruptionPolicy {
             if root.is_null() {
                 return Err(Refused::here("is empty; write {} for the defaults"));
             }
-            let (mut object, default) = (members(root)?, Self::default());
+            let (mut object, mut policy) = (members(root)?, Self::default());
             object.take("format", |node| match node.text()? {
                 text if text == FORMAT => Ok(()),
                 text => Err(Refused::here(format_args!("{} is unknown; write {FORMAT}", shown(&text)))),
             });
-            let policy = Self {
-                drift: object.take("drift", Node::boolean).unwrap_or(default.drift),
-                expire_after: object.take("expireAfter", expiry).flatten(),
-                unhealthy: object.take("unhealthy", |node| list(node, symptom)).unwrap_or_default(),
-                interruption: object.take("interruption", Node::boolean).unwrap_or(default.interruption),
-                eviction_cost: object.take("evictionCost", dollars).unwrap_or(default.eviction_cost),
-                ignore_preferences: object
-                    .take("ignorePreferences", Node::boolean)
-                    .unwrap_or(default.ignore_preferences),
-                deregistration_delay: object
-                    .take("deregistrationDelay", any_duration)
-                    .unwrap_or(default.deregistration_delay),
-                budgets: object.take("budgets", |node| list(node, budget)).unwrap_or_default(),
-            };
+            policy.expire_after = object.take("expireAfter", expiry).flatten();
+            policy.read(&mut object, &Reason::ALL);
             object.finish().map(|()| policy)
         })
+    }
+
+    /// Replaces the settings that both a file and a pool may have.
+    fn read(&mut self, object: &mut Object<'_>, all_reasons: &[Reason]) {
+        fn set<T>(setting: &mut T, value: Option<T>) {
+            value.into_iter().for_each(|value| *setting = value);
+        }
+        set(&mut self.drift, object.take("drift", Node::boolean));
+        set(&mut self.unhealthy, object.take("unhealthy", |node| list(node, symptom)));
+        set(&mut self.interruption, object.take("interruption", Node::boolean));
+        set(&mut self.eviction_cost, object.take("evictionCost", dollars));
+        set(&mut self.ignore_preferences, object.take("ignorePreferences", Node::boolean));
+        set(&mut self.deregistration_delay, object.take("deregistrationDelay", any_duration));
+        set(&mut self.budgets, object.take("budgets", |node| list(node, |node| budget(node, all_reasons))));
+    }
+
+    /// What a pool starts from. The file's budgets count the whole cluster, so they are not repeated for it.
+    pub(super) fn for_pool(&self) -> Self {
+        Self { budgets: Vec::new(), ..self.clone() }
+    }
+
+    /// The settings of nodes whose pool is gone or invalid. What it allowed is unknown, so they stay while they have pods.
+    pub(super) fn for_orphans(&self) -> Self {
+        let consolidation = Consolidation { only_empty: true, after: None };
+        Self { drift: false, expire_after: None, consolidation, ..self.for_pool() }
+    }
+
+    /// Reads a pool's `disruption`.
+    pub(super) fn read_pool(&mut self, node: Node<'_>) -> Result<(), Refused> {
+        let mut object = members(node)?;
+        // Karpenter's budgets do not delay expiry and repair.
+        self.read(&mut object, &[Reason::Drifted, Reason::Cheaper, Reason::Underused, Reason::Empty]);
+        let only_empty = object.take("consolidationPolicy", |node| match &*node.text()? {
+            "WhenEmpty" => Ok(true),
+            "WhenEmptyOrUnderutilized" | "Balanced" => Ok(false),
+            text => Err(Refused::here(format_args!(
+                "{} is unknown; write WhenEmpty or WhenEmptyOrUnderutilized",
+                shown(text)
+            ))),
+        });
+        let after = object.take("consolidateAfter", |node| match &*node.text()? {
+            "Never" => Ok(Duration::MAX),
+            _ => any_duration(node),
+        });
+        self.consolidation = Consolidation { only_empty: only_empty.unwrap_or(false), after };
+        object.finish()
     }
 
     /// The limits in force in a cluster of `nodes`.
@@ -118,10 +167,14 @@ impl DisruptionPolicy {
         let default = Limit {
             nodes: count(Amount::Percent(DEFAULT_PERCENT)),
             reasons: Reason::ALL.into_iter().filter(has_default).collect(),
+            is_default: true,
         };
         let active = self.budgets.iter().filter(|one| one.window.as_ref().is_none_or(|one| one.is_open(now)));
-        let limits =
-            active.map(|budget| Limit { nodes: count(budget.nodes), reasons: budget.reasons.clone() });
+        let limits = active.map(|budget| Limit {
+            nodes: count(budget.nodes),
+            reasons: budget.reasons.clone(),
+            is_default: false,
+        });
         limits.chain([default]).collect()
     }
 }
@@ -135,7 +188,7 @@ fn members(node: Node<'_>) -> Result<Object<'_>, Refused> {
     }
 }
 
-fn list<T>(node: Node<'_>, read: fn(Node<'_>) -> Result<T, Refused>) -> Result<Vec<T>, Refused> {
+fn list<T>(node: Node<'_>, read: impl Fn(Node<'_>) -> Result<T, Refused>) -> Result<Vec<T>, Refused> {
     node.each(|at, node| match at {
         MAX_ENTRIES.. => Err(Refused::here(format_args!("is one too many; list at most {MAX_ENTRIES}"))),
         _ => read(node),
@@ -147,12 +200,12 @@ fn any_duration(node: Node<'_>) -> Result<Duration, Refused> {
     duration::parse(&text).map_err(|error| Refused::here(format_args!("{} {error}", shown(&text))))
 }
 
-fn positive_duration(node: Node<'_>) -> Result<Duration, Refused> {
+pub(super) fn positive_duration(node: Node<'_>) -> Result<Duration, Refused> {
     let time = Some(any_duration(node)?).filter(|time| !time.is_zero());
     time.ok_or_else(|| Refused::here("must be longer than 0, such as 8h"))
 }
 
-fn expiry(node: Node<'_>) -> Result<Option<Duration>, Refused> {
+pub(super) fn expiry(node: Node<'_>) -> Result<Option<Duration>, Refused> {
     if node.text()?.eq_ignore_ascii_case("never") { Ok(None) } else { positive_duration(node).map(Some) }
 }
 
@@ -181,7 +234,8 @@ fn symptom(node: Node<'_>) -> Result<Symptom, Refused> {
     })
 }
 
-fn budget(node: Node<'_>) -> Result<NodeBudget, Refused> {
+/// `all` are the reasons of a budget that names none.
+fn budget(node: Node<'_>, all: &[Reason]) -> Result<NodeBudget, Refused> {
     let mut object = members(node)?;
     let nodes = object.take("nodes", amount);
     let reasons = object.take("reasons", reasons);
@@ -197,7 +251,7 @@ fn budget(node: Node<'_>) -> Result<NodeBudget, Refused> {
     };
     Ok(NodeBudget {
         nodes: nodes.ok_or_else(|| missing("nodes", "a number or a percentage"))?,
-        reasons: reasons.unwrap_or_else(|| Reason::ALL.to_vec()),
+        reasons: reasons.unwrap_or_else(|| all.to_vec()),
         window,
     })
 }
@@ -216,18 +270,23 @@ fn reasons(node: Node<'_>) -> Result<Vec<Reason>, Refused> {
     let known = Reason::ALL.map(Reason::name).join(", ");
     let reasons = node.each(|_, node| {
         let text = node.text()?;
+        if text.eq_ignore_ascii_case("Underutilized") {
+            return Ok(vec![Reason::Cheaper, Reason::Underused]);
+        }
         let reason = Reason::ALL.into_iter().find(|one| one.name().eq_ignore_ascii_case(&text));
-        reason.ok_or_else(|| Refused::here(format_args!("{} is unknown; use one of: {known}", shown(&text))))
+        reason
+            .map(|reason| vec![reason])
+            .ok_or_else(|| Refused::here(format_args!("{} is unknown; use one of: {known}", shown(&text))))
     })?;
     if reasons.is_empty() {
         return Err(Refused::here(format_args!(
             "is empty; remove it for all reasons, or list some of: {known}"
         )));
     }
-    Ok(reasons)
+    Ok(reasons.concat())
 }
 
-fn missing(key: &str, expected: &str) -> Refused {
+pub(super) fn missing(key: &str, expected: &str) -> Refused {
     Refused::at(key, format_args!("is missing; write {expected}"))
 }
 
@@ -265,6 +324,20 @@ mod tests {
         let at = |time, reason| allowed(text, time, 30, reason).unwrap();
         assert_eq!([Reason::Drifted, Reason::Expired].map(|one| at("2026-01-01T01:00:00Z", one)), [15, 3]);
         assert_eq!(at("2026-01-01T00:30:00Z", Reason::Empty), 1);
+    }
+
+    #[test]
+    fn schedules_and_reasons_are_read_as_karpenter_reads_them() {
+        let is_closed = |schedule: &str, time: &str| {
+            let text = format!(
+                "budgets: [{{nodes: 0, reasons: [Underutilized], schedule: '{schedule}', duration: 1h}}]"
+            );
+            allowed(&text, time, 30, Reason::Underused) == Some(0)
+        };
+        assert!(is_closed("0 9 ? * MON-FRI", "2026-01-05T09:30:00Z"));
+        // An even Monday, an odd Tuesday, and an even Wednesday.
+        let days = ["2026-01-12T00:30:00Z", "2026-01-13T00:30:00Z", "2026-01-14T00:30:00Z"];
+        assert_eq!(days.map(|day| is_closed("0 0 */2 * 1", day)), [true, true, false]);
     }
 
     #[test]

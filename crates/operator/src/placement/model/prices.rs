@@ -1,12 +1,18 @@
-//! The shard's price list. It only guides which replacements are requested; the shard chooses the machine.
+//! The shard's price list. It guides which replacements are requested and which pool is tried; the shard chooses the machine.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
-use bigfleet_types::{EffectiveCost, NanoDollars, PenaltyBucket, Probability, Resources, is_extended};
+use bigfleet_proto::validate::session::{MAX_CATALOGUE_OFFERINGS, MAX_OFFERINGS};
+use bigfleet_types::{EffectiveCost, NanoDollars, PenaltyBucket, Probability, Resources, is_extended, keys};
 
 use super::cluster::INDEXED;
+use super::matching::holds;
+use super::pool::implied_value;
 use super::quantities::parse;
-
-const MAX_OFFERINGS: usize = 1024;
+use super::zones::{self, Zones};
+use crate::io::NodeCondition;
 
 /// The hourly effective cost for pods with this interruption penalty, or `None` if it is infinite.
 pub(crate) fn effective_cost(
@@ -19,7 +25,12 @@ pub(crate) fn effective_cost(
 
 #[derive(Debug)]
 struct Offering {
+    instance_type: String,
     capacity_type: String,
+    zones: Vec<String>,
+    /// One for each of the list's keys.
+    label_values: Vec<String>,
+    is_available: bool,
     /// Its amounts of [`INDEXED`], which are compared far more often than the others.
     size: [i64; 2],
     resources: Resources,
@@ -27,8 +38,14 @@ struct Offering {
 }
 
 /// The cheapest first. Empty if the shard has sent none.
-#[derive(Debug, Default)]
-pub(crate) struct Prices(Vec<Offering>);
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Prices {
+    offerings: Vec<Arc<Offering>>,
+    /// The labels whose values are known, sorted.
+    keys: Arc<[String]>,
+    /// Whether the shard has sent all that it has.
+    is_complete: bool,
+}
 
 impl Prices {
     /// Malformed entries are skipped.
@@ -36,20 +53,113 @@ impl Prices {
         let read = |offering: PricedOffering| {
             let resources = parse(&offering.resources)?;
             let price = NanoDollars::from_dollars(offering.price_per_hour)?;
-            Some(Offering {
+            Some(Arc::new(Offering {
+                instance_type: offering.instance_type,
+                zones: offering.zones,
+                label_values: offering.label_values,
+                is_available: !offering.unavailable,
                 capacity_type: offering.capacity_type,
                 size: INDEXED.map(|name| resources.get(name)),
                 resources,
                 cost: (price, Probability::new(offering.interruption_probability)?),
-            })
+            }))
         };
-        let mut offerings: Vec<_> = list.offerings.into_iter().take(MAX_OFFERINGS).filter_map(read).collect();
+        let most = if list.label_keys.is_empty() { MAX_OFFERINGS } else { MAX_CATALOGUE_OFFERINGS };
+        let is_complete = (1..most).contains(&list.offerings.len());
+        let mut offerings: Vec<_> = list.offerings.into_iter().take(most).filter_map(read).collect();
         offerings.sort_by_key(|offering| offering.cost.0);
-        Self(offerings)
+        Self { offerings, keys: list.label_keys.into(), is_complete }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.available().next().is_none()
+    }
+
+    /// The number of offerings, available or not.
+    pub(crate) fn len(&self) -> usize {
+        self.offerings.len()
+    }
+
+    fn available(&self) -> impl Iterator<Item = &Arc<Offering>> {
+        self.offerings.iter().filter(|offering| offering.is_available)
+    }
+
+    pub(crate) fn has_keys(&self, keys: &BTreeSet<String>) -> bool {
+        keys.iter().all(|key| self.keys.binary_search(key).is_ok())
+    }
+
+    /// The values of a label on an offering's machines, or `None` if the list does not have that label.
+    fn label<'a>(
+        &self,
+        offering: &'a Offering,
+        key: &str,
+    ) -> Option<impl Iterator<Item = Option<&'a str>> + use<'a>> {
+        let values = match key {
+            _ if zones::is_zone_key(key) => &offering.zones[..],
+            keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => std::slice::from_ref(&offering.instance_type),
+            keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => {
+                std::slice::from_ref(&offering.capacity_type)
+            }
+            _ => {
+                let at = self.keys.binary_search_by(|known| known.as_str().cmp(key)).ok()?;
+                offering.label_values.get(at..=at)?
+            }
+        };
+        let implied = implied_value(key);
+        Some(
+            values
+                .iter()
+                .map(move |value| Some(value.as_str()).filter(|value| !value.is_empty()).or(implied)),
+        )
+    }
+
+    /// The values of a label, with `None` if some machine lacks it.
+    pub(crate) fn values(&self, key: &str) -> BTreeSet<Option<&str>> {
+        self.offerings.iter().filter_map(|offering| self.label(offering, key)).flatten().collect()
+    }
+
+    /// Whether some machine declares a resource.
+    pub(crate) fn has_resource(&self, name: &str) -> bool {
+        self.offerings.iter().any(|offering| offering.resources.get(name) > 0)
+    }
+
+    fn filtered(&self, keeps: impl Fn(&Offering) -> bool) -> Self {
+        let offerings = self.offerings.iter().filter(|offering| keeps(offering)).cloned().collect();
+        Self { offerings, keys: self.keys.clone(), is_complete: self.is_complete }
+    }
+
+    /// The offerings that may meet conditions. A label that the list does not have excludes none.
+    pub(crate) fn meeting(&self, conditions: &[NodeCondition], zones: &Zones) -> Self {
+        let meets = |offering: &Offering, one: &NodeCondition| {
+            let accepts = |value: Option<&str>| {
+                holds(one, value)
+                    || (zones::is_zone_key(&one.key) && zones.may_meet(one, value.unwrap_or_default()))
+            };
+            self.label(offering, &one.key).is_none_or(|mut values| values.any(accepts))
+        };
+        self.filtered(|offering| conditions.iter().all(|one| meets(offering, one)))
+    }
+
+    /// The offerings that may hold a pod. A device that none of them declares may be published by a driver.
+    pub(crate) fn holding(&self, size: &Resources) -> Self {
+        let known = Vec::from_iter(size.iter().filter(|(name, _)| self.has_resource(name.as_str())));
+        self.filtered(|offering| {
+            known.iter().all(|(name, amount)| offering.resources.get(name.as_str()) >= *amount)
+        })
+    }
+
+    /// The lowest hourly effective cost of machines of one offering for some pods, in billionths of a dollar. An offering
+    /// that is unavailable or too risky counts as dearer than all others.
+    pub(crate) fn total_cost(&self, size: &Resources, penalty: PenaltyBucket, pods: u64) -> Option<i128> {
+        let cost = |offering: &Arc<Offering>| {
+            let fits =
+                size.iter().map(|(name, amount)| offering.resources.get(name.as_str()) / amount.max(1));
+            let machines =
+                pods.div_ceil(fits.filter(|fits| *fits > 0).min().map_or(u64::MAX, i64::unsigned_abs));
+            let cost = effective_cost(offering.cost, penalty).filter(|_| offering.is_available);
+            cost.map_or(i128::MAX, |cost| i128::from(cost.nano()) * i128::from(machines))
+        };
+        self.offerings.iter().map(cost).min()
     }
 
     /// The lowest hourly effective cost of a machine with the CPU, memory and devices of `needed`.
@@ -62,7 +172,7 @@ impl Prices {
         let [cpu, memory] = INDEXED.map(|name| needed.get(name));
         let devices = || needed.iter().filter(|(name, _)| is_extended(name.as_str()));
         let mut lowest = None;
-        for offering in &self.0 {
+        for offering in self.available() {
             if lowest.is_some_and(|lowest| lowest <= offering.cost.0) {
                 break;
             }
@@ -80,21 +190,20 @@ impl Prices {
     /// Whether the list shows that no machine within this hourly price has the CPU and memory of `needed`.
     pub(crate) fn rules_out(&self, needed: &Resources, limit: NanoDollars) -> bool {
         let [cpu, memory] = INDEXED.map(|name| needed.get(name));
-        let mut affordable = self.0.iter().take_while(|offering| offering.cost.0 <= limit);
+        let mut affordable = self.available().take_while(|offering| offering.cost.0 <= limit);
         // A full list may lack the machine.
-        (1..MAX_OFFERINGS).contains(&self.0.len())
-            && !affordable.any(|offering| offering.size[0] >= cpu && offering.size[1] >= memory)
+        self.is_complete && !affordable.any(|offering| offering.size[0] >= cpu && offering.size[1] >= memory)
     }
 
     /// What a load would cost in an hour, in billionths of a dollar, if any fraction of a machine could be bought.
     pub(crate) fn fractional_cost(&self, load: &Resources) -> i128 {
         let amounts = INDEXED.map(|name| i128::from(load.get(name)));
-        let cost = |offering: &Offering| {
+        let cost = |offering: &Arc<Offering>| {
             let share = |at: usize| {
                 i128::from(offering.cost.0.nano()) * amounts[at] / i128::from(offering.size[at].max(1))
             };
             share(0).max(share(1))
         };
-        self.0.iter().map(cost).min().unwrap_or(0)
+        self.available().map(cost).min().unwrap_or(0)
     }
 }

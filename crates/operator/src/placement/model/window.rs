@@ -21,7 +21,8 @@ const SHORTHANDS: [(&str, &str); 7] = [
 pub(super) struct Window {
     /// The five fields and the time zone.
     text: String,
-    opens: Crontab,
+    /// It opens whenever one of them fires.
+    opens: Vec<Crontab>,
     length: Duration,
 }
 
@@ -45,23 +46,43 @@ impl Window {
         let refuse = |problem: &str| Refused::at("schedule", format_args!("{} {problem}", shown(schedule)));
         let shorthand = SHORTHANDS.into_iter().find(|(name, _)| *name == schedule.trim());
         // Kubernetes allows the days and months in lower case.
-        let fields = shorthand.map_or(schedule, |(_, fields)| fields).to_ascii_uppercase();
+        let fields = shorthand.map_or(schedule, |(_, fields)| fields).to_ascii_uppercase().replace('?', "*");
         let text = format!("{fields} {zone}");
-        let opens = cronexpr::parse_crontab(&text).map_err(|_| {
+        let opens = by_day_field(&fields)
+            .into_iter()
+            .map(|fields| cronexpr::parse_crontab(&format!("{fields} {zone}")));
+        let mut opens: Vec<Crontab> = opens.collect::<Result<_, _>>().map_err(|_| {
             refuse(
                 "is not a cron schedule; write minute, hour, day, month and weekday, such as \"0 9 * * 1-5\"",
             )
         })?;
-        opens.find_next(Timestamp::UNIX_EPOCH).map_err(|_| refuse("names a day that does not exist"))?;
+        opens.retain(|opens| opens.find_next(Timestamp::UNIX_EPOCH).is_ok());
+        if opens.is_empty() {
+            return Err(refuse("names a day that does not exist"));
+        }
         Ok(Self { text, opens, length })
     }
 
     /// Budgets only restrict, so a window that cannot be evaluated counts as open.
     pub(super) fn is_open(&self, now: UnixNanos) -> bool {
-        let next_start = || {
+        let next_start = |opens: &Crontab| {
             let earliest = i128::from(now.0) - i128::try_from(self.length.as_nanos()).ok()?;
-            self.opens.find_next(Timestamp::from_nanosecond(earliest).ok()?).ok()
+            opens.find_next(Timestamp::from_nanosecond(earliest).ok()?).ok()
         };
-        next_start().is_none_or(|start| start.timestamp().as_nanosecond() <= i128::from(now.0))
+        let has_begun = |opens| {
+            next_start(opens).is_none_or(|start| start.timestamp().as_nanosecond() <= i128::from(now.0))
+        };
+        self.opens.iter().any(has_begun)
+    }
+}
+
+/// As in Karpenter, a day that meets either of two restricted day fields counts, even if one has a step.
+fn by_day_field(fields: &str) -> Vec<String> {
+    let is_restricted = |field: &str| !field.split(',').any(|part| matches!(part, "*" | "*/1"));
+    match Vec::from_iter(fields.split_whitespace())[..] {
+        [minute, hour, day, month, weekday] if is_restricted(day) && is_restricted(weekday) => {
+            vec![format!("{minute} {hour} {day} {month} *"), format!("{minute} {hour} * {month} {weekday}")]
+        }
+        _ => vec![fields.to_owned()],
     }
 }

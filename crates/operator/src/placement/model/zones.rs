@@ -81,6 +81,12 @@ impl Zones {
         self.0.get(zone).and_then(|known| known.node_labels.get(keys::ZONE)).map_or(zone, String::as_str)
     }
 
+    /// Whether the Nodes of a provider's zone meet a condition under their own name for it, or may turn out to.
+    pub(crate) fn may_meet(&self, condition: &NodeCondition, zone: &str) -> bool {
+        holds(condition, Some(self.node_name(zone)))
+            || (condition.operator == "In" && condition.values.iter().any(|name| resembles(name, zone)))
+    }
+
     /// The Nodes' names of the zones that meet an `In` condition on a driver's label. Until a Node of a zone has that
     /// label, its value is taken to be the provider's name of the zone.
     pub(crate) fn meeting<'a>(&'a self, condition: &'a NodeCondition) -> BTreeSet<&'a str> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{MachineComing, PendingState};
-use bigfleet_types::{Operator, Profile, Requirement, UnixNanos, keys};
+use bigfleet_types::{Operator, Profile, Requirement, UnixNanos, keys, pool};
 
 use super::assign::Outcome;
 use super::unreported::{Absence, Unreported};
@@ -25,7 +25,8 @@ pub(crate) enum Wait<'a> {
     Undecided,
     /// An existing node has room.
     Scheduler,
-    Coming(&'a MachineComing, &'a Verdict),
+    /// With the name of its pool.
+    Coming(&'a MachineComing, &'a Verdict, Option<&'a str>),
     /// A machine was chosen, and the verdict's note says what holds it up.
     Delayed(Option<&'a MachineComing>, &'a Verdict),
     NoMachine(&'a Row, &'a UnitKey, &'a Verdict),
@@ -58,7 +59,10 @@ impl<'a> Explainer<'a> {
             };
         }
         match (&self.supply.outage, outcome) {
-            (Some((since, error)), Outcome::Listed { .. }) if self.now.since(*since) >= OUTAGE_AFTER => {
+            // A pod that needs the fleet's labels or the catalogue cannot even be listed.
+            (Some((since, error)), Outcome::Listed { .. } | Outcome::Waiting)
+                if self.now.since(*since) >= OUTAGE_AFTER && pod.pod.unschedulable =>
+            {
                 Wait::NoShard(error)
             }
             _ => Wait::of(self.listing, self.supply, outcome),
@@ -81,7 +85,9 @@ impl<'a> Wait<'a> {
                 if !verdict.note.is_empty() && (machine.is_some() || *position < verdict.served) {
                     return Wait::Delayed(machine, verdict);
                 }
-                machine.map_or(Wait::Undecided, |machine| Wait::Coming(machine, verdict))
+                machine.map_or(Wait::Undecided, |machine| {
+                    Wait::Coming(machine, verdict, pool::name(key.group.as_str()))
+                })
             }
         }
     }
@@ -101,7 +107,7 @@ impl<'a> Wait<'a> {
     /// The machine that was chosen for the pod.
     pub(crate) fn machine(self) -> Option<&'a MachineComing> {
         match self {
-            Self::Coming(machine, _) => Some(machine),
+            Self::Coming(machine, ..) => Some(machine),
             Self::Delayed(machine, _) => machine,
             _ => None,
         }
@@ -116,7 +122,7 @@ impl<'a> Wait<'a> {
             Self::Scheduler => {
                 "A node has room for this pod, and the scheduler has not bound it yet.".to_owned()
             }
-            Self::Coming(machine, _) => coming(machine, name_machine),
+            Self::Coming(machine, _, pool) => coming(machine, pool, name_machine),
             Self::Delayed(_, verdict) => {
                 format!("A machine was chosen for this pod, but it is not being delivered: {}.", verdict.note)
             }
@@ -125,7 +131,9 @@ impl<'a> Wait<'a> {
                 // An offering that is withheld looks to the engine as if the fleet had no such machine.
                 (Reason::NoMatchingMachine, note) => format!("No machine is coming for this pod: {note}."),
                 // More machines or a higher priority would not help.
-                (Reason::OutOfCapacity | Reason::NoDomain, note) if note.starts_with("the fleet policy ") => {
+                (Reason::OutOfCapacity | Reason::NoDomain, note)
+                    if note.starts_with("the fleet policy ") || note.starts_with("the pool ") =>
+                {
                     format!("No machine is coming for this pod: {note}.")
                 }
                 (_, note) => format!("{} In addition, {note}.", unserved(row, key, verdict)),
@@ -155,9 +163,10 @@ pub(super) fn truncated(mut message: String) -> String {
     message
 }
 
-fn coming(machine: &MachineComing, name_it: bool) -> String {
+fn coming(machine: &MachineComing, pool: Option<&str>, name_it: bool) -> String {
+    let pool = pool.map(|name| format!("pool {name}")).unwrap_or_default();
     let details: Vec<&str> =
-        [&*machine.instance_type, &machine.zone].into_iter().filter(|text| !text.is_empty()).collect();
+        [&*machine.instance_type, &machine.zone, &pool].into_iter().filter(|text| !text.is_empty()).collect();
     let details = if details.is_empty() { String::new() } else { format!(" ({})", details.join(", ")) };
     let first = if machine.preempted { ", once it has left another cluster" } else { "" };
     let subject = if name_it { format!("Machine {}", machine.machine_id) } else { "A machine".to_owned() };
@@ -185,7 +194,9 @@ fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
     };
     let preempt = if row.never_preempts || row.headroom { "" } else { " or raise its priority" };
     let (requests, constraints) = (&key.resources, constraints(profile));
-    let matching = if constraints.is_empty() { String::new() } else { format!(" with {constraints}") };
+    let mut matching =
+        pool::name(row.group.as_str()).map(|name| format!(" of the pool {name}")).unwrap_or_default();
+    matching.extend((!constraints.is_empty()).then(|| format!(" with {constraints}")));
     let mut absent =
         requests.iter().map(|(name, _)| name.as_str()).filter(|name| verdict.largest.get(name) == 0);
     let unknown_class = absent.find_map(|name| name.strip_prefix(CLASS_RESOURCE));

@@ -154,7 +154,7 @@ fn notice(
         Wait::NoShard(_) => NO_SHARD,
         Wait::Delayed(..) => DELAYED,
         Wait::Unreported => NOT_REPORTED,
-        Wait::Coming(machine, verdict) => {
+        Wait::Coming(machine, verdict, _) => {
             // Positions shift whenever a replica is bound. Emit no new Event while the pod's machine is still
             // coming.
             let still_coming =

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, Resources, UnixNanos};
+use bigfleet_types::{Group, MachineId, Resources, UnixNanos};
 use hashbrown::{HashMap, HashSet};
 
 use super::admission::Admission;
@@ -60,6 +60,7 @@ pub(crate) struct Pending {
     /// Since when pods have needed machines during a mass failure.
     rationed_since: Option<UnixNanos>,
     notices: Notices,
+    last_pools: HashMap<u64, Group>,
     // The results of the last plan:
     pub(crate) listing: Listing,
     pub(crate) requests: Vec<PendingPod>,
@@ -114,12 +115,19 @@ impl Pending {
             admission: &self.admission,
             losses: &self.losses,
             destinations: &self.destinations,
+            last_pools: &self.last_pools,
             moving,
             budget: is_rationed.then(|| {
                 mass_failure_budget(cluster, machines, now.since(self.rationed_since.unwrap_or(now)))
             }),
         };
         let listed = scale_up::run(simulation, inputs, &mut outcomes);
+        self.last_pools.clear();
+        for (pod, outcome) in outcomes.iter().filter(|_| builder.pools.were_used) {
+            if let Outcome::Listed { key, short: false, .. } = outcome {
+                self.last_pools.entry(pod.template.id).or_insert_with(|| key.group.clone());
+            }
+        }
         let is_served = |(_, outcome): &(_, Outcome)| matches!(outcome, Outcome::Listed { short: false, .. });
         self.rationed_since =
             (is_rationed && outcomes.iter().any(is_served)).then(|| self.rationed_since.unwrap_or(now));

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use bigfleet_types::{Resources, keys};
-use hashbrown::HashSet;
+use bigfleet_types::{Group, Resources, keys, pool};
+use hashbrown::{HashMap, HashSet};
 
 use super::admission::Admission;
 use super::assign::{Outcome, Outcomes, Scope, share_search};
@@ -15,10 +15,10 @@ use super::shapes::Shapes;
 use crate::io::Uid;
 use crate::placement::model::cluster::{INDEXED, PodState};
 use crate::placement::model::listing::{Listing, UnitKey};
-use crate::placement::model::objects::PodSpec;
+use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::zones;
 use crate::placement::scheduling::choices::{Choice, Choices, exclusion};
-use crate::placement::scheduling::requirements::{RequirementBuilder, needed_keys};
+use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
 use crate::placement::scheduling::topology::{is_anchor, is_follower};
@@ -42,6 +42,8 @@ pub(crate) struct Inputs<'a, 's> {
     pub(crate) admission: &'s Admission,
     pub(crate) losses: &'s Losses,
     pub(crate) destinations: &'s Destinations,
+    /// By template: the group of a row in which its pods were served in the last plan, if that has a pool.
+    pub(crate) last_pools: &'s HashMap<u64, Group>,
     /// Workloads whose pods are being moved: they get their old node back, not a new one.
     pub(crate) moving: BTreeSet<&'s Uid>,
     /// During a mass failure, the limit on the total resources listed.
@@ -104,14 +106,12 @@ impl<'a> Lister<'a, '_> {
         let (spec, builder) = (&*first.pod.spec, self.inputs.builder);
         // Request the label values before the batch closes, so that waiting for them does not split the
         // batch.
-        self.listed.label_keys.extend(needed_keys(spec).cloned());
+        let is_known = builder.ask(spec, &mut self.listed.label_keys);
         let is_due = |(pod, outcome): &(&PodState, Outcome)| {
             *outcome == Outcome::Waiting && admission.admits(&pod.pod.uid)
         };
-        if !replicas.iter().any(is_due) || self.inputs.moving.contains(first.workload()) {
-            return;
-        }
-        if needed_keys(spec).any(|key| builder.supply.values(key).is_none()) {
+        let pods = replicas.iter().filter(|replica| is_due(replica)).count();
+        if pods == 0 || !is_known || self.inputs.moving.contains(first.workload()) {
             return;
         }
         // If the pod that it follows gets no machine, its own would not be used.
@@ -125,7 +125,15 @@ impl<'a> Lister<'a, '_> {
             return;
         };
         let penalties = simulation.cluster.requests.penalties(&first.pod);
-        let mut choices = Choices::new(builder, spec, &search, penalties, self.shapes.of_pod(first));
+        let last_pool =
+            self.inputs.last_pools.get(&first.template.id).and_then(|group| pool::name(group.as_str()));
+        let mut choices = Choices::new(
+            builder,
+            simulation,
+            (spec, &search),
+            (penalties, self.shapes.of_pod(first)),
+            (pods, last_pool),
+        );
         let (usable, exclusion) = (self.inputs.scope.usable(first), exclusion(spec));
         // The spread limits before the first retried pod for which the shard has not confirmed a machine.
         let mut confirmed_limits = None;
@@ -144,14 +152,16 @@ impl<'a> Lister<'a, '_> {
                 *outcome = Outcome::Assigned(node.name.clone());
                 continue;
             }
-            let mut choices =
-                choices.as_mut().map_err(|why| why.clone()).and_then(|all| all.next(&search.topology));
-            if let (Ok(choices), Some(room)) = (&mut choices, self.inputs.destinations.padding(&pod.pod.uid))
-            {
+            let is_servable = |choice: &Choice| choice.units.iter().any(|key| self.is_servable(key));
+            let mut next = choices
+                .as_mut()
+                .map_err(|why| why.clone())
+                .and_then(|all| all.next(&search.topology, is_servable));
+            if let (Ok(choices), Some(room)) = (&mut next, self.inputs.destinations.padding(&pod.pod.uid)) {
                 choices.splice(0..0, choices.first().and_then(|best| best.padded(room)).map(Rc::new));
             }
-            *outcome = match choices.and_then(|choices| self.list(pod, &choices, exclusion)) {
-                Ok((outcome, site)) => {
+            *outcome = match next.and_then(|choices| self.list(pod, &choices, exclusion)) {
+                Ok((outcome, labels)) => {
                     if let Outcome::Listed { key, .. } = &outcome
                         && builder.supply.verdict(key).is_none()
                         && admission.is_retry(self.inputs.scope.now, pod)
@@ -159,7 +169,10 @@ impl<'a> Lister<'a, '_> {
                         confirmed_limits.get_or_insert_with(|| search.topology.spread_limits());
                         self.unconfirmed.insert(first.template.id, spec);
                     }
-                    site.into_iter().for_each(|site| search.put(simulation, site));
+                    if let (Some(labels), Ok(choices)) = (labels, &mut choices) {
+                        choices.listed(&labels);
+                        search.put(simulation, Site::Planned(labels));
+                    }
                     outcome
                 }
                 Err(why) => Outcome::Blocked(why.into()),
@@ -167,19 +180,22 @@ impl<'a> Lister<'a, '_> {
         }
     }
 
-    /// Lists one pod. Also returns where it is expected to run, unless the fleet lacks machines for it.
+    /// Whether the fleet may have a machine for one more pod of a unit.
+    fn is_servable(&self, key: &Arc<UnitKey>) -> bool {
+        let limit = self.inputs.builder.supply.limit(key);
+        !self.trials.contains(key) && limit.is_none_or(|limit| self.listed.listing.count(key) < limit)
+    }
+
+    /// Lists one pod. Also returns the labels of its machine, unless the fleet lacks machines for it.
     fn list(
         &mut self,
         pod: &'a PodState,
         choices: &[Rc<Choice>],
         exclusion: u64,
-    ) -> Result<(Outcome, Option<Site<'a>>), String> {
+    ) -> Result<(Outcome, Option<Rc<Labels>>), String> {
         let Scope { now, attempts, .. } = self.inputs.scope;
-        let (listing, supply) = (&mut self.listed.listing, self.inputs.builder.supply);
         let options = || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
-        let servable = options().position(|(_, key)| {
-            !self.trials.contains(key) && supply.limit(key).is_none_or(|limit| listing.count(key) < limit)
-        });
+        let servable = options().position(|(_, key)| self.is_servable(key));
         // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet
         // has capacity.
         let first = choices.iter().position(|choice| !choice.is_preference).unwrap_or(0);
@@ -214,9 +230,9 @@ impl<'a> Lister<'a, '_> {
             self.listed.label_keys.insert(keys::ZONE.to_owned());
         }
         self.listed.avoided.extend(options().take(servable.unwrap_or(0)).map(|(_, key)| key.clone()));
-        let position = listing.count(key);
-        let row = listing.add(&choice.row, key, exclusion);
+        let position = self.listed.listing.count(key);
+        let row = self.listed.listing.add(&choice.row, key, exclusion);
         let outcome = Outcome::Listed { key: key.clone(), row, position, short: servable.is_none() };
-        Ok((outcome, servable.map(|_| Site::Planned(choice.labels.clone()))))
+        Ok((outcome, servable.map(|_| choice.labels.clone())))
     }
 }

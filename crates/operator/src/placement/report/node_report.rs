@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_proto::v1alpha1::node_usage::Use;
-use bigfleet_proto::v1alpha1::{NodeReport, NodeUsage, PenaltyBucket, TypeAllocatable};
+use bigfleet_proto::v1alpha1::{NodeReport, NodeUsage, PenaltyBucket, PoolUsage, TypeAllocatable};
 use bigfleet_types::MachineId;
 
 use crate::placement::disruption::context::DisruptionContext;
@@ -42,6 +42,19 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
         interruption_penalty_bucket: PenaltyBucket::from(penalties.interruption).into(),
         reclamation_penalty_bucket: PenaltyBucket::from(penalties.reclamation).into(),
         retire,
+        has_waited: matches!(node_use, Use::Empty | Use::Movable)
+            && node.is_some_and(|node| {
+                context.policy(&node.name).consolidation.after.is_some()
+                    && context.due.reason(&node.name).is_none()
+            }),
+        pool: context
+            .machines
+            .all
+            .get(id)
+            .and_then(|one| one.pool.as_deref())
+            .filter(|_| context.pools.were_used)
+            .unwrap_or_default()
+            .to_owned(),
     }
 }
 
@@ -50,6 +63,8 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
 pub(crate) struct Report {
     nodes: BTreeMap<MachineId, NodeUsage>,
     types: Vec<TypeAllocatable>,
+    pools: Vec<PoolUsage>,
+    catalogue_keys: Vec<String>,
     pub(crate) version: u64,
     counts: BTreeMap<Use, u64>,
 }
@@ -91,6 +106,23 @@ impl Report {
         changed
     }
 
+    /// Sets the pools and the labels of the catalogue; `true` when more than the pools' usage has changed, which goes with
+    /// a change of their nodes.
+    pub(crate) fn set_pools(&mut self, pools: Vec<PoolUsage>, keys: &BTreeSet<String>) -> bool {
+        let settings = |pools: &[PoolUsage]| {
+            let mut pools = pools.to_vec();
+            pools.iter_mut().flat_map(|pool| &mut pool.limits).for_each(|limit| limit.used = 0);
+            pools
+        };
+        if self.pools == pools && self.catalogue_keys.iter().eq(keys) {
+            return false;
+        }
+        let is_urgent = self.catalogue_keys.iter().ne(keys) || settings(&self.pools) != settings(&pools);
+        (self.version, self.pools, self.catalogue_keys) =
+            (self.version + 1, pools, keys.iter().cloned().collect());
+        is_urgent
+    }
+
     /// Counts machines by use. `machines` is the total; those without an entry count as joining.
     pub(crate) fn counts(&self, machines: usize) -> BTreeMap<&'static str, u64> {
         let names = [
@@ -110,6 +142,8 @@ impl Report {
             types: self.types.clone(),
             label_keys: label_keys.iter().cloned().collect(),
             want_prices: true,
+            pools: self.pools.clone(),
+            catalogue_keys: self.catalogue_keys.clone(),
         }
     }
 }

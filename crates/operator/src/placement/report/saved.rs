@@ -37,6 +37,9 @@ pub(crate) struct Saved {
     pub(crate) daemon_sets: BTreeMap<String, Raised>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) at_risk: Option<BTreeSet<String>>,
+    /// Whether the cluster has had a CapacityPool.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) pools: bool,
 }
 
 impl Saved {
@@ -45,7 +48,7 @@ impl Saved {
         pending: &Pending,
         holds: &Holds,
         bootstrap: &str,
-        (revisions, machines): (&Revisions, &Machines),
+        (revisions, machines, pools): (&Revisions, &Machines, bool),
     ) -> Self {
         let (setbacks, backoffs) = holds.saved();
         Self {
@@ -59,6 +62,7 @@ impl Saved {
             backoffs,
             daemon_sets: daemon_sets.raised(),
             at_risk: machines.at_risk(),
+            pools,
         }
     }
 
@@ -66,8 +70,8 @@ impl Saved {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (&self.instance_types, &self.workloads, &self.losses, &self.setbacks)
             == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
-            && (&self.backoffs, &self.daemon_sets, &self.at_risk)
-                == (&other.backoffs, &other.daemon_sets, &other.at_risk)
+            && (&self.backoffs, &self.daemon_sets, &self.at_risk, self.pools)
+                == (&other.backoffs, &other.daemon_sets, &other.at_risk, other.pools)
             && ((&self.bootstrap, &self.revisions) == (&other.bootstrap, &other.revisions)
                 || (self.instance_types.types.is_empty() && !self.revisions.has_changed()))
     }

@@ -138,8 +138,9 @@ fn cost_limit(planner: &Planner<'_, '_>, node: &NodeState, parts: &[Part<'_>]) -
         sum.add(&part.set.pod.template.size.scale(pods))
     });
     let half = Some(NanoDollars::from_nano(planner.price(node) / 2)).filter(|half| half.nano() > 0)?;
+    let pool = planner.inputs.machines.of_node(&node.name).and_then(|(_, machine)| machine.pool.as_deref());
     let cheapest =
-        planner.inputs.builder.supply.prices.cheapest(&load.add(&node.used), PenaltyBucket::ZERO, None)?;
+        planner.inputs.builder.prices(pool).cheapest(&load.add(&node.used), PenaltyBucket::ZERO, None)?;
     (cheapest <= half).then_some(half)
 }
 

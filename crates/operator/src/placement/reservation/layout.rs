@@ -89,7 +89,8 @@ impl<'a, 'p> Planner<'a, 'p> {
             // Room that breaks a preference is of no use to an evacuation that keeps them.
             let rules = preferences::rules(simulation, &pod.pod.spec, source);
             [&rules[..], &[]].into_iter().find_map(|rules| {
-                let mut search = Search::new(simulation, &pod.template, cluster.replacement_size(pod)).ok()?;
+                let mut search =
+                    Search::new(simulation, &pod.template, cluster.replacement_size(pod)).ok()?;
                 search.place(simulation, &|node| {
                     !inputs.machines.is_joining(&node.name) && rules.iter().all(|rule| rule.allows(node))
                 })

@@ -13,7 +13,6 @@ use crate::placement::provisioning::assign::Outcome;
 use crate::placement::provisioning::attempts::Attempt;
 use crate::placement::provisioning::explanation::Wait;
 use crate::placement::scheduling::choices::{Choices, exclusion};
-use crate::placement::scheduling::requirements::needed_keys;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Site;
 
@@ -60,15 +59,17 @@ impl<'a> Planner<'a, '_> {
         attempt: &mut Attempt,
     ) -> Option<Lack> {
         let Inputs { builder, machines, .. } = self.inputs;
-        let keys = Vec::from_iter(parts.iter().flat_map(|part| needed_keys(&part.set.pod.pod.spec)));
-        self.listed.label_keys.extend(keys.iter().copied().cloned());
+        let unknown = parts
+            .iter()
+            .filter(|part| !builder.ask(&part.set.pod.pod.spec, &mut self.listed.label_keys))
+            .count();
         let allowance = usize::try_from(attempt.failures.allowance(builder.now)).unwrap_or(usize::MAX);
         match missing(parts) {
             0 => return None,
             pods if allowance < if terms == Terms::Atomic { pods } else { 1 } => {
                 return Some(Lack::blocked(pods, NOT_HELPED));
             }
-            pods if keys.iter().any(|key| builder.supply.values(key).is_none()) => {
+            pods if unknown > 0 => {
                 return Some(Lack::undecided(pods));
             }
             _ => {}
@@ -128,7 +129,13 @@ impl<'a> Planner<'a, '_> {
         }
         let (spec, mut search) = (&*pod.pod.spec, Search::of_pod(self.simulation, pod)?);
         let penalties = builder.cluster.requests.penalties(&pod.pod);
-        let mut choices = Choices::new(builder, spec, &search, penalties, vec![spec.requests.clone()])?;
+        let mut choices = Choices::new(
+            builder,
+            self.simulation,
+            (spec, &search),
+            (penalties, vec![spec.requests.clone()]),
+            (part.count, None),
+        )?;
         let limit = if let Terms::Headroom(limit) = terms { Some(limit) } else { None };
         choices.reserve(
             Group::new(&format!(
@@ -148,12 +155,13 @@ impl<'a> Planner<'a, '_> {
                 part.nodes.push(node);
                 continue;
             }
-            let choices = choices.next(&search.topology)?;
+            let count = |key: &Arc<UnitKey>| counts.get(key).map_or(0, |(_, count)| *count);
+            let is_servable =
+                |key: &Arc<UnitKey>| builder.supply.limit(key).is_none_or(|limit| count(key) < limit);
+            let choices = choices.next(&search.topology, |choice| choice.units.iter().any(is_servable))?;
             let options =
                 || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
-            let count = |key| counts.get(key).map_or(0, |(_, count)| *count);
-            let servable = options()
-                .position(|(_, key)| builder.supply.limit(key).is_none_or(|limit| count(key) < limit));
+            let servable = options().position(|(_, key)| is_servable(key));
             self.listed.avoided.extend(options().take(servable.unwrap_or(0)).map(|(_, key)| key.clone()));
             let at = servable.or_else(|| options().position(|(choice, _)| !choice.is_preference));
             let (choice, key) = options().nth(at.unwrap_or(0)).ok_or_else(String::new)?;

@@ -1,5 +1,5 @@
-//! Computes the rows in which a pod can be listed, best first: each alternative, narrowed to the domains that
-//! other pods allow.
+//! Computes the rows in which a pod can be listed, best first: each alternative in each pool, narrowed to the domains
+//! that other pods allow. Those that meet its preferences come before those that do not.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -10,8 +10,12 @@ use bigfleet_proto::validate::rollup::MAX_REQUIREMENTS;
 use bigfleet_types::{Group, NanoDollars, Operator, Profile, Requirement, Resources, keys};
 use hashbrown::HashMap;
 
-use super::requirements::{Conditions, RequirementBuilder, accept, condition, fixed_labels};
+use super::pool_choice::Batch;
+use super::preferences::ZoneCounts;
+use super::requirements::{Conditions, RequirementBuilder, accept, condition, one_of_types};
 use super::search::Search;
+use super::simulation::Simulation;
+use super::target::{Purpose, wants_accelerator};
 use super::topology::Topology;
 use crate::aggregate::{self, SkipReason, gang_group, kinds_group, pods_group};
 use crate::io::{CoLocation, NodeCondition};
@@ -24,6 +28,9 @@ const MAX_COMBINATIONS: usize = 64;
 /// The maximum number of resource names in one unit.
 const MAX_RESOURCES: usize = 32;
 
+/// The maximum number of preferred node affinity terms that are tried one by one.
+const MAX_PREFERENCES: usize = 4;
+
 /// One domain for each chosen topology key.
 type Domains<'a> = Vec<&'a str>;
 
@@ -35,7 +42,8 @@ pub(crate) struct Choice {
     pub(crate) units: Vec<Arc<UnitKey>>,
     /// The labels that its machine will have.
     pub(crate) labels: Rc<Labels>,
-    /// Whether it only avoids failing zones or adds room. A later choice is then the same without that.
+    /// Whether it only meets a preference, avoids failing zones or adds room. It does not preempt, and a later choice is
+    /// the same without that.
     pub(crate) is_preference: bool,
     /// Whether its types have not shown the devices that the pod selects. Only one pod may try them at a time.
     pub(crate) is_trial: bool,
@@ -57,22 +65,69 @@ fn never_preempting(group: &Group) -> Group {
     Group::new(&format!("{group}/never-preempts"))
 }
 
-#[derive(Debug)]
-struct Alternative {
+#[derive(Debug, Clone)]
+struct Alternative<'a> {
+    /// That of its pool.
+    builder: RequirementBuilder<'a>,
     conditions: Conditions,
     is_preference: bool,
+    /// Consecutive alternatives with the same level are tried zone by zone, if the pod prefers some.
+    level: usize,
+}
+
+impl Alternative<'_> {
+    fn with(&self, more: NodeCondition) -> Self {
+        Self { conditions: self.conditions.iter().cloned().chain([more]).collect(), ..*self }
+    }
+
+    fn keeps_preferences(&self) -> bool {
+        !self.builder.pools.policy(self.builder.pool.map(|pool| &*pool.spec.name)).ignore_preferences
+    }
+}
+
+/// A pod's alternatives: with all of its preferred node affinity, then with each term by weight, then without.
+fn alternatives<'a>(
+    builder: RequirementBuilder<'a>,
+    (spec, search): (&PodSpec, &Search<'_>),
+    batch: Batch<'_>,
+) -> Result<Vec<Alternative<'a>>, String> {
+    let near = affinity_conditions(&search.topology)?;
+    let required = builder.ways((spec, search), &near, batch)?;
+    let terms = spec.preferred_nodes.iter().filter(|term| term.fields.is_empty() && !term.labels.is_empty());
+    let terms = Vec::from_iter(terms.take(MAX_PREFERENCES).map(|term| &term.labels[..]));
+    let together = (terms.len() > 1).then(|| terms.concat());
+    let mut all = Vec::new();
+    for (level, term) in together.as_deref().into_iter().chain(terms.iter().copied()).enumerate() {
+        let ways = builder.ways((spec, search), &[&near[..], term].concat(), batch).into_iter().flatten();
+        let preferred =
+            ways.map(|(builder, conditions)| Alternative { builder, conditions, is_preference: true, level });
+        all.extend(preferred.filter(Alternative::keeps_preferences));
+    }
+    // A free machine of the next pool is better than one that another cluster has to give up.
+    let pool = |(builder, _): &(RequirementBuilder<'a>, _)| builder.pool.map(|pool| &pool.spec.name);
+    let has_several = required.first().map(pool) != required.last().map(pool);
+    for is_preference in [true, false].into_iter().skip(usize::from(!has_several)) {
+        let level = usize::MAX - usize::from(is_preference);
+        all.extend(required.iter().cloned().map(|(builder, conditions)| Alternative {
+            builder,
+            conditions,
+            is_preference,
+            level,
+        }));
+    }
+    Ok(all)
 }
 
 /// Puts the ways to stay out of failing zones first.
-fn avoiding(zones: &[&str], alternatives: Vec<Conditions>) -> Vec<Alternative> {
+fn avoiding<'a>(zones: &[&str], alternatives: Vec<Alternative<'a>>) -> Vec<Alternative<'a>> {
     let (mut first, mut last) = (Vec::new(), Vec::new());
-    for conditions in alternatives {
-        if zones.iter().any(|zone| accept(&conditions, keys::ZONE, zone)) {
-            let elsewhere = conditions.iter().cloned().chain([condition(keys::ZONE, "NotIn", zones)]);
-            first.push(Alternative { conditions: elsewhere.collect(), is_preference: true });
-            last.push(Alternative { conditions, is_preference: false });
+    for one in alternatives {
+        if zones.iter().any(|zone| accept(&one.conditions, keys::ZONE, zone)) {
+            first
+                .push(Alternative { is_preference: true, ..one.with(condition(keys::ZONE, "NotIn", zones)) });
+            last.push(Alternative { level: !one.level, ..one });
         } else {
-            first.push(Alternative { conditions, is_preference: false });
+            first.push(one);
         }
     }
     first.append(&mut last);
@@ -87,7 +142,8 @@ pub(crate) struct Choices<'a> {
     penalties: Penalties,
     shapes: Vec<Resources>,
     max_per_machine: u32,
-    alternatives: Vec<Alternative>,
+    alternatives: Vec<Alternative<'a>>,
+    zones: ZoneCounts,
     /// The topology keys for which a domain is chosen per pod.
     chosen_keys: BTreeSet<&'a str>,
     /// The key whose domain the shard chooses for the whole group.
@@ -97,8 +153,8 @@ pub(crate) struct Choices<'a> {
     proven_types: Option<NodeCondition>,
     /// Set for virtual pods: the cost limit of headroom, or `None` for an atomic group.
     reserved: Option<Option<NanoDollars>>,
-    /// By alternative and chosen domains.
-    cache: HashMap<(usize, Domains<'a>), Result<Rc<Choice>, String>>,
+    /// By alternative, chosen domains and preferred zone.
+    cache: HashMap<(usize, Domains<'a>, Option<&'a str>), Result<Rc<Choice>, String>>,
 }
 
 impl<'a> Choices<'a> {
@@ -108,36 +164,36 @@ impl<'a> Choices<'a> {
     /// A message for the pods' owner: why no new machine can help, and what to do.
     pub(crate) fn new(
         builder: RequirementBuilder<'a>,
-        spec: &'a PodSpec,
-        search: &Search<'a>,
-        penalties: Penalties,
-        shapes: Vec<Resources>,
+        simulation: &Simulation<'a>,
+        (spec, search): (&'a PodSpec, &Search<'a>),
+        (penalties, shapes): (Penalties, Vec<Resources>),
+        (pods, last_pool): (usize, Option<&str>),
     ) -> Result<Self, String> {
+        builder.check_karpenter(spec)?;
         let topology = &search.topology;
         let with_devices = |shape| search.devices.shapes(&builder.cluster.devices, builder.types, shape);
         let shapes: Vec<Resources> = shapes.iter().flat_map(with_devices).collect();
         if shapes.iter().any(|shape| shape.len() > MAX_RESOURCES) {
             return Err(format!("it requests more than {MAX_RESOURCES} kinds of resources; request fewer"));
         }
-        let mut alternatives = builder.alternatives(spec, search, &affinity_conditions(topology)?, true)?;
+        let batch = Batch { pods, penalty: penalties.interruption, shares_accelerator: false, last_pool };
+        let mut alternatives = alternatives(builder, (spec, search), batch)?;
         let apart = exclusion_conditions(topology);
-        alternatives.iter_mut().for_each(|conditions| conditions.extend(apart.iter().cloned()));
+        alternatives.iter_mut().for_each(|one| one.conditions.extend(apart.iter().cloned()));
 
         let serves = |facts: &_| search.devices.is_served_by(&builder.cluster.devices, facts);
-        let proven_types =
-            search.devices.is_selective().then(|| builder.one_of_types(builder.types_where(serves)));
+        let proven_types = search.devices.is_selective().then(|| one_of_types(&builder.types_where(serves)));
         if let Some(proven) = proven_types.as_ref().filter(|proven| !proven.values.is_empty()) {
             let both = [proven.clone(), condition(&proven.key, "NotIn", &proven.values)];
-            alternatives = both
-                .chunks(1)
-                .flat_map(|more| alternatives.iter().map(move |known| [known, more].concat()))
-                .collect();
+            alternatives =
+                both.iter().flat_map(|more| alternatives.iter().map(|one| one.with(more.clone()))).collect();
         }
         let spread = topology.spread.iter().map(|spread| &*spread.constraint.topology_key);
         // Anti-affinity on a label that no machine has excludes nothing.
-        let in_fleet = |key: &&str| builder.supply.values(key).is_some_and(|values| !values.is_empty());
+        let in_fleet = |key: &&str| builder.values(key).is_some_and(|values| !values.is_empty());
         let exclusive = topology.self_excluding.iter().map(|term| &*term.topology_key).filter(in_fleet);
-        let chosen_keys = spread.chain(exclusive).filter(|key| *key != keys::HOSTNAME).collect();
+        let chosen_keys: BTreeSet<&str> =
+            spread.chain(exclusive).filter(|key| *key != keys::HOSTNAME).collect();
 
         let gang = spec.affinity.first().filter(|_| topology.self_affine);
         let group = match gang {
@@ -148,7 +204,10 @@ impl<'a> Choices<'a> {
             }
             None => kinds_group(shapes.iter().flat_map(Resources::iter).map(|(name, _)| name.as_str())),
         };
+        let has_zone =
+            gang.is_some() || chosen_keys.contains(keys::ZONE) || builder.domains(keys::ZONE).len() < 2;
         Ok(Self {
+            zones: if has_zone { ZoneCounts::default() } else { ZoneCounts::new(simulation, spec) },
             builder,
             spec,
             penalties,
@@ -166,30 +225,59 @@ impl<'a> Choices<'a> {
 
     /// Makes the rows headroom within an hourly cost, or without a cost one atomic group.
     pub(crate) fn reserve(&mut self, group: Group, max_effective_cost: Option<NanoDollars>) {
-        (self.group, self.reserved) = (group, Some(max_effective_cost));
+        (self.group, self.reserved, self.zones) = (group, Some(max_effective_cost), ZoneCounts::default());
     }
 
-    /// The choices for the next pod, at least one.
+    /// Records that a pod is listed with a choice that has these labels.
+    pub(crate) fn listed(&mut self, labels: &Labels) {
+        labels.get(keys::ZONE).into_iter().for_each(|zone| self.zones.add(zone));
+    }
+
+    /// The choices for the next pod, at least one, up to the first that `is_servable`.
     ///
     /// # Errors
     /// A message for the pod's owner: why there is no choice, and what to do.
-    pub(crate) fn next(&mut self, topology: &Topology<'a>) -> Result<Vec<Rc<Choice>>, String> {
-        let (mut choices, mut problem) = (Vec::new(), String::new());
-        for at in 0..self.alternatives.len() {
-            let combinations = self.combinations(at, topology).unwrap_or_else(|why| {
-                problem = why;
-                Vec::new()
-            });
-            for domains in combinations {
-                let key = (at, domains);
-                if !self.cache.contains_key(&key) {
-                    self.cache.insert(key.clone(), self.choice(at, &key.1).map(Rc::new));
+    pub(crate) fn next(
+        &mut self,
+        topology: &Topology<'a>,
+        is_servable: impl Fn(&Choice) -> bool,
+    ) -> Result<Vec<Rc<Choice>>, String> {
+        let (mut choices, mut problem, mut start) = (Vec::new(), String::new(), 0);
+        let zones = self.zones.preferred(|| self.builder.domains(keys::ZONE));
+        while let Some(Alternative { level, .. }) = self.alternatives.get(start) {
+            let end = start + self.alternatives[start..].iter().take_while(|one| one.level == *level).count();
+            for (zone, at) in zones
+                .iter()
+                .copied()
+                .map(Some)
+                .chain([None])
+                .flat_map(|zone| (start..end).map(move |at| (zone, at)))
+            {
+                let alternative = &self.alternatives[at];
+                if zone.is_some_and(|zone| {
+                    !alternative.keeps_preferences() || !accept(&alternative.conditions, keys::ZONE, zone)
+                }) {
+                    continue;
                 }
-                match &self.cache[&key] {
-                    Ok(choice) => choices.push(choice.clone()),
-                    Err(why) => problem.clone_from(why),
+                let combinations = self.combinations(at, topology).unwrap_or_else(|why| {
+                    problem = why;
+                    Vec::new()
+                });
+                for domains in combinations {
+                    let key = (at, domains, zone);
+                    if !self.cache.contains_key(&key) {
+                        self.cache.insert(key.clone(), self.choice(at, &key.1, zone).map(Rc::new));
+                    }
+                    match &self.cache[&key] {
+                        Ok(choice) => choices.push(choice.clone()),
+                        Err(why) => problem.clone_from(why),
+                    }
+                    if self.cache[&key].as_deref().is_ok_and(&is_servable) {
+                        return Ok(choices);
+                    }
                 }
             }
+            start = end;
         }
         if choices.is_empty() { Err(problem) } else { Ok(choices) }
     }
@@ -199,7 +287,7 @@ impl<'a> Choices<'a> {
         let mut combinations = vec![Vec::new()];
         for key in &self.chosen_keys {
             let spread = || topology.spread.iter().filter(|spread| spread.constraint.topology_key == *key);
-            let in_fleet = self.builder.domains(key).into_iter();
+            let in_fleet = self.alternatives[at].builder.domains(key).into_iter();
             let mut domains: Vec<&str> = in_fleet
                 .filter(|domain| accept(&self.alternatives[at].conditions, key, domain))
                 .filter(|domain| {
@@ -222,56 +310,44 @@ impl<'a> Choices<'a> {
         Ok(combinations)
     }
 
-    fn choice(&self, at: usize, domains: &[&str]) -> Result<Choice, String> {
-        let Alternative { conditions, is_preference } = &self.alternatives[at];
-        let (mut conditions, mut labels) = (conditions.clone(), fixed_labels(conditions));
-        for (key, domain) in self.chosen_keys.iter().zip(domains) {
-            conditions.extend(self.builder.in_domain(key, domain));
-            labels.insert((*key).to_owned(), (*domain).to_owned());
-        }
-        let is_trial = self.proven_types.as_ref().is_some_and(|proven| !conditions.contains(proven));
-        // Another cluster must not lose a machine while the avoided zone may work.
-        let never_preempts = self.spec.never_preempts || *is_preference;
-        let row = Row {
-            profile: profile(
-                self.builder.for_provider(conditions)?,
-                self.same,
-                self.spec.priority,
-                self.penalties,
-            )?,
-            // A gang's rows are joined by their group. Any other row may have a twin that does preempt.
-            group: if never_preempts && self.same.is_none() && self.reserved.is_none() {
-                never_preempting(&self.group)
-            } else {
-                self.group.clone()
-            },
-            never_preempts,
-            overhead: self.builder.types.overhead(self.builder.cluster, labels.clone()),
-            max_effective_cost: self.reserved.flatten(),
-            atomic: self.reserved == Some(None),
-            headroom: self.reserved.flatten().is_some(),
+    fn choice(&self, at: usize, domains: &[&str], zone: Option<&str>) -> Result<Choice, String> {
+        let Alternative { builder, conditions, is_preference, .. } = &self.alternatives[at];
+        let (mut conditions, is_preference) = (conditions.clone(), *is_preference || zone.is_some());
+        let chosen = || {
+            self.chosen_keys
+                .iter()
+                .copied()
+                .zip(domains.iter().copied())
+                .chain(zone.map(|zone| (keys::ZONE, zone)))
         };
+        conditions.extend(chosen().flat_map(|(key, domain)| builder.in_domain(key, domain)));
+        let is_trial = self.proven_types.as_ref().is_some_and(|proven| !conditions.contains(proven));
+        // Another cluster must not lose a machine for a mere preference.
+        let never_preempts = self.spec.never_preempts || is_preference;
+        // A gang's rows are joined by their group. Any other row may have a twin that does preempt.
+        let has_twin = never_preempts && self.same.is_none() && self.reserved.is_none();
+        let purpose = Purpose {
+            group: &if has_twin { never_preempting(&self.group) } else { self.group.clone() },
+            same: self.same,
+            priority: self.spec.priority,
+            penalties: self.penalties,
+            wants_accelerator: builder.pool.is_some() && wants_accelerator(self.spec),
+        };
+        let (row, mut labels) = builder.row(&conditions, purpose)?;
+        labels.extend(chosen().map(|(key, domain)| (key.to_owned(), domain.to_owned())));
+        let (max_effective_cost, atomic) = (self.reserved.flatten(), self.reserved == Some(None));
+        let row =
+            Row { never_preempts, max_effective_cost, atomic, headroom: max_effective_cost.is_some(), ..row };
         let units = self.shapes.iter().map(|shape| Arc::new(row.unit(shape, self.max_per_machine))).collect();
-        Ok(Choice { row, units, labels: Rc::new(labels), is_preference: *is_preference, is_trial })
+        Ok(Choice { row, units, labels: Rc::new(labels), is_preference, is_trial })
     }
 }
 
-/// The profile of a row.
-///
 /// # Errors
-/// The conditions contradict each other or exceed the limits of a row.
-pub(crate) fn profile(
-    mut conditions: Conditions,
-    same: Option<&str>,
-    priority: i32,
-    penalties: Penalties,
-) -> Result<Arc<Profile>, String> {
-    if conditions.is_empty() {
-        // As in a CapacityRequest, so that pending and running replicas share a row.
-        conditions.push(condition::<&str>(keys::INSTANCE_TYPE, "Exists", []));
-    }
+/// The conditions contradict each other or are malformed.
+pub(super) fn requirements(conditions: Conditions) -> Result<Vec<Requirement>, String> {
     let terms: Vec<_> = conditions.into_iter().map(|one| (one.key, one.operator, one.values)).collect();
-    let mut requirements = aggregate::requirements(&terms).map_err(|skip| {
+    aggregate::requirements(&terms).map_err(|skip| {
         let detail = skip.detail.replace("spec.requirements", "its node constraints");
         match skip.reason {
             SkipReason::Contradiction => {
@@ -281,7 +357,24 @@ pub(crate) fn profile(
             }
             _ => format!("{detail}; simplify them"),
         }
-    })?;
+    })
+}
+
+/// The profile of a row.
+///
+/// # Errors
+/// The conditions contradict each other or exceed the limits of a row.
+pub(super) fn profile(
+    mut conditions: Conditions,
+    same: Option<&str>,
+    priority: i32,
+    penalties: Penalties,
+) -> Result<Arc<Profile>, String> {
+    if conditions.is_empty() {
+        // As in a CapacityRequest, so that pending and running replicas share a row.
+        conditions.push(condition::<&str>(keys::INSTANCE_TYPE, "Exists", []));
+    }
+    let mut requirements = requirements(conditions)?;
     requirements.extend(same.map(|key| Requirement {
         key: key.into(),
         operator: Operator::Same,

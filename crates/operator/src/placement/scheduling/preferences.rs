@@ -1,4 +1,4 @@
-//! What a pod's move must keep: the soft spread and preferred anti-affinity that are met now.
+//! Soft spread and preferred anti-affinity: what a pod's move must keep of them, and the zones that a new pod prefers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -170,4 +170,58 @@ fn of_others<'a>(
             counted: Counted::Term(term),
         })
         .collect()
+}
+
+/// Whether a pod has a soft spread or a preferred anti-affinity over zones.
+pub(crate) fn is_about_zones(spec: &PodSpec) -> bool {
+    let spread = spec.preferred_spread.iter().map(|one| &one.topology_key);
+    spread
+        .chain(spec.preferred_anti_affinity.iter().map(|one| &one.topology_key))
+        .any(|key| key == keys::ZONE)
+}
+
+/// The pods that a pod would rather not share a zone with, and those that its soft spread counts, by zone.
+#[derive(Debug, Default)]
+pub(super) struct ZoneCounts {
+    /// Each with whether the pod counts itself.
+    avoided: Option<(BTreeMap<String, u32>, bool)>,
+    spread: Option<(BTreeMap<String, u32>, bool)>,
+}
+
+impl ZoneCounts {
+    pub(super) fn new<'a>(simulation: &Simulation<'a>, spec: &'a PodSpec) -> Self {
+        let term = spec.preferred_anti_affinity.iter().find(|term| term.topology_key == keys::ZONE);
+        let spread = spec.preferred_spread.iter().find(|spread| spread.topology_key == keys::ZONE);
+        let spread = spread.map(|spread| spread_counts(simulation, spec, spread));
+        Self {
+            avoided: term.map(|term| {
+                (by_domain(term, term_occupants(simulation, term)), matches(simulation.cluster, term, spec))
+            }),
+            spread: spread.map(|all| {
+                (all.all().map(|(zone, count)| (zone.to_owned(), count)).collect(), all.counts_itself)
+            }),
+        }
+    }
+
+    /// Those of the zones that the pod prefers, best first. Empty if it has no preference left.
+    pub(super) fn preferred<'z>(&self, zones: impl FnOnce() -> BTreeSet<&'z str>) -> Vec<&'z str> {
+        if self.avoided.is_none() && self.spread.is_none() {
+            return Vec::new();
+        }
+        let count = |counts: &Option<(BTreeMap<String, u32>, bool)>, zone: &str| {
+            counts.as_ref().and_then(|(counts, _)| counts.get(zone).copied()).unwrap_or(0)
+        };
+        let is_wanted = |zone: &&str| self.spread.is_some() || count(&self.avoided, zone) == 0;
+        let mut zones = Vec::from_iter(zones().into_iter().filter(is_wanted));
+        zones.sort_by_key(|zone| (count(&self.avoided, zone) > 0, count(&self.spread, zone)));
+        zones
+    }
+
+    pub(super) fn add(&mut self, zone: &str) {
+        for (counts, _) in
+            self.avoided.iter_mut().chain(&mut self.spread).filter(|(_, counts_itself)| *counts_itself)
+        {
+            *counts.entry(zone.to_owned()).or_default() += 1;
+        }
+    }
 }

@@ -2,14 +2,16 @@
 //!
 //! A row can express only a conjunction, so a pod with OR-ed terms gets several alternatives, tried in order.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use bigfleet_proto::validate::rollup::MAX_VALUES;
-use bigfleet_types::{UnixNanos, keys};
+use bigfleet_types::{UnixNanos, attributes, keys};
 
 use super::device_needs::DeviceNeeds;
+use super::preferences;
 use super::search::Search;
-use crate::io::{NodeCondition, NodeTerm};
+use crate::io::NodeCondition;
 use crate::node_labels::type_key;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::instance_types::{Facts, InstanceTypes, KUBELET_LABELS};
@@ -17,6 +19,8 @@ use crate::placement::model::machines::Machine;
 use crate::placement::model::matching::{self, holds};
 use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::outages::Outages;
+use crate::placement::model::pool::canonical;
+use crate::placement::model::pools::{PoolState, Pools};
 use crate::placement::model::supply::Supply;
 use crate::placement::model::zones;
 
@@ -53,13 +57,10 @@ pub(crate) fn fixed_labels(conditions: &[NodeCondition]) -> Labels {
     fixed.map(|one| (one.key.clone(), one.values[0].clone())).collect()
 }
 
-/// The label keys whose values in the fleet must be known before a pod can be listed.
-pub(crate) fn needed_keys(spec: &PodSpec) -> impl Iterator<Item = &String> {
-    let conditions = spec.node_terms.iter().flatten().flat_map(|term| &term.labels);
-    let numeric = conditions.filter(|one| is_numeric(one)).map(|one| &one.key);
-    let spread = spec.spread.iter().map(|spread| &spread.topology_key);
-    let anti_affinity = spec.anti_affinity.iter().map(|term| &term.topology_key);
-    numeric.chain(spread).chain(anti_affinity).filter(|key| *key != keys::HOSTNAME)
+fn numeric_keys(spec: &PodSpec) -> impl Iterator<Item = &String> {
+    let conditions =
+        spec.node_terms.iter().flatten().chain(&spec.preferred_nodes).flat_map(|term| &term.labels);
+    conditions.filter(|one| is_numeric(one)).map(|one| &one.key)
 }
 
 fn is_numeric(condition: &NodeCondition) -> bool {
@@ -74,22 +75,60 @@ pub(crate) struct RequirementBuilder<'a> {
     pub(crate) outages: &'a Outages,
     pub(crate) types: &'a InstanceTypes,
     pub(crate) supply: &'a Supply,
+    pub(crate) pools: &'a Pools,
+    /// The pool in which machines are looked for.
+    pub(crate) pool: Option<&'a PoolState>,
 }
 
 impl<'a> RequirementBuilder<'a> {
+    /// The key under which the shard knows a label.
+    fn fleet_key(self, key: &str) -> Cow<'_, str> {
+        if self.pools.were_used { attributes::canonical(key) } else { key.into() }
+    }
+
+    /// The values of a label in the fleet; `None` until the shard has answered.
+    pub(super) fn values(self, key: &str) -> Option<&'a [String]> {
+        self.supply.values(&self.fleet_key(key))
+    }
+
+    /// Adds the keys of the labels whose values in the fleet a pod's rows depend on. Returns whether the shard has sent
+    /// all that they need.
+    pub(crate) fn ask(self, spec: &PodSpec, asked: &mut BTreeSet<String>) -> bool {
+        let spread = spec.spread.iter().map(|spread| &spread.topology_key);
+        let anti_affinity = spec.anti_affinity.iter().map(|term| &term.topology_key);
+        let own = numeric_keys(spec).chain(spread).chain(anti_affinity);
+        let all = own.chain(self.cluster.daemon_sets.templates().flat_map(numeric_keys)).map(String::as_str);
+        let all = all.chain(preferences::is_about_zones(spec).then_some(keys::ZONE));
+        let all = all.chain((self.supply.has_pools == Some(true)).then_some(keys::TAINTS));
+        let mut is_known = !self.pools.await_catalogue(self.supply);
+        for key in all.filter(|key| *key != keys::HOSTNAME) {
+            is_known &= self.values(key).is_some();
+            asked.insert(self.fleet_key(key).into_owned());
+        }
+        is_known
+    }
+
     /// The values that a label can have on new Nodes; empty until the shard has sent them.
     pub(crate) fn domains(self, key: &str) -> BTreeSet<&'a str> {
         if self.is_only_on_nodes(key) {
             return self.cluster.label_values(key).map(String::as_str).collect();
         }
-        let values = self.supply.values(key).unwrap_or_default().iter();
-        values
-            .map(|value| if zones::is_zone_key(key) { self.types.zones.node_name(value) } else { value })
-            .collect()
+        let values = self.values(key).unwrap_or_default().iter();
+        let values = values
+            .map(|value| if zones::is_zone_key(key) { self.types.zones.node_name(value) } else { value });
+        let Some(pool) = self.pool.filter(|pool| pool.sets(key)) else { return values.collect() };
+        let listed = pool.spec.requirements.iter().filter(|one| one.key == key && one.operator == "In");
+        listed.flat_map(|one| &one.values).chain(pool.spec.labels.get(key)).map(String::as_str).collect()
     }
 
     fn is_only_on_nodes(self, key: &str) -> bool {
-        self.supply.values(key).is_some_and(<[String]>::is_empty)
+        self.values(key).is_some_and(<[String]>::is_empty) && self.pool.is_none_or(|pool| !pool.sets(key))
+    }
+
+    /// What the nodes of the builder's pool have shown.
+    fn own_facts(self) -> impl Iterator<Item = &'a Facts> {
+        let pool = self.pool.map(|pool| &*pool.spec.name);
+        self.types.types.values().filter(move |facts| facts.label(keys::POOL) == pool)
     }
 
     /// The conditions for machines in one of [`Self::domains`].
@@ -116,9 +155,8 @@ impl<'a> RequirementBuilder<'a> {
 
     /// Whether a machine has shown that its type lacks a pod's devices. That purchase is not repeated, so it is no failure.
     pub(crate) fn rules_out(self, machine: Option<&Machine>, spec: &PodSpec) -> bool {
-        let facts = machine.filter(|_| spec.resource_claims).and_then(|machine| {
-            self.types.types.get(machine.label(keys::PROVIDER_TYPE).or(machine.label(keys::INSTANCE_TYPE))?)
-        });
+        let machine = machine.filter(|_| spec.resource_claims);
+        let facts = machine.and_then(|machine| self.types.types.get(&machine.facts_key(self.pools)?));
         facts.is_some_and(|facts| {
             DeviceNeeds::of(self.cluster, spec, &[])
                 .is_ok_and(|needs| needs.rejects(&self.cluster.devices, facts))
@@ -140,10 +178,10 @@ impl<'a> RequirementBuilder<'a> {
         search.devices.check_types(&self.cluster.devices, self.types)?;
         let (volumes, attachments) = (search.volumes(), self.cluster.storage.attachments([spec]));
         let selector = spec.node_selector.iter().map(|(key, value)| condition(key, "In", [value]));
-        let mut written: Vec<Conditions> = vec![selector.chain(near.iter().cloned()).collect()];
+        let mut written: Vec<Conditions> =
+            vec![selector.chain(near.iter().cloned()).chain(self.taint_conditions(spec)?).collect()];
         for terms in spec.node_terms.as_deref().into_iter().chain(volumes.iter().copied()) {
-            let pins = |term: &NodeTerm| term.fields.iter().any(|field| field.operator == "In");
-            let usable = terms.iter().filter(|term| !pins(term) && term.labels.len() + term.fields.len() > 0);
+            let usable = terms.iter().filter(|term| matching::allows_new_nodes(term));
             let both =
                 usable.flat_map(|term| written.iter().map(|known| [&known[..], &term.labels].concat()));
             written = both.take(MAX_ALTERNATIVES).collect();
@@ -153,21 +191,33 @@ impl<'a> RequirementBuilder<'a> {
                 .to_owned();
         let mut alternatives = Vec::new();
         for trusts_all in [true, false] {
+            let repels = |facts: &Facts| {
+                (trusts_all || !facts.are_taints_in_doubt(self.now))
+                    && !matching::tolerates(spec, &facts.taints)
+            };
+            // A node class decides the taints of all its types, and other classes may have the same types.
+            let classes = self
+                .own_facts()
+                .filter(|facts| repels(facts))
+                .filter_map(|facts| facts.label(keys::NODE_CLASS));
+            let classes =
+                Some(condition(keys::NODE_CLASS, "NotIn", classes)).filter(|one| !one.values.is_empty());
+            let pool = self.pool.map(|pool| &*pool.spec.name);
             let rejects = |facts: &Facts| {
-                let trusted = trusts_all || !facts.are_taints_in_doubt(self.now);
-                (trusted && !matching::tolerates(spec, &facts.taints))
-                    || facts.has_port_conflict(self.cluster, spec)
+                let is_own = facts.label(keys::POOL) == pool;
+                (is_own && facts.label(keys::NODE_CLASS).is_none() && repels(facts))
+                    || (is_own && facts.has_port_conflict(self.cluster, spec))
                     || !facts.attaches(&attachments)
                     || search.devices.rejects(&self.cluster.devices, facts)
             };
             for translated in written.iter().flat_map(|conditions| self.translations(conditions, &rejects)) {
-                match translated {
+                match translated.map(|conditions| conditions.into_iter().chain(classes.clone()).collect()) {
                     Ok(conditions) if !alternatives.contains(&conditions) => alternatives.push(conditions),
                     Ok(_) => {}
                     Err(why) => problem = why,
                 }
             }
-            if !(may_probe && self.types.types.values().any(|facts| facts.are_taints_in_doubt(self.now))) {
+            if !(may_probe && self.own_facts().any(|facts| facts.are_taints_in_doubt(self.now))) {
                 break;
             }
         }
@@ -206,17 +256,19 @@ impl<'a> RequirementBuilder<'a> {
         for one in written {
             self.translate(one, &mut conditions)?;
         }
+        let pool = self.pool.map(|pool| &*pool.spec.name);
         let contradicts = |facts: &Facts| {
-            written
-                .iter()
-                .filter(|one| !zones::is_zonal(&one.key))
-                .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
+            facts.label(keys::POOL) == pool
+                && written
+                    .iter()
+                    .filter(|one| !zones::is_zonal(&one.key))
+                    .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
         };
         for key in [keys::INSTANCE_TYPE, keys::PROVIDER_TYPE] {
             let rejecting = self.types_where(|facts| {
                 type_key(&facts.declared_labels) == key && (contradicts(facts) || rejects(facts))
             });
-            conditions.extend((!rejecting.is_empty()).then(|| condition(key, "NotIn", rejecting)));
+            conditions.extend((!rejecting.is_empty()).then(|| condition(key, "NotIn", names(&rejecting))));
         }
         Ok(conditions)
     }
@@ -240,19 +292,21 @@ impl<'a> RequirementBuilder<'a> {
             let needs_label =
                 !holds(one, None) && !usual_value(&one.key).is_some_and(|usual| holds(one, Some(usual)));
             let is_of_type =
-                || !zones::is_driver_key(&one.key) && self.types.types.values().any(|facts| has(facts, one));
+                || !zones::is_driver_key(&one.key) && self.own_facts().any(|facts| has(facts, one));
             needs_label && (is_our_region(one) || is_of_type())
         });
         if learned.is_empty() {
             return None;
         }
-        let having =
-            self.types_where(|facts| learned.iter().all(|one| one.key == keys::REGION || has(facts, one)));
+        let having = Vec::from_iter(
+            self.own_facts()
+                .filter(|facts| learned.iter().all(|one| one.key == keys::REGION || has(facts, one))),
+        );
         // A label that every known type has probably comes from the bootstrap template, so untried types may have it too.
-        let everywhere = having.len() == self.types.types.len();
+        let everywhere = having.len() == self.own_facts().count();
         Some(self.by_provider_labels(&rest, rejects).map(|mut conditions| {
             if !everywhere {
-                conditions.push(self.one_of_types(having));
+                conditions.push(one_of_types(&having));
             }
             let elsewhere = self.types.zones.in_other_regions(&learned);
             conditions.extend((!elsewhere.is_empty()).then(|| condition(keys::ZONE, "NotIn", elsewhere)));
@@ -260,25 +314,23 @@ impl<'a> RequirementBuilder<'a> {
         }))
     }
 
-    /// With a type of the unnamed provider, this also accepts the types of the same names at other providers.
-    pub(super) fn one_of_types(&self, names: Vec<&String>) -> NodeCondition {
-        let labels = |name: &String| &self.types.types[name].declared_labels;
-        if !names.is_empty() && names.iter().all(|name| type_key(labels(name)) == keys::PROVIDER_TYPE) {
-            return condition(keys::PROVIDER_TYPE, "In", names);
-        }
-        condition(
-            keys::INSTANCE_TYPE,
-            "In",
-            names.into_iter().map(|name| labels(name).get(keys::INSTANCE_TYPE).unwrap_or(name)),
-        )
+    pub(super) fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&'a Facts> {
+        self.types.types.values().filter(|facts| test(facts)).collect()
     }
 
-    pub(super) fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&String> {
-        self.types.types.iter().filter(|(_, facts)| test(facts)).map(|(name, _)| name).collect()
-    }
-
-    fn translate(&self, one: &NodeCondition, out: &mut Conditions) -> Result<(), String> {
-        if let Some(usual) = usual_value(&one.key) {
+    pub(super) fn translate(&self, one: &NodeCondition, out: &mut Conditions) -> Result<(), String> {
+        let is_arch =
+            || one.key.ends_with("kubernetes.io/arch") && attributes::canonical(&one.key) == attributes::ARCH;
+        if self.pool.is_some_and(|pool| pool.sets(&one.key)) {
+            out.push(one.clone());
+        } else if is_arch() && self.supply.has_pools != Some(false) {
+            out.push(canonical(one));
+        } else if attributes::is_key(&one.key) && !self.pools.were_used {
+            return Err(format!(
+                "only the nodes of a CapacityPool have the label {}; create a pool",
+                one.key
+            ));
+        } else if let Some(usual) = usual_value(&one.key) {
             let key = one.key.trim_start_matches("beta.");
             let others = if usual == "linux" { &OTHER_SYSTEMS[..] } else { &OTHER_ARCHITECTURES[..] };
             // Assume the usual value for a machine that does not declare the label.
@@ -306,7 +358,7 @@ impl<'a> RequirementBuilder<'a> {
                 _ => out.push(one.clone()),
             }
         } else if is_numeric(one) {
-            let known = self.supply.values(&one.key).unwrap_or_default().iter();
+            let known = self.values(&one.key).unwrap_or_default().iter();
             let values: Vec<_> = known.filter(|value| holds(one, Some(value))).collect();
             if values.is_empty() {
                 return Err(format!(
@@ -316,12 +368,29 @@ impl<'a> RequirementBuilder<'a> {
                     one.values.join(", ")
                 ));
             }
-            out.push(condition(&one.key, "In", values));
+            out.push(condition(&self.fleet_key(&one.key), "In", values));
         } else {
-            out.push(one.clone());
+            out.push(NodeCondition { key: self.fleet_key(&one.key).into_owned(), ..one.clone() });
         }
         Ok(())
     }
+}
+
+fn names<'f>(types: &[&'f Facts]) -> BTreeSet<&'f str> {
+    types.iter().map(|facts| facts.name()).collect()
+}
+
+/// With a type of the unnamed provider, this also accepts the types of the same names at other providers.
+pub(super) fn one_of_types(types: &[&Facts]) -> NodeCondition {
+    if !types.is_empty() && types.iter().all(|facts| type_key(&facts.declared_labels) == keys::PROVIDER_TYPE)
+    {
+        return condition(keys::PROVIDER_TYPE, "In", names(types));
+    }
+    condition(
+        keys::INSTANCE_TYPE,
+        "In",
+        BTreeSet::from_iter(types.iter().filter_map(|facts| facts.label(keys::INSTANCE_TYPE))),
+    )
 }
 
 fn usual_value(key: &str) -> Option<&'static str> {

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::placement::{MAX_UNITS, Unit, UnitDemand};
-use bigfleet_types::{NanoDollars, Need};
+use bigfleet_types::placement::{ConditionalOverhead, MAX_OVERHEAD_TERMS, MAX_UNITS, Unit, UnitDemand};
+use bigfleet_types::{NanoDollars, Need, Operator};
 
-use super::{Error, Problem, Texts, amounts, length, limit};
+use super::{Error, MAX_REQUIREMENTS, Problem, Texts, accept_requirement, amounts, length, limit};
 use crate::v1alpha1 as wire;
 
 /// The maximum value of a pod count.
@@ -111,6 +111,12 @@ fn accept_demand(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Option<A
     (demand.never_preempts, demand.steered) = (row.never_preempts, row.steered);
     (demand.atomic, demand.headroom) = (row.atomic, row.headroom && row.max_effective_cost.is_some());
     demand.overhead = amounts::demand(&row.overhead, texts).map_err(|error| error.within("overhead"))?;
+    let terms = row.conditional_overhead.iter().map(|one| one.terms.len().max(1));
+    limit("conditional_overhead", terms.sum(), MAX_OVERHEAD_TERMS)?;
+    for (i, one) in row.conditional_overhead.iter().enumerate() {
+        let at = |error: Error| error.within(format_args!("conditional_overhead[{i}]"));
+        demand.conditional_overhead.push(accept_overhead(one, texts).map_err(at)?);
+    }
     limit("units", row.units.len(), MAX_UNITS)?;
     for (i, unit) in row.units.iter().enumerate() {
         demand
@@ -124,6 +130,27 @@ fn accept_demand(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Option<A
         })?);
     }
     Ok(by_units.then(|| Arc::new(demand)))
+}
+
+fn accept_overhead(
+    wire: &wire::ConditionalOverhead,
+    texts: &mut Texts,
+) -> Result<ConditionalOverhead, Error> {
+    let mut overhead = ConditionalOverhead::default();
+    overhead.resources =
+        amounts::demand(&wire.resources, texts).map_err(|error| error.within("resources"))?;
+    for (i, term) in wire.terms.iter().enumerate() {
+        let at = |error: Error| error.within(format_args!("terms[{i}]"));
+        limit("requirements", term.requirements.len(), MAX_REQUIREMENTS).map_err(at)?;
+        let requirements = term.requirements.iter().map(|one| accept_requirement(one, texts));
+        let requirements: Vec<_> = requirements.collect::<Result<_, _>>().map_err(at)?;
+        if requirements.iter().any(|one| one.operator == Operator::Same) {
+            let (found, expected) = ("Same".to_owned(), "allowed for a DaemonSet");
+            return Err(at(Error::at("operator", Problem::OutOfRange { found, expected })));
+        }
+        overhead.terms.push(requirements);
+    }
+    Ok(overhead)
 }
 
 fn accept_unit(unit: &wire::Unit, texts: &mut Texts) -> Result<Unit, Error> {

@@ -310,6 +310,7 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         atomic: _,
         headroom: _,
         steered: _,
+        conditional_overhead: _,
     } = row;
     requirements.len().hash(hasher);
     for NodeSelectorRequirement { key, operator, values } in requirements {

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_types::MachineId;
 use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, TypeAllocatable};
+use bigfleet_types::{MachineId, pool};
 
 use super::{Error, MAX_REASON_BYTES, Problem, Texts, amounts, bucket, length, limit, shown, text};
 use crate::v1alpha1::{self as wire, node_usage::Use};
@@ -15,6 +15,14 @@ pub const MAX_NODES: usize = 250_000;
 pub const MAX_TYPES: usize = 10_000;
 /// The maximum number of label keys that one report may ask about.
 pub const MAX_LABEL_KEYS: usize = 64;
+/// The maximum number of label keys in a catalogue.
+pub const MAX_CATALOGUE_KEYS: usize = 256;
+/// The maximum number of pools in one report.
+pub const MAX_POOLS: usize = 1024;
+/// The maximum number of limits of one pool.
+pub const MAX_POOL_LIMITS: usize = 32;
+/// The maximum size of a pool's spec, in bytes.
+pub const MAX_POOL_SPEC_BYTES: usize = 65_536;
 
 /// A validated node report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -30,6 +38,12 @@ pub struct Report {
     pub retiring: BTreeSet<MachineId>,
     /// Whether the operator asks for a price list.
     pub wants_prices: bool,
+    /// The labels of the catalogue that it asks for instead, sorted and without duplicates.
+    pub catalogue_keys: Vec<Arc<str>>,
+    /// The pool of each machine that has one.
+    pub pool_of: BTreeMap<MachineId, Arc<str>>,
+    /// Why pools are not Ready, by name.
+    pub pool_problems: BTreeMap<Arc<str>, Arc<str>>,
 }
 
 /// Checks a report. Field paths begin with `node_report`.
@@ -41,14 +55,20 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
     limit("nodes", report.nodes.len(), MAX_NODES)?;
     limit("types", report.types.len(), MAX_TYPES)?;
     limit("label_keys", report.label_keys.len(), MAX_LABEL_KEYS)?;
-    let (mut usage, mut reasons, mut retiring) = (NodeReport::default(), BTreeMap::new(), BTreeSet::new());
+    limit("catalogue_keys", report.catalogue_keys.len(), MAX_CATALOGUE_KEYS)?;
+    limit("pools", report.pools.len(), MAX_POOLS)?;
+    let (mut usage, mut checked) = (NodeReport::default(), Report::default());
     for (i, node) in report.nodes.iter().enumerate() {
         let at = |error: Error| error.within(format_args!("nodes[{i}]"));
         let (id, accepted) = accept_node(node).map_err(at)?;
         if !node.reason.is_empty() {
-            reasons.insert(id.clone(), texts.text(&node.reason));
+            checked.reasons.insert(id.clone(), texts.text(&node.reason));
         }
-        retiring.extend(node.retire.then(|| id.clone()));
+        if !node.pool.is_empty() {
+            text("pool", &node.pool).map_err(at)?;
+            checked.pool_of.insert(id.clone(), texts.text(&node.pool));
+        }
+        checked.retiring.extend(node.retire.then(|| id.clone()));
         if usage.nodes.insert(id, accepted).is_some() {
             return Err(at(repeated("machine_id", &node.machine_id)));
         }
@@ -60,14 +80,49 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
             return Err(at(repeated("instance_type", &offer.instance_type)));
         }
     }
-    let mut label_keys = Vec::with_capacity(report.label_keys.len());
-    for (i, key) in report.label_keys.iter().enumerate() {
-        text(&format!("label_keys[{i}]"), key)?;
-        label_keys.push(texts.text(key));
+    for (i, pool) in report.pools.iter().enumerate() {
+        let at = |error: Error| error.within(format_args!("pools[{i}]"));
+        if usage.pools.insert(texts.text(&pool.name), accept_pool(pool).map_err(at)?).is_some() {
+            return Err(at(repeated("name", &pool.name)));
+        }
+        if !pool.spec.is_empty() {
+            usage.pool_specs.insert(texts.text(&pool.name), pool.spec.as_str().into());
+        }
+        if !pool.problem.is_empty() {
+            checked.pool_problems.insert(texts.text(&pool.name), texts.text(&pool.problem));
+        }
     }
-    label_keys.sort_unstable();
-    label_keys.dedup();
-    Ok(Report { usage: Arc::new(usage), reasons, label_keys, retiring, wants_prices: report.want_prices })
+    Ok(Report {
+        usage: Arc::new(usage),
+        label_keys: accept_keys("label_keys", &report.label_keys, texts)?,
+        catalogue_keys: accept_keys("catalogue_keys", &report.catalogue_keys, texts)?,
+        wants_prices: report.want_prices,
+        ..checked
+    })
+}
+
+fn accept_keys(field: &str, keys: &[String], texts: &mut Texts) -> Result<Vec<Arc<str>>, Error> {
+    let mut accepted = BTreeSet::new();
+    for (i, key) in keys.iter().enumerate() {
+        text(&format!("{field}[{i}]"), key)?;
+        accepted.insert(texts.text(key));
+    }
+    Ok(Vec::from_iter(accepted))
+}
+
+fn accept_pool(pool: &wire::PoolUsage) -> Result<Vec<pool::Limit>, Error> {
+    text("name", &pool.name)?;
+    length("problem", &pool.problem, MAX_REASON_BYTES)?;
+    length("spec", &pool.spec, MAX_POOL_SPEC_BYTES)?;
+    limit("limits", pool.limits.len(), MAX_POOL_LIMITS)?;
+    let accept = |(i, one): (usize, &wire::pool_usage::Limit)| {
+        text(&format!("limits[{i}].name"), &one.name)?;
+        match one.limit.min(one.used) {
+            found @ ..0 => Err(Error::at(&format!("limits[{i}]"), Problem::TooSmall { found, least: 0 })),
+            _ => Ok(pool::Limit::new(&one.name, one.limit, one.used)),
+        }
+    };
+    pool.limits.iter().enumerate().map(accept).collect()
 }
 
 fn accept_node(node: &wire::NodeUsage) -> Result<(MachineId, NodeUsage), Error> {
@@ -83,7 +138,7 @@ fn accept_node(node: &wire::NodeUsage) -> Result<(MachineId, NodeUsage), Error> 
         Err(_) => return Err(Error::at("use", Problem::UnknownNumber(node.r#use))),
     });
     length("reason", &node.reason, MAX_REASON_BYTES)?;
-    usage.priority = node.priority;
+    (usage.priority, usage.has_waited) = (node.priority, node.has_waited);
     usage.interruption = bucket("interruption_penalty_bucket", node.interruption_penalty_bucket)?;
     usage.reclamation = bucket("reclamation_penalty_bucket", node.reclamation_penalty_bucket)?;
     Ok((id, usage))

@@ -49,7 +49,7 @@ fn rollup() -> ClusterCapacityNeeds {
             nodes: vec![node],
             types: vec![offer],
             label_keys: vec!["zone".to_owned()],
-            want_prices: false,
+            ..NodeReport::default()
         }),
         ..ClusterCapacityNeeds::default()
     }

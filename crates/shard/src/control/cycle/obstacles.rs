@@ -303,7 +303,13 @@ impl ObstacleFinder<'_> {
 
 /// Whether the rule refuses machines wherever they come from.
 pub(crate) fn is_limit(restraint: &Restraint) -> bool {
-    matches!(restraint, Restraint::ClusterLimit { .. } | Restraint::FleetLimit { .. } | Restraint::Uncounted)
+    matches!(
+        restraint,
+        Restraint::ClusterLimit { .. }
+            | Restraint::FleetLimit { .. }
+            | Restraint::PoolLimit { .. }
+            | Restraint::Uncounted
+    )
 }
 
 /// The per-resource minimum of `amounts` and `limit`, for the resources in `limit`.

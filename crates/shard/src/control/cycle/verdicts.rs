@@ -159,7 +159,7 @@ impl VerdictPublisher<'_> {
                 && self.sessions.of(cluster) == Some(known.position.session)
                 && let Some(list) = prices.take_for(
                     cluster,
-                    self.sessions.providers_of(cluster),
+                    (self.sessions.providers_of(cluster), &known.report.catalogue_keys),
                     self.inventory.capacity_counts(),
                 )
             {

@@ -43,6 +43,7 @@ impl AckSender<'_> {
             reason,
             placement: echo == "hello",
             node_evidence: echo == "hello",
+            pools: echo == "hello",
             providers: if echo == "hello" { self.ctx.provider_names.clone() } else { Vec::new() },
         };
         Box::new(ShardMessage { payload: Some(Payload::Ack(ack)) })

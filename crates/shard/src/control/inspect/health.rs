@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::ShardProblem;
-use bigfleet_types::{ClusterId, MachineId, UnixNanos};
+use bigfleet_types::{ClusterId, MachineId, ResourceName, UnixNanos};
 
 use crate::control::handler::handler;
 use crate::control::state::sessions::ABSENT_AFTER;
-use crate::control::state::{Context, Demand, Inventory, Ownership, Reconcile, Restrictions, Sessions};
+use crate::control::state::{
+    Context, Demand, Inventory, Ownership, Placement, Reconcile, Restrictions, Sessions,
+};
 use crate::convert::{count, dollars};
 use crate::problem::{Kind, counted, problem};
 
@@ -27,6 +29,7 @@ handler! {
             sessions: Sessions,
             demand: Demand,
             reconcile: Reconcile,
+            placement: Placement,
         }
     }
 }
@@ -39,6 +42,8 @@ impl HealthView<'_> {
         found.extend(self.of_provider_records());
         found.extend(self.of_evidence(now));
         found.extend(self.disconnected(now));
+        found.extend(self.of_pools());
+        found.extend(self.of_policy());
         found.sort_by_key(|problem| !problem.is_failure);
         found.truncate(MAX_PROBLEMS);
         found
@@ -195,6 +200,29 @@ impl HealthView<'_> {
             ));
         }
         found
+    }
+
+    fn of_pools(&self) -> impl Iterator<Item = ShardProblem> {
+        self.placement.reports.iter().flat_map(|(cluster, known)| {
+            known.report.pool_problems.iter().map(move |(name, why)| {
+                let title = format!("Pool {name} of cluster {cluster} is not working as written");
+                let remedy = format!("correct it with `kubectl edit capacitypool {name}`");
+                of_cluster(cluster, problem(Kind::PoolNotReady, title, &**why, remedy))
+            })
+        })
+    }
+
+    /// A limit that counts nothing is probably misspelt.
+    fn of_policy(&self) -> Option<ShardProblem> {
+        let policy = self.ctx.fleet_policy.in_force.as_ref().filter(|_| self.reconcile.is_complete())?;
+        let unknown =
+            policy.resources().into_iter().filter(|name| !self.inventory.gauges().has_resource(name));
+        let unknown = Vec::from_iter(unknown.map(ResourceName::as_str));
+        (!unknown.is_empty()).then(|| {
+            let title = format!("The fleet policy names {}, which no machine has", unknown.join(", "));
+            let remedy = "check the spelling against the resources in `bigfleet ctl machines -o json`";
+            problem(Kind::UnknownResource, title, "such a limit has no effect", remedy)
+        })
     }
 
     fn of_storage(&self) -> impl Iterator<Item = ShardProblem> {

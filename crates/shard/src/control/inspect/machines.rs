@@ -51,6 +51,7 @@ pub(crate) struct MachineStanding {
     pub(crate) node_use: Option<NodeUse>,
     /// Why the operator keeps the node, or why it failed.
     pub(crate) node_reason: Option<Arc<str>>,
+    pub(crate) pool: Option<Arc<str>>,
     /// It is Creating, and the provider has not accepted that yet.
     pub(crate) unaccepted: bool,
 }
@@ -95,6 +96,7 @@ impl Scanned<'_> {
             need,
             node_use,
             node_reason,
+            pool: scanner.placement.reports.pool(machine),
             unaccepted: record.extra().unaccepted,
         }
     }

@@ -142,7 +142,6 @@ pub(crate) const MAX_CONCURRENT_GETS: usize = 32;
 /// For this long after an operation ends, a List that contradicts it must be confirmed by a Get.
 pub(crate) const SETTLED_FOR: Duration = Duration::from_secs(60);
 
-
 /// The window of the reclaim cap.
 pub(crate) const RECLAIM_WINDOW: Duration = Duration::from_secs(10);
 

@@ -50,7 +50,9 @@ impl DisruptionController {
             (Disposition::Empty, _) => {
                 self.lifecycle.offers.empty.insert(name.clone());
                 self.empty_machines.insert(id.clone(), name.clone());
-                if self.lifecycle.offers.budgets.forbids(Reason::Empty) {
+                if let Err(obstacle) = context.check_pool(name, Reason::Empty) {
+                    disposition = Disposition::Keep(obstacle.to_string());
+                } else if self.lifecycle.offers.budgets.forbids(context, name, Reason::Empty) {
                     disposition = Disposition::Keep("the disruption budget for empty nodes is 0".to_owned());
                 }
             }
@@ -65,10 +67,12 @@ impl DisruptionController {
         // Holding a host pays only if its type is likely to be wanted again.
         let is_unwanted =
             !machine.was_used || evacuation.is_some_and(|one| one.cause.reason == Reason::Cheaper);
+        let is_forced = node.object.as_deref().is_some_and(|object| is_interrupted(context.now, object));
         let is_leaving = matches!(disposition, Disposition::Empty | Disposition::Drained);
         Some(Classified {
             progress: cause.map(|cause| format!("{}: {stage}", cause.describe())).unwrap_or_default(),
-            retire: is_leaving && (is_unwanted || due.is_some() || machine.is_about_to_be_interrupted()),
+            retire: is_leaving
+                && (is_unwanted || due.is_some() || is_forced || machine.is_about_to_be_interrupted()),
             disposition,
         })
     }
@@ -97,7 +101,9 @@ impl DisruptionController {
         }
         if node.object.as_deref().is_some_and(|object| is_interrupted(context.now, object)) {
             let has_pods = context.cluster.has_workload(node);
-            return Some(if has_pods {
+            return Some(if has_pods && !machine.is_about_to_be_interrupted() {
+                Disposition::Keep("its pods are being evicted by a deadline".to_owned())
+            } else if has_pods {
                 Disposition::Keep(Obstacle::Interrupted.to_string())
             } else {
                 Disposition::Drained

@@ -23,7 +23,11 @@ impl Method for Cheaper {
             let Some(cost) = cost.filter(|cost| cost.nano() > 0) else { continue };
             let load =
                 Load::of(context, vec![node], Purpose::HalfCost, NanoDollars::from_nano(cost.nano() / 2), 1);
-            if !planner.builder.supply.prices.rules_out(&load.demand.size, load.demand.limit)
+            if !planner
+                .builder
+                .prices(context.pool(&node.name))
+                .rules_out(&load.demand.size, load.demand.limit)
+                && planner.pool_may_save(node)
                 && planner.request(&load)
                 && !planner.may_save()
             {

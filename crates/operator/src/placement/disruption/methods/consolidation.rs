@@ -18,10 +18,12 @@ impl Method for Consolidation {
         for candidate in candidates {
             let (node, offers) = (candidate.node, &planner.lifecycle.offers);
             let cpu = node.status.allocatable.get("cpu");
-            let is_needed_soon = (1..=expected).contains(&cpu) && candidate.due.is_none() && planner.is_free(node);
+            let is_needed_soon =
+                (1..=expected).contains(&cpu) && candidate.due.is_none() && planner.is_free(node);
             candidate.blocked = if is_needed_soon {
                 // Its pods stay placed in the simulation, so that only room beyond the growth is released.
-                let placed = offers.place(planner.simulation, context, node, PlacementStrategy::Fullest, false);
+                let placed =
+                    offers.place(planner.simulation, context, node, PlacementStrategy::Fullest, false);
                 expected -= if placed.is_ok() { cpu } else { 0 };
                 Some(placed.err().unwrap_or(Obstacle::Growing))
             } else {

@@ -13,12 +13,13 @@ use crate::placement::disruption::relocation::{fit_on, pods_to_move, runs_anywhe
 use crate::placement::disruption::replacement_request::{Load, Purpose};
 use crate::placement::disruption::split::{largest, split};
 use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
-use crate::placement::model::matching::ports_conflict;
+use crate::placement::model::matching::{ports_conflict, selects_by};
 use crate::placement::model::objects::PodSpec;
 use crate::placement::model::prices::Prices;
 use crate::placement::model::reason::Reason;
 use crate::placement::model::templates::{PODS, is_exclusive};
 use crate::placement::scheduling::preferences::{self, Rule};
+use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::repel;
 
@@ -27,7 +28,7 @@ const MAX_MACHINES: usize = 4;
 /// A set is grown from each of this many of the most wasteful nodes,
 const SEEDS: usize = 4;
 /// among this many.
-const POOL: usize = 12;
+const SHORTLIST: usize = 12;
 /// The number of new, unused nodes that are tried before a machine is requested.
 const UNUSED_TRIES: usize = MAX_MACHINES;
 /// The saving counts for this many hours.
@@ -46,8 +47,8 @@ impl Method for Merging {
     }
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
-        let (context, prices) = (planner.context, &planner.builder.supply.prices);
-        if prices.is_empty()
+        let (context, builder) = (planner.context, planner.builder);
+        if builder.supply.prices.is_empty()
             || context.is_mass_failure()
             || backoff(&planner.lifecycle.offers.holds, context.now, Reason::Cheaper).is_some()
             || !planner.may_save()
@@ -55,23 +56,27 @@ impl Method for Merging {
             return;
         }
         let (unused, stable) = (unused_nodes(planner), planner.stable(&candidates));
-        let stable = stable.into_iter().map(|node| &*node.name);
-        let stable = BTreeSet::from_iter(stable.filter(|node| planner.lifecycle.offers.holds.may_merge(node, 1)));
+        let stable =
+            stable.into_iter().filter(|node| planner.lifecycle.offers.holds.may_merge(&node.name, 1));
+        let stable = BTreeSet::from_iter(stable.map(|node| &*node.name));
         // Pods that still change are no reason to leave a machine unused that has been bought already.
-        let is_wanted =
-            |node: &&NodeState| stable.contains(&*node.name) || (!unused.is_empty() && planner.is_free(node));
-        let mut pool = by_waste(context, prices, candidates.iter().map(|one| one.node).filter(is_wanted));
-        if merge_onto_unused(planner, &pool[..POOL.min(pool.len())], &unused) {
+        let is_wanted = |node: &&NodeState| {
+            stable.contains(&*node.name)
+                || (!unused.is_empty() && planner.is_free(node) && planner.pool_may_save(node))
+        };
+        let mut shortlist =
+            by_waste(context, planner.builder, candidates.iter().map(|one| one.node).filter(is_wanted));
+        if merge_onto_unused(planner, &shortlist[..SHORTLIST.min(shortlist.len())], &unused) {
             return;
         }
-        pool.retain(|member| stable.contains(&*member.node.name));
-        pool.truncate(POOL);
+        shortlist.retain(|member| stable.contains(&*member.node.name));
+        shortlist.truncate(SHORTLIST);
         let holds = &planner.lifecycle.offers.holds;
         let price = |set: &Set<'_, '_>| {
             let may_merge = set.members.iter().all(|one| holds.may_merge(&one.node.name, set.members.len()));
-            may_merge.then(|| set.cheapest(prices)).flatten()
+            may_merge.then(|| set.cheapest(builder.prices(set.members[0].pool))).flatten()
         };
-        let Some((nodes, limit, machines)) = best_set(context, &pool, price) else { return };
+        let Some((nodes, limit, machines)) = best_set(context, &shortlist, price) else { return };
         planner.request(&Load::of(context, nodes, Purpose::Merge, limit, machines));
         // The next scan tries another set, beside this one or instead of it.
         *planner.next_pass = context.now;
@@ -87,7 +92,11 @@ fn unused_nodes<'a>(planner: &Planner<'a, '_>) -> Vec<&'a NodeState> {
     unused.filter_map(|name| context.cluster.nodes.get(name)).take(UNUSED_TRIES).collect()
 }
 
-fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, pool: &[Member<'a>], unused: &[&'a NodeState]) -> bool {
+fn merge_onto_unused<'a>(
+    planner: &mut Planner<'a, '_>,
+    shortlist: &[Member<'a>],
+    unused: &[&'a NodeState],
+) -> bool {
     let context = planner.context;
     for new in unused.chunks(1).chain(Some(unused).filter(|all| all.len() > 1)) {
         let free = new.iter().fold(Resources::EMPTY, |sum, node| sum.add(&node.free));
@@ -99,7 +108,7 @@ fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, pool: &[Member<'a>], unu
             free.covers(&set.load).then_some((NanoDollars::from_nano(cost), new.len()))
         };
         let targets = Vec::from_iter(new.iter().map(|node| node.name.clone()));
-        if let Some((nodes, ..)) = best_set(context, pool, price)
+        if let Some((nodes, ..)) = best_set(context, shortlist, price)
             && fit_on(planner.simulation, context, &nodes, &targets)
         {
             planner.lifecycle.adopt(context, nodes.iter().map(|node| node.name.clone()).collect(), targets);
@@ -113,6 +122,7 @@ fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, pool: &[Member<'a>], unu
 /// A node that could be merged.
 struct Member<'a> {
     node: &'a NodeState,
+    pool: Option<&'a str>,
     pods: Vec<&'a PodState>,
     /// Of its pods, in the order of their eviction.
     sizes: Vec<Resources>,
@@ -145,13 +155,14 @@ impl<'a> Member<'a> {
                 penalties.interruption.half_dollars()? + penalties.reclamation.half_dollars()?;
             let divisor =
                 if cluster.workloads.replicas(pod.workload()).live >= MANY_REPLICAS { 2 } else { 1 };
-            let base = context.config.disruption.eviction_cost.nano() / divisor;
+            let base = context.policy(&node.name).eviction_cost.nano() / divisor;
             Some(i128::from(base) + i128::from(half_dollars) * HALF_DOLLAR)
         };
         let taken = machine.resources.saturating_sub(&node.free).saturating_sub(&load);
         let overhead = taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()));
         Some(Self {
             node,
+            pool: context.pool(&node.name),
             overhead: Resources::from_amounts(overhead.map(|(name, amount)| (name.clone(), amount))),
             preferences: preferences.filter(Rule::separates).collect(),
             sizes,
@@ -179,22 +190,18 @@ impl<'a> Member<'a> {
                     others.any(|other| ports_conflict(spec, other) || repel(context.cluster, spec, other))
                 })
         };
-        agree(self.zone, other.zone)
+        self.pool == other.pool
+            && agree(self.zone, other.zone)
             && agree(self.capacity_type, other.capacity_type)
             && !excludes(self, other)
             && !excludes(other, self)
     }
 }
 
-fn selects_by(spec: &PodSpec, key: &str) -> bool {
-    let mut conditions = spec.node_terms.iter().flatten().flat_map(|term| &term.labels);
-    spec.node_selector.contains_key(key) || conditions.any(|condition| condition.key == key)
-}
-
 /// The nodes that cost more than their load is worth, by that excess for each pod that would have to move.
 fn by_waste<'a>(
     context: DisruptionContext<'a>,
-    prices: &Prices,
+    builder: RequirementBuilder<'_>,
     nodes: impl Iterator<Item = &'a NodeState>,
 ) -> Vec<Member<'a>> {
     let mut ranked: Vec<(i128, Member<'a>)> = nodes
@@ -202,7 +209,8 @@ fn by_waste<'a>(
             let member = Member::of(context, node)?;
             let cost = i128::from(context.cost(&node.name, member.penalty)?.nano());
             let pods = i128::try_from(member.pods.len()).ok()?;
-            let waste = (cost - prices.fractional_cost(&member.load)).checked_div(pods)?;
+            let waste =
+                (cost - builder.prices(member.pool).fractional_cost(&member.load)).checked_div(pods)?;
             (waste > 0).then_some((waste, member))
         })
         .collect();
@@ -292,12 +300,12 @@ impl<'a, 'p> Set<'a, 'p> {
 /// cost and the number of the machines for a set.
 fn best_set<'a>(
     context: DisruptionContext<'a>,
-    pool: &[Member<'a>],
+    shortlist: &[Member<'a>],
     price: impl Fn(&Set<'a, '_>) -> Option<(NanoDollars, usize)>,
 ) -> Option<(Vec<&'a NodeState>, NanoDollars, usize)> {
     let gain = |set: &Set<'a, '_>| Some(set.limit(context)? - i128::from(price(set)?.0.nano()));
     let mut sets = Vec::new();
-    for seed in pool.iter().take(SEEDS) {
+    for seed in shortlist.iter().take(SEEDS) {
         let first = Set::new().with(seed);
         let mut next = gain(&first).map(|gain| (gain, first));
         // Two nodes may lose money where four gain, so a set grows even while it does not pay.
@@ -307,7 +315,7 @@ fn best_set<'a>(
                     .iter()
                     .all(|one| one.node.name != member.node.name && one.goes_with(context, member))
             };
-            let larger = pool.iter().filter(may_join).map(|member| set.with(member));
+            let larger = shortlist.iter().filter(may_join).map(|member| set.with(member));
             let larger =
                 larger.filter_map(|set| Some((gain(&set)?, set))).min_by_key(|(gain, _)| Reverse(*gain));
             sets.extend(std::mem::replace(&mut next, larger));

@@ -17,7 +17,7 @@ const UNUSED_TRIES: usize = 4;
 
 impl Offers {
     /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
-    fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+    pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         self.disruptions.of(&node.name).is_none()
             && (self.is_reserved(&node.name) || !context.is_unused(node))
             && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))

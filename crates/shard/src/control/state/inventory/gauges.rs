@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{
-    CapacityType, ClusterId, Machine, MachineState, PenaltyBucket, StampedPenalty, provider,
+    CapacityType, ClusterId, Machine, MachineState, PenaltyBucket, ResourceName, StampedPenalty, provider,
 };
 
 use crate::control::state::inventory::record::{Named, Offering, Record, provider_of};
@@ -57,6 +57,8 @@ pub(crate) struct ProviderTotals {
     pub(crate) price: i128,
 }
 
+const UNIVERSAL: [&str; 2] = ["cpu", "memory"];
+
 /// Counts and sums over all records.
 #[derive(Debug, Default)]
 pub(crate) struct InventoryGauges {
@@ -75,6 +77,8 @@ pub(crate) struct InventoryGauges {
     pub(crate) stale_prices: i64,
     /// The machines that have never had a price: their number and one of them.
     pub(crate) unpriced: BTreeMap<Offering, (i64, Arc<Machine>)>,
+    /// How many machines have each resource, apart from those that all have.
+    resources: BTreeMap<ResourceName, i64>,
     changed: bool,
 }
 
@@ -132,6 +136,9 @@ impl InventoryGauges {
         if record.extra().node_failed && state == MachineState::Idle {
             self.awaiting_repair += sign;
         }
+        for (name, _) in machine.capacity().iter().filter(|(name, _)| !UNIVERSAL.contains(&name.as_str())) {
+            *self.resources.entry(name.clone()).or_default() += sign;
+        }
         self.stale_prices += sign * i64::from(record.extra().has_stale_price);
         if record.is_unpriced() {
             let (machines, _) =
@@ -142,6 +149,10 @@ impl InventoryGauges {
             }
         }
         self.changed = true;
+    }
+
+    pub(crate) fn has_resource(&self, name: &ResourceName) -> bool {
+        UNIVERSAL.contains(&name.as_str()) || self.resources.get(name).is_some_and(|machines| *machines > 0)
     }
 
     /// The number of a cluster's machines in any state, and their price in nano-dollars an hour.

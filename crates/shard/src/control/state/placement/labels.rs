@@ -1,6 +1,7 @@
 //! Indexes the fleet's label values for the keys that operators ask about. It is updated on every change of a
 //! machine, so that a cycle never scans the fleet.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -21,9 +22,9 @@ pub(crate) struct LabelIndex {
 
 type Counts = BTreeMap<Named, BTreeMap<String, usize>>;
 
-fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<(Named, &'a str)> {
+fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<(Named, Cow<'a, str>)> {
     let machine = machine.filter(|machine| machine.state != MachineState::Failed)?;
-    Some((provider_of(machine), machine.attribute(key)?))
+    Some((provider_of(machine), machine.described(key)?))
 }
 
 impl LabelIndex {
@@ -68,21 +69,21 @@ impl LabelIndex {
 }
 
 /// Returns whether the value is new.
-fn add(counts: &mut Counts, (provider, value): (Named, &str)) -> bool {
+fn add(counts: &mut Counts, (provider, value): (Named, Cow<'_, str>)) -> bool {
     let counts = counts.entry(provider).or_default();
-    match counts.get_mut(value) {
+    match counts.get_mut(&*value) {
         Some(count) => {
             *count += 1;
             false
         }
-        None => counts.insert(value.to_owned(), 1).is_none(),
+        None => counts.insert(value.into_owned(), 1).is_none(),
     }
 }
 
 /// Returns whether the value is gone.
-fn subtract(counts: &mut Counts, (provider, value): (Named, &str)) -> bool {
+fn subtract(counts: &mut Counts, (provider, value): (Named, Cow<'_, str>)) -> bool {
     let counts = counts.entry(provider).or_default();
-    let Some(count) = counts.get_mut(value) else { return false };
+    let Some(count) = counts.get_mut(&*value) else { return false };
     *count -= 1;
-    *count == 0 && counts.remove(value).is_some()
+    *count == 0 && counts.remove(&*value).is_some()
 }

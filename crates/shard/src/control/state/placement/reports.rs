@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bigfleet_proto::validate::rollup::Report;
 use bigfleet_types::placement::{NodeReport, NodeUse};
-use bigfleet_types::{ClusterId, Machine, MachineId};
+use bigfleet_types::{ClusterId, Machine, MachineId, pool};
 
 use crate::control::state::inventory::Inventory;
 use crate::control::state::sessions::Position;
@@ -98,6 +98,14 @@ impl Reports {
     /// The operator's reason for the use of a machine, if it gives one.
     pub(crate) fn reason(&self, cluster: &ClusterId, id: &MachineId) -> Option<&Arc<str>> {
         self.clusters.get(cluster)?.report.reasons.get(id)
+    }
+
+    /// The machine's pool. Only the report knows of a node that a pool has adopted.
+    pub(crate) fn pool(&self, machine: &Machine) -> Option<Arc<str>> {
+        let cluster = machine.cluster.as_ref()?;
+        let known = self.clusters.get(cluster).filter(|known| !known.new_bindings.contains_key(&machine.id));
+        let reported = known.and_then(|known| known.report.pool_of.get(&machine.id)).cloned();
+        reported.or_else(|| pool::name(machine.attribution.group.as_deref()?).map(Arc::from))
     }
 
     /// Whether the report in force has an entry about the machine, whether or not it applies.

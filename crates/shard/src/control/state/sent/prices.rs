@@ -1,6 +1,7 @@
 //! The price list, and which clusters have it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
@@ -16,16 +17,19 @@ const REFRESH_EMPTY: Duration = Duration::from_secs(10);
 /// How often new stock is looked for after a refusal, and with named providers free machines, for which operators give up
 /// a cloud's nodes.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
-const MAX_OFFERINGS: usize = 1024;
+
+/// The providers that a cluster uses, and the labels of its catalogue.
+type ListKey = (NameSet, Vec<Arc<str>>);
 
 #[derive(Debug, Default)]
 pub(crate) struct SentPrices {
-    /// By the providers that a cluster uses.
-    lists: BTreeMap<NameSet, PriceList>,
+    lists: BTreeMap<ListKey, PriceList>,
     next_refresh: UnixNanos,
     next_owned_check: UnixNanos,
-    /// The clusters whose session has the current list.
-    receivers: BTreeSet<ClusterId>,
+    /// The clusters whose session has the current list, with its labels.
+    receivers: BTreeMap<ClusterId, Vec<Arc<str>>>,
+    /// The number of the next class when the lists were last looked at. A catalogue must not lack a new one for long.
+    classes_seen: usize,
     /// The clusters that were refused a replacement. An operator asks again when it gets a list.
     refused: BTreeSet<ClusterId>,
     /// The numbers of the classes that have been in stock ever since those refusals.
@@ -63,7 +67,7 @@ impl SentPrices {
         if !ended.is_empty() {
             // Only these clusters get a current list at once. The others get it at the next refresh.
             self.is_ahead |= !std::mem::take(&mut self.lists).is_empty();
-            self.receivers.retain(|cluster| !ended.contains(cluster));
+            self.receivers.retain(|cluster, _| !ended.contains(cluster));
         }
         ended
     }
@@ -75,10 +79,10 @@ impl SentPrices {
 
     /// Rebuilds the list if that is due. Returns the clusters that now have an outdated one.
     pub(crate) fn refresh(&mut self, now: UnixNanos, counts: &CapacityCounts) -> BTreeSet<ClusterId> {
-        if now < self.next_refresh && !self.has_owned_changed(now, counts) {
+        if now < self.next_refresh && !self.has_changed_early(now, counts) {
             return BTreeSet::new();
         }
-        let current = |providers: &NameSet| (providers.clone(), cheapest_available(counts, providers));
+        let current = |key: &ListKey| (key.clone(), list(counts, key));
         let lists = BTreeMap::from_iter(self.lists.keys().map(current));
         let is_empty = lists.is_empty() || lists.values().any(|list| list.offerings.is_empty());
         self.next_refresh = now.after(if is_empty { REFRESH_EMPTY } else { REFRESH });
@@ -86,18 +90,23 @@ impl SentPrices {
             return BTreeSet::new();
         }
         self.lists.clear();
-        std::mem::take(&mut self.receivers)
+        std::mem::take(&mut self.receivers).into_keys().collect()
     }
 
-    fn has_owned_changed(&mut self, now: UnixNanos, counts: &CapacityCounts) -> bool {
+    fn has_changed_early(&mut self, now: UnixNanos, counts: &CapacityCounts) -> bool {
         if now < self.next_owned_check {
             return false;
         }
         self.next_owned_check = now.after(CHECK_EVERY);
+        if std::mem::replace(&mut self.classes_seen, counts.next()) != counts.next()
+            && self.lists.keys().any(|(_, keys)| !keys.is_empty())
+        {
+            return true;
+        }
         let is_free = |offering: &&PricedOffering| offering.price_per_hour <= 0.0;
         counts.from(0).any(|(_, class)| class.sample.provider() != provider::DEFAULT)
-            && self.lists.iter().any(|(providers, sent)| {
-                let current = cheapest_available(counts, providers);
+            && self.lists.iter().any(|(key, sent)| {
+                let current = list(counts, key);
                 current.offerings.iter().filter(is_free).ne(sent.offerings.iter().filter(is_free))
             })
     }
@@ -106,14 +115,14 @@ impl SentPrices {
     pub(crate) fn take_for(
         &mut self,
         cluster: &ClusterId,
-        providers: &NameSet,
+        (providers, keys): (&NameSet, &[Arc<str>]),
         counts: &CapacityCounts,
     ) -> Option<PriceList> {
-        (!self.receivers.contains(cluster)).then(|| {
-            self.receivers.insert(cluster.clone());
+        self.receivers.get(cluster).is_none_or(|sent| sent != keys).then(|| {
+            self.receivers.insert(cluster.clone(), keys.to_vec());
             self.lists
-                .entry(providers.clone())
-                .or_insert_with(|| cheapest_available(counts, providers))
+                .entry((providers.clone(), keys.to_vec()))
+                .or_insert_with_key(|key| list(counts, key))
                 .clone()
         })
     }
@@ -124,27 +133,12 @@ impl SentPrices {
     }
 }
 
-fn cheapest_available(counts: &CapacityCounts, providers: &NameSet) -> PriceList {
-    let mut cheapest = BTreeMap::new();
-    for (_, class) in counts.from(0).filter(|(_, class)| providers.contains(class.sample.provider())) {
-        let prices = class.idle.keys().take(1).chain(class.speculative.keys().take(1));
-        let Some(price) = prices.min() else { continue };
-        let machine = &class.sample;
-        let known = cheapest
-            .entry((&machine.instance_type, machine.capacity_type, machine.provider()))
-            .or_insert((price, machine));
-        if price < known.0 {
-            *known = (price, machine);
-        }
-    }
-    let mut offerings = Vec::from_iter(cheapest.into_values());
-    offerings.sort_by_key(|(price, _)| *price);
-    let offerings = offerings.into_iter().take(MAX_OFFERINGS).map(|(price, machine)| PricedOffering {
-        instance_type: machine.instance_type.to_string(),
-        capacity_type: machine.capacity_type.label().unwrap_or_default().to_owned(),
-        resources: machine.resources.to_strings(),
-        price_per_hour: price.dollars(),
-        interruption_probability: machine.interruption_probability.value(),
+fn list(counts: &CapacityCounts, (providers, keys): &ListKey) -> PriceList {
+    let classes = counts.from(0).map(|(_, class)| class);
+    let classes = classes.filter(|class| class.members > 0 && providers.contains(class.sample.provider()));
+    let machines = classes.map(|class| {
+        let price = class.idle.keys().take(1).chain(class.speculative.keys().take(1)).min();
+        (&*class.sample, price.copied().unwrap_or(class.sample.price), price.is_some())
     });
-    PriceList { offerings: offerings.collect() }
+    crate::frames::price_list(machines, keys)
 }

@@ -1,0 +1,49 @@
+//! What the limits of CapacityPools still allow in one pass.
+
+use std::sync::Arc;
+
+use bigfleet_types::{ResourceName, pool};
+
+use super::budgets::{Meter, Room, Rooms, charge};
+use super::context::Pass;
+use crate::base::index::ClusterIx;
+use crate::demand::Row;
+
+/// What one pool may still acquire.
+#[derive(Debug, Clone)]
+pub(super) struct PoolAccount {
+    pub(super) cluster: ClusterIx,
+    pub(super) name: Arc<str>,
+    pub(super) limits: Rooms,
+    /// One of its limits holds back a pod, so no replacement may pass it.
+    pub(super) holds_pods: bool,
+}
+
+impl Pass<'_> {
+    /// A copy of the account of a row's pool; `None` if it has no pool with limits.
+    pub(super) fn pool_account(&self, row: &Row) -> Option<PoolAccount> {
+        let name = pool::name(row.need.group.as_str()).filter(|_| row.units.is_some())?;
+        let (name, limits) = self.fleet.reports.get(&row.cluster)?.pools.get_key_value(name)?;
+        if let Some(account) = self.budgets.pools.get(&(row.cluster, name.clone())) {
+            return Some(account.clone());
+        }
+        let room = |limit: &pool::Limit| {
+            let meter = match &*limit.name {
+                pool::NODES => Meter::Machines,
+                pool::DOLLARS => Meter::Dollars,
+                resource => Meter::Dimension(self.symbols.dimensions.find(&ResourceName::new(resource))?),
+            };
+            Some(Room { meter, value: limit.limit, left: i128::from(limit.limit) - i128::from(limit.used) })
+        };
+        let mut limits =
+            Some(limits.iter().filter_map(room).collect::<Rooms>()).filter(|all| !all.is_empty())?;
+        let membership = &self.fleet.membership;
+        for member in membership.of(row.cluster).iter().filter(|one| membership.info(one).node_use.is_none())
+        {
+            if pool::name(self.symbols.group(member.attribution)) == Some(name) {
+                charge(&mut limits, self.fleet.classes.get(member.class), 1);
+            }
+        }
+        Some(PoolAccount { cluster: row.cluster, name: name.clone(), limits, holds_pods: false })
+    }
+}

@@ -1,0 +1,281 @@
+//! The cluster's pools, each with the machines of the shard's catalogue that meet its requirements.
+
+use std::cell::RefCell;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bigfleet_proto::validate::rollup::{MAX_CATALOGUE_KEYS, MAX_POOLS};
+use bigfleet_types::{PenaltyBucket, Resources, attributes, keys};
+use hashbrown::HashMap;
+
+use super::io::{Config, PoolMode};
+use super::machines::Machine;
+use super::matching::{Taint, holds, parse_taints};
+use super::objects::Labels;
+use super::policy::DisruptionPolicy;
+use super::pool::{CapacityPool, Pool, REVISION, describe, implied_value, is_machine_key};
+use super::prices::Prices;
+use super::supply::Supply;
+use super::zones::Zones;
+use crate::io::{Node, NodeCondition};
+use crate::template::NodeTaints;
+
+/// The cache of estimates is emptied at this size.
+const MAX_ESTIMATES: usize = 10_000;
+
+/// Why a pool buys nothing: the reason of its Ready condition, and the message.
+pub(crate) type Problem = (&'static str, String);
+
+/// What some pods would cost in a pool in an hour, in billionths of a dollar, or why they cannot run there.
+type Estimate = Result<i128, String>;
+/// The pods' conditions, the requests of one, their penalty and their number.
+type Demand = (Vec<NodeCondition>, Resources, PenaltyBucket, u64);
+
+/// A valid pool, and what the catalogue says about it.
+#[derive(Debug, Default)]
+pub(crate) struct PoolState {
+    pub(crate) spec: Pool,
+    pub(crate) kinds: Prices,
+    /// Its requirements in the form that a row can have.
+    pub(crate) conditions: Vec<NodeCondition>,
+    /// The keys of its requirements that no machine declares. As in Karpenter, the pool gives its nodes a value.
+    pub(crate) chosen_keys: BTreeSet<String>,
+    pub(crate) problem: Option<Problem>,
+    estimates: RefCell<HashMap<Demand, Estimate>>,
+}
+
+impl PoolState {
+    fn new(spec: Pool, catalogue: &Prices, zones: &Zones) -> Self {
+        let on_machines = spec.requirements.iter().filter(|one| !spec.labels.contains_key(&one.key));
+        let is_undeclared =
+            |key: &str| !is_machine_key(key) && catalogue.values(key).iter().all(Option::is_none);
+        let (chosen, on_machines): (Vec<_>, Vec<_>) = on_machines.partition(|one| is_undeclared(&one.key));
+        let (mut kinds, mut problem) = (catalogue.clone(), None);
+        for one in &on_machines {
+            let before = kinds.len();
+            kinds = kinds.meeting(std::slice::from_ref(one), zones);
+            if kinds.len() == 0 && before > 0 {
+                let others = if before < catalogue.len() { " and the requirements before it" } else { "" };
+                problem = Some(("NoMatchingMachine", format!("no machine meets {}{others}", describe(one))));
+            }
+        }
+        let chosen_keys = chosen.into_iter().map(|one| one.key.clone()).collect();
+        let conditions = on_machines.into_iter().map(|one| for_row(one, catalogue)).collect();
+        let mut this = Self { spec, kinds, conditions, chosen_keys, problem, ..Self::default() };
+        if catalogue.len() == 0 {
+            this.problem =
+                Some(("NoMatchingMachine", "the shard's providers have listed no machine".to_owned()));
+        } else if this.problem.is_none() {
+            this.problem = this.check_min_values(&this.kinds, zones).err().map(|why| ("MinValues", why));
+        }
+        this
+    }
+
+    fn check_min_values(&self, kinds: &Prices, zones: &Zones) -> Result<(), String> {
+        for (key, least) in self.spec.min_values.iter().filter(|(key, _)| !self.sets(key)) {
+            let is_allowed = |value: &&str| {
+                let mut own = self.spec.requirements.iter().filter(|one| one.key == *key);
+                own.all(|one| holds(one, Some(value)) || holds(one, Some(zones.node_name(value))))
+            };
+            let found = kinds.values(key).into_iter().flatten().filter(is_allowed).count();
+            if found < *least {
+                return Err(format!("its machines have {found} values of {key}, and minValues is {least}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the pool decides the value of a label, and not the machine.
+    pub(crate) fn sets(&self, key: &str) -> bool {
+        self.spec.labels.contains_key(key) || self.chosen_keys.contains(key)
+    }
+
+    /// Whether a machine and its node meet the requirements. `derived` are attributes that neither has yet.
+    pub(crate) fn is_met_by(&self, machine: &Machine, node: &Node, derived: &Labels) -> bool {
+        self.spec.requirements.iter().filter(|one| !self.spec.labels.contains_key(&one.key)).all(|one| {
+            let mut values = [&machine.labels, &node.labels, derived]
+                .into_iter()
+                .filter_map(|labels| labels.get(&one.key));
+            // The provider may have another name for the zone.
+            let first = values.next().map(String::as_str).or(implied_value(&one.key));
+            holds(one, first) || (one.operator == "In" && values.any(|value| holds(one, Some(value))))
+        })
+    }
+
+    /// Whether one of its nodes has an earlier template, or no longer meets the requirements.
+    pub(crate) fn is_drifted(&self, machine: &Machine, node: &Node) -> bool {
+        let revision = node.labels.get(REVISION);
+        revision.is_some_and(|revision| {
+            *revision != self.spec.revision || !self.is_met_by(machine, node, &Labels::new())
+        })
+    }
+
+    /// Repeated plans ask the same, and each answer reads all of the pool's kinds.
+    pub(crate) fn estimate(&self, demand: Demand, zones: &Zones) -> Estimate {
+        let mut estimates = self.estimates.borrow_mut();
+        if estimates.len() >= MAX_ESTIMATES {
+            estimates.clear();
+        }
+        let estimate = |(conditions, size, penalty, pods): &Demand| {
+            let matching = self.kinds.meeting(conditions, zones);
+            if matching.len() == 0 {
+                let conditions = Vec::from_iter(conditions.iter().map(describe));
+                return Err(format!("none of its machines has {}", conditions.join(" and ")));
+            }
+            let holding = matching.holding(size);
+            let cost = holding.total_cost(size, *penalty, *pods);
+            let cost = cost.ok_or_else(|| format!("none of its matching machines holds {size}"))?;
+            self.check_min_values(&holding, zones).map(|()| cost)
+        };
+        estimates.entry(demand).or_insert_with_key(estimate).clone()
+    }
+}
+
+/// Rows have neither `Gt` and `Lt` nor implied values, so such a requirement lists the catalogue's values.
+fn for_row(one: &NodeCondition, catalogue: &Prices) -> NodeCondition {
+    let implied = implied_value(&one.key);
+    if implied.is_none() && !matches!(&*one.operator, "Gt" | "Lt") {
+        return one.clone();
+    }
+    let (is_negated, values) = (holds(one, implied), catalogue.values(&one.key).into_iter().flatten());
+    let values = values.filter(|value| holds(one, Some(value)) != is_negated).map(str::to_owned).collect();
+    NodeCondition {
+        key: one.key.clone(),
+        operator: if is_negated { "NotIn" } else { "In" }.to_owned(),
+        values,
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Pools {
+    pub(crate) objects: BTreeMap<String, CapacityPool>,
+    /// Karpenter's NodePools that buy machines.
+    pub(crate) node_pools: BTreeMap<String, CapacityPool>,
+    /// Whether the cluster has had a pool. It is stored, so that deleting the last one lifts no restriction.
+    pub(crate) were_used: bool,
+    /// Whether [`Self::refresh`] has work to do.
+    pub(crate) changed: bool,
+    /// The highest weight first, then by name.
+    pub(crate) valid: Vec<PoolState>,
+    /// What is wrong with the others, by name.
+    pub(crate) invalid: BTreeMap<String, String>,
+    pub(crate) of_karpenter: Vec<PoolState>,
+    /// The labels that the catalogue must have; empty without pools.
+    pub(crate) catalogue_keys: BTreeSet<String>,
+    /// The nodes that make up their pool's minimum.
+    pub(crate) minimum: BTreeSet<Arc<str>>,
+    pub(crate) node_taints: NodeTaints,
+    /// The settings of nodes without a pool, and of those whose pool is gone or invalid.
+    policies: [Arc<DisruptionPolicy>; 2],
+}
+
+impl Pools {
+    /// Parses the pools again, if they, the settings or the catalogue have changed. Returns whether it did.
+    pub(crate) fn refresh(&mut self, config: &Config, supply: &Supply, zones: &Zones) -> bool {
+        if !std::mem::take(&mut self.changed) {
+            return false;
+        }
+        self.were_used = self.are_in_use(config);
+        self.node_taints = config.node_taints.clone();
+        self.policies = [config.disruption.clone(), Arc::new(config.disruption.for_orphans())];
+        let (mut valid, is_on) = (Vec::new(), self.were_used);
+        self.invalid.clear();
+        for object in self.objects.values().filter(|_| is_on) {
+            match Pool::parse(object, &config.disruption) {
+                Ok(pool) if valid.len() < MAX_POOLS => valid.push(pool),
+                Ok(_) => {
+                    drop(self.invalid.insert(object.name.clone(), format!("{MAX_POOLS} pools are the most")))
+                }
+                Err(why) => drop(self.invalid.insert(object.name.clone(), why)),
+            }
+        }
+        valid.sort_by_key(|pool| Reverse(pool.weight));
+        let foreign = self.node_pools.values().filter(|_| is_on);
+        let foreign =
+            Vec::from_iter(foreign.filter_map(|object| Pool::parse(object, &config.disruption).ok()));
+        self.catalogue_keys =
+            if is_on { catalogue_keys(&mut valid, &foreign, &mut self.invalid) } else { BTreeSet::new() };
+        let state = |spec: Pool| PoolState::new(spec, &supply.prices, zones);
+        (self.valid, self.of_karpenter) =
+            (valid.into_iter().map(state).collect(), foreign.into_iter().map(state).collect());
+        for pool in self.valid.iter_mut().filter(|_| supply.has_pools == Some(false)) {
+            pool.problem = Some(("ShardTooOld", "the shard does not support pools; upgrade it".to_owned()));
+        }
+        true
+    }
+
+    pub(crate) fn are_in_use(&self, config: &Config) -> bool {
+        match config.pools {
+            PoolMode::Auto => self.were_used || !self.objects.is_empty(),
+            PoolMode::Required => true,
+            PoolMode::Off => false,
+        }
+    }
+
+    /// Whether the shard has yet to send the catalogue that the pools need.
+    pub(crate) fn await_catalogue(&self, supply: &Supply) -> bool {
+        self.were_used && supply.has_pools != Some(false) && !supply.prices.has_keys(&self.catalogue_keys)
+    }
+
+    pub(crate) fn get(&self, name: Option<&str>) -> Option<&PoolState> {
+        let name = name?;
+        self.valid.iter().find(|pool| &*pool.spec.name == name)
+    }
+
+    /// The disruption settings of a machine in this pool, or in none.
+    pub(crate) fn policy(&self, pool: Option<&str>) -> &DisruptionPolicy {
+        let without = &self.policies[usize::from(pool.is_some() && self.were_used)];
+        self.get(pool).map_or(without, |pool| &pool.spec.policy)
+    }
+
+    /// The taints that a pool, `--node-taints` and its provider declare for a machine with these labels.
+    pub(crate) fn declared_taints(&self, pool: Option<&str>, labels: &Labels) -> Vec<Taint> {
+        let pool = self.get(pool).map(|pool| &pool.spec);
+        let has = |(key, value): &(String, String)| {
+            pool.and_then(|pool| pool.labels.get(key)).or(labels.get(key)) == Some(value)
+        };
+        let of_flag =
+            self.node_taints.entries().filter(|(_, label)| label.is_none_or(has)).map(|(taint, _)| taint);
+        let of_provider = parse_taints(labels.get(keys::TAINTS).map_or("", String::as_str));
+        pool.into_iter()
+            .flat_map(|pool| pool.taints.iter().cloned())
+            .chain(of_flag)
+            .chain(of_provider)
+            .collect()
+    }
+}
+
+/// The keys that pools select by, and while there is room those that they set. A pool whose keys do not fit is moved to
+/// `invalid`.
+fn catalogue_keys(
+    valid: &mut Vec<Pool>,
+    foreign: &[Pool],
+    invalid: &mut BTreeMap<String, String>,
+) -> BTreeSet<String> {
+    let mut keys = BTreeSet::from([attributes::ARCH, attributes::ACCELERATOR].map(str::to_owned));
+    let required = |pool: &Pool| {
+        BTreeSet::from_iter(
+            pool.requirements
+                .iter()
+                .map(|one| one.key.clone())
+                .filter(|key| !keys::OF_FIELDS.contains(&&**key)),
+        )
+    };
+    valid.retain(|pool| {
+        let all = &keys | &required(pool);
+        let fits = all.len() <= MAX_CATALOGUE_KEYS;
+        if fits {
+            keys = all;
+        } else {
+            let why = format!("all pools together may select by at most {MAX_CATALOGUE_KEYS} labels");
+            invalid.insert(pool.name.to_string(), why);
+        }
+        fits
+    });
+    let set = valid.iter().flat_map(|pool| pool.labels.keys().cloned()).filter(|key| !is_machine_key(key));
+    for key in foreign.iter().flat_map(required).chain(set) {
+        keys.extend((keys.len() < MAX_CATALOGUE_KEYS).then_some(key));
+    }
+    keys
+}

@@ -1,0 +1,158 @@
+//! Gives each node the labels, annotations and taints of its pool, and lets pools adopt the nodes that have none.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_proto::v1alpha1::{self as wire, BootstrapRequest};
+use bigfleet_types::attributes::Hardware;
+use bigfleet_types::{MachineId, UnixNanos, keys};
+
+use crate::io::Node;
+use crate::node_labels;
+use crate::placement::model::cluster::Cluster;
+use crate::placement::model::instance_types::InstanceTypes;
+use crate::placement::model::io::{Effect, NodePatch, STEERING_TAINT};
+use crate::placement::model::machines::{Binding, Health, Machine, Machines};
+use crate::placement::model::matching::{Taint, is_enforced, parse_taints};
+use crate::placement::model::objects::Labels;
+use crate::placement::model::pool::REVISION;
+use crate::placement::model::pools::{PoolState, Pools};
+
+/// A patch is sent again if the watch has not shown it after this time.
+const REPEAT_AFTER: Duration = Duration::from_secs(10);
+
+/// Adds what a machine's pool and provider declare to its request for bootstrap data.
+///
+/// # Errors
+/// Its pool is unknown or invalid.
+pub(crate) fn complete_bootstrap(
+    pools: &Pools,
+    request: &BootstrapRequest,
+) -> Result<BootstrapRequest, String> {
+    let mut request = request.clone();
+    let mut taints = Vec::from_iter(parse_taints(&request.labels.remove(keys::TAINTS).unwrap_or_default()));
+    if let Some(name) = request.labels.get(keys::POOL) {
+        let pool = &pools.get(Some(name)).ok_or_else(|| format!("the pool {name} is gone or invalid"))?.spec;
+        request.labels.extend(pool.labels.clone());
+        // A kubelet sets no annotations, and a node without this label gets them with it.
+        request
+            .labels
+            .extend(pool.annotations.is_empty().then(|| (REVISION.to_owned(), pool.revision.clone())));
+        taints.extend(pool.taints.iter().chain(&pool.startup_taints).cloned());
+    }
+    request.taints.extend(taints.into_iter().map(|(key, value, effect)| wire::Taint { key, value, effect }));
+    Ok(request)
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Membership {
+    /// The machines whose nodes lack something of their pool, with the node and the time of the last patch.
+    patched: BTreeMap<MachineId, (Arc<str>, UnixNanos)>,
+}
+
+fn attributes(machine: &Machine, node: &Node) -> Labels {
+    let hardware = Hardware::new(machine.label(keys::INSTANCE_TYPE).unwrap_or_default(), &machine.resources);
+    hardware
+        .labels(|key| machine.label(key).or(node.labels.get(key).map(String::as_str)))
+        .into_iter()
+        .collect()
+}
+
+/// Whether a node without a pool is what this one would have made.
+fn is_match(
+    pool: &PoolState,
+    (machine, node): (&Machine, &Node),
+    derived: &Labels,
+    types: &InstanceTypes,
+) -> bool {
+    let is_lasting = |taint: &&Taint| types.is_type_taint(taint) && taint.0 != STEERING_TAINT;
+    let of_provider = Vec::from_iter(parse_taints(machine.label(keys::TAINTS).unwrap_or_default()));
+    let mut labels =
+        pool.spec.labels.iter().filter(|(key, _)| ![keys::POOL, keys::POOL_KARPENTER].contains(&&***key));
+    labels.all(|(key, value)| node.labels.get(key) == Some(value))
+        && pool.spec.taints.iter().filter(|taint| is_enforced(taint)).all(|taint| node.taints.contains(taint))
+        && node
+            .taints
+            .iter()
+            .filter(is_lasting)
+            .all(|taint| pool.spec.taints.contains(taint) || of_provider.contains(taint))
+        && pool.is_met_by(machine, node, derived)
+}
+
+/// What a node lacks. A node that has been completed once is left alone, so a changed template only makes it drift.
+fn patch(pool: &PoolState, machine: &Machine, node: &Node, has_pods: bool) -> Option<NodePatch> {
+    let (pool, revision) = (&pool.spec, node.labels.get(REVISION));
+    let is_complete =
+        revision.is_some() && node.labels.get(keys::POOL).is_some_and(|name| **name == *pool.name);
+    if is_complete && (machine.health != Health::Joining || has_pods || revision != Some(&pool.revision)) {
+        return None;
+    }
+    let mut labels =
+        if machine.label(keys::POOL).is_some() { machine.labels.clone() } else { attributes(machine, node) };
+    // The node's own value, such as its name for the zone, is the one that its pods know.
+    labels.retain(|key, _| {
+        !node.labels.contains_key(key) && !node_labels::CONTROL_PLANE_KEYS.contains(&&**key)
+    });
+    labels.extend(pool.labels.clone().into_iter().chain([(REVISION.to_owned(), pool.revision.clone())]));
+    labels.retain(|key, value| node_labels::is_valid(key, value) && node.labels.get(key) != Some(value));
+    let is_missing = |taint: &&Taint| !node.taints.iter().any(|own| (&own.0, &own.2) == (&taint.0, &taint.2));
+    // A `NoExecute` taint would evict the pods that are already there.
+    let taints = pool.taints.iter().filter(|taint| !has_pods || taint.2 != "NoExecute").filter(is_missing);
+    let added_taints = Vec::from_iter(taints.cloned());
+    (!labels.is_empty() || !added_taints.is_empty()).then(|| NodePatch {
+        node: node.name.clone(),
+        uid: node.uid.clone(),
+        annotations: pool.annotations.clone(),
+        labels: labels.into_iter().map(|(key, value)| (key, Some(value))).collect(),
+        added_taints,
+        ..NodePatch::default()
+    })
+}
+
+impl Membership {
+    pub(crate) fn is_idle(&self) -> bool {
+        self.patched.is_empty()
+    }
+
+    /// Whether a node still lacks something of its pool.
+    pub(crate) fn is_incomplete(&self, node: &str) -> bool {
+        self.patched.values().any(|(name, _)| **name == *node)
+    }
+
+    /// Checks the machines that have changed or are not complete, or with `all` every one.
+    pub(crate) fn update(
+        &mut self,
+        now: UnixNanos,
+        (pools, cluster, types): (&Pools, &Cluster, &InstanceTypes),
+        (machines, all): (&mut Machines, bool),
+        effects: &mut Vec<Effect>,
+    ) {
+        let mut before = std::mem::take(&mut self.patched);
+        if all {
+            machines.changed.extend(machines.all.keys().cloned());
+        }
+        machines.changed.extend(before.keys().chain(&machines.unsettled).cloned());
+        for id in machines.changed.iter().filter(|_| pools.were_used) {
+            let Some(machine) = machines.all.get_mut(id) else { continue };
+            let Some((state, node)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else {
+                continue;
+            };
+            if machine.pool.is_none() {
+                machine.pool = node.labels.get(keys::POOL).map(|name| name.as_str().into());
+            }
+            if machine.pool.is_none() && machine.health == Health::Healthy {
+                let derived = attributes(machine, node);
+                let found = pools.valid.iter().find(|pool| is_match(pool, (machine, node), &derived, types));
+                machine.pool = found.map(|pool| pool.spec.name.clone());
+            }
+            let pool = pools.get(machine.pool.as_deref()).filter(|_| machine.binding != Binding::Draining);
+            if let Some(patch) = pool.and_then(|pool| patch(pool, machine, node, cluster.has_workload(state)))
+            {
+                let sent = before.remove(id).filter(|(_, at)| now.since(*at) < REPEAT_AFTER);
+                effects.extend(sent.is_none().then_some(Effect::PatchNode(patch)));
+                self.patched.insert(id.clone(), sent.unwrap_or((state.name.clone(), now)));
+            }
+        }
+    }
+}
