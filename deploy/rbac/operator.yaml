@@ -33,6 +33,16 @@ rules:
   - apiGroups: [bigfleet.lucy.sh]
     resources: [availablecapacities]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [capacitypools]
+    verbs: [list, watch]
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [capacitypools/status]
+    verbs: [patch]
+  # Without this rule, BigFleet and Karpenter may both buy a machine for a pod.
+  - apiGroups: [karpenter.sh]
+    resources: [nodepools]
+    verbs: [list, watch]
   - apiGroups: [""]
     resources: [nodes]
     # delete: the Node of a released machine.

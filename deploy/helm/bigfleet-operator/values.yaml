@@ -29,6 +29,24 @@ steering: false
 capacityBuffers: false
 provisioningRequests: false
 
+# Whether CapacityPools choose the machines: auto once the cluster has had one, required even before that, or "off". By
+# default required if the chart has created the default pool, and otherwise auto. See docs/pools.md.
+pools: ""
+# The pool of a new installation. An upgrade neither adds nor changes it, so use kubectl afterwards.
+defaultPool:
+  # auto: only in a cluster that has no pool and has had no operator. `helm template` and Argo CD cannot see that, so they
+  # need true, and then manage the pool like any other object.
+  create: auto
+  name: default
+  spec:
+    accelerators: OnRequest
+    template:
+      spec:
+        requirements:
+          - {key: kubernetes.io/arch, operator: In, values: [amd64]}
+          - {key: karpenter.sh/capacity-type, operator: NotIn, values: [spot]}
+          - {key: bigfleet.lucy.sh/instance-burstable, operator: NotIn, values: ["true"]}
+
 tls:
   enabled: true
   # Has tls.crt, tls.key and ca.crt, for bigfleet://cluster/CLUSTER_ID.
@@ -136,6 +154,8 @@ commonLabels: {}
 commonAnnotations: {}
 # Keeps the pods off the nodes that BigFleet manages, so that it never waits for itself.
 avoidManagedNodes: false
+# Lets the pods run on system nodes with the taint CriticalAddonsOnly.
+tolerateCriticalAddons: true
 podLabels: {}
 podAnnotations: {}
 podSecurityContext: {}

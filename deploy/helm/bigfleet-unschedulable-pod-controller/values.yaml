@@ -65,6 +65,8 @@ commonLabels: {}
 commonAnnotations: {}
 # Keeps the pods off the nodes that BigFleet manages, so that it never waits for itself.
 avoidManagedNodes: false
+# Lets the pods run on system nodes with the taint CriticalAddonsOnly.
+tolerateCriticalAddons: true
 podLabels: {}
 podAnnotations: {}
 podSecurityContext: {}

@@ -81,6 +81,10 @@ nodeSelector: {{ toJson (merge $values.nodeSelector (dict "kubernetes.io/os" "li
 {{- if $root.Values.avoidManagedNodes }}
 {{- $_ := set $values "affinity" (include "bigfleet.avoidManagedNodes" $values.affinity | fromJson) }}
 {{- end }}
+{{- /* A system node is often the only one that no autoscaler removes. */}}
+{{- if not (has false (list $root.Values.tolerateCriticalAddons ($root.Stack).tolerateCriticalAddons)) }}
+{{- $_ := set $values "tolerations" (append ($values.tolerations | default list) (dict "key" "CriticalAddonsOnly" "operator" "Exists") | uniq) }}
+{{- end }}
 {{- range $key := list "tolerations" "affinity" "initContainers" "hostAliases" "dnsPolicy" "dnsConfig" "runtimeClassName" "schedulerName" "terminationGracePeriodSeconds" }}
 {{- with get $values $key }}
 {{ $key }}: {{ toJson . }}

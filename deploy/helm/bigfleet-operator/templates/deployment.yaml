@@ -32,6 +32,9 @@ spec:
             {{- if eq (toString .Values.reportNames) "false" }}
             - --report-names=false
             {{- end }}
+            {{- with include "bigfleet.poolMode" . }}
+            - --pools={{ . }}
+            {{- end }}
             {{- if .Values.steering }}
             - --steering=true
             {{- end }}

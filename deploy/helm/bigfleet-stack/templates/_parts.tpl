@@ -11,7 +11,7 @@ from its own, and renders their templates with those.
 {{- $own := omit $root.Values "bigfleet" "operator" "dashboard" "certs" "clusterID" }}
 {{- range $name := list "bigfleet" "operator" "dashboard" }}
   {{- $chart := get $root.Subcharts $name }}
-  {{- $context := dict "Values" (omit $chart.Values "global" | deepCopy) "Chart" $chart.Chart "Files" $chart.Files "Release" $root.Release }}
+  {{- $context := dict "Values" (omit $chart.Values "global" | deepCopy) "Chart" $chart.Chart "Files" $chart.Files "Release" $root.Release "Capabilities" $root.Capabilities }}
   {{- $_ := set $context "Path" (printf "%s/charts/%s/templates/" (dir $root.Template.BasePath) $name) }}
   {{- /* The values that all pods get. Those of the chart bigfleet get them as that chart's own. */}}
   {{- $_ := set $context "Stack" (eq $name "bigfleet" | ternary (pick $own "image") $own) }}

@@ -39,6 +39,8 @@ const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.mintTokens=true", "set bootstrapTemplate"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,tls.key=k", "set all three"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,disruption.dirft=true", "dirft"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,pools=on", "pools"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,defaultPool.spec.limit.cpu=1", "limit"),
     (POD_CONTROLLER, "podLables.a=b", "podLables"),
     (POD_CONTROLLER, "replicas=many", "replicas"),
     (DASHBOARD, "auth.mode=proxy", "set trustedProxies"),
@@ -75,8 +77,8 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
     (
         OPERATOR,
         "clusterID=a,shardAddress=s:1,disruption.drift=true,disruption.budgets[0].nodes=2,bootstrap.revision=v2,\
-         rbac.restartDeployments=true",
-        &["ConfigMap"],
+         disruption.budgets[0].reasons={Underutilized},rbac.restartDeployments=true,defaultPool.create=true",
+        &["ConfigMap", "CapacityPool"],
     ),
     (
         OPERATOR,

@@ -35,7 +35,7 @@ fn expected_in_pods() -> Value {
         "/spec/securityContext/runAsUser": 1000,
         "/spec/securityContext/runAsNonRoot": true,
         "/spec/nodeSelector/pool": "system",
-        "/spec/tolerations": [{"key": "system", "operator": "Exists"}],
+        "/spec/tolerations": [{"key": "system", "operator": "Exists"}, {"key": "CriticalAddonsOnly", "operator": "Exists"}],
         (format!("{terms}/1/matchExpressions/0/key")): "b",
         (format!("{terms}/1/matchExpressions/1")): {"key": "bigfleet.lucy.sh/machine-id", "operator": "DoesNotExist"},
         "/spec/topologySpreadConstraints/0/topologyKey": "rack",
@@ -97,6 +97,27 @@ pub(super) fn check_common_values(it: &mut Installation) -> Result<()> {
         }
         let disabled = render(it, &[chart, "--set=enabled=false"])?;
         ensure(disabled.is_empty(), || format!("{chart} renders objects although it is not enabled"))?;
+    }
+    Ok(())
+}
+
+/// `helm template` cannot tell a new installation from an old one, so it adds a pool only on request.
+pub(super) fn check_default_pool(it: &mut Installation) -> Result<()> {
+    let asked = "--set=defaultPool.create=true";
+    let cases: [(&[&str], bool); 5] = [
+        (&[], false),
+        (&[asked], true),
+        (&[asked, "--is-upgrade"], false),
+        (&[asked, "--set=pools=off"], false),
+        (&[asked, "--set=extraArgs={--rollup-mode=aggregate}"], false),
+    ];
+    for (args, expected) in cases {
+        let objects = render(it, &[&[OPERATOR, "--set=clusterID=a,shardAddress=s:1"], args].concat())?;
+        let has_pool = objects.iter().any(|object| object["kind"] == "CapacityPool");
+        let is_required = objects.iter().any(|object| object.to_string().contains("--pools=required"));
+        ensure(has_pool == expected && is_required == expected, || {
+            format!("with {args:?}, a pool is rendered: {has_pool}, and required: {is_required}")
+        })?;
     }
     Ok(())
 }

@@ -43,11 +43,17 @@ pub(super) fn install(it: &mut Installation) -> Result<()> {
     let certs = it.kubectl.with_kubeconfig(&it.plane.service_account("bigfleet-certs", NAMESPACE)?);
     certs.refused(&["create", "secret", "generic", "other", "-n", NAMESPACE], "", "forbidden")?;
 
+    it.kubectl.run(&["patch", "capacitypool", "default", "--type=merge", r#"-p={"spec":{"weight":7}}"#])?;
     let (before, token) = (issued(it)?, it.documented("bigfleet-dashboard-token")?);
     it.documented("shard.dryRun=false")?;
     it.until("the dashboard to show a machine", |_| {
         let machines = configured(token.trim())?;
         ensure(machines == 1, || format!("{machines} are Configured"))
+    })?;
+    it.until("the edited default pool to be Ready", |it| {
+        let pool = it.kubectl.get(&["capacitypool", "default"])?;
+        let is_ready = pool["status"]["conditions"][0]["status"] == "True";
+        ensure(is_ready && pool["spec"]["weight"] == 7, || pool.to_string())
     })?;
     ensure(!before.is_empty() && issued(it)? == before, || "the upgrade changed a Secret".to_owned())
 }

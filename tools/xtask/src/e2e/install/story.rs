@@ -32,6 +32,7 @@ pub(super) const STEPS: &[Step] = &[
     ("wrong values are refused, and all options render", charts::check_values),
     ("every workload of every chart has the common values", rendering::check_common_values),
     ("an upgrade from the last release keeps names, selectors and arguments", rendering::check_upgrade),
+    ("a rendering without a cluster has a pool only on request", rendering::check_default_pool),
     ("the policy's values become the shards' policy file", shard_options::check_policy),
     ("named providers become flags", shard_options::check_providers),
     ("a shard and its standby share an id and a Service", shard_options::check_standby),
@@ -298,5 +299,5 @@ fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
         ensure(left.is_empty(), || format!("these are left: {left}"))
     })?;
     let kept = it.kubectl.list(&["crd,pvc", "-n", NAMESPACE])?;
-    ensure(kept.len() == 7, || format!("three definitions and four claims must stay, not {}", kept.len()))
+    ensure(kept.len() == 8, || format!("four definitions and four claims must stay, not {}", kept.len()))
 }

@@ -20,11 +20,13 @@ const ACCOUNTS: [(&str, &str); 3] = [
 /// A Node that is not BigFleet's.
 pub(super) const FOREIGN: &str = "foreign";
 /// Permissions that this suite does not exercise, each with the reason.
-const IDLE: [(&str, &str, &str); 7] = [
+const IDLE: [(&str, &str, &str); 8] = [
     // Only for the Node of a released machine on which pods are stuck.
     ("bigfleet-operator", "nodes", "delete"),
     // Only when a capacity hint has not been refreshed for 15 minutes.
     ("bigfleet-operator", "availablecapacities", "delete"),
+    // Only in a cluster with pools. `e2e-install` checks it.
+    ("bigfleet-operator", "capacitypools/status", "patch"),
     // Only when an Event repeats.
     ("bigfleet-operator", "events", "patch"),
     ("bigfleet-unschedulable-pod-controller", "events", "patch"),
