@@ -9,6 +9,7 @@ mod crds;
 mod dashboard;
 mod decide;
 mod demo;
+mod migrate;
 mod operator;
 mod pod_controller;
 mod provider;
@@ -43,6 +44,7 @@ pub(crate) fn tree() -> Command {
         .subcommand(decide::command())
         .subcommand(what_if::command())
         .subcommand(savings::command())
+        .subcommand(migrate::command())
         .subcommand(simulate::command())
         .subcommand(ctl::command())
         .subcommand(version::command())
@@ -71,6 +73,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some(("decide", m)) => decide::run(m),
         Some(("what-if", m)) => what_if::run(m),
         Some(("savings", m)) => savings::run(m),
+        Some(("migrate", m)) => migrate::run(m),
         Some(("simulate", m)) => simulate::run(m),
         Some(("ctl", m)) => ctl::run(m),
         Some(("version", m)) => version::run(m),

@@ -11,6 +11,7 @@ use bigfleet_operator::placement::{Observation, Owner, PodSpec, PodTemplate};
 use bigfleet_proto::validate::rollup::RowKey;
 use bigfleet_types::placement::{NodeReport, NodeUsage};
 use bigfleet_types::{ClusterId, Machine, MachineId, Need, UnixNanos};
+use serde_json::Value;
 
 use crate::manifest::Manifest;
 use crate::operator::Operator;
@@ -68,11 +69,11 @@ impl Cluster {
     }
 
     /// Only before the first step.
-    pub(crate) fn add(&mut self, Manifest { workloads, objects }: Manifest) -> Result<(), String> {
+    pub(crate) fn add(&mut self, Manifest { workloads, objects, pools }: Manifest) -> Result<(), String> {
         if !self.reports_nodes() {
-            if has_reservation(&objects) {
+            if has_reservation(&objects) || !pools.is_empty() {
                 return Err(
-                    "buffers and requests need a cluster whose operator runs with --rollup-mode=pods"
+                    "pools, buffers and requests need a cluster whose operator runs with --rollup-mode=pods"
                         .to_owned(),
                 );
             }
@@ -84,6 +85,7 @@ impl Cluster {
         }
         self.added.workloads.extend(workloads);
         self.added.objects.extend(objects);
+        self.added.pools.extend(pools);
         match self.added.workloads.iter().map(|workload| workload.replicas).sum() {
             0..=MAX_PODS => Ok(()),
             pods => {
@@ -136,6 +138,7 @@ impl Cluster {
 
     fn has_news(&self) -> bool {
         !(self.added.workloads.is_empty() && self.added.objects.is_empty() && self.joined.is_empty())
+            || !self.added.pools.is_empty()
             || self.saved.has_waiting_pods()
     }
 
@@ -170,8 +173,8 @@ impl Cluster {
 
     fn inform_operator(&mut self) {
         let Self { id, saved, added, joined, operator, .. } = self;
-        let operator = operator.get_or_insert_with(|| Box::new(start_operator(id, saved)));
-        let Manifest { workloads, objects } = std::mem::take(added);
+        let Manifest { workloads, objects, pools } = std::mem::take(added);
+        let operator = operator.get_or_insert_with(|| Box::new(start_operator(id, saved, pools)));
         // Even a full node is a domain for the spread of an added pod.
         let needs_all_nodes = !workloads.is_empty() || has_reservation(&objects);
         if needs_all_nodes {
@@ -241,7 +244,9 @@ impl Cluster {
             let mut report = NodeReport::default();
             report.types.clone_from(types);
             report.nodes = self.saved.nodes.iter().map(|(id, node)| (id.clone(), node.usage)).collect();
-            if let Some(live) = self.operator.as_ref().map(|operator| &operator.report.usage) {
+            let live = self.operator.as_ref().map(|operator| &operator.report.usage);
+            report.pools = self.saved.pools.limits(live.map(|live| &live.pools), &self.saved.nodes);
+            if let Some(live) = live {
                 report.nodes.extend(live.nodes.clone());
                 report.types.extend(live.types.clone().into_iter().filter(|_| !self.has_mixed_types));
             }
@@ -252,8 +257,10 @@ impl Cluster {
 }
 
 /// The DaemonSets of the export become one, which runs on every new node.
-fn start_operator(id: &ClusterId, saved: &Saved) -> Operator {
-    let mut operator = Operator::start(id.clone());
+fn start_operator(id: &ClusterId, saved: &Saved, added_pools: BTreeMap<Arc<str>, Value>) -> Operator {
+    let has_pools = saved.pools.exist() || !added_pools.is_empty();
+    let pools = has_pools.then(|| saved.pools.observations(added_pools, &saved.nodes));
+    let mut operator = Operator::start(id.clone(), pools);
     if !saved.overhead.is_empty() {
         let (mut spec, mut owner) = (PodSpec::default(), Owner::default());
         (owner.uid, owner.kind) = ("saved".into(), "DaemonSet".to_owned());

@@ -2,11 +2,13 @@
 //!
 //! [`predict`] runs the production engine and operator on a saved fleet twice, with and without the changes, until they
 //! decide nothing more. It reports the difference. [`savings`] uses the same loop to price the pods of a cluster that does
-//! not run BigFleet. Providers are assumed to do at once whatever they are asked. Nothing here talks to a fleet.
+//! not run BigFleet. Providers are assumed to do at once whatever they are asked. [`migration`] converts Karpenter's
+//! NodePools. Nothing here talks to a fleet.
 
 mod change;
 mod cluster;
 mod manifest;
+pub mod migration;
 mod objects;
 mod operator;
 mod report;

@@ -11,9 +11,10 @@ use std::sync::Arc;
 
 use bigfleet_input::{Limits, Node, Refused};
 use bigfleet_kubernetes::observe;
-use bigfleet_operator::placement::{Observation, Reservation};
+use bigfleet_operator::placement::{CapacityPool, Observation, Reservation};
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetSpec};
 use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
+use serde_json::Value;
 
 use self::admission::Admission;
 use self::controllers::{Autoscaler, Controller, Key};
@@ -34,6 +35,8 @@ pub(crate) struct Manifest {
     pub(crate) workloads: Vec<Workload>,
     /// DaemonSets, namespaces, storage and reservations.
     pub(crate) objects: Vec<Observation>,
+    /// The specs of CapacityPools, by name.
+    pub(crate) pools: BTreeMap<Arc<str>, Value>,
 }
 
 #[derive(Default)]
@@ -61,7 +64,7 @@ pub(crate) fn read(text: &str, uid_prefix: &str, notes: &mut Vec<String>) -> Res
     let mut reader = Reader::default();
     objects::each(text, Limits::MANIFEST, |kind, node| reader.read(kind, node))
         .map_err(|error| format!("in the manifest, {error}"))?;
-    if reader.controllers.is_empty() && reader.reservations.is_empty() {
+    if reader.controllers.is_empty() && reader.reservations.is_empty() && reader.manifest.pools.is_empty() {
         return Err("the manifest has no workload; add a Deployment, StatefulSet, Job or Pod".to_owned());
     }
     reader.expand(uid_prefix, notes).map_err(|(position, refused)| {
@@ -74,6 +77,34 @@ pub(crate) fn read(text: &str, uid_prefix: &str, notes: &mut Vec<String>) -> Res
             });
         format!("in the manifest, {}", located.err().unwrap_or_else(|| refused.into()))
     })
+}
+
+/// One pod of a workload such as a Deployment, before admission. `None` for a Pod, a DaemonSet, a kind without pods, and
+/// the ReplicaSets and Jobs that another workload has made.
+pub(crate) fn template(kind: &str, node: Node<'_>) -> Result<Option<Workload>, Refused> {
+    if ["Pod", "PodTemplate", "DaemonSet"].contains(&kind) {
+        return Ok(None);
+    }
+    let controller = Controller::read(kind, node, 0)?.filter(|one| !one.is_generated());
+    Ok(controller.and_then(|controller| {
+        let (namespace, _, name) = controller.key();
+        let name = objects::display(kind, Some(&format!("{namespace}/{name}")));
+        Workload::of(name.into(), &controller.pod("template")).filter(|one| !one.spec.daemon)
+    }))
+}
+
+/// The name and the spec of a valid CapacityPool.
+fn pool(node: Node<'_>) -> Result<(Arc<str>, Value), Refused> {
+    let mut object = objects::value(node)?;
+    let pool = CapacityPool::new(&object);
+    if pool.name.is_empty() {
+        return Err(Refused::at("name", "is missing; give the pool a name").within("metadata"));
+    }
+    pool.check().map_err(|problem| match problem.split_once(": ") {
+        Some((field, reason)) => Refused { path: format!("$.{field}"), reason: reason.to_owned() },
+        None => Refused::here(problem),
+    })?;
+    Ok((pool.name.into(), object["spec"].take()))
 }
 
 impl Reader {
@@ -97,6 +128,7 @@ impl Reader {
                 }
                 other => other.into_iter().for_each(|object| self.devices.add(object)),
             },
+            "CapacityPool" => self.manifest.pools.extend([pool(node)?]),
             "Namespace" => {
                 let namespace: Namespace = node.deserialize()?;
                 self.namespaces.insert(objects::name(&namespace.metadata).to_owned(), namespace);

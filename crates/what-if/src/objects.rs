@@ -64,6 +64,12 @@ fn visit(
     }
 }
 
+/// A whole object. A repeated key is an error.
+pub(crate) fn value(node: Node<'_>) -> Result<Value, Refused> {
+    let values = bigfleet_input::manifests(node.source(), Limits::SETTINGS).map_err(|error| error.refused)?;
+    Ok(values.into_iter().next().unwrap_or_default())
+}
+
 /// What the operator reads of a DRA object or a reservation.
 pub(crate) fn observe(kind: &str, node: Node<'_>) -> Result<Option<Observation>, Refused> {
     #[derive(Deserialize)]

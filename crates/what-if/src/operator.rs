@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{self, Input, Output, Render, Rendered};
-use bigfleet_operator::placement::{self, Effect, NodeStatus, Observation, PodSpec};
+use bigfleet_operator::placement::{self, Effect, NodeStatus, Observation, PodSpec, PoolMode};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{Acknowledgement, BootstrapRequest, PlacementUpdate, PriceList, ShardMessage};
 use bigfleet_proto::validate::rollup::{Ingest, Report, Row, RowKey, row_key};
@@ -60,13 +60,14 @@ pub(crate) struct Operator {
 }
 
 impl Operator {
-    /// An operator that has a session and an empty cluster.
-    pub(crate) fn start(cluster: ClusterId) -> Self {
+    /// An operator that has a session and an empty cluster with these CapacityPools; `None` for one that uses no pools.
+    pub(crate) fn start(cluster: ClusterId, pools: Option<Vec<Observation>>) -> Self {
         let config = Config { rollup_interval: STEP, ..Config::new(cluster.clone()) };
         let mut core = Core::new(config, Arc::new(NoBootstrap));
         let mut config = placement::Config::default();
         (config.pod_demand, config.report_names) = (true, false);
         config.reservation_timeout = Duration::MAX;
+        config.pools = if pools.is_some() { PoolMode::Required } else { PoolMode::Off };
         core.enable_placement(config);
         let mut this = Self {
             cluster,
@@ -81,6 +82,7 @@ impl Operator {
             rows: BTreeMap::new(),
             report: Arc::default(),
         };
+        pools.into_iter().flatten().for_each(|pool| this.observe(pool));
         for observation in [Input::Synced.into(), Observation::Synced, Input::Connected.into()] {
             this.observe(observation);
         }

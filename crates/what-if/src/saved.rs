@@ -5,19 +5,22 @@
 
 mod node;
 mod pods;
+mod pools;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::sync::Arc;
 
 use bigfleet_engine::matches;
 use bigfleet_operator::placement::{Observation, Reservation};
 use bigfleet_proto::validate::rollup::{RowKey, row_key};
 use bigfleet_types::placement::{NodeReport, NodeUse, TypeAllocatable, Unit, UnitDemand};
-use bigfleet_types::{Machine, MachineId, Need, Profile, Resources};
+use bigfleet_types::{Machine, MachineId, Need, Profile, Resources, pool};
 
 pub(crate) use self::node::Node;
 pub(crate) use self::pods::{EXISTING_NODE, may_use_existing_nodes};
+use self::pools::Pools;
+pub(crate) use self::pools::provider_taints;
 use crate::reservations;
 use crate::workload::Workload;
 
@@ -39,8 +42,11 @@ pub(crate) struct Saved {
     pub(crate) nodes: BTreeMap<MachineId, Node>,
     /// What DaemonSets request on every node. Only rows with pending pods state it.
     pub(crate) overhead: Resources,
-    /// Pods that have lost their node.
-    displaced: Vec<(RowKey, Unit)>,
+    pub(crate) pools: Pools,
+    /// The keys of the taints that the fleet's providers declare. A row excludes those that its pending pods do not tolerate.
+    pub(crate) provider_taints: BTreeSet<String>,
+    /// Pods that have lost their node, with the keys of that node's taints.
+    displaced: Vec<((RowKey, Unit), Vec<String>)>,
     /// Whether the running pods have been spread over the nodes. That is done only for clusters that a change touches.
     pub(crate) has_estimate: bool,
 }
@@ -65,6 +71,10 @@ impl Row {
 impl Saved {
     /// Rows with equal keys are added up.
     pub(crate) fn add_row(&mut self, need: Need, pending: Option<UnitDemand>) {
+        // What a pool lacks of its minimum is no pod.
+        if matches!(pool::split(need.group.as_str()), (Some(_), "minimum")) {
+            return;
+        }
         self.overhead =
             pending.iter().fold(self.overhead.clone(), |most, pending| most.max(&pending.overhead));
         let Some(known) = self.rows.get_mut(&row_key(&need)) else {
@@ -83,13 +93,14 @@ impl Saved {
         report: &NodeReport,
         machine: impl Fn(&MachineId) -> Option<Arc<Machine>>,
     ) {
-        self.types = Some(report.types.clone());
+        (self.types, self.pools) = (Some(report.types.clone()), Pools::new(report));
         for (id, usage) in &report.nodes {
             let Some(machine) = machine(id) else { continue };
             let (allocatable, overhead) = self.size(&machine);
             let free = allocatable.saturating_sub(&overhead).saturating_sub(&self.overhead);
-            self.nodes.insert(id.clone(), Node::new(machine, *usage, free));
+            self.nodes.insert(id.clone(), Node::new(self.pools.labelled(machine), *usage, free));
         }
+        self.pools.subtract(&self.nodes);
     }
 
     /// The allocatable resources of a machine's node, and what the per-node pods of its type request.
@@ -113,7 +124,7 @@ impl Saved {
             self.add_row(need, pending);
         }
         let rename = |(key, _): &mut (RowKey, Unit)| *key = renamed.get(key).unwrap_or(key).clone();
-        self.displaced.iter_mut().for_each(rename);
+        self.displaced.iter_mut().map(|(pods, _)| pods).for_each(rename);
         for node in self.nodes.values_mut() {
             node.pods.iter_mut().for_each(rename);
             let priorities =
@@ -150,7 +161,10 @@ impl Saved {
         if self.nodes.get(id).is_some_and(|node| node.usage.node_use != NodeUse::Empty) {
             self.estimate();
         }
-        self.displaced.extend(self.nodes.remove(id).into_iter().flat_map(|node| node.pods));
+        let Some(Node { machine, pods, .. }) = self.nodes.remove(id) else { return };
+        let taints = self.pools.taints(pools::of(&machine)).chain(provider_taints(&machine));
+        let taints = Vec::from_iter(taints.map(str::to_owned));
+        self.displaced.extend(pods.into_iter().map(|pods| (pods, taints.clone())));
     }
 
     /// Removes a node whose pods fitted on the others when the export was made. Returns `false`, and keeps the node, if
@@ -198,7 +212,9 @@ impl Saved {
                 let total = unit.resources.scale(i64::try_from(unit.count).unwrap_or(i64::MAX));
                 need.aggregate = need.aggregate.saturating_sub(&total);
                 let owner = format!("{}/{}/pending/{number}", key.0, key.1.as_str());
-                let workload = pods::workload(&owner, need, &unit, pending.never_preempts);
+                let of_providers = self.provider_taints.iter().map(String::as_str);
+                let tolerated = self.pools.taints(pool::name(need.group.as_str())).chain(of_providers);
+                let workload = pods::workload(&owner, need, &unit, pending.never_preempts, tolerated);
                 if !pending.atomic {
                     workloads.push(workload);
                     continue;
@@ -217,15 +233,20 @@ impl Saved {
     /// Removes the pods that have lost their node.
     pub(crate) fn take_displaced(&mut self) -> Vec<Workload> {
         let mut merged: BTreeMap<_, Unit> = BTreeMap::new();
-        for (key, unit) in std::mem::take(&mut self.displaced) {
+        for ((key, unit), taints) in std::mem::take(&mut self.displaced) {
             let shape = Vec::from_iter(unit.resources.iter().map(|(name, amount)| (name.clone(), amount)));
-            merged.entry((key, shape)).and_modify(|known| known.count += unit.count).or_insert(unit);
+            merged.entry((key, shape, taints)).and_modify(|known| known.count += unit.count).or_insert(unit);
         }
-        let workload = |((key, _), unit): ((RowKey, _), Unit)| {
+        let workload = |((key, _, taints), unit): ((RowKey, _, Vec<String>), Unit)| {
             let Row { need, pending } = self.rows.get(&key)?;
             let never_preempts = pending.as_ref().is_some_and(|pending| pending.never_preempts);
-            let mut workload =
-                pods::workload(&format!("{}/{}", key.0, key.1.as_str()), need, &unit, never_preempts);
+            let mut workload = pods::workload(
+                &format!("{}/{}", key.0, key.1.as_str()),
+                need,
+                &unit,
+                never_preempts,
+                taints.iter().map(String::as_str),
+            );
             may_use_existing_nodes(&mut workload.spec);
             Some(workload)
         };

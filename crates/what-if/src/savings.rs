@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use bigfleet_decide::State;
 use bigfleet_operator::placement::{Claim, Observation, Volume};
-use bigfleet_types::{ClusterId, Machine, keys};
+use bigfleet_types::{CapacityType, ClusterId, Machine, keys};
 
 pub use self::catalogue::Catalogue;
 pub use self::cluster::Cluster;
@@ -38,6 +38,8 @@ const MAX_RUNS: usize = 3;
 pub struct Options {
     /// Whether the pods of on-demand nodes may move to spot machines.
     pub spot: bool,
+    /// Whether the pods of amd64 nodes may move to arm64 machines.
+    arm64: bool,
 }
 
 /// Why there is no report.
@@ -58,12 +60,30 @@ pub enum Error {
 /// Every variant of [`Error`].
 pub fn report(cluster: &Cluster, catalogue: &Catalogue, options: &Options) -> Result<Report, Error> {
     let today = Today::of(cluster, catalogue).map_err(Error::Incomplete)?;
+    let mut report = compare(cluster, &today, catalogue, options)?;
+    let further = |options: Options| {
+        compare(cluster, &today, catalogue, &options).map(|other| report.further_saving(&other))
+    };
+    let has_spot =
+        !options.spot && catalogue.entries().any(|entry| entry.capacity_type == CapacityType::Spot);
+    let spot = has_spot.then(|| further(Options { spot: true, ..*options })).transpose()?;
+    let arm64 = catalogue.has_arm64().then(|| further(Options { arm64: true, ..*options })).transpose()?;
+    (report.spot_saving, report.arm64_saving) = (spot, arm64);
+    Ok(report)
+}
+
+fn compare(
+    cluster: &Cluster,
+    today: &Today<'_>,
+    catalogue: &Catalogue,
+    options: &Options,
+) -> Result<Report, Error> {
     let (mut kept, mut unplaced) = (BTreeSet::new(), BTreeMap::new());
     let mut outcome = Outcome::default();
     for _ in 0..MAX_RUNS {
         let moving = today.pods.iter().filter(|(_, node)| !kept.contains(node.name));
         let pods = Vec::from_iter(moving.map(|(pod, node)| (*pod, &**node)));
-        outcome = simulate(cluster, &today, &pods, (catalogue, options))?;
+        outcome = simulate(cluster, today, &pods, (catalogue, options))?;
         // A pod without a machine keeps the node that it has, at today's price, so that it cannot pass for a saving.
         for (_, waiting) in &outcome.waiting {
             kept.insert(pods[waiting.workload].1.name);
@@ -73,11 +93,11 @@ pub fn report(cluster: &Cluster, catalogue: &Catalogue, options: &Options) -> Re
             break;
         }
     }
-    let assumptions = report::assumptions(cluster, catalogue, &today, options);
+    let assumptions = report::assumptions(cluster, catalogue, today, options);
     // Machines that are paid for in advance stay Idle when they are not needed, and those were never today's.
     let mut machines = outcome.bound;
-    let unchanged = keep_cheaper_groups(&today, &kept, &mut machines);
-    Ok(Report::new(&today, &machines, [&kept, &unchanged], unplaced, assumptions))
+    let unchanged = keep_cheaper_groups(today, &kept, &mut machines);
+    Ok(Report::new(today, &machines, [&kept, &unchanged], unplaced, assumptions))
 }
 
 /// Drops the machines of each group whose nodes cost less today, because BigFleet replaces no node by a costlier one.
@@ -109,7 +129,7 @@ fn simulate(
     state.input.fleet = offers::machines(today, pods, catalogue, options);
     state.input.ready.insert(id.clone());
     state.placement.reports.insert(id.clone(), Arc::default());
-    let mut manifest = Manifest { workloads: Vec::new(), objects: cluster.namespaces.clone() };
+    let mut manifest = Manifest { objects: cluster.namespaces.clone(), ..Manifest::default() };
     for (pod, node) in pods {
         let mut workload: Workload = pod.workload.clone();
         Arc::make_mut(&mut workload.spec).node_selector.insert(GROUP.to_owned(), node.group.to_string());

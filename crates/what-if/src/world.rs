@@ -15,6 +15,7 @@ use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, U
 use crate::Error;
 use crate::cluster::Cluster;
 use crate::report::Outcome;
+use crate::saved::provider_taints;
 
 /// An ordered StatefulSet and the replacement of nodes take several decisions for each machine.
 const MAX_DECISIONS: usize = 20_000;
@@ -66,6 +67,8 @@ impl World {
                 }
             }
         }
+        let taints = world.machines().flat_map(|machine| provider_taints(machine));
+        let taints = BTreeSet::from_iter(taints.map(str::to_owned));
         for (id, report) in &placement.reports {
             let bound = |machine: &MachineId| {
                 let (machine, _) = world.machines.get(machine)?;
@@ -74,6 +77,7 @@ impl World {
             };
             let cluster = world.clusters.entry(id.clone()).or_insert_with(|| Cluster::new(id.clone()));
             cluster.saved.set_report(report, bound);
+            cluster.saved.provider_taints.clone_from(&taints);
         }
         let moving =
             world.machines().filter_map(|machine| Some((machine.id.clone(), machine.state.target()?)));

@@ -31,8 +31,7 @@ pub(super) fn command() -> Command {
             "The output of `kubectl get nodes,pods,pvc,pv,namespaces -A -o yaml` or `-o json`; - reads standard input",
         ))
         .arg(path("prices").long("prices").required(true).help("Instance types with their sizes and prices: YAML, JSON or CSV"))
-        .arg(path("kubeconfig").long("kubeconfig").help("The kubeconfig; by default $KUBECONFIG or ~/.kube/config"))
-        .arg(Arg::new("context").long("context").value_name("NAME").help("The kubeconfig's context; by default its current one"))
+        .args(cluster_args())
         .arg(Arg::new("spot").long("spot").action(ArgAction::SetTrue).help("Let the pods of on-demand nodes move to spot machines"))
         .arg(super::what_if::output_arg().short('o'))
 }
@@ -66,7 +65,21 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     output::document(Format::of(matches), &report, || lines(&report))
 }
 
-async fn read_live(matches: &ArgMatches, cluster: &mut Cluster) -> Outcome {
+/// The flags that [`connect_to`] reads.
+pub(super) fn cluster_args() -> [Arg; 2] {
+    let kubeconfig =
+        Arg::new("kubeconfig").long("kubeconfig").value_name("FILE").value_parser(value_parser!(PathBuf));
+    [
+        kubeconfig.help("The kubeconfig; by default $KUBECONFIG or ~/.kube/config"),
+        Arg::new("context")
+            .long("context")
+            .value_name("NAME")
+            .help("The kubeconfig's context; by default its current one"),
+    ]
+}
+
+/// A client, and the address of its API server.
+pub(super) async fn connect_to(matches: &ArgMatches) -> Result<(kube::Client, String), Failure> {
     let kubeconfig = matches.get_one::<PathBuf>("kubeconfig").map(PathBuf::as_path);
     let config = match matches.get_one::<String>("context") {
         Some(context) => connect::config_of_context(kubeconfig, context).await,
@@ -74,7 +87,11 @@ async fn read_live(matches: &ArgMatches, cluster: &mut Cluster) -> Outcome {
     };
     let config = config.map_err(|error| Failure::Usage(printable(&error.to_string())))?;
     let server = config.cluster_url.to_string();
-    let client = connect::client_of(config)?;
+    Ok((connect::client_of(config)?, server))
+}
+
+async fn read_live(matches: &ArgMatches, cluster: &mut Cluster) -> Outcome {
+    let (client, server) = connect_to(matches).await?;
     for (kind, assumed) in KINDS {
         let path = format!("/api/v1/{kind}");
         let listed =
@@ -136,6 +153,12 @@ fn lines(report: &Report) -> Vec<String> {
         format!("{name} ({capacity}): {before} -> {after} nodes, {change:+.2} $/h")
     });
     lines.extend(output::fields("Changes", changes));
+    let allowing = [("spot", &report.spot_saving), ("arm64", &report.arm64_saving)].into_iter().filter_map(
+        |(what, more)| {
+            Some(format!("{what} would save {:.2} dollars a month more", more.as_ref()?.dollars_per_month))
+        },
+    );
+    lines.extend(output::fields("Allowing", allowing));
     let unplaced = report.unplaced.iter().map(|row| {
         format!("{}, {} pod{}: {}", row.workload, row.pods, if row.pods == 1 { "" } else { "s" }, row.reason)
     });

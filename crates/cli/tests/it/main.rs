@@ -22,6 +22,7 @@ mod fleet_bench;
 mod fleet_processes;
 mod joining;
 mod kill9;
+mod migrate;
 mod peers;
 mod process;
 mod programs;

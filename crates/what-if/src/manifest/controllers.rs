@@ -137,6 +137,12 @@ impl Controller {
         (objects::namespace(&self.metadata).to_owned(), self.kind.clone(), self.name())
     }
 
+    /// Whether another workload has made it from its own template.
+    pub(super) fn is_generated(&self) -> bool {
+        objects::controller(&self.metadata)
+            .is_some_and(|owner| ["Deployment", "Rollout", "CronJob"].contains(&&*owner.kind))
+    }
+
     /// An object with `generateName` gets a name of its own.
     fn name(&self) -> String {
         self.metadata.name.clone().unwrap_or_else(|| format!("#{}", self.position))

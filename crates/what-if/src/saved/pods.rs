@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_operator::io::{CapacityRequest, LabelSelector, NodeCondition, NodeTerm, Toleration};
 use bigfleet_operator::placement::{Labels, Owner, PodSpec, PodTerm, Spread};
 use bigfleet_types::placement::{ATTACHABLE_VOLUMES, Unit};
-use bigfleet_types::{Need, Operator, Requirement, Resources, WhenUnsatisfiable, keys};
+use bigfleet_types::{Need, Operator, Requirement, Resources, WhenUnsatisfiable, keys, pool};
 
 use crate::workload::Workload;
 
@@ -18,12 +18,21 @@ pub(crate) fn may_use_existing_nodes(spec: &mut Arc<PodSpec>) {
     if spec.labels.contains_key(crate::workload::CLAIMS_DEVICES) {
         return;
     }
-    let (key, operator) = (EXISTING_NODE.to_owned(), "Exists".to_owned());
-    Arc::make_mut(spec).tolerations.push(Toleration { key, operator, ..Toleration::default() });
+    Arc::make_mut(spec).tolerations.push(toleration(EXISTING_NODE));
 }
 
-/// `owner` is a uid for the pods' controller.
-pub(super) fn workload(owner: &str, need: &Need, unit: &Unit, never_preempts: bool) -> Workload {
+fn toleration(key: &str) -> Toleration {
+    Toleration { key: key.to_owned(), operator: "Exists".to_owned(), ..Toleration::default() }
+}
+
+/// `owner` is a uid for the pods' controller, and `tolerated` are the keys of taints.
+pub(super) fn workload<'t>(
+    owner: &str,
+    need: &Need,
+    unit: &Unit,
+    never_preempts: bool,
+    tolerated: impl Iterator<Item = &'t str>,
+) -> Workload {
     let profile = &need.profile;
     let (mut spec, mut controller) = (PodSpec::default(), Owner::default());
     (controller.uid, controller.kind) = (owner.into(), "ReplicaSet".to_owned());
@@ -36,8 +45,12 @@ pub(super) fn workload(owner: &str, need: &Need, unit: &Unit, never_preempts: bo
     let conditions = Vec::from_iter(profile.requirements().iter().filter_map(condition));
     spec.node_terms =
         (!conditions.is_empty()).then(|| vec![NodeTerm { labels: conditions, fields: Vec::new() }]);
+    let group = need.group.as_str();
+    let in_pool = pool::labels(group).chain(pool::name(group).map(|name| (keys::POOL, name)));
+    (spec.node_selector, spec.tolerations) =
+        (labels(&Vec::from_iter(in_pool)), tolerated.map(toleration).collect());
 
-    let (replicas, gang) = (("owner", owner), ("group", need.group.as_str()));
+    let (replicas, gang) = (("owner", owner), ("group", group));
     spec.labels = labels(&[replicas, gang]);
     spec.affinity.extend(profile.same().map(|same| term(&same.key, gang)));
     let enforced =

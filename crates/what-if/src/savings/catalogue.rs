@@ -203,6 +203,13 @@ impl Catalogue {
         self.types.values().flatten()
     }
 
+    pub(super) fn has_arm64(&self) -> bool {
+        self.entries().any(|entry| {
+            let declared = labels::architecture(&entry.labels);
+            declared.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type)) == labels::ARM64
+        })
+    }
+
     /// The entry of a node. One without a capacity type is on-demand, or else of any type but spot.
     pub(super) fn find(
         &self,

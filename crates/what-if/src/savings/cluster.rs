@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_input::{Limits, ParseError, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io;
-use bigfleet_operator::placement::{Observation, Volume};
+use bigfleet_operator::placement::{Labels, Observation, Volume};
 use bigfleet_types::Resources;
 use k8s_openapi::api::core::v1;
 
@@ -56,27 +56,35 @@ impl Cluster {
     /// # Errors
     /// The first wrong field, or the first object above the limits of 15,000 nodes and 150,000 pods.
     pub fn read(&mut self, text: &str) -> Result<(), ParseError> {
-        objects::each(text, Self::LIMITS, |kind, node| {
-            match kind {
-                "Node" => self.add_node(&node.deserialize()?)?,
-                "Pod" => self.add_pod(node.deserialize()?)?,
-                "Namespace" => self.namespaces.extend(observe::namespace(&node.deserialize()?)),
-                "PersistentVolumeClaim" => {
-                    let claim: v1::PersistentVolumeClaim = node.deserialize()?;
-                    let name =
-                        (objects::namespace(&claim.metadata).into(), objects::name(&claim.metadata).into());
-                    self.claims.extend(claim.spec.and_then(|spec| Some((name, spec.volume_name?))));
-                }
-                "PersistentVolume" => {
-                    if let Some(Observation::Volume(name, Some(volume))) =
-                        observe::volume(&node.deserialize()?)
-                    {
-                        self.volumes.insert(name, volume);
-                    }
-                }
-                _ => {}
+        objects::each(text, Self::LIMITS, |kind, node| self.add(kind, node))
+    }
+
+    pub(crate) fn add(&mut self, kind: &str, node: bigfleet_input::Node<'_>) -> Result<(), Refused> {
+        match kind {
+            "Node" => self.add_node(&node.deserialize()?)?,
+            "Pod" => self.add_pod(node.deserialize()?)?,
+            "Namespace" => self.namespaces.extend(observe::namespace(&node.deserialize()?)),
+            "PersistentVolumeClaim" => {
+                let claim: v1::PersistentVolumeClaim = node.deserialize()?;
+                let name =
+                    (objects::namespace(&claim.metadata).into(), objects::name(&claim.metadata).into());
+                self.claims.extend(claim.spec.and_then(|spec| Some((name, spec.volume_name?))));
             }
-            Ok(())
+            "PersistentVolume" => {
+                if let Some(Observation::Volume(name, Some(volume))) = observe::volume(&node.deserialize()?) {
+                    self.volumes.insert(name, volume);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The pods that do not belong to their node, each with that node's labels if it is known.
+    pub(crate) fn workloads(&self) -> impl Iterator<Item = (&Workload, Option<&Labels>)> {
+        self.pods.values().filter(|pod| pod.daemon.is_none()).map(|pod| {
+            let node = pod.node.as_ref().and_then(|name| self.nodes.get(name));
+            (&pod.workload, node.map(|node| &node.object.labels))
         })
     }
 

@@ -1,9 +1,13 @@
 //! What the labels of a node say, on the common clouds.
 
 use bigfleet_operator::placement::Labels;
-use bigfleet_types::{CapacityType, keys};
+use bigfleet_types::attributes::{self, Hardware};
+use bigfleet_types::{CapacityType, Resources, keys};
 
 pub(super) const ARCH: &str = "kubernetes.io/arch";
+pub(super) const ARCH_BETA: &str = "beta.kubernetes.io/arch";
+pub(super) const AMD64: &str = "amd64";
+pub(super) const ARM64: &str = "arm64";
 pub(super) const OS: &str = "kubernetes.io/os";
 const CONTROL_PLANE: [&str; 3] = [
     "node-role.kubernetes.io/control-plane",
@@ -62,7 +66,7 @@ pub(super) fn zone(labels: &Labels) -> &str {
 }
 
 pub(super) fn architecture(labels: &Labels) -> Option<&str> {
-    first(labels, &[ARCH, "beta.kubernetes.io/arch"])
+    first(labels, &[ARCH, ARCH_BETA])
 }
 
 pub(super) fn system(labels: &Labels) -> &str {
@@ -91,18 +95,9 @@ pub(super) fn parse_capacity_type(text: &str) -> Option<CapacityType> {
     }
 }
 
-/// The architecture that the name of an AWS, Google, Azure or Hetzner instance type implies.
+/// The architecture that the name of an instance type implies. Price lists write names in any case.
 pub(super) fn architecture_of_name(name: &str) -> &'static str {
-    let name = name.to_ascii_lowercase();
-    // The letters after the first number: `gd` in `m6gd.large`, `ps` in `Standard_D4ps_v5`.
-    let features = |family: &str| {
-        let rest = family.trim_start_matches(|one: char| !one.is_ascii_digit());
-        rest.trim_start_matches(|one: char| one.is_ascii_digit()).to_owned()
-    };
-    let is_arm = match (name.strip_prefix("standard_"), name.split_once('.')) {
-        (Some(size), _) => features(size).starts_with('p'),
-        (_, Some((family, _))) => family == "a1" || features(family).starts_with('g'),
-        _ => ["t2a-", "c4a-", "n4a-", "cax"].iter().any(|prefix| name.starts_with(prefix)),
-    };
-    if is_arm { "arm64" } else { "amd64" }
+    let (name, none) = (name.to_ascii_lowercase(), Resources::EMPTY);
+    let architecture = Hardware::new(&name, &none).get(attributes::ARCH, |_| None);
+    if architecture.as_deref() == Some(ARM64) { ARM64 } else { AMD64 }
 }

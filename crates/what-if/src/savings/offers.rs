@@ -86,21 +86,29 @@ struct Builder<'a, 't> {
 }
 
 impl Builder<'_, '_> {
+    fn architecture<'e>(&'e self, entry: &'e Entry) -> &'e str {
+        let sample =
+            self.samples.get(&*entry.instance_type).and_then(|node| labels::architecture(node.labels));
+        let declared = labels::architecture(&entry.labels).or(sample);
+        declared.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type))
+    }
+
     fn may_use(&self, entry: &Entry, zone: &str, catalogue: &Catalogue, options: &Options) -> bool {
         let capacity_suits = match (self.group.capacity_type, entry.capacity_type) {
             (CapacityType::OnDemand, CapacityType::Spot) => options.spot,
             (CapacityType::Spot, CapacityType::OnDemand) => true,
             (own, other) => own == other,
         };
-        let sample =
-            self.samples.get(&*entry.instance_type).and_then(|node| labels::architecture(node.labels));
-        let architecture = labels::architecture(&entry.labels).or(sample);
-        let architecture = architecture.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type));
+        let own = &self.group.labels;
+        let architecture_suits = match (labels::architecture(own), self.architecture(entry)) {
+            (Some(labels::AMD64), labels::ARM64) => options.arm64 && labels::system(own) == "linux",
+            (own, other) => own == Some(other),
+        };
         // A price for this zone overrides one for all zones, as it does for today's nodes.
         let priced = || catalogue.find(&entry.instance_type, Some(entry.capacity_type), zone);
         capacity_suits
             && entry.is_in(zone)
-            && labels::architecture(&self.group.labels) == Some(architecture)
+            && architecture_suits
             && entry.labels.get(labels::OS).is_none_or(|system| system == labels::system(&self.group.labels))
             && priced().is_some_and(|priced| priced.zones.is_empty() == entry.zones.is_empty())
     }
@@ -135,6 +143,9 @@ impl Builder<'_, '_> {
                     .iter()
                     .flat_map(|node| self.today.labels_of(node.labels, Scope::CapacityType)),
             );
+        }
+        for key in [labels::ARCH, labels::ARCH_BETA] {
+            all.entry(key.to_owned()).and_modify(|value| self.architecture(entry).clone_into(value));
         }
         all.insert(GROUP.to_owned(), self.number.to_string());
         // Twice what the requests add up to allows for poor packing, and today's number for pods that avoid each other.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_types::Machine;
+use bigfleet_types::{Machine, NanoDollars};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -67,6 +67,11 @@ pub struct Report {
     pub bigfleet: Side,
     /// `today` less `bigfleet`. Its dollars are never negative.
     pub saving: Side,
+    /// The further saving if the pods of on-demand nodes may move to spot machines. `None` if they already may, or the
+    /// catalogue has no spot price.
+    pub spot_saving: Option<Side>,
+    /// The further saving if the pods of amd64 nodes may move to arm64 machines. `None` if the catalogue has none.
+    pub arm64_saving: Option<Side>,
     /// Both sides by type.
     pub changes: Vec<Row>,
     /// Pods that no machine holds.
@@ -123,6 +128,8 @@ impl Report {
             today: side(before),
             bigfleet: side(after),
             saving: side((before.0 - after.0, before.1 - after.1)),
+            spot_saving: None,
+            arm64_saving: None,
             changes: changes.collect(),
             unplaced: unplaced
                 .map(|(name, (pods, reason))| Unplaced { workload: name.to_string(), pods, reason })
@@ -132,6 +139,15 @@ impl Report {
             left_out: today.left_out.clone(),
             assumptions,
         }
+    }
+
+    /// What `other` saves beyond this report. Allowing more forces nothing, so that is never negative.
+    pub(super) fn further_saving(&self, other: &Self) -> Side {
+        let (own, other) = (&self.bigfleet, &other.bigfleet);
+        let price =
+            |side: &Side| NanoDollars::from_dollars(side.dollars_per_hour).map_or(0, NanoDollars::nano);
+        let saved = i128::from(price(own)) - i128::from(price(other));
+        side(if saved > 0 { (own.nodes - other.nodes, saved) } else { (0, 0) })
     }
 }
 
@@ -174,6 +190,13 @@ pub(super) fn assumptions(
          type and selected labels. A group keeps its zones and its DaemonSets.",
         if today.groups.len() == 1 { "is 1".to_owned() } else { format!("are {}", today.groups.len()) }
     ));
+    all.push(
+        match catalogue.has_arm64() {
+            true => "The saving with arm64 needs images for it. Only pods that select amd64 stay there.",
+            false => "The catalogue has no arm64 type; add some to see what they would save.",
+        }
+        .to_owned(),
+    );
     let standing = [
         match options.spot {
             true => "Pods of on-demand nodes may move to spot machines. Interruptions are not priced.",

@@ -4,4 +4,6 @@
 
 mod changes;
 mod manifests;
+mod migration;
+mod pools;
 mod savings;

@@ -179,3 +179,15 @@ fn a_group_keeps_its_nodes_if_other_machines_would_cost_more() {
     let report = run(&items);
     assert_eq!((costs(&report), report.unchanged_nodes.len()), ([1.6, 1.6], 4));
 }
+
+#[test]
+fn the_report_shows_what_allowing_spot_and_arm64_would_each_save() {
+    let further =
+        |report: Report| [report.spot_saving, report.arm64_saving].map(|side| Some(side?.dollars_per_hour));
+    let (mut items, prices) = (four_nodes(&json!({}), "7"), format!("{PRICES}m7g.2xlarge,8,32Gi,0.30,\n"));
+    assert_eq!(further(run(&items)), [Some(1.2), None]);
+    assert_eq!(further(run_with(&items, &prices, false).unwrap()), [Some(1.2), Some(0.4)]);
+    assert_eq!(further(run_with(&items, &prices, true).unwrap()), [None, Some(0.0)]);
+    items[1]["spec"]["nodeSelector"] = json!({ "kubernetes.io/arch": "amd64" });
+    assert_eq!(further(run_with(&items, &prices, false).unwrap()), [Some(1.2), Some(0.3)]);
+}

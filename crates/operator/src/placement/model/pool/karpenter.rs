@@ -6,6 +6,16 @@ use serde_json::{Map, Value, json};
 use super::{CapacityPool, implied_value, is_machine_key};
 
 const UNCHANGED: [&str; 3] = ["weight", "replicas", "limits"];
+/// Parts of the keys of labels and annotations that belong to the tools which manage the old object.
+const OF_TOOLS: [&str; 5] = [
+    "kubectl.kubernetes.io/",
+    "helm.sh/",
+    "argocd.argoproj.io/",
+    "fluxcd.io/",
+    "app.kubernetes.io/managed-by",
+];
+/// The annotation in which Karpenter 1.0 keeps the `kubelet` of a `v1beta1` NodePool.
+const BETA_KUBELET: &str = "compatibility.karpenter.sh/v1beta1-kubelet-conversion";
 
 /// A NodePool as a CapacityPool.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,11 +31,9 @@ pub struct Conversion {
     pub node_class: Option<String>,
 }
 
-/// Removes the members of an object, or returns none for anything else. Null members count as absent.
-fn members(value: Option<Value>) -> Map<String, Value> {
-    let Some(Value::Object(mut members)) = value else { return Map::new() };
-    members.retain(|_, value| !value.is_null());
-    members
+/// Whether BigFleet knows a label's value for machines whose provider does not declare it.
+fn is_derived(key: &str) -> bool {
+    attributes::is_key(key) || keys::OF_FIELDS.contains(&key) || implied_value(key).is_some()
 }
 
 /// YAML reads `4` and `true` as other types than text, and some manifests rely on a tool to quote them.
@@ -35,40 +43,75 @@ fn quote(value: &mut Value) {
     }
 }
 
+/// The reverse, for the fields that are numbers.
+fn unquote(value: &mut Value) {
+    if let Some(number) = value.as_str().and_then(|text| text.parse::<u32>().ok()) {
+        *value = number.into();
+    }
+}
+
 impl Conversion {
     /// Converts a NodePool of `karpenter.sh/v1` or `v1beta1`. [`CapacityPool::check`] tells whether the result is valid.
     #[must_use]
     pub fn of(node_pool: &Value) -> Self {
         let (losses, changes, node_class) = Default::default();
         let mut this = Self { object: Value::Null, losses, changes, node_class };
-        let mut old = members(Some(node_pool["spec"].clone()));
+        let mut old = this.members("spec", Some(node_pool["spec"].clone()));
         let mut spec = Map::from_iter(UNCHANGED.into_iter().filter_map(|field| old.remove_entry(field)));
-        spec.get_mut("limits")
-            .and_then(Value::as_object_mut)
-            .into_iter()
-            .flatten()
-            .for_each(|(_, limit)| quote(limit));
-        let mut disruption = members(old.remove("disruption"));
-        let template = this.template(members(old.remove("template")), disruption.remove("expireAfter"));
-        spec.insert("template".to_owned(), template);
+        spec.values_mut().for_each(unquote);
+        if let Some(limits) = spec.get_mut("limits").and_then(Value::as_object_mut) {
+            limits.retain(|_, limit| !limit.is_null());
+            limits.values_mut().for_each(quote);
+        }
+        let mut disruption = this.members("spec.disruption", old.remove("disruption"));
+        let template = this.members("spec.template", old.remove("template"));
+        spec.insert("template".to_owned(), this.template(template, disruption.remove("expireAfter")));
         spec.insert("disruption".to_owned(), this.disruption(disruption));
         this.drop_all("spec", &old);
-        let mut metadata = json!({"name": node_pool["metadata"]["name"]});
+        let metadata = this.metadata(&node_pool["metadata"]);
+        let kind = "CapacityPool";
+        this.object = json!({"apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
+        this
+    }
+
+    /// The members of an object that are not null.
+    fn members(&mut self, path: &str, value: Option<Value>) -> Map<String, Value> {
+        match value {
+            Some(Value::Object(members)) => {
+                members.into_iter().filter(|(_, value)| !value.is_null()).collect()
+            }
+            None | Some(Value::Null) => Map::new(),
+            Some(_) => {
+                self.losses.push(format!("{path} is dropped, because it is no object"));
+                Map::new()
+            }
+        }
+    }
+
+    fn metadata(&mut self, old: &Value) -> Value {
+        let mut metadata = json!({"name": old["name"]});
+        if !old["annotations"][BETA_KUBELET].is_null() {
+            self.losses.push(format!(
+                "the kubelet settings in {BETA_KUBELET} are dropped; put them in the bootstrap template"
+            ));
+        }
         for field in ["labels", "annotations"] {
-            let mut own = members(Some(node_pool["metadata"][field].clone()));
-            // These belong to the tools that manage the old object.
-            let tools =
-                ["karpenter.sh/", "kubectl.kubernetes.io/", "helm.sh/", "argocd.argoproj.io/", "fluxcd.io/"];
-            own.retain(|key, _| {
-                !tools.iter().any(|tool| key.contains(tool)) && key != "app.kubernetes.io/managed-by"
+            let all = self.members(&format!("metadata.{field}"), Some(old[field].clone()));
+            let (dropped, mut own): (Map<_, _>, Map<_, _>) = all.into_iter().partition(|(key, _)| {
+                key.trim_start_matches("compatibility.").starts_with("karpenter.sh/")
+                    || OF_TOOLS.iter().any(|tool| key.contains(tool))
             });
+            if !dropped.is_empty() {
+                let keys = Vec::from_iter(dropped.keys().map(String::as_str)).join(", ");
+                self.changes
+                    .push(format!("metadata.{field} of the NodePool's own tools are left out: {keys}"));
+            }
+            own.values_mut().for_each(quote);
             if !own.is_empty() {
                 metadata[field] = own.into();
             }
         }
-        let kind = "CapacityPool";
-        this.object = json!({"apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
-        this
+        metadata
     }
 
     fn drop_all(&mut self, path: &str, rest: &Map<String, Value>) {
@@ -87,14 +130,14 @@ impl Conversion {
     }
 
     fn template(&mut self, mut old: Map<String, Value>, beta_expiry: Option<Value>) -> Value {
-        let (mut old_metadata, mut old_spec) = (members(old.remove("metadata")), members(old.remove("spec")));
+        let mut old_metadata = self.members("spec.template.metadata", old.remove("metadata"));
+        let mut old_spec = self.members("spec.template.spec", old.remove("spec"));
         let mut metadata = Map::new();
         for field in ["labels", "annotations"] {
-            let mut entries = members(old_metadata.remove(field));
+            let mut entries =
+                self.members(&format!("spec.template.metadata.{field}"), old_metadata.remove(field));
             entries.values_mut().for_each(quote);
-            if entries.remove(keys::POOL_KARPENTER).is_some() {
-                self.losses.push(format!("the label {} is the pool's name", keys::POOL_KARPENTER));
-            }
+            entries.retain(|key, _| field != "labels" || self.keeps_label(key));
             metadata.extend((!entries.is_empty()).then(|| (field.to_owned(), entries.into())));
         }
         let kept = ["requirements", "taints", "startupTaints", "expireAfter", "terminationGracePeriod"];
@@ -112,6 +155,10 @@ impl Conversion {
                 entry.get_mut("values").and_then(Value::as_array_mut).into_iter().flatten().for_each(quote);
                 if field == "requirements" {
                     self.requirement(entry);
+                } else if entry.remove("operator").is_some() {
+                    self.changes.push(format!(
+                        "spec.template.spec.{field}: operator is left out; only tolerations have one"
+                    ));
                 }
             }
         }
@@ -125,15 +172,45 @@ impl Conversion {
         if metadata.is_empty() { json!({"spec": spec}) } else { json!({"metadata": metadata, "spec": spec}) }
     }
 
-    fn requirement(&mut self, requirement: &Map<String, Value>) {
-        let key = attributes::canonical(requirement.get("key").and_then(Value::as_str).unwrap_or_default());
-        let is_known =
-            attributes::is_key(&key) || keys::OF_FIELDS.contains(&&*key) || implied_value(&key).is_some();
-        if is_machine_key(&key) && !is_known {
-            self.losses.push(format!(
-                "the requirement on {key} is kept, but BigFleet does not derive that label; the provider must declare it"
-            ));
+    fn keeps_label(&mut self, key: &str) -> bool {
+        let path = "spec.template.metadata.labels";
+        if key == keys::POOL_KARPENTER {
+            self.changes.push(format!("{path}: {key} is left out; every node has it, with its pool's name"));
+            return false;
         }
+        // A pool would select machines by it, and find none.
+        if key.starts_with("karpenter.sh/") && !is_derived(key) {
+            self.losses
+                .push(format!("{path}: {key} is dropped, because its domain is reserved; use another key"));
+            return false;
+        }
+        self.check_key(path, key);
+        true
+    }
+
+    fn requirement(&mut self, requirement: &mut Map<String, Value>) {
+        requirement.get_mut("minValues").into_iter().for_each(unquote);
+        let Some(Value::String(key)) = requirement.get_mut("key") else { return };
+        let path = "spec.template.spec.requirements";
+        if key == "karpenter.k8s.gcp/instance-family" && !is_derived(&attributes::canonical(key)) {
+            let own = "bigfleet.lucy.sh/instance-family";
+            self.losses
+                .push(format!("{path}: {key} becomes {own}; change it in the pods that select it too"));
+            own.clone_into(key);
+        }
+        self.check_key(path, key);
+    }
+
+    /// Reports a label that one of Karpenter's providers knows for each machine, and BigFleet does not.
+    fn check_key(&mut self, path: &str, key: &str) {
+        let canonical = attributes::canonical(key);
+        let otherwise = match is_machine_key(&canonical) {
+            _ if is_derived(&canonical) => return,
+            true => "no machine has it",
+            false if key.starts_with("karpenter.") => "it restricts no machine",
+            false => return,
+        };
+        self.losses.push(format!("{path}: {key} is kept, but BigFleet does not derive it; unless the provider declares it, {otherwise}"));
     }
 
     fn disruption(&mut self, mut old: Map<String, Value>) -> Value {
@@ -143,10 +220,10 @@ impl Conversion {
         match new.get_mut("consolidationPolicy") {
             Some(policy) if policy == "WhenUnderutilized" => {
                 *policy = "WhenEmptyOrUnderutilized".into();
-                self.changes.push("the policy WhenUnderutilized is now called WhenEmptyOrUnderutilized".to_owned());
+                self.changes.push("the consolidationPolicy WhenUnderutilized is now WhenEmptyOrUnderutilized".to_owned());
             }
             Some(policy) if policy == "Balanced" => self.losses.push(
-                "the policy Balanced acts as WhenEmptyOrUnderutilized; evictionCost weighs evictions against savings"
+                "the consolidationPolicy Balanced acts as WhenEmptyOrUnderutilized; evictionCost weighs evictions against savings"
                     .to_owned(),
             ),
             _ => {}
@@ -155,7 +232,10 @@ impl Conversion {
         self.or_default(&mut new, ("spec.disruption", "budgets"), json!([{"nodes": "10%"}]));
         self.or_default(&mut new, ("spec.disruption", "drift"), true.into());
         let budgets = new.get_mut("budgets").and_then(Value::as_array_mut).into_iter().flatten();
-        budgets.filter_map(|budget| budget.get_mut("nodes")).for_each(quote);
+        for budget in budgets.filter_map(Value::as_object_mut) {
+            budget.retain(|_, value| !value.is_null());
+            quote(budget.entry("nodes").or_insert("10%".into()));
+        }
         new.into()
     }
 }
