@@ -16,6 +16,8 @@ pub const BURSTABLE: &str = "bigfleet.lucy.sh/instance-burstable";
 const PREFIX: &str = "bigfleet.lucy.sh/instance-";
 const AWS: [&str; 2] = ["karpenter.k8s.aws/instance-", "eks.amazonaws.com/instance-"];
 const AZURE: &str = "karpenter.azure.com/sku-";
+const AZURE_TYPE: &str = "karpenter.azure.com/sku-name";
+const GOOGLE_FAMILY: &str = "karpenter.k8s.gcp/instance-family";
 
 /// Each attribute's name after [`PREFIX`], whether Karpenter for AWS has it under that name, and its name on Azure.
 const NAMES: [(&str, bool, Option<&str>); 14] = [
@@ -65,7 +67,8 @@ pub fn canonical(key: &str) -> Cow<'_, str> {
     };
     match key {
         "kubernetes.io/arch" | "beta.kubernetes.io/arch" => ARCH.into(),
-        "karpenter.azure.com/sku-name" => crate::keys::INSTANCE_TYPE.into(),
+        GOOGLE_FAMILY => "bigfleet.lucy.sh/instance-family".into(),
+        AZURE_TYPE => crate::keys::INSTANCE_TYPE.into(),
         _ => NAMES.iter().find(is_named).map_or(key.into(), |(name, ..)| [PREFIX, name].concat().into()),
     }
 }
@@ -208,12 +211,18 @@ impl<'a> Hardware<'a> {
 
     /// All attributes as a Node's labels, under BigFleet's keys and under Karpenter's for the machine's cloud.
     pub fn labels(self, label: impl Fn(&str) -> Option<&'a str>) -> Vec<(String, String)> {
-        let own = if matches!(Name::of(self.instance_type), Name::Azure(_)) { AZURE } else { AWS[0] };
-        let mut labels = Vec::new();
+        let (own, mut labels): (&[&str], _) = match Name::of(self.instance_type) {
+            Name::Azure(_) => (&[AZURE], vec![(AZURE_TYPE.to_owned(), self.instance_type.to_owned())]),
+            Name::Aws(..) => (&AWS, Vec::new()),
+            Name::Other(_, "") => (&AWS[..1], Vec::new()),
+            Name::Other(..) => (&[AWS[0], GOOGLE_FAMILY], Vec::new()),
+        };
         for (attribute, ..) in NAMES {
             let key = [PREFIX, attribute].concat();
             let Some(value) = self.get(&key, &label) else { continue };
-            let keys = aliases(attribute).filter(|alias| alias.starts_with(own)).chain([key]);
+            let keys = aliases(attribute)
+                .filter(|alias| own.iter().any(|prefix| alias.starts_with(prefix)))
+                .chain([key]);
             labels.extend(keys.map(|key| (key, value.to_string())));
         }
         labels
@@ -229,7 +238,8 @@ fn aliases(attribute: &str) -> impl Iterator<Item = String> {
     let aws = AWS.into_iter().filter(move |_| on_aws).map(move |prefix| [prefix, attribute].concat());
     let arch =
         ["kubernetes.io/arch", "beta.kubernetes.io/arch"].into_iter().filter(move |_| attribute == "arch");
-    aws.chain(on_azure.map(|name| [AZURE, name].concat())).chain(arch.map(str::to_owned))
+    aws.chain(on_azure.map(|name| [AZURE, name].concat()))
+        .chain(arch.chain((attribute == "family").then_some(GOOGLE_FAMILY)).map(str::to_owned))
 }
 
 impl Machine {

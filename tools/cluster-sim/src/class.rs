@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, Result, anyhow};
 use bigfleet_case_file::Class;
 use bigfleet_types::{
-    CapacityType, Machine, MachineId, MachineState, NanoDollars, Probability, Resources, Rounding,
+    CapacityType, Machine, MachineId, MachineState, NanoDollars, Probability, Resources, Rounding, keys,
 };
 use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -23,7 +23,7 @@ const UNDECLARED: [&str; 2] = ["pods", "ephemeral-storage"];
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct MachineClass {
-    /// The instance type. Machine ids are `NAME/0`, `NAME/1` and so on.
+    /// The instance type, unless `labels` name one. Machine ids are `NAME/0`, `NAME/1` and so on.
     pub name: String,
     /// How many machines there are.
     pub count: u32,
@@ -81,8 +81,11 @@ impl MachineClass {
     /// The machines of a `# fleet:` line.
     pub(crate) fn of_case(given: &Class) -> Result<Self> {
         let mut fields = given.declared.as_object().cloned().unwrap_or_default();
-        fields.retain(|key, value| key != "instance_type" || *value != given.declared["name"]);
+        let instance_type = fields.remove("instance_type").filter(|name| *name != given.declared["name"]);
         let mut class: Self = serde_json::from_value(fields.into())?;
+        class.labels.extend(
+            instance_type.and_then(|name| Some((keys::INSTANCE_TYPE.to_owned(), name.as_str()?.to_owned()))),
+        );
         class.node_taints = serde_json::from_value(given.taints.clone().into())?;
         class.node_labels.clone_from(&given.labels);
         class
@@ -125,10 +128,11 @@ impl MachineClass {
             .filter_map(CapacityType::from_number)
             .find(|one| one.label() == Some(&self.capacity_type))
             .context("capacity_type must be bare-metal, reserved, on-demand or spot")?;
-        let labels =
-            self.labels.iter().filter(|(key, value)| (key.as_str(), value.as_str()) != (OS, "linux"));
+        let labels = self.labels.iter().filter(|(key, value)| {
+            (key.as_str(), value.as_str()) != (OS, "linux") && *key != keys::INSTANCE_TYPE
+        });
         let template = Machine {
-            instance_type: self.name.as_str().into(),
+            instance_type: self.labels.get(keys::INSTANCE_TYPE).unwrap_or(&self.name).as_str().into(),
             capacity_type,
             price: NanoDollars::from_dollars(self.price_per_hour).context("price_per_hour is not a price")?,
             interruption_probability: Probability::new(self.interruption_probability)

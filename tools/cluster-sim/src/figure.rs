@@ -31,6 +31,15 @@ impl Figure {
 }
 
 impl World {
+    /// The status of a CapacityPool; null if there is none.
+    #[must_use]
+    pub fn pool_status(&self, cluster: usize, name: &str) -> &serde_json::Value {
+        self.sites[cluster]
+            .cluster
+            .other("CapacityPool", name)
+            .map_or(&serde_json::Value::Null, |pool| &pool["status"])
+    }
+
     /// The figure of one cluster.
     #[must_use]
     pub fn figure(&self, cluster: usize) -> Figure {

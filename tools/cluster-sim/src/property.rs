@@ -3,6 +3,8 @@
 
 mod awkward;
 mod monitor;
+mod offer;
+mod pools;
 mod preferences;
 mod real;
 mod renewals;
@@ -46,7 +48,7 @@ const CHECK_WAITS_EVERY: Duration = seconds(45);
 const MAX_EXCUSED_PERCENT: usize = 2;
 /// The share of its check, in percent, that an excuse may have, if that is more than [`MAX_EXCUSED_PERCENT`]. Most of these
 /// measure how often the scenarios contain something that BigFleet must respect.
-const EXCUSED_PERCENT: [(&str, u64); 12] = [
+const EXCUSED_PERCENT: [(&str, u64); 13] = [
     ("a pod is protected", 33),
     ("a pod has a preference", 8),
     ("the fit is not certain", 6),
@@ -58,6 +60,7 @@ const EXCUSED_PERCENT: [(&str, u64); 12] = [
     ("the user or a fault changed the cluster meanwhile", 75),
     ("a new pod took its room", 40),
     ("the buffer needs it", 3),
+    ("its pool was deleted", 12),
     ("the first machines of a type that is smaller than declared", 12),
 ];
 
@@ -141,6 +144,14 @@ pub fn check_well_behaved(seed: u64) -> Result<BTreeMap<&'static str, usize>, Vi
     check_scenario(Scenario::generate(seed), Mode::Placement)
 }
 
+/// Like [`check_well_behaved`], with pools that are created, changed and deleted.
+///
+/// # Errors
+/// The first violation.
+pub fn check_with_pools(seed: u64) -> Result<BTreeMap<&'static str, usize>, Violation> {
+    check_scenario(Scenario::generate(seed).add_pools(), Mode::Placement)
+}
+
 /// Checks the sums of many results of [`check`]: nodes that it excuses because their pods' fit elsewhere is not
 /// certain must cost little, and no excuse in this thread's [`coverage`] may be common.
 ///
@@ -202,8 +213,19 @@ fn check_scenario(scenario: Scenario, mode: Mode) -> Result<BTreeMap<&'static st
 /// # Errors
 /// The same report, if the run ends with a violation.
 pub fn explain(seed: u64, shrink: bool) -> Result<String, String> {
-    let mut scenario =
-        Scenario::generate(seed).use_real_data().make_awkward().add_reservations().add_renewals();
+    report(Scenario::generate(seed).use_real_data().make_awkward().add_reservations().add_renewals(), shrink)
+}
+
+/// Like [`explain`], for [`check_with_pools`].
+///
+/// # Errors
+/// The same report, if the run ends with a violation.
+pub fn explain_with_pools(seed: u64, shrink: bool) -> Result<String, String> {
+    report(Scenario::generate(seed).add_pools(), shrink)
+}
+
+fn report(mut scenario: Scenario, shrink: bool) -> Result<String, String> {
+    let seed = scenario.settings.seed;
     let broken_rule =
         |settings: &Settings, steps: &[Step]| Some(Run::new(settings).ok()?.play(steps).err()?.rule);
     if let Some(rule) = broken_rule(&scenario.settings, &scenario.steps).filter(|_| shrink) {
@@ -278,6 +300,9 @@ impl Run {
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
+        if let Some(cluster) = pools::changed_by(step) {
+            self.monitor.pools_change(self.world.now, cluster);
+        }
         match step {
             Step::Apply(cluster, workload) => self.world.apply(*cluster, &workload.manifests())?,
             Step::Kubectl(cluster, command) => {

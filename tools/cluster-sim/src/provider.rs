@@ -46,7 +46,7 @@ pub(crate) struct Slot {
     /// The highest epoch with which each shard has called for it.
     marks: BTreeMap<String, i64>,
     /// The labels in its bootstrap data.
-    labels: Labels,
+    pub(crate) labels: Labels,
     /// The taints in its bootstrap data.
     taints: Vec<Taint>,
     /// Counts its operations, so that the timers of earlier ones are ignored.

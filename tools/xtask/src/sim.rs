@@ -50,6 +50,9 @@ enum Other {
         /// With --seed: first drop every step that the failure does not need.
         #[arg(long, requires = "seed")]
         shrink: bool,
+        /// Use the scenarios in which CapacityPools are created, changed and deleted.
+        #[arg(long)]
+        pools: bool,
     },
     /// Check ownership, quotas and rebalancing on random scenarios with several shards and the coordinator.
     Fleet {
@@ -78,9 +81,10 @@ impl Other {
         };
         let mut command;
         match self {
-            Self::Pods { seeds, first, seed, shrink } => {
+            Self::Pods { seeds, first, seed, shrink, pools } => {
                 command = cargo(["run", "-p", "bigfleet-cluster-sim", "--locked", "--release", "--", "pods"]);
                 command.args(select(seeds, first, *seed)).args(shrink.then_some("--shrink"));
+                command.args(pools.then_some("--pools"));
             }
             Self::Fleet { seeds, first, seed, bug } => {
                 command = cargo(["run", "-p", "bigfleet-fleet-sim", "--locked", "--release", "--"]);

@@ -14,6 +14,7 @@ use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::fakecloud::NodeHook;
 use bigfleet_provider_kit::{Blob, Operation};
 use bigfleet_types::{CapacityType, Clock, ClusterId, MachineId, keys, provider};
+use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 /// The number of pods in one level of demand. Together they fill a machine: 7 of its 7.5 cores and all its
@@ -82,6 +83,10 @@ impl Cluster {
         let memory = MemoryCluster::start(id, Config::default(), clock, stop.clone());
         memory.stop_pod_controller();
         memory.scale_down_evenly();
+        let amd64 = json!({"key": "kubernetes.io/arch", "operator": "In", "values": ["amd64"]});
+        let spec = json!({"accelerators": "OnRequest", "template": {"spec": {"requirements": [amd64]}}});
+        memory
+            .add_pool(placement::CapacityPool::new(&json!({"metadata": {"name": "general"}, "spec": spec})));
         for (tier, deployment, level) in workloads {
             let (namespace, name) = split(deployment);
             memory.apply_deployment(Deployment {

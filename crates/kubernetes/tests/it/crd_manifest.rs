@@ -33,7 +33,7 @@ fn schema<'a>(crd: &'a Value, path: &str) -> &'a Value {
 /// After changing the types, run `bigfleet crds print --dir crates/kubernetes/crds`.
 #[test]
 fn the_committed_definitions_are_current() {
-    for definition in manifest::all().unwrap() {
+    for definition in manifest::definitions().unwrap() {
         let path = committed(&definition);
         let text =
             std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));

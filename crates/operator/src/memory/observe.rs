@@ -11,6 +11,7 @@ use bigfleet_types::{PenaltyBucket, Quantity, UnixNanos};
 use super::control::request_of;
 use super::object::EventNote;
 use super::store::{NodeRecord, PodRecord, Store};
+use super::watch::Key;
 use crate::io::{CapacityRequest, Input, Node, NodeCondition, NodeTerm, Uid, WriteError};
 use crate::placement::{Effect, NodePatch, NodeStatus, Observation, Owner, Pod, PodSpec};
 
@@ -53,9 +54,14 @@ impl Store {
                 self.patch_node(now, &patch.node, &patch.uid, |node| apply_patch(node, &patch))?;
             }
             Effect::SaveState(text) => self.saved_state = Some(text),
+            Effect::SetPoolStatus(name, status) => {
+                let pool = self.pools.get_mut(&name).ok_or(WriteError::Gone)?;
+                pool.status = *status;
+                let event = Observation::Pool(name, Some(Box::new(pool.clone())));
+                self.watch.publish_last(now, Key::Synced, event);
+            }
             Effect::SetStatus(..)
             | Effect::ReservationEvent(..)
-            | Effect::SetPoolStatus(..)
             | Effect::Tolerate(_)
             | Effect::EvictDaemon(_) => {
                 return Err(WriteError::Gone);

@@ -15,7 +15,7 @@ use super::object::{Budget, Config, Deployment, Disruption, EventNote};
 use super::store::{ApplyError, Store};
 use super::view::View;
 use crate::io::{Input, Write, WriteError};
-use crate::placement::{Effect, Observation};
+use crate::placement::{CapacityPool, Effect, Observation};
 use crate::service::{ClusterShell, Note, PlacementShell};
 
 /// The capacity of the channel that carries watch events to the operator.
@@ -138,6 +138,11 @@ impl MemoryCluster {
     /// leaves nodes partly used. By default it removes the youngest pods.
     pub fn scale_down_evenly(&self) {
         self.with(|store, _| store.even_scale_down = true);
+    }
+
+    /// Adds a pool. An operator that already runs does not see it.
+    pub fn add_pool(&self, pool: CapacityPool) {
+        self.with(|store, _| store.pools.insert(pool.name.clone(), pool));
     }
 
     /// Creates or replaces a deployment.

@@ -12,7 +12,7 @@ use super::object::{
 use super::watch::{Key, Watch};
 use crate::core::Order;
 use crate::io::{AvailableCapacity, CapacityRequest, Input, Node, Pod, Uid, UpcomingNode};
-use crate::placement::Observation;
+use crate::placement::{CapacityPool, Observation};
 
 /// The maximum number of Events, and of disruptions, that are kept.
 const MEMORY: usize = 10_000;
@@ -96,6 +96,8 @@ pub struct Store {
     pub(super) even_scale_down: bool,
     /// The operator's state ConfigMap.
     pub(super) saved_state: Option<String>,
+    /// The pools, which an operator gets when its watch starts.
+    pub(super) pools: BTreeMap<String, CapacityPool>,
     /// Nodes whose pods the operator watches.
     watched: BTreeSet<String>,
     pub(super) writes: u64,
@@ -125,6 +127,7 @@ impl Store {
             has_pod_controller: true,
             even_scale_down: false,
             saved_state: None,
+            pools: BTreeMap::new(),
             watched: BTreeSet::new(),
             writes: 0,
             conflicts_ahead: 0,
@@ -262,7 +265,11 @@ impl Store {
         self.watch.publish_last(now, Key::Synced, Input::Synced);
         if shows_pods {
             let saved = self.saved_state.clone().map(Observation::SavedState);
-            for event in saved.into_iter().chain([Observation::Synced]) {
+            let pools = self
+                .pools
+                .iter()
+                .map(|(name, pool)| Observation::Pool(name.clone(), Some(Box::new(pool.clone()))));
+            for event in pools.chain(saved).chain([Observation::Synced]) {
                 self.watch.publish_last(now, Key::Synced, event);
             }
         }

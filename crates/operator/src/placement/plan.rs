@@ -50,6 +50,9 @@ impl Placement {
             let types = self.types.report(&self.cluster, self.supply.has_pools != Some(false));
             self.awaits_rollup |= self.report.set_types(types);
         }
+        if tick {
+            self.report.set_needs_system_node(pools::needs_system_node(&self.cluster, &self.machines));
+        }
         let is_recounted = tick || pools_changed || !self.machines.changed.is_empty();
         if is_recounted {
             self.statuses.count(&self.pools, &self.cluster, &self.machines);

@@ -6,12 +6,13 @@ mod status;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_types::{Group, Resources};
+use bigfleet_types::{Group, Resources, keys};
 
 pub(super) use self::membership::{Membership, complete_bootstrap};
 pub(super) use self::status::Statuses;
 use super::model::cluster::Cluster;
 use super::model::machines::{Binding, Health, Machines};
+use super::model::matching;
 use super::model::objects::PodSpec;
 use super::model::pools::Pools;
 use super::model::requests::Penalties;
@@ -80,4 +81,17 @@ pub(super) fn list_minimum(
         waits.insert(name.clone(), format!("it lacks {count} of {} nodes: {why}", pool.spec.min_nodes));
     }
     waits
+}
+
+/// Whether one of BigFleet's own pods would have no node once Karpenter's are gone.
+pub(super) fn needs_system_node(cluster: &Cluster, machines: &Machines) -> bool {
+    let foreign = cluster.nodes.values().filter(|node| machines.of_node(&node.name).is_none());
+    let foreign = foreign.filter_map(|node| Some((node, node.object.as_deref()?)));
+    let (of_karpenter, lasting): (Vec<_>, Vec<_>) =
+        foreign.partition(|(_, object)| object.labels.contains_key(keys::POOL_KARPENTER));
+    let mut pods = of_karpenter.iter().flat_map(|(node, _)| cluster.workload_pods(node));
+    pods.any(|pod| {
+        pod.pod.spec.labels.get("app.kubernetes.io/part-of").is_some_and(|name| name == "bigfleet")
+            && !lasting.iter().any(|(_, object)| matching::allows(&pod.pod.spec, object))
+    })
 }

@@ -27,6 +27,9 @@ enum Command {
         /// With --seed: first drop every step that the failure does not need.
         #[arg(long, requires = "seed")]
         shrink: bool,
+        /// Use the scenarios in which CapacityPools are created, changed and deleted.
+        #[arg(long)]
+        pools: bool,
     },
     /// Write generated case files, named mix-SEED.yaml.
     Mixes {
@@ -48,11 +51,14 @@ enum Command {
 
 fn main() -> Result<ExitCode> {
     let passed = match Command::parse() {
-        Command::Pods { seed: Some(seed), shrink, .. } => property::explain(seed, shrink)
-            .inspect(|text| println!("{text}"))
-            .inspect_err(|text| println!("{text}"))
-            .is_ok(),
-        Command::Pods { seeds, first, .. } => check_seeds(first, seeds)?,
+        Command::Pods { seed: Some(seed), shrink, pools, .. } => {
+            let explain = if pools { property::explain_with_pools } else { property::explain };
+            explain(seed, shrink)
+                .inspect(|text| println!("{text}"))
+                .inspect_err(|text| println!("{text}"))
+                .is_ok()
+        }
+        Command::Pods { seeds, first, pools, .. } => check_seeds(first, seeds, pools)?,
         Command::Mixes { directory, count } => write_mixes(&directory, count).map(|()| true)?,
         Command::Play { file, seed } => {
             let text = bigfleet_input::read_text(&file, bigfleet_input::Limits::SETTINGS)
@@ -63,13 +69,17 @@ fn main() -> Result<ExitCode> {
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn check_seeds(first: u64, count: u64) -> Result<bool> {
+fn check_seeds(first: u64, count: u64, pools: bool) -> Result<bool> {
     let sums = Mutex::new(BTreeMap::new());
     let add = |counts: &BTreeMap<&'static str, usize>| {
         let mut sums = sums.lock().unwrap_or_else(PoisonError::into_inner);
         counts.iter().for_each(|(name, count)| *sums.entry(*name).or_default() += count);
     };
-    let passed = run_seeds("pods", first, count, |seed| property::check(seed, Mode::Placement).inspect(add))?;
+    let check =
+        |seed| if pools { property::check_with_pools(seed) } else { property::check(seed, Mode::Placement) };
+    let passed = run_seeds(if pools { "pods --pools" } else { "pods" }, first, count, |seed| {
+        check(seed).inspect(add)
+    })?;
     let cost = property::check_excused_cost(&sums.into_inner().unwrap_or_else(PoisonError::into_inner));
     Ok(cost.inspect_err(|violation| println!("{violation}")).is_ok() && passed)
 }

@@ -37,6 +37,10 @@ impl Cluster {
         self.others.get(kind)?.get(name)
     }
 
+    pub(crate) fn has_had(&self, kind: &str) -> bool {
+        self.others.contains_key(kind)
+    }
+
     pub(crate) fn others_of(&self, kind: &str) -> impl Iterator<Item = (&String, &Value)> + use<'_> {
         self.others.get(kind).into_iter().flatten()
     }

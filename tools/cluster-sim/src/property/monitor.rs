@@ -8,12 +8,12 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use super::awkward::PERIODIC;
-use super::preferences;
 use super::renewals::Renewals;
 use super::replicas::Evictions;
 use super::reservations::{self, Room};
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
+use super::{pools, preferences};
 use crate::coverage;
 use crate::history::{Call, Event};
 use crate::kube::filter::View;
@@ -64,6 +64,9 @@ struct Memory {
     asked: Vec<(f64, UnixNanos)>,
     /// When the user last acted.
     changed: UnixNanos,
+    pools_changed: UnixNanos,
+    /// By machine: the pool that it was bought for.
+    pools: BTreeMap<String, String>,
     /// Unschedulable replacements of evicted pods, with the time of the eviction.
     displaced: BTreeMap<String, UnixNanos>,
     /// When something other than scale-down last moved a pod.
@@ -71,8 +74,8 @@ struct Memory {
     /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
     unschedulable: usize,
     unused_machines: usize,
-    /// When the first machine with a taint was released. The cluster cannot know the taint before it has had one.
-    learned_taint: Option<UnixNanos>,
+    /// By pool: when the first machine with a taint was released. The cluster cannot know the taint before it has had one.
+    learned_taint: BTreeMap<String, UnixNanos>,
     /// The same for each instance type that is smaller than declared.
     learned_sizes: BTreeMap<String, UnixNanos>,
     /// When a node was last kept after a failure.
@@ -124,6 +127,10 @@ impl Monitor {
         self.down_until = until;
     }
 
+    pub(super) fn pools_change(&mut self, now: UnixNanos, cluster: usize) {
+        self.clusters[cluster].pools_changed = now;
+    }
+
     /// Records a fault that may leave pods of every cluster without room.
     pub(super) fn disturb_all(&mut self, now: UnixNanos) {
         self.clusters.iter_mut().for_each(|memory| (memory.disturbed, memory.changed) = (now, now));
@@ -168,6 +175,12 @@ impl Monitor {
                 self.renewals.observe(world, cluster, &entry.event)?;
                 self.remember(world, cluster, &entry.event)?;
                 self.judge(world, cluster, &entry.event)?;
+                if let Event::Cordoned { node } = &entry.event
+                    && let Some(slot) = world.provider.bound_to(cluster).find(|slot| slot.is_in_use_as(node))
+                    && !self.preempted.contains(slot.machine.id.as_str())
+                {
+                    pools::judge_cordon(world, cluster, slot, self.pools_may_be_old(world, cluster))?;
+                }
                 self.renewals.forget_drained(world, &entry.event);
             }
         }
@@ -177,7 +190,8 @@ impl Monitor {
     /// The user has asked for new nodes, so every pod may move again, and taints are learned again.
     pub(super) fn reset_evictions(&mut self, now: UnixNanos, cluster: usize) {
         let memory = &mut self.clusters[cluster];
-        (memory.evictions, memory.learned_taint, memory.disturbed) = (Evictions::default(), None, now);
+        (memory.evictions, memory.learned_taint, memory.disturbed) =
+            (Evictions::default(), BTreeMap::new(), now);
     }
 
     fn look(&mut self, world: &World, at: usize) -> Result<(), Violation> {

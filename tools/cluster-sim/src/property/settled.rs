@@ -3,11 +3,13 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use bigfleet_types::MachineState;
 use bigfleet_types::chance::{Rng as _, Seeded};
-use bigfleet_types::{MachineState, keys};
 
 use super::awkward::PERIODIC;
 use super::monitor::{HOLD, Monitor, protection};
+use super::offer::{Offer, offers};
+use super::pools;
 use super::preferences::has_preference;
 use super::renewals::Renewals;
 use super::replicas;
@@ -19,7 +21,7 @@ use crate::history::Event;
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{affinity_terms, term_matches};
-use crate::kube::objects::{Labels, Node, Phase, Pod, ZONE};
+use crate::kube::objects::{Phase, Pod, ZONE};
 use crate::provider::Slot;
 use crate::time::seconds;
 use crate::world::World;
@@ -70,34 +72,6 @@ pub(super) fn broken_machine<'a>(world: &'a World, monitor: &Monitor) -> Option<
     })
 }
 
-/// An available machine, as the node that it would become.
-struct Offer<'a> {
-    slot: &'a Slot,
-    node: Node,
-    daemons: Vec<Pod>,
-}
-
-impl<'a> Offer<'a> {
-    fn new(slot: &'a Slot, cluster: &Cluster) -> Self {
-        let keys = [keys::ZONE, keys::INSTANCE_TYPE, keys::CAPACITY_TYPE];
-        let mut labels: Labels = slot.class.labels.clone();
-        labels.extend(
-            keys.iter().filter_map(|key| Some(((*key).to_owned(), slot.machine.attribute(key)?.to_owned()))),
-        );
-        let node = Node::new(slot.class.node("i-new", &slot.machine.zone, &labels));
-        Self { slot, daemons: cluster.daemon_pods_for(&node), node }
-    }
-
-    /// The view with this machine as its last node.
-    fn added_to(&'a self, view: &View<'a>) -> (View<'a>, usize) {
-        let (mut view, mut new) = (view.clone(), NodeView::empty(&self.node));
-        self.daemons.iter().for_each(|pod| new.add(pod));
-        let at = view.nodes.len();
-        view.nodes.push(new);
-        (view, at)
-    }
-}
-
 /// Checks one cluster. Returns `false` if it is too early, and the check must be repeated after another
 /// [`QUIET`].
 pub(super) fn check(
@@ -113,11 +87,11 @@ pub(super) fn check(
     let is_available =
         |slot: &&Slot| matches!(slot.machine.state, MachineState::Speculative | MachineState::Idle);
     let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
-    let offers = offers(cluster, &available);
+    let offers = offers(world, at, &available);
     let view = View::of(cluster);
     // A pod that was bound to a dead node stays Pending there, and has been replaced.
     for pod in world.pending_pods(at).filter(|pod| pod.node().is_none()) {
-        check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod))?;
+        check_cannot_run(&view, pod, &offers, unplaced_gang(cluster, pod))?;
         coverage::judges(Rule::PodsRun, "no machine could run a Pending pod", &[]);
         check_told(pod, monitor)?;
     }
@@ -127,7 +101,7 @@ pub(super) fn check(
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
         if let Some(node) = node.and_then(|node| view.position(&node)) {
             let needed =
-                check_needed(cluster, &view, (node, slot), &offers, &monitor.renewals, (costs, &mut movable));
+                check_needed(world, &view, (node, slot), &offers, &monitor.renewals, (costs, &mut movable));
             if needed.as_ref().is_err_and(|violation| violation.rule == Rule::WasteIsReleased)
                 && view.nodes[node].pods.iter().any(|pod| pod.is_workload())
                 && may_be_growing(world, at)
@@ -163,8 +137,8 @@ pub(super) fn check(
     Ok(is_final)
 }
 
-/// A node whose pods may be evicted: its position, its hourly price, and those pods.
-type Movable<'a> = (usize, f64, Vec<&'a Pod>);
+/// A node whose pods may be evicted: its position, its hourly price, those pods, and its pool.
+type Movable<'a> = (usize, f64, Vec<&'a Pod>, Option<&'a str>);
 
 /// Checks that no two nodes stay whose pods one available machine would hold, at a saving well above their evictions.
 fn check_merges<'a>(
@@ -175,7 +149,7 @@ fn check_merges<'a>(
 ) -> Result<(), Violation> {
     let pairs =
         nodes.iter().enumerate().flat_map(|(at, one)| nodes[..at].iter().map(move |other| (one, other)));
-    for ((one, price, pods), (other, other_price, other_pods)) in pairs {
+    for ((one, price, pods, pool), (other, other_price, other_pods, other_pool)) in pairs {
         let all = [&pods[..], other_pods].concat();
         let gathers = pods.iter().any(|pod| {
             let here = all.iter().filter(|other| other.owner_uid() == pod.owner_uid()).count();
@@ -191,11 +165,13 @@ fn check_merges<'a>(
         };
         let cheaper = offers
             .iter()
-            .filter(|offer| offer.slot.class.price_per_hour <= limit)
+            .filter(|offer| {
+                offer.slot.class.price_per_hour <= limit && [pool, other_pool] == [&offer.pool; 2]
+            })
             .find(|offer| holds_all(offer));
         // The price list has no labels, so a merge whose machine a pod cannot use hides the next best one.
         let excuses = [(
-            nodes.iter().flat_map(|(.., pods)| pods).any(|pod| is_constrained(pod)),
+            nodes.iter().flat_map(|(_, _, pods, _)| pods).any(|pod| is_constrained(pod)),
             "a pod has constraints",
         )];
         Rule::WasteIsReleased.require("two nodes cannot merge", cheaper.is_none(), &excuses, || {
@@ -247,17 +223,6 @@ fn check_headroom<'a>(cluster: &Cluster, view: &View<'a>, offers: &'a [Offer<'a>
     })
 }
 
-/// One of each kind of the available machines.
-fn offers<'a>(cluster: &Cluster, available: &[&'a Slot]) -> Vec<Offer<'a>> {
-    let mut offers: Vec<Offer<'_>> = Vec::new();
-    for slot in available {
-        if !offers.iter().any(|offer| offer.slot.machine.is_same_kind(&slot.machine)) {
-            offers.push(Offer::new(slot, cluster));
-        }
-    }
-    offers
-}
-
 /// The pods that have been Unschedulable for longer than `time`, each with what is wrong if a machine that can be bought
 /// outside the `failed` zone could run it.
 pub(super) fn needless_waits(
@@ -279,8 +244,8 @@ pub(super) fn needless_waits(
     let is_available =
         |slot: &&Slot| slot.machine.state == MachineState::Speculative && Some(&*slot.machine.zone) != failed;
     let available: Vec<&Slot> = world.provider.slots.values().filter(is_available).collect();
-    let (view, offers) = (View::of(cluster), offers(cluster, &available));
-    let check = |pod| check_cannot_run(&view, pod, &offers, &available, unplaced_gang(cluster, pod)).err();
+    let (view, offers) = (View::of(cluster), offers(world, at, &available));
+    let check = |pod| check_cannot_run(&view, pod, &offers, unplaced_gang(cluster, pod)).err();
     pods.into_iter().filter_map(|pod| Some((pod.name().to_owned(), check(pod)?))).collect()
 }
 
@@ -297,13 +262,11 @@ fn check_cannot_run<'a>(
     view: &View<'a>,
     pod: &'a Pod,
     offers: &'a [Offer<'a>],
-    available: &[&Slot],
     machines_needed: usize,
 ) -> Result<(), Violation> {
     for offer in offers {
         let (view, new) = offer.added_to(view);
-        let alike = available.iter().filter(|slot| slot.machine.is_same_kind(&offer.slot.machine));
-        if view.fits(pod, new) && alike.count() >= machines_needed {
+        if view.fits(pod, new) && offer.count >= machines_needed {
             let (machine, zone) = (&offer.slot.machine.id, offer.node.label(ZONE).unwrap_or_default());
             return violated(
                 Rule::PodsRun,
@@ -329,14 +292,15 @@ fn check_told(pod: &Pod, monitor: &Monitor) -> Result<(), Violation> {
 
 /// Checks that the node is still needed. Returns an available machine that should replace it, if any.
 fn check_needed<'a>(
-    cluster: &Cluster,
+    world: &'a World,
     view: &View<'a>,
-    (at, slot): (usize, &Slot),
+    (at, slot): (usize, &'a Slot),
     offers: &'a [Offer<'a>],
     renewals: &Renewals,
     (costs, movable): (&mut Costs, &mut Vec<Movable<'a>>),
 ) -> Result<Option<&'a Slot>, Violation> {
-    let name = view.nodes[at].node.name();
+    let (name, site) = (view.nodes[at].node.name(), slot.cluster().unwrap_or_default());
+    let (cluster, pool) = (&world.sites[site].cluster, pools::name_of(world, slot));
     if view.nodes[at].node.is_cordoned() {
         violated(Rule::ScaleDownIsHarmless, format!("{name} is left cordoned"))?;
     }
@@ -360,6 +324,7 @@ fn check_needed<'a>(
     let is_protected = |pod: &&Pod| protection(pod).is_some() || cluster.disruptions_allowed(pod) == Some(0);
     let excuses = [
         (!cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open), "the periodic Job needs it"),
+        (!pods.is_empty() && pools::is_orphan(world, site, slot), "its pool was deleted"),
         (may_hold_buffer, "the buffer needs it"),
         (pods.iter().any(is_protected), "a pod is protected"),
         (
@@ -401,7 +366,8 @@ fn check_needed<'a>(
     })?;
     costs.excused += if fits { slot.cents() } else { 0 };
     let is_half = |offer: &Offer<'_>| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour;
-    for offer in offers.iter().filter(|offer| renewals.due.contains(name) || is_half(offer)) {
+    let own = offers.iter().filter(|offer| offer.pool == pool);
+    for offer in own.filter(|offer| renewals.due.contains(name) || is_half(offer)) {
         let (mut view, new) = offer.added_to(view);
         view.nodes[new].free.take(own_cpu, own_slots);
         if view.nodes[new].free.cpu >= 0 && certainly_fit(&view, at, &pods, |other| other == new) {
@@ -409,7 +375,7 @@ fn check_needed<'a>(
         }
     }
     coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &[]);
-    movable.extend(buffer.is_none().then_some((at, slot.class.price_per_hour, pods)));
+    movable.extend(buffer.is_none().then_some((at, slot.class.price_per_hour, pods, pool)));
     Ok(None)
 }
 

@@ -48,6 +48,7 @@ cases! {
     consolidation
     daemonset_limit_range
     daemonset_overhead
+    daemonset_per_size
     daemonset_preempts
     daemonset_shutdown
     dead_kubelet
@@ -77,6 +78,8 @@ cases! {
     oversized_pod
     pinned_pod
     placeholder_preempted
+    pools
+    preferred_pool
     quota_blocks_replacement
     replace_on_request
     replicas_on_one_node
@@ -92,6 +95,7 @@ cases! {
     stuck_terminating
     taint_removed
     tainted_pool
+    team_pool
     tolerates_everything
     unbound_claim
     undeclared_node

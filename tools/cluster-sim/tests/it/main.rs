@@ -16,6 +16,7 @@ mod merging;
 mod modes;
 mod odd_clusters;
 mod pod_demand;
+mod pools;
 mod preferences;
 mod property;
 mod provisioning_requests;

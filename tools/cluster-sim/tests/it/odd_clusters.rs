@@ -252,3 +252,28 @@ fn a_taint_that_was_removed_from_the_flags_is_not_learned_again_from_an_old_node
     sim.wait(240);
     sim.expect("running==1 machines==1");
 }
+
+#[test]
+fn a_readiness_taint_is_waited_for_longer_than_an_unknown_one() {
+    let taint = json!([{"key": "readiness.k8s.io/driver", "effect": "NoSchedule"}]);
+    let node_taints = serde_json::from_value(taint).unwrap();
+    let mut sim = Sim::on(&[MachineClass { node_taints, ..MachineClass::default() }]);
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    sim.wait(240);
+    sim.kubectl("taint nodes --all readiness.k8s.io/driver-");
+    sim.reach(10, "running==1 joins==1");
+}
+
+#[test]
+fn a_label_that_arrives_after_ready_is_learned() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("first", 1, "1"), 1);
+    sim.wait(60);
+    let (node, patch) = (
+        sim.world.nodes(0).remove(0),
+        json!({"metadata": {"labels": {"feature.node.kubernetes.io/avx": "true"}}}),
+    );
+    sim.kubectl(&format!("patch node {node} -p '{patch}'"));
+    sim.apply(&Workload::deployment("second", 2, "5").select("feature.node.kubernetes.io/avx", "true"));
+    sim.reach(60, "joins==2");
+}

@@ -51,6 +51,20 @@ fn the_guarantees_hold_on_random_scenarios() {
 }
 
 #[test]
+fn the_guarantees_hold_while_pools_change() {
+    for seed in (0..SEEDS).chain([167]) {
+        if let Err(violation) = property::check_with_pools(seed) {
+            panic!("{violation}\n{}", property::explain_with_pools(seed, false).unwrap_err());
+        }
+    }
+    let coverage = Coverage::take().to_string();
+    assert!(
+        coverage.contains("a pool allows the machine") && coverage.contains("its pool was deleted"),
+        "{coverage}"
+    );
+}
+
+#[test]
 fn an_excuse_counts_only_where_the_check_needs_it() {
     let passes =
         |holds, applies| coverage::passes(Rule::PodsRun, "a check", holds, &[(applies, "an excuse")]);

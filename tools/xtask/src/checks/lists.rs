@@ -52,7 +52,11 @@ pub(super) const RELEASE: &[Check] = &[
     check("kill9", &[], &["xtask kill9 --points 50", "xtask kill9 --provider --points 200"]),
     check("conformance", &[Need::Program("python3")], &["xtask certify", "xtask certify --tls"]),
     check("engine-seeds", &[], &["xtask properties --cases 10000", "xtask sim --first SEED --seeds 1000"]),
-    check("pod-seeds", &[], &["xtask sim pods --first SEED --seeds 1000"]),
+    check(
+        "pod-seeds",
+        &[],
+        &["xtask sim pods --first SEED --seeds 1000", "xtask sim pods --pools --first SEED --seeds 500"],
+    ),
     check("fleet-seeds", &[], &["xtask sim fleet --first SEED --seeds 1000", "xtask sim rebalance"]),
     check("semver", &[Need::Program("cargo-semver-checks")], &["xtask semver"]),
     check("upgrade", &[GO], &["xtask e2e-upgrade"]),

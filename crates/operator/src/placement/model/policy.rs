@@ -250,7 +250,10 @@ fn budget(node: Node<'_>, all: &[Reason]) -> Result<NodeBudget, Refused> {
         (Some(_), None) => return Err(missing("duration", "how long the window stays open, such as 8h")),
     };
     Ok(NodeBudget {
-        nodes: nodes.ok_or_else(|| missing("nodes", "a number or a percentage"))?,
+        // As in the CRD, a pool's budget has a default.
+        nodes: nodes
+            .or((all != Reason::ALL).then_some(Amount::Percent(10)))
+            .ok_or_else(|| missing("nodes", "a number or a percentage"))?,
         reasons: reasons.unwrap_or_else(|| all.to_vec()),
         window,
     })

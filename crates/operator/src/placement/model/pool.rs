@@ -135,6 +135,7 @@ pub(crate) fn is_machine_key(key: &str) -> bool {
         |parent: &str| domain.strip_suffix(parent).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
     let of_clouds = ["k8s.aws", "karpenter.sh", "karpenter.azure.com", "bigfleet.lucy.sh"];
     of_clouds.into_iter().any(is_under)
+        || ["karpenter.k8s.gcp", "karpenter.kwok.sh"].contains(&domain)
         || key.starts_with("eks.amazonaws.com/instance-")
         || ["topology.kubernetes.io", "beta.kubernetes.io", "failure-domain.beta.kubernetes.io"]
             .contains(&domain)

@@ -165,7 +165,7 @@ pub(crate) struct Pools {
     pub(crate) catalogue_keys: BTreeSet<String>,
     /// The nodes that make up their pool's minimum.
     pub(crate) minimum: BTreeSet<Arc<str>>,
-    pub(crate) node_taints: NodeTaints,
+    node_taints: NodeTaints,
     /// The settings of nodes without a pool, and of those whose pool is gone or invalid.
     policies: [Arc<DisruptionPolicy>; 2],
 }
@@ -229,14 +229,19 @@ impl Pools {
         self.get(pool).map_or(without, |pool| &pool.spec.policy)
     }
 
+    /// The taints of `--node-taints` that are known to last, each with the label of the machines that get it. Only a pool
+    /// can declare a start-up taint, so without pools one for all nodes may be such a taint, and a node has to show that.
+    pub(crate) fn flag_taints(&self) -> impl Iterator<Item = (Taint, Option<&(String, String)>)> {
+        self.node_taints.entries().filter(|(_, label)| self.were_used || label.is_some())
+    }
+
     /// The taints that a pool, `--node-taints` and its provider declare for a machine with these labels.
     pub(crate) fn declared_taints(&self, pool: Option<&str>, labels: &Labels) -> Vec<Taint> {
         let pool = self.get(pool).map(|pool| &pool.spec);
         let has = |(key, value): &(String, String)| {
             pool.and_then(|pool| pool.labels.get(key)).or(labels.get(key)) == Some(value)
         };
-        let of_flag =
-            self.node_taints.entries().filter(|(_, label)| label.is_none_or(has)).map(|(taint, _)| taint);
+        let of_flag = self.flag_taints().filter(|(_, label)| label.is_none_or(has)).map(|(taint, _)| taint);
         let of_provider = parse_taints(labels.get(keys::TAINTS).map_or("", String::as_str));
         pool.into_iter()
             .flat_map(|pool| pool.taints.iter().cloned())

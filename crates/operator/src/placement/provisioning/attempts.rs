@@ -1,6 +1,7 @@
 //! Limits purchases for workloads that new nodes do not help. The scheduler knows constraints that placement does not.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::backoff::exponential;
@@ -65,7 +66,9 @@ pub(crate) struct Attempt {
     counted: BTreeSet<MachineId>,
     /// Whether a machine of the current round has joined.
     delivered: bool,
-    /// How many rounds have been forgiven, because their machines were smaller than declared.
+    /// The pool of the last machine that did not help.
+    pub(crate) failed_pool: Option<Arc<str>>,
+    /// How many rounds have been forgiven.
     forgiven: u32,
     last_pending: Option<UnixNanos>,
 }
@@ -87,9 +90,9 @@ impl Attempt {
         }
     }
 
-    /// Ends the round without a failure, because a machine of it is smaller than declared, which the next purchase
+    /// Ends the round without a failure, because a machine of it has shown something that the next purchase
     /// allows for. It does so only a few times, in case that does not help.
-    pub(crate) fn machine_too_small(&mut self, machine: &MachineId) {
+    pub(crate) fn forgive(&mut self, machine: &MachineId) {
         if self.coming.contains(machine) && self.forgiven < ROUNDS {
             self.forgiven += 1;
             self.counted.append(&mut self.coming);

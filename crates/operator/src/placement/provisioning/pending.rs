@@ -162,6 +162,7 @@ impl Pending {
         for id in settled {
             let node =
                 machines.all.get(id).and_then(|machine| simulation.cluster.nodes.get(machine.node.as_ref()?));
+            let pool = machines.all.get(id).and_then(|machine| machine.pool.clone());
             let used = node
                 .is_some_and(|node| assigned.contains(&*node.name) || simulation.cluster.has_workload(node));
             for (workload, attempt) in self.attempts.iter_mut() {
@@ -169,8 +170,14 @@ impl Pending {
                     node.schedulable_since.is_some()
                         && INDEXED.iter().any(|name| node.free.get(name) < spec.requests.get(name))
                 };
-                if !used && node.zip(without_room.get(workload)).is_some_and(is_too_small) {
-                    attempt.machine_too_small(id);
+                if let Some(spec) = without_room.get(workload).filter(|_| !used) {
+                    // Each pool learns the taints of a type for itself.
+                    let before = std::mem::replace(&mut attempt.failed_pool, pool.clone());
+                    if node.is_some_and(|node| is_too_small((node, spec)))
+                        || before.is_some_and(|before| Some(before) != pool)
+                    {
+                        attempt.forgive(id);
+                    }
                 }
                 attempt.machine_settled(
                     now,

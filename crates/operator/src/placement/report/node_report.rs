@@ -65,6 +65,7 @@ pub(crate) struct Report {
     types: Vec<TypeAllocatable>,
     pools: Vec<PoolUsage>,
     catalogue_keys: Vec<String>,
+    needs_system_node: bool,
     pub(crate) version: u64,
     counts: BTreeMap<Use, u64>,
 }
@@ -123,6 +124,10 @@ impl Report {
         is_urgent
     }
 
+    pub(crate) fn set_needs_system_node(&mut self, needs: bool) {
+        self.version += u64::from(std::mem::replace(&mut self.needs_system_node, needs) != needs);
+    }
+
     /// Counts machines by use. `machines` is the total; those without an entry count as joining.
     pub(crate) fn counts(&self, machines: usize) -> BTreeMap<&'static str, u64> {
         let names = [
@@ -144,6 +149,7 @@ impl Report {
             want_prices: true,
             pools: self.pools.clone(),
             catalogue_keys: self.catalogue_keys.clone(),
+            needs_system_node: self.needs_system_node,
         }
     }
 }

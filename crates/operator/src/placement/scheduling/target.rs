@@ -133,7 +133,7 @@ impl RequirementBuilder<'_> {
             !matching::admits(taint, &spec.tolerations) && !self.types.is_startup_taint(&taint.0)
         };
         let mut conditions = Conditions::new();
-        for (taint, label) in self.pools.node_taints.entries().filter(|(taint, _)| repels(taint)) {
+        for (taint, label) in self.pools.flag_taints().filter(|(taint, _)| repels(taint)) {
             let (key, value) = label.ok_or_else(|| {
                 format!(
                     "it does not tolerate {}, which --node-taints gives every new node; add a toleration, or if an agent \

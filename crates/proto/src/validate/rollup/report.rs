@@ -42,6 +42,8 @@ pub struct Report {
     pub catalogue_keys: Vec<Arc<str>>,
     /// The pool of each machine that has one.
     pub pool_of: BTreeMap<MachineId, Arc<str>>,
+    /// Whether BigFleet's own pods have no node to run on once Karpenter's are gone.
+    pub needs_system_node: bool,
     /// Why pools are not Ready, by name.
     pub pool_problems: BTreeMap<Arc<str>, Arc<str>>,
 }
@@ -97,6 +99,7 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
         label_keys: accept_keys("label_keys", &report.label_keys, texts)?,
         catalogue_keys: accept_keys("catalogue_keys", &report.catalogue_keys, texts)?,
         wants_prices: report.want_prices,
+        needs_system_node: report.needs_system_node,
         ..checked
     })
 }

@@ -43,6 +43,7 @@ impl HealthView<'_> {
         found.extend(self.of_evidence(now));
         found.extend(self.disconnected(now));
         found.extend(self.of_pools());
+        found.extend(self.of_system_nodes());
         found.extend(self.of_policy());
         found.sort_by_key(|problem| !problem.is_failure);
         found.truncate(MAX_PROBLEMS);
@@ -209,6 +210,15 @@ impl HealthView<'_> {
                 let remedy = format!("correct it with `kubectl edit capacitypool {name}`");
                 of_cluster(cluster, problem(Kind::PoolNotReady, title, &**why, remedy))
             })
+        })
+    }
+
+    fn of_system_nodes(&self) -> impl Iterator<Item = ShardProblem> {
+        self.placement.reports.iter().filter(|(_, known)| known.report.needs_system_node).map(|(cluster, _)| {
+            let title = format!("BigFleet's pods in cluster {cluster} can run only on Karpenter's nodes");
+            let cause = "they avoid BigFleet's own nodes, so they stay Pending once those of Karpenter are removed";
+            let remedy = "add a node that neither manages, or let them tolerate its taints";
+            of_cluster(cluster, problem(Kind::NoSystemNode, title, cause, remedy))
         })
     }
 

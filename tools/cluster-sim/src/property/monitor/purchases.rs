@@ -1,8 +1,8 @@
 //! Checks that every purchase has a cause, and that its machine is used.
 
 use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
-use crate::coverage;
-use crate::property::{Rule, Violation};
+use crate::coverage::{self, Excuse};
+use crate::property::{Rule, Violation, pools};
 use crate::provider::Slot;
 use crate::world::World;
 
@@ -14,6 +14,13 @@ impl Monitor {
         prices.sort_by(|one, other| other.total_cmp(one));
         prices.iter().take(4).sum::<f64>() * 15.0 / 16.0 > price
             || others().filter_map(Slot::node).any(|node| self.renewals.maybe_due.contains(&node))
+    }
+
+    pub(super) fn pools_may_be_old(&self, world: &World, at: usize) -> [Excuse; 2] {
+        [
+            (world.now.since(self.clusters[at].pools_changed) <= STALENESS, "a pool has just changed"),
+            (self.knowledge_may_be_old(world), PROCESS_WAS_DOWN),
+        ]
     }
 
     pub(super) fn judge_purchase(
@@ -31,6 +38,12 @@ impl Monitor {
         self.clusters[at].replacements.extend(is_replacement.then(|| machine.to_owned()));
         if is_replacement {
             self.last_replacement = world.now;
+        }
+        if let Some(slot) = world.provider.slots.get(machine) {
+            self.clusters[at]
+                .pools
+                .insert(machine.to_owned(), pools::name_of(world, slot).unwrap_or_default().to_owned());
+            pools::judge_purchase(world, at, slot, is_replacement, self.pools_may_be_old(world, at))?;
         }
         let excuses = [(self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
         let check = "a pod or a requested replacement needs the machine";
@@ -52,11 +65,13 @@ impl Monitor {
         // Providers do not declare taints, so the cluster learns them from a node.
         let bought = memory.configured.get(machine).copied().unwrap_or_default();
         let is_due = self.renewals.maybe_due.contains(&node);
-        let is_first_taint = is_tainted && !is_due && bought < *memory.learned_taint.get_or_insert(now);
+        let pool = memory.pools.get(machine).cloned().unwrap_or_default();
+        let is_first_taint =
+            is_tainted && !is_due && bought < *memory.learned_taint.entry(pool.clone()).or_insert(now);
         let class = world.provider.slots.get(machine).map(|slot| &slot.class);
         let is_first_size = class.is_some_and(|class| {
             !class.reserved.is_empty()
-                && bought < *memory.learned_sizes.entry(class.name.clone()).or_insert(now)
+                && bought < *memory.learned_sizes.entry(format!("{pool}/{}", class.name)).or_insert(now)
         });
         let excuses = [
             (is_first_size, "the first machines of a type that is smaller than declared"),

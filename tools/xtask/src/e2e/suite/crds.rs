@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 use super::super::watch::condition;
 use super::super::world::{World, ensure};
 
-const KINDS: [&str; 3] = ["capacityrequests", "upcomingnodes", "availablecapacities"];
+const KINDS: [&str; 4] = ["capacitypools", "capacityrequests", "upcomingnodes", "availablecapacities"];
 
 pub(super) fn run(world: &mut World) -> Result<()> {
     for (verb, what) in [("install", "created"), ("install", "unchanged"), ("upgrade", "unchanged")] {
         let said = crds(world, verb)?;
         let lines = said.lines().filter(|line| line.ends_with(what)).count();
         ensure(lines == KINDS.len(), || {
-            format!("`crds {verb}`: expected 3 lines that end in {what}: {said}")
+            format!("`crds {verb}`: expected 4 lines that end in {what}: {said}")
         })?;
     }
     for kind in KINDS {
@@ -26,13 +26,13 @@ pub(super) fn run(world: &mut World) -> Result<()> {
         ensure(!faulty, || format!("{name} has no structural schema: {}", crd["status"]))?;
     }
     // API discovery lags briefly behind a new CRD.
-    world.until("`kubectl get fleet` to know all three kinds", |world| {
-        world.kubectl.run(&["get", "fleet", "-A"])
-    })?;
+    world
+        .until("`kubectl get fleet` to know its kinds", |world| world.kubectl.run(&["get", "fleet", "-A"]))?;
     world.until("a request to be accepted", |world| {
         world.kubectl.apply(&request("good", &json!({"resources": {"cpu": "1", "memory": 1024}})).to_string())
     })?;
     refusals(world)?;
+    pool_refusals(world)?;
     defaults_and_columns(world)?;
     world.kubectl.run(&["delete", "capacityrequests", "--all", "-n", "default"])?;
     world.recorder = Some(super::super::watch::Recorder::start(&world.kubectl)?);
@@ -72,6 +72,27 @@ fn refusals(world: &World) -> Result<()> {
         world.kubectl.refused(&["create", "--validate=false", "-f", "-"], &object, because)?;
     }
     Ok(())
+}
+
+fn pool_refusals(world: &World) -> Result<()> {
+    let template = |spec: Value| json!({"template": {"spec": spec}});
+    let requirement = |operator: &str, values: Value| {
+        template(json!({"requirements": [{"key": "size", "operator": operator, "values": values}]}))
+    };
+    let bad = [
+        (requirement("In", json!([])), "requirements[0]"),
+        (requirement("Gt", json!(["large"])), "requirements[0]"),
+        (template(json!({"expireAfter": "30d"})), "expireAfter"),
+        (template(json!({"taints": [{"key": "team"}]})), "taints[0].effect"),
+        (json!({"limits": {"cpus": 8}}), "spec.limits"),
+        (json!({"limits": {"memory": "256GB"}}), "spec.limits.memory"),
+        (json!({"replicas": 1, "weight": 5}), "replicas cannot be combined"),
+        (json!({"disruption": {"budgets": [{"schedule": "@daily"}]}}), "budgets[0]"),
+    ];
+    bad.into_iter().try_for_each(|(spec, because)| {
+        let pool = json!({"apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": "CapacityPool", "metadata": {"name": "bad"}, "spec": spec});
+        world.kubectl.refused(&["create", "--validate=false", "-f", "-"], &pool.to_string(), because)
+    })
 }
 
 fn defaults_and_columns(world: &World) -> Result<()> {

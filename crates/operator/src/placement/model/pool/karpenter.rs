@@ -192,12 +192,6 @@ impl Conversion {
         requirement.get_mut("minValues").into_iter().for_each(unquote);
         let Some(Value::String(key)) = requirement.get_mut("key") else { return };
         let path = "spec.template.spec.requirements";
-        if key == "karpenter.k8s.gcp/instance-family" && !is_derived(&attributes::canonical(key)) {
-            let own = "bigfleet.lucy.sh/instance-family";
-            self.losses
-                .push(format!("{path}: {key} becomes {own}; change it in the pods that select it too"));
-            own.clone_into(key);
-        }
         self.check_key(path, key);
     }
 
@@ -242,7 +236,7 @@ impl Conversion {
 
 impl CapacityPool {
     /// The pool by which one of Karpenter's NodePools buys machines for pods; `None` while it buys none, because it is
-    /// static, not Ready, being deleted or at a limit.
+    /// static, not Ready, being deleted or limited to zero.
     #[must_use]
     pub fn of_node_pool(node_pool: &Value) -> Option<Self> {
         let amount = |value: &Value| {
@@ -251,9 +245,8 @@ impl CapacityPool {
         };
         let mut limits = node_pool["spec"]["limits"].as_object().into_iter().flatten();
         // A limit of zero on a device only forbids those devices.
-        let is_full = limits.any(|(name, limit)| {
-            !name.contains('/') && amount(&node_pool["status"]["resources"][name]) >= amount(limit)
-        });
+        // A NodePool that has merely reached its limit keeps its pods: it may just have bought their machine.
+        let is_moved = limits.any(|(name, limit)| !name.contains('/') && amount(limit) == 0);
         let mut conditions = node_pool["status"]["conditions"].as_array().into_iter().flatten();
         let is_off = conditions.any(|one| one["type"] == "Ready" && one["status"] == "False")
             || !(node_pool["spec"]["replicas"].is_null()
@@ -261,6 +254,6 @@ impl CapacityPool {
         let template = Conversion::of(node_pool).object["spec"]["template"].take();
         let object =
             json!({"metadata": {"name": node_pool["metadata"]["name"]}, "spec": {"template": template}});
-        (!is_full && !is_off).then(|| Self::new(&object))
+        (!is_moved && !is_off).then(|| Self::new(&object))
     }
 }

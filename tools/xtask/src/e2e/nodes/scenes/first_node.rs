@@ -146,7 +146,12 @@ fn shell(lab: &Lab) -> Result<Command> {
     if !lab.default_timers {
         let timers =
             |program| anyhow::Ok(format!("{program}.extraArgs='{{{}}}'", lab.timers(program)?.join(",")));
-        let shorter = format!("shard.configureDelay=20s,{},{}", timers("shard")?, timers("operator")?);
+        // Only spot machines are on offer then, which the default pool excludes.
+        let shorter = format!(
+            "shard.configureDelay=20s,operator.defaultPool.spec.template=null,{},{}",
+            timers("shard")?,
+            timers("operator")?
+        );
         replacements.push((CONFIGURE_DELAY, shorter));
     }
     for (from, to) in replacements {

@@ -1,0 +1,62 @@
+//! The machines that a cluster could get.
+
+use bigfleet_types::keys;
+
+use super::pools::Pool;
+use crate::kube::Cluster;
+use crate::kube::filter::{NodeView, View};
+use crate::kube::objects::{Labels, Node, Pod};
+use crate::provider::Slot;
+use crate::world::World;
+
+/// An available machine, as the node that it would become.
+pub(super) struct Offer<'a> {
+    pub(super) slot: &'a Slot,
+    pub(super) pool: Option<&'a str>,
+    /// How many such machines are available and within the pool's limits.
+    pub(super) count: usize,
+    pub(super) node: Node,
+    daemons: Vec<Pod>,
+}
+
+impl<'a> Offer<'a> {
+    fn new(slot: &'a Slot, cluster: &Cluster, pool: Option<Pool<'a>>, count: usize) -> Self {
+        let keys = [keys::ZONE, keys::INSTANCE_TYPE, keys::CAPACITY_TYPE];
+        let mut labels: Labels = slot.class.labels.clone();
+        labels.extend(
+            keys.iter().filter_map(|key| Some(((*key).to_owned(), slot.machine.attribute(key)?.to_owned()))),
+        );
+        labels.extend(pool.into_iter().flat_map(Pool::labels));
+        let mut object = slot.class.node("i-new", &slot.machine.zone, &labels);
+        let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
+        taints.extend(pool.into_iter().flat_map(Pool::taints));
+        let node = Node::new(object);
+        Self { slot, pool: pool.map(|pool| pool.name), count, daemons: cluster.daemon_pods_for(&node), node }
+    }
+
+    /// The view with this machine as its last node.
+    pub(super) fn added_to(&'a self, view: &View<'a>) -> (View<'a>, usize) {
+        let (mut view, mut new) = (view.clone(), NodeView::empty(&self.node));
+        self.daemons.iter().for_each(|pod| new.add(pod));
+        let at = view.nodes.len();
+        view.nodes.push(new);
+        (view, at)
+    }
+}
+
+/// One for each pool and each kind of the available machines.
+pub(super) fn offers<'a>(world: &'a World, at: usize, available: &[&'a Slot]) -> Vec<Offer<'a>> {
+    let (cluster, mut offers) = (&world.sites[at].cluster, Vec::new());
+    for (position, slot) in available.iter().enumerate() {
+        let is_alike = |other: &&&Slot| other.machine.is_same_kind(&slot.machine);
+        if available[..position].iter().any(|other| is_alike(&other)) {
+            continue;
+        }
+        for pool in Pool::all(cluster).into_iter().filter(|pool| pool.is_none_or(|pool| pool.allows(slot))) {
+            let room = pool.map_or(usize::MAX, |pool| pool.room(world, at, slot).try_into().unwrap_or(0));
+            let count = available.iter().filter(is_alike).count().min(room);
+            offers.extend((count > 0).then(|| Offer::new(slot, cluster, pool, count)));
+        }
+    }
+    offers
+}
