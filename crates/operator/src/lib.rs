@@ -13,6 +13,7 @@ pub mod io;
 pub mod memory;
 mod node_annotations;
 mod node_labels;
+mod node_taints;
 pub mod placement;
 pub mod service;
 pub mod session;

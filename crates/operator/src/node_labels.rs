@@ -1,5 +1,7 @@
 //! The labels of a new node: which are valid, and which a kubelet may set itself.
 
+use sha2::{Digest as _, Sha256};
+
 use std::collections::BTreeMap;
 
 use bigfleet_types::{keys, provider};
@@ -108,6 +110,20 @@ pub(crate) fn is_subdomain(text: &str) -> bool {
 /// Whether the node belongs to the control plane. Such a node is never drained.
 pub(crate) fn is_control_plane(node: &Node) -> bool {
     CONTROL_PLANE_KEYS.iter().any(|key| node.labels.contains_key(*key))
+}
+
+/// The labels that every kubelet sets, with their usual values.
+pub(crate) const KUBELET_LABELS: [(&str, &str); 4] = [
+    ("kubernetes.io/os", "linux"),
+    ("beta.kubernetes.io/os", "linux"),
+    ("kubernetes.io/arch", "amd64"),
+    ("beta.kubernetes.io/arch", "amd64"),
+];
+
+/// A fingerprint that is a valid label value.
+pub(crate) fn short_hash(first: &str, second: &str) -> String {
+    let digest = Sha256::new().chain_update(first).chain_update([0]).chain_update(second).finalize();
+    digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::{BootstrapRequest, PlacementUpdate, PriceList};
+use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceList};
 use bigfleet_types::{MachineId, UnixNanos};
 
 use self::disruption::controller::DisruptionController;
@@ -374,23 +374,6 @@ impl Placement {
     pub(crate) fn set_outage(&mut self, now: UnixNanos, error: Option<&Arc<str>>) {
         let since = self.supply.outage.as_ref().map_or(now, |(since, _)| *since);
         self.supply.outage = error.map(|error| (since, error.clone()));
-    }
-
-    pub(crate) fn set_shard_has_pools(&mut self, has_pools: bool) {
-        if self.supply.has_pools.replace(has_pools) != Some(has_pools) {
-            (self.is_outdated, self.pools.changed) = (true, true);
-            self.invalidate();
-        }
-    }
-
-    /// Whether pods get machines only through pools.
-    pub(crate) fn uses_pools(&self) -> bool {
-        self.pools.are_in_use(&self.config)
-    }
-
-    /// See [`pools::complete_bootstrap`].
-    pub(crate) fn complete_bootstrap(&self, request: &BootstrapRequest) -> Result<BootstrapRequest, String> {
-        pools::complete_bootstrap(&self.pools, request)
     }
 
     pub(crate) fn set_server_version(&mut self, version: &str) {

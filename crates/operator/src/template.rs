@@ -13,7 +13,6 @@ mod func;
 mod lex;
 mod parse;
 mod printf;
-mod taints;
 mod untrusted;
 mod value;
 
@@ -23,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 use bigfleet_input::Limits;
 
-pub use taints::NodeTaints;
+pub use crate::node_taints::NodeTaints;
 pub use value::Value;
 
 /// The largest text that a template may produce, in bytes.

@@ -2,6 +2,7 @@
 //! restart processes and run workloads that misbehave. Every check uses the simulator's own fit logic.
 
 mod awkward;
+mod excuses;
 mod monitor;
 mod offer;
 mod pools;
@@ -19,11 +20,12 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
+pub use self::excuses::check_excused_cost;
 use self::monitor::Monitor;
 use self::scenario::{Fault, Scenario, Step};
 use self::settled::Costs;
 use crate::Call;
-use crate::coverage::{self, Coverage, Excuse};
+use crate::coverage::{self, Excuse};
 use crate::history::Event;
 use crate::provider::Slot;
 use crate::settings::{Mode, Settings};
@@ -43,26 +45,6 @@ const WAIT_LIMIT: Duration = seconds(270);
 /// The default `--node-failure-timeout`.
 const FAILURE_TIMEOUT: Duration = seconds(600);
 const CHECK_WAITS_EVERY: Duration = seconds(45);
-
-/// The share of all settled nodes' cost, in percent, that may go to nodes whose pods fit elsewhere only with luck.
-const MAX_EXCUSED_PERCENT: usize = 2;
-/// The share of its check, in percent, that an excuse may have, if that is more than [`MAX_EXCUSED_PERCENT`]. Most of these
-/// measure how often the scenarios contain something that BigFleet must respect.
-const EXCUSED_PERCENT: [(&str, u64); 13] = [
-    ("a pod is protected", 33),
-    ("a pod has a preference", 8),
-    ("the fit is not certain", 6),
-    ("the node is kept for an hour", 3),
-    ("no node in the failed zone", 45),
-    ("a machine never joins", 10),
-    ("one for each Pending pod", 12),
-    ("the cluster's first tainted machines", 12),
-    ("the user or a fault changed the cluster meanwhile", 75),
-    ("a new pod took its room", 40),
-    ("the buffer needs it", 3),
-    ("its pool was deleted", 12),
-    ("the first machines of a type that is smaller than declared", 12),
-];
 
 /// A guarantee.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -150,35 +132,6 @@ pub fn check_well_behaved(seed: u64) -> Result<BTreeMap<&'static str, usize>, Vi
 /// The first violation.
 pub fn check_with_pools(seed: u64) -> Result<BTreeMap<&'static str, usize>, Violation> {
     check_scenario(Scenario::generate(seed).add_pools(), Mode::Placement)
-}
-
-/// Checks the sums of many results of [`check`]: nodes that it excuses because their pods' fit elsewhere is not
-/// certain must cost little, and no excuse in this thread's [`coverage`] may be common.
-///
-/// # Errors
-/// Such nodes are more than 2 % of the cost of all settled nodes, or an excuse exceeds its share.
-pub fn check_excused_cost(sums: &BTreeMap<&'static str, usize>) -> Result<(), Violation> {
-    for (excuse, count, all) in Coverage::excuses() {
-        let percent = EXCUSED_PERCENT
-            .iter()
-            .find(|(name, _)| *name == excuse)
-            .map_or(MAX_EXCUSED_PERCENT as u64, |(_, most)| *most);
-        // The margin allows for chance in a short run.
-        if count > percent * all / 100 + 10 + 3 * count.isqrt() {
-            violated(
-                Rule::NoDefect,
-                format!("\"{excuse}\" excuses {count} of {all} checks; the limit is {percent} %"),
-            )?;
-        }
-    }
-    let [all, excused] = ["settled_cents", "excused_cents"].map(|name| sums.get(name).copied().unwrap_or(0));
-    if 100 * excused <= MAX_EXCUSED_PERCENT * all {
-        return Ok(());
-    }
-    violated(
-        Rule::WasteIsReleased,
-        format!("nodes whose pods may fit elsewhere cost {excused} of {all} cents"),
-    )
 }
 
 fn check_scenario(scenario: Scenario, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Violation> {

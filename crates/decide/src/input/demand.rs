@@ -10,12 +10,12 @@ use bigfleet_input::{Ids, Node, Refused};
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{
-    ClusterId, Group, Need, NeedKey, Operator, PenaltyBucket, Profile, Requirement, Resources, Rounding,
+    ClusterId, Group, Need, NeedKey, PenaltyBucket, Profile, Resources, Rounding,
     SpreadTerm, UnixNanos, WhenUnsatisfiable,
 };
 
 use super::placement;
-use super::values::{amounts, bucket, cluster_id, enum_number, unknown};
+use super::values::{amounts, bucket, cluster_id, enum_number, requirement, unknown};
 use crate::model::Placement;
 
 /// A parsed `ClusterCapacityNeeds` message.
@@ -150,38 +150,6 @@ fn need(node: Node<'_>) -> Result<(Need, Option<UnitDemand>), Refused> {
         arrival: Some(UnixNanos(0)),
     };
     Ok((need, demand))
-}
-
-pub(super) fn requirement(node: Node<'_>, has_same: &mut bool) -> Result<Requirement, Refused> {
-    let mut object = node.object()?;
-    let key = object.take("key", Node::text).unwrap_or_default();
-    let operator = object.take("operator", |node| {
-        let operator = operator(node)?;
-        if operator == Operator::Same && std::mem::replace(has_same, true) {
-            return Err(Refused::here("is the second OPERATOR_SAME of its need, one is allowed"));
-        }
-        Ok(operator)
-    });
-    let values = object.take("values", |node| node.each(|_, node| node.text().map(Into::into)));
-    object.finish()?;
-    if key.is_empty() {
-        return Err(Refused::at("key", "must not be empty"));
-    }
-    let Some(operator) = operator else {
-        return Err(Refused::at("operator", "must be specified"));
-    };
-    Ok(Requirement { key: key.into(), operator, values: values.unwrap_or_default() })
-}
-
-fn operator(node: Node<'_>) -> Result<Operator, Refused> {
-    match enum_number(
-        node,
-        wire::node_selector_requirement::Operator::from_str_name,
-        wire::node_selector_requirement::Operator::as_str_name,
-    )? {
-        0 => Err(Refused::here("must be specified")),
-        number => Operator::from_number(number).ok_or_else(|| unknown(number)),
-    }
 }
 
 fn spread_term(node: Node<'_>) -> Result<SpreadTerm, Refused> {

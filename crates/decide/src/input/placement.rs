@@ -10,8 +10,7 @@ use bigfleet_types::placement::{
 };
 use bigfleet_types::{MachineId, PenaltyBucket, Rounding, pool};
 
-use super::demand::requirement;
-use super::values::{amounts, bucket, enum_number, price, unknown};
+use super::values::{amounts, bucket, enum_number, price, requirement, unknown};
 
 /// Reads the members of a Need that describe its units. Returns `None` for a plain Need.
 pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, Refused> {

@@ -2,7 +2,9 @@
 
 use bigfleet_input::{Node, Refused, shown};
 use bigfleet_proto::v1alpha1 as wire;
-use bigfleet_types::{NanoDollars, PenaltyBucket, Quantity, ResourceName, Resources, Rounding};
+use bigfleet_types::{
+    NanoDollars, Operator, PenaltyBucket, Quantity, Requirement, ResourceName, Resources, Rounding,
+};
 
 /// Reads a cluster id, which may be empty.
 ///
@@ -76,4 +78,36 @@ pub(super) fn enum_number<E: Into<i32> + TryFrom<i32>>(
         let unknown = || Refused::here(format_args!("{}; use one of: {}", refused.reason, names.join(", ")));
         found.map(|(number, _)| number).ok_or_else(unknown)
     })
+}
+
+pub(super) fn requirement(node: Node<'_>, has_same: &mut bool) -> Result<Requirement, Refused> {
+    let mut object = node.object()?;
+    let key = object.take("key", Node::text).unwrap_or_default();
+    let operator = object.take("operator", |node| {
+        let operator = operator(node)?;
+        if operator == Operator::Same && std::mem::replace(has_same, true) {
+            return Err(Refused::here("is the second OPERATOR_SAME of its need, one is allowed"));
+        }
+        Ok(operator)
+    });
+    let values = object.take("values", |node| node.each(|_, node| node.text().map(Into::into)));
+    object.finish()?;
+    if key.is_empty() {
+        return Err(Refused::at("key", "must not be empty"));
+    }
+    let Some(operator) = operator else {
+        return Err(Refused::at("operator", "must be specified"));
+    };
+    Ok(Requirement { key: key.into(), operator, values: values.unwrap_or_default() })
+}
+
+fn operator(node: Node<'_>) -> Result<Operator, Refused> {
+    match enum_number(
+        node,
+        wire::node_selector_requirement::Operator::from_str_name,
+        wire::node_selector_requirement::Operator::as_str_name,
+    )? {
+        0 => Err(Refused::here("must be specified")),
+        number => Operator::from_number(number).ok_or_else(|| unknown(number)),
+    }
 }

@@ -5,9 +5,8 @@ use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{Fingerprint, MachineState, NanoDollars, pool};
 use smallvec::SmallVec;
 
-use super::budgets::{Account, Meter, Refusal, Room, Rooms, charge};
+use super::budgets::{Account, Meter, PoolAccount, Refusal, Room, Rooms, charge};
 use super::context::Pass;
-use super::pool_limits::PoolAccount;
 use crate::base::index::{CapacityIx, ClusterIx, RowIx, Slot};
 use crate::demand::{Mode, Row};
 use crate::fleet_policy::is_elastic;

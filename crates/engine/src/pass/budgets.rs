@@ -5,7 +5,6 @@ use std::sync::Arc;
 use bigfleet_types::{UnixNanos, pool};
 use smallvec::SmallVec;
 
-use super::pool_limits::PoolAccount;
 use crate::base::hash::{KeyedMap, Map};
 use crate::base::index::{ClusterIx, RowIx};
 use crate::demand::Row;
@@ -147,6 +146,16 @@ pub(crate) enum Refusal {
     CapacityTypes,
     /// With its index among the cluster's exclusions.
     Provider(usize),
+}
+
+/// What one pool may still acquire.
+#[derive(Debug, Clone)]
+pub(super) struct PoolAccount {
+    pub(super) cluster: ClusterIx,
+    pub(super) name: Arc<str>,
+    pub(super) limits: Rooms,
+    /// One of its limits holds back a pod, so no replacement may pass it.
+    pub(super) holds_pods: bool,
 }
 
 /// The accounts of one pass.

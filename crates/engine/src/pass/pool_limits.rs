@@ -1,23 +1,10 @@
 //! What the limits of CapacityPools still allow in one pass.
 
-use std::sync::Arc;
-
 use bigfleet_types::{ResourceName, pool};
 
-use super::budgets::{Meter, Room, Rooms, charge};
+use super::budgets::{Meter, PoolAccount, Room, Rooms, charge};
 use super::context::Pass;
-use crate::base::index::ClusterIx;
 use crate::demand::Row;
-
-/// What one pool may still acquire.
-#[derive(Debug, Clone)]
-pub(super) struct PoolAccount {
-    pub(super) cluster: ClusterIx,
-    pub(super) name: Arc<str>,
-    pub(super) limits: Rooms,
-    /// One of its limits holds back a pod, so no replacement may pass it.
-    pub(super) holds_pods: bool,
-}
 
 impl Pass<'_> {
     /// A copy of the account of a row's pool; `None` if it has no pool with limits.

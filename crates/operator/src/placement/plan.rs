@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bigfleet_proto::v1alpha1::BootstrapRequest;
 use bigfleet_types::{MachineId, UnixNanos, keys};
 
 use super::disruption::context::DisruptionContext;
@@ -25,6 +26,24 @@ const MIN_TICK: Duration = Duration::from_millis(250);
 const WARNINGS_PER_TICK: usize = 100;
 
 impl Placement {
+    pub(crate) fn set_shard_has_pools(&mut self, has_pools: bool) {
+        // A plan assumes that a shard has pools until it knows better.
+        if self.supply.has_pools.replace(has_pools).unwrap_or(true) != has_pools {
+            (self.is_outdated, self.pools.changed) = (true, true);
+            self.invalidate();
+        }
+    }
+
+    /// Whether pods get machines only through pools.
+    pub(crate) fn uses_pools(&self) -> bool {
+        self.pools.are_in_use(&self.config)
+    }
+
+    /// See [`pools::complete_bootstrap`].
+    pub(crate) fn complete_bootstrap(&self, request: &BootstrapRequest) -> Result<BootstrapRequest, String> {
+        pools::complete_bootstrap(&self.pools, request)
+    }
+
     /// Runs one plan. Returns `true` if the shard should get a roll-up soon.
     pub(crate) fn plan(&mut self, now: UnixNanos) -> bool {
         let tick = now >= self.next_tick;

@@ -10,10 +10,11 @@ use bigfleet_types::{ClusterId, keys, provider};
 use bytes::Bytes;
 
 use super::untrusted::Untrusted;
-use super::{NodeTaints, RenderError, Template, Value, eval, taints};
+use super::{NodeTaints, RenderError, Template, Value, eval};
 use crate::core::bootstrap::kubelet_version;
 use crate::io::{Render, Rendered};
 use crate::node_labels;
+use crate::node_taints;
 
 const NO_TOKEN: &str = ".Token has no value: start the operator with --mint-bootstrap-tokens";
 const NO_ENDPOINT: &str = ".APIServerEndpoint has no value: set --api-server-endpoint";
@@ -206,7 +207,7 @@ impl Bootstrap {
         let mut taints: Vec<&Taint> = request
             .taints
             .iter()
-            .filter(|taint| taints::is_valid(taint))
+            .filter(|taint| node_taints::is_valid(taint))
             .chain(self.taints.of(&request.labels))
             .collect();
         // The API server rejects a Node with two taints of the same key and effect.

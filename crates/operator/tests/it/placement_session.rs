@@ -89,6 +89,7 @@ fn instance_type_facts_survive_a_restart_and_expire_after_a_day() {
     next.input(Input::Synced);
     next.observe(Observation::Synced);
     next.connect_placing();
+    next.seconds(1);
     assert_eq!(next.report().types[0].allocatable["cpu"], "8");
     next.seconds(25 * 3600);
     assert_eq!(next.report().types, []);
@@ -108,6 +109,7 @@ fn a_malformed_saved_state_does_not_get_the_rollup_refused() {
         rig.input(Input::Synced);
         rig.observe(Observation::Synced);
         rig.connect_placing();
+        rig.seconds(1);
         assert!(rig.rollup().placement, "{text}");
         assert_eq!(rig.report().types, [], "{text}");
     }

@@ -5,13 +5,15 @@ use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 use crate::golden::fixture;
 
 /// Messages, enums and services that the public schema lacks. Everything else must match it field by field.
-const OURS: [&str; 31] = [
+const OURS: [&str; 35] = [
     "bigfleet.v1alpha1.AssignmentSet",
     "bigfleet.v1alpha1.ClusterOwner",
     "bigfleet.v1alpha1.LabelValues",
     "bigfleet.v1alpha1.MachineComing",
     "bigfleet.v1alpha1.MachineSelector",
     "bigfleet.v1alpha1.NamespaceUsage",
+    "bigfleet.v1alpha1.ConditionalOverhead",
+    "bigfleet.v1alpha1.ConditionalOverhead.Term",
     "bigfleet.v1alpha1.NodeEvidence",
     "bigfleet.v1alpha1.NodeLoad",
     "bigfleet.v1alpha1.NodeObservation",
@@ -27,6 +29,8 @@ const OURS: [&str; 31] = [
     "bigfleet.v1alpha1.PriceList",
     "bigfleet.v1alpha1.PricedOffering",
     "bigfleet.v1alpha1.PoolCount",
+    "bigfleet.v1alpha1.PoolUsage",
+    "bigfleet.v1alpha1.PoolUsage.Limit",
     "bigfleet.v1alpha1.QuotaSlice",
     "bigfleet.v1alpha1.QuotaUsage",
     "bigfleet.v1alpha1.RowVerdict",

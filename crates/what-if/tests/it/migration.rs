@@ -65,7 +65,7 @@ fn labels_that_bigfleet_cannot_give_and_unknown_fields_are_losses() {
         "spec.limit is",
         "karpenter.sh/pool is dropped",
         "local-nvme is kept",
-        "restricts no machine",
+        "instance-size is kept",
     ] {
         assert!(conversion.losses.concat().contains(expected), "{expected}: {:?}", conversion.losses);
     }

@@ -108,7 +108,7 @@ impl Due {
             let versions = minor_version(&node.status.kubelet_version).zip(self.server);
             self.revisions.is_outdated(machine.bound_at)
                 || versions.is_some_and(|(own, server)| own < server)
-                || pool.is_some_and(|pool| pool.is_drifted(machine, object))
+                || pool.is_some_and(|pool| pool.is_drifted(&machine.labels, object))
         };
         if machine.health != Health::Healthy || interruption_deadline(object).is_some() {
             None

@@ -21,6 +21,7 @@ use super::volumes::{self, Attachment};
 use super::zones::{self, Zones};
 use crate::io::Node;
 use crate::node_annotations::NO_LOAD_BALANCERS;
+use crate::node_labels::KUBELET_LABELS;
 use crate::node_labels::type_key;
 
 /// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
@@ -49,13 +50,6 @@ const STATE_TAINTS: [&str; 7] = [
 ];
 /// How long after its node has gone a taint that only that node had is no longer trusted.
 const DOUBT_AFTER: Duration = Duration::from_secs(300);
-/// The labels that every kubelet sets, with their usual values.
-pub(crate) const KUBELET_LABELS: [(&str, &str); 4] = [
-    ("kubernetes.io/os", "linux"),
-    ("beta.kubernetes.io/os", "linux"),
-    ("kubernetes.io/arch", "amd64"),
-    ("beta.kubernetes.io/arch", "amd64"),
-];
 
 /// The properties of one instance type, as observed on its latest node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

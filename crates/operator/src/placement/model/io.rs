@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::Resources;
-use sha2::{Digest as _, Sha256};
 
 use super::device_objects::{DeviceClaim, DeviceClass, DeviceTaintRule, ResourceSlice};
 use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
@@ -14,7 +13,8 @@ use super::pool::{CapacityPool, PoolStatus};
 use super::reason::Reason;
 use super::reservation_objects::{PodTemplate, PriorityClass, Reservation};
 use crate::io::{CapacityRequest, Input, LabelSelector, Node, Uid};
-use crate::template::NodeTaints;
+use crate::node_labels::short_hash;
+use crate::node_taints::NodeTaints;
 
 /// A change in the cluster. A `None` value means that the object is gone.
 #[derive(Debug, Clone)]
@@ -283,11 +283,6 @@ pub enum PoolMode {
     Required,
     /// Never. Pools are ignored.
     Off,
-}
-
-pub(super) fn short_hash(first: &str, second: &str) -> String {
-    let digest = Sha256::new().chain_update(first).chain_update([0]).chain_update(second).finalize();
-    digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
 impl Config {

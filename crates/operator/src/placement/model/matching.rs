@@ -2,22 +2,14 @@
 
 use super::objects::{HostPort, Labels, PodSpec};
 use crate::io::{LabelSelector, Node, NodeCondition, NodeTerm, Toleration};
+pub(crate) use crate::node_taints::EFFECTS;
+use crate::node_taints::parse_taint;
 
 /// Key, value and effect.
 pub(crate) type Taint = (String, String, String);
 
-pub(crate) const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
-
 pub(crate) fn print_taint((key, value, effect): &Taint) -> String {
     format!("{key}{}{value}:{effect}", if value.is_empty() { "" } else { "=" })
-}
-
-/// Reads one taint in the form of [`print_taint`]; `None` if Kubernetes would refuse it.
-pub(crate) fn parse_taint(text: &str) -> Option<Taint> {
-    let (pair, effect) = text.split_once(':')?;
-    let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-    (crate::node_labels::is_valid(key, value) && EFFECTS.contains(&effect))
-        .then(|| (key.to_owned(), value.to_owned(), effect.to_owned()))
 }
 
 /// The valid taints in a list with commas.

@@ -10,12 +10,12 @@ use bigfleet_types::{UnixNanos, attributes, keys, pool, provider};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::instance_types::KUBELET_LABELS;
 use super::matching::{Taint, holds};
 use super::objects::{Labels, PodSpec};
 use super::policy::DisruptionPolicy;
 use crate::io::NodeCondition;
 use crate::node_annotations::parse_time;
+use crate::node_labels::KUBELET_LABELS;
 
 /// The label that tells which version of its pool's template a node has.
 pub(crate) const REVISION: &str = "bigfleet.lucy.sh/pool-revision";
@@ -133,9 +133,9 @@ pub(crate) fn is_machine_key(key: &str) -> bool {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
     let is_under =
         |parent: &str| domain.strip_suffix(parent).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
-    let of_clouds = ["k8s.aws", "karpenter.sh", "karpenter.azure.com", "bigfleet.lucy.sh"];
+    let of_clouds = ["k8s.aws", "karpenter.sh", "bigfleet.lucy.sh"];
     of_clouds.into_iter().any(is_under)
-        || ["karpenter.k8s.gcp", "karpenter.kwok.sh"].contains(&domain)
+        || domain.starts_with("karpenter.")
         || key.starts_with("eks.amazonaws.com/instance-")
         || ["topology.kubernetes.io", "beta.kubernetes.io", "failure-domain.beta.kubernetes.io"]
             .contains(&domain)

@@ -10,7 +10,6 @@ use bigfleet_types::{PenaltyBucket, Resources, attributes, keys};
 use hashbrown::HashMap;
 
 use super::io::{Config, PoolMode};
-use super::machines::Machine;
 use super::matching::{Taint, holds, parse_taints};
 use super::objects::Labels;
 use super::policy::DisruptionPolicy;
@@ -19,7 +18,7 @@ use super::prices::Prices;
 use super::supply::Supply;
 use super::zones::Zones;
 use crate::io::{Node, NodeCondition};
-use crate::template::NodeTaints;
+use crate::node_taints::NodeTaints;
 
 /// The cache of estimates is emptied at this size.
 const MAX_ESTIMATES: usize = 10_000;
@@ -91,12 +90,11 @@ impl PoolState {
         self.spec.labels.contains_key(key) || self.chosen_keys.contains(key)
     }
 
-    /// Whether a machine and its node meet the requirements. `derived` are attributes that neither has yet.
-    pub(crate) fn is_met_by(&self, machine: &Machine, node: &Node, derived: &Labels) -> bool {
+    /// Whether a machine's labels and its node meet the requirements. `derived` are attributes that neither has yet.
+    pub(crate) fn is_met_by(&self, machine: &Labels, node: &Node, derived: &Labels) -> bool {
         self.spec.requirements.iter().filter(|one| !self.spec.labels.contains_key(&one.key)).all(|one| {
-            let mut values = [&machine.labels, &node.labels, derived]
-                .into_iter()
-                .filter_map(|labels| labels.get(&one.key));
+            let mut values =
+                [machine, &node.labels, derived].into_iter().filter_map(|labels| labels.get(&one.key));
             // The provider may have another name for the zone.
             let first = values.next().map(String::as_str).or(implied_value(&one.key));
             holds(one, first) || (one.operator == "In" && values.any(|value| holds(one, Some(value))))
@@ -104,7 +102,7 @@ impl PoolState {
     }
 
     /// Whether one of its nodes has an earlier template, or no longer meets the requirements.
-    pub(crate) fn is_drifted(&self, machine: &Machine, node: &Node) -> bool {
+    pub(crate) fn is_drifted(&self, machine: &Labels, node: &Node) -> bool {
         let revision = node.labels.get(REVISION);
         revision.is_some_and(|revision| {
             *revision != self.spec.revision || !self.is_met_by(machine, node, &Labels::new())

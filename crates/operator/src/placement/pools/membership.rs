@@ -77,7 +77,7 @@ fn is_match(
             .iter()
             .filter(is_lasting)
             .all(|taint| pool.spec.taints.contains(taint) || of_provider.contains(taint))
-        && pool.is_met_by(machine, node, derived)
+        && pool.is_met_by(&machine.labels, node, derived)
 }
 
 /// What a node lacks. A node that has been completed once is left alone, so a changed template only makes it drift.

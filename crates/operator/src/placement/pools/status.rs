@@ -72,7 +72,7 @@ impl Statuses {
                 pools
                     .get(Some(name))
                     .zip(node)
-                    .is_some_and(|(pool, (_, node))| pool.is_drifted(machine, node)),
+                    .is_some_and(|(pool, (_, node))| pool.is_drifted(&machine.labels, node)),
             );
             totals.nano_dollars =
                 totals.nano_dollars.saturating_add(machine.price().map_or(0, NanoDollars::nano));

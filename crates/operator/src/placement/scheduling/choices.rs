@@ -6,8 +6,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use bigfleet_proto::validate::rollup::MAX_REQUIREMENTS;
-use bigfleet_types::{Group, NanoDollars, Operator, Profile, Requirement, Resources, keys};
+use bigfleet_types::{Group, NanoDollars, Resources, keys};
 use hashbrown::HashMap;
 
 use super::pool_choice::Batch;
@@ -17,7 +16,7 @@ use super::search::Search;
 use super::simulation::Simulation;
 use super::target::{Purpose, wants_accelerator};
 use super::topology::Topology;
-use crate::aggregate::{self, SkipReason, gang_group, kinds_group, pods_group};
+use crate::aggregate::{gang_group, kinds_group, pods_group};
 use crate::io::{CoLocation, NodeCondition};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::objects::{Labels, PodSpec};
@@ -341,50 +340,6 @@ impl<'a> Choices<'a> {
         let units = self.shapes.iter().map(|shape| Arc::new(row.unit(shape, self.max_per_machine))).collect();
         Ok(Choice { row, units, labels: Rc::new(labels), is_preference, is_trial })
     }
-}
-
-/// # Errors
-/// The conditions contradict each other or are malformed.
-pub(super) fn requirements(conditions: Conditions) -> Result<Vec<Requirement>, String> {
-    let terms: Vec<_> = conditions.into_iter().map(|one| (one.key, one.operator, one.values)).collect();
-    aggregate::requirements(&terms).map_err(|skip| {
-        let detail = skip.detail.replace("spec.requirements", "its node constraints");
-        match skip.reason {
-            SkipReason::Contradiction => {
-                format!(
-                    "{detail}; check its node selector, affinity, tolerations and volumes against each other"
-                )
-            }
-            _ => format!("{detail}; simplify them"),
-        }
-    })
-}
-
-/// The profile of a row.
-///
-/// # Errors
-/// The conditions contradict each other or exceed the limits of a row.
-pub(super) fn profile(
-    mut conditions: Conditions,
-    same: Option<&str>,
-    priority: i32,
-    penalties: Penalties,
-) -> Result<Arc<Profile>, String> {
-    if conditions.is_empty() {
-        // As in a CapacityRequest, so that pending and running replicas share a row.
-        conditions.push(condition::<&str>(keys::INSTANCE_TYPE, "Exists", []));
-    }
-    let mut requirements = requirements(conditions)?;
-    requirements.extend(same.map(|key| Requirement {
-        key: key.into(),
-        operator: Operator::Same,
-        values: Vec::new(),
-    }));
-    if requirements.len() > MAX_REQUIREMENTS {
-        return Err(format!("it has more than {MAX_REQUIREMENTS} node constraints; simplify them"));
-    }
-    let Penalties { interruption, reclamation } = penalties;
-    Ok(Arc::new(Profile::new(requirements, Vec::new(), priority, interruption, reclamation)))
 }
 
 /// Conditions that select the domains of the pods for which a pod has affinity.

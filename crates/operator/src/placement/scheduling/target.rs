@@ -1,14 +1,15 @@
 //! From a pod's conditions to those of a row: applies the pool, and works out what DaemonSets take on its machines.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bigfleet_proto::validate::MAX_TEXT_BYTES;
 use bigfleet_proto::validate::rollup::MAX_REQUIREMENTS;
 use bigfleet_types::placement::{ConditionalOverhead, MAX_OVERHEAD_TERMS};
-use bigfleet_types::{Group, Requirement, Resources, attributes, is_extended, keys, pool};
+use bigfleet_types::{Group, Operator, Profile, Requirement, Resources, attributes, is_extended, keys, pool};
 
-use super::choices::{profile, requirements};
 use super::requirements::{Conditions, RequirementBuilder, condition, fixed_labels};
+use crate::aggregate::{self, SkipReason};
 use crate::io::NodeCondition;
 use crate::placement::model::listing::Row;
 use crate::placement::model::matching::{self, holds, parse_taints, print_taint};
@@ -201,4 +202,48 @@ impl RequirementBuilder<'_> {
         };
         matching::label_terms(set).into_iter().filter_map(term).collect()
     }
+}
+
+/// # Errors
+/// The conditions contradict each other or are malformed.
+fn requirements(conditions: Conditions) -> Result<Vec<Requirement>, String> {
+    let terms: Vec<_> = conditions.into_iter().map(|one| (one.key, one.operator, one.values)).collect();
+    aggregate::requirements(&terms).map_err(|skip| {
+        let detail = skip.detail.replace("spec.requirements", "its node constraints");
+        match skip.reason {
+            SkipReason::Contradiction => {
+                format!(
+                    "{detail}; check its node selector, affinity, tolerations and volumes against each other"
+                )
+            }
+            _ => format!("{detail}; simplify them"),
+        }
+    })
+}
+
+/// The profile of a row.
+///
+/// # Errors
+/// The conditions contradict each other or exceed the limits of a row.
+fn profile(
+    mut conditions: Conditions,
+    same: Option<&str>,
+    priority: i32,
+    penalties: Penalties,
+) -> Result<Arc<Profile>, String> {
+    if conditions.is_empty() {
+        // As in a CapacityRequest, so that pending and running replicas share a row.
+        conditions.push(condition::<&str>(keys::INSTANCE_TYPE, "Exists", []));
+    }
+    let mut requirements = requirements(conditions)?;
+    requirements.extend(same.map(|key| Requirement {
+        key: key.into(),
+        operator: Operator::Same,
+        values: Vec::new(),
+    }));
+    if requirements.len() > MAX_REQUIREMENTS {
+        return Err(format!("it has more than {MAX_REQUIREMENTS} node constraints; simplify them"));
+    }
+    let Penalties { interruption, reclamation } = penalties;
+    Ok(Arc::new(Profile::new(requirements, Vec::new(), priority, interruption, reclamation)))
 }

@@ -198,13 +198,11 @@ impl Conversion {
     /// Reports a label that one of Karpenter's providers knows for each machine, and BigFleet does not.
     fn check_key(&mut self, path: &str, key: &str) {
         let canonical = attributes::canonical(key);
-        let otherwise = match is_machine_key(&canonical) {
-            _ if is_derived(&canonical) => return,
-            true => "no machine has it",
-            false if key.starts_with("karpenter.") => "it restricts no machine",
-            false => return,
-        };
-        self.losses.push(format!("{path}: {key} is kept, but BigFleet does not derive it; unless the provider declares it, {otherwise}"));
+        if is_machine_key(&canonical) && !is_derived(&canonical) {
+            self.losses.push(format!(
+                "{path}: {key} is kept, but BigFleet does not derive it; unless the provider declares it, no machine has it"
+            ));
+        }
     }
 
     fn disruption(&mut self, mut old: Map<String, Value>) -> Value {

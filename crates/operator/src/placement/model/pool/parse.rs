@@ -9,8 +9,7 @@ use bigfleet_types::{Quantity, Resources, Rounding, attributes, is_resource_name
 
 use super::{CapacityPool, Pool, REVISION, canonical, choose_value, is_machine_key};
 use crate::io::NodeCondition;
-use crate::node_labels;
-use crate::placement::model::io::short_hash;
+use crate::node_labels::{self, short_hash};
 use crate::placement::model::matching::{EFFECTS, Taint};
 use crate::placement::model::objects::Labels;
 use crate::placement::model::policy::{DisruptionPolicy, expiry, missing, positive_duration};

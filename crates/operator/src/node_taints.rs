@@ -6,7 +6,8 @@ use std::str::FromStr;
 use bigfleet_proto::v1alpha1::Taint;
 
 use crate::node_labels;
-use crate::placement::matching::{self, EFFECTS};
+
+pub(crate) const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
 /// Taints for all machines, or for those with a label. Parsed from a comma-separated list of
 /// `KEY[=VALUE]:EFFECT[@LABEL=VALUE]`; the error names the entry that is wrong.
@@ -15,21 +16,31 @@ pub struct NodeTaints(Vec<(Taint, Option<(String, String)>)>);
 
 impl NodeTaints {
     /// Each taint, with the label that a machine must have to get it.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = (matching::Taint, Option<&(String, String)>)> {
+    pub(crate) fn entries(
+        &self,
+    ) -> impl Iterator<Item = ((String, String, String), Option<&(String, String)>)> {
         self.0
             .iter()
             .map(|(one, label)| ((one.key.clone(), one.value.clone(), one.effect.clone()), label.as_ref()))
     }
 
     /// The taints of a machine with these labels.
-    pub(super) fn of<'a>(&'a self, labels: &'a BTreeMap<String, String>) -> impl Iterator<Item = &'a Taint> {
+    pub(crate) fn of<'a>(&'a self, labels: &'a BTreeMap<String, String>) -> impl Iterator<Item = &'a Taint> {
         let has = |(key, value): &(String, String)| labels.get(key) == Some(value);
         self.0.iter().filter(move |(_, label)| label.as_ref().is_none_or(has)).map(|(taint, _)| taint)
     }
 }
 
-pub(super) fn is_valid(taint: &Taint) -> bool {
+pub(crate) fn is_valid(taint: &Taint) -> bool {
     node_labels::is_valid(&taint.key, &taint.value) && EFFECTS.contains(&taint.effect.as_str())
+}
+
+/// Reads one taint written as `KEY[=VALUE]:EFFECT`; `None` if Kubernetes would refuse it.
+pub(crate) fn parse_taint(text: &str) -> Option<(String, String, String)> {
+    let (pair, effect) = text.split_once(':')?;
+    let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
+    (node_labels::is_valid(key, value) && EFFECTS.contains(&effect))
+        .then(|| (key.to_owned(), value.to_owned(), effect.to_owned()))
 }
 
 fn entry(text: &str) -> Option<(Taint, Option<(String, String)>)> {
@@ -39,7 +50,7 @@ fn entry(text: &str) -> Option<(Taint, Option<(String, String)>)> {
         }
         None => (text, None),
     };
-    let (key, value, effect) = matching::parse_taint(taint)?;
+    let (key, value, effect) = parse_taint(taint)?;
     Some((Taint { key, value, effect }, label.map(|(key, value)| (key.to_owned(), value.to_owned()))))
 }
 
