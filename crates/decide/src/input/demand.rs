@@ -10,8 +10,8 @@ use bigfleet_input::{Ids, Node, Refused};
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{
-    ClusterId, Group, Need, NeedKey, PenaltyBucket, Profile, Resources, Rounding,
-    SpreadTerm, UnixNanos, WhenUnsatisfiable,
+    ClusterId, Group, Need, NeedKey, PenaltyBucket, Profile, Resources, Rounding, SpreadTerm, UnixNanos,
+    WhenUnsatisfiable,
 };
 
 use super::placement;

@@ -1,6 +1,9 @@
 //! Broken nodes are replaced, but not all at once.
 
-use bigfleet_cluster_sim::{Call, Event, MachineClass, Workload};
+use std::time::Duration;
+
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Settings, Workload};
+use bigfleet_types::MachineState;
 
 use crate::harness::Sim;
 
@@ -130,4 +133,20 @@ fn nodes_left_behind_by_scale_down_are_not_a_mass_failure() {
     sim.wait(1600);
     assert_eq!(drains(&sim), 7);
     sim.expect("running==2 machines==2");
+}
+
+#[test]
+fn a_failed_configure_does_not_abandon_the_other_machines_of_its_zone() {
+    let other =
+        MachineClass { zones: vec!["zone-b".to_owned()], ..MachineClass::new("dear", 4, "8", "32Gi", 0.5) };
+    let (fleet, boot_time) = (vec![MachineClass::default(), other], Duration::from_secs(90));
+    let mut sim = Sim::with(Settings { fleet, boot_time, ..Settings::default() });
+    sim.apply(&Workload::deployment("web", 3, "5"));
+    sim.wait(20);
+    sim.world.fail_configures(Some("interrupted by a restart of the provider"));
+    sim.kubectl("scale deployment web --replicas=4");
+    sim.until(60, |world| world.provider_machines().any(|machine| machine.state == MachineState::Failed));
+    sim.world.fail_configures(None);
+    sim.wait(300);
+    sim.expect("running==4 creates==5");
 }

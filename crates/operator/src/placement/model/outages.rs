@@ -40,6 +40,8 @@ pub(crate) struct Outages {
 fn failed_at(machine: &Machine) -> Option<UnixNanos> {
     match machine.health {
         _ if machine.binding == Binding::Draining => None,
+        // The shard avoids an offering whose Configures fail. Blaming the zone would abandon its other joining machines.
+        Health::NeverJoined(_) if machine.binding == Binding::Failed => None,
         Health::Unready(at) | Health::NeverJoined(at) => Some(at),
         Health::Joining | Health::Healthy => None,
     }
