@@ -9,6 +9,9 @@ use crate::node_labels;
 
 pub(crate) const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
+/// The key, the value and the effect of a taint.
+type Parts = (String, String, String);
+
 /// Taints for all machines, or for those with a label. Parsed from a comma-separated list of
 /// `KEY[=VALUE]:EFFECT[@LABEL=VALUE]`; the error names the entry that is wrong.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,9 +19,7 @@ pub struct NodeTaints(Vec<(Taint, Option<(String, String)>)>);
 
 impl NodeTaints {
     /// Each taint, with the label that a machine must have to get it.
-    pub(crate) fn entries(
-        &self,
-    ) -> impl Iterator<Item = ((String, String, String), Option<&(String, String)>)> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (Parts, Option<&(String, String)>)> {
         self.0
             .iter()
             .map(|(one, label)| ((one.key.clone(), one.value.clone(), one.effect.clone()), label.as_ref()))
@@ -36,7 +37,7 @@ pub(crate) fn is_valid(taint: &Taint) -> bool {
 }
 
 /// Reads one taint written as `KEY[=VALUE]:EFFECT`; `None` if Kubernetes would refuse it.
-pub(crate) fn parse_taint(text: &str) -> Option<(String, String, String)> {
+pub(crate) fn parse_taint(text: &str) -> Option<Parts> {
     let (pair, effect) = text.split_once(':')?;
     let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
     (node_labels::is_valid(key, value) && EFFECTS.contains(&effect))

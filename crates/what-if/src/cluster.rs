@@ -137,8 +137,10 @@ impl Cluster {
     }
 
     fn has_news(&self) -> bool {
-        !(self.added.workloads.is_empty() && self.added.objects.is_empty() && self.joined.is_empty())
-            || !self.added.pools.is_empty()
+        !(self.added.workloads.is_empty()
+            && self.added.objects.is_empty()
+            && self.joined.is_empty()
+            && self.added.pools.is_empty())
             || self.saved.has_waiting_pods()
     }
 

@@ -52,17 +52,17 @@ impl PoolState {
         let (chosen, on_machines): (Vec<_>, Vec<_>) = on_machines.partition(|one| is_undeclared(&one.key));
         let (mut kinds, mut problem) = (catalogue.clone(), None);
         for one in &on_machines {
-            let before = kinds.len();
+            let before = kinds.listed();
             kinds = kinds.meeting(std::slice::from_ref(one), zones);
-            if kinds.len() == 0 && before > 0 {
-                let others = if before < catalogue.len() { " and the requirements before it" } else { "" };
+            if kinds.listed() == 0 && before > 0 {
+                let others = if before < catalogue.listed() { " and the requirements before it" } else { "" };
                 problem = Some(("NoMatchingMachine", format!("no machine meets {}{others}", describe(one))));
             }
         }
         let chosen_keys = chosen.into_iter().map(|one| one.key.clone()).collect();
         let conditions = on_machines.into_iter().map(|one| for_row(one, catalogue)).collect();
         let mut this = Self { spec, kinds, conditions, chosen_keys, problem, ..Self::default() };
-        if catalogue.len() == 0 {
+        if catalogue.listed() == 0 {
             this.problem =
                 Some(("NoMatchingMachine", "the shard's providers have listed no machine".to_owned()));
         } else if this.problem.is_none() {
@@ -117,7 +117,7 @@ impl PoolState {
         }
         let estimate = |(conditions, size, penalty, pods): &Demand| {
             let matching = self.kinds.meeting(conditions, zones);
-            if matching.len() == 0 {
+            if matching.listed() == 0 {
                 let conditions = Vec::from_iter(conditions.iter().map(describe));
                 return Err(format!("none of its machines has {}", conditions.join(" and ")));
             }

@@ -76,7 +76,7 @@ impl Prices {
     }
 
     /// The number of offerings, available or not.
-    pub(crate) fn len(&self) -> usize {
+    pub(crate) fn listed(&self) -> usize {
         self.offerings.len()
     }
 

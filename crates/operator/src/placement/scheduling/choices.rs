@@ -32,6 +32,8 @@ const MAX_PREFERENCES: usize = 4;
 
 /// One domain for each chosen topology key.
 type Domains<'a> = Vec<&'a str>;
+/// The position of an alternative, the chosen domains and the preferred zone.
+type Variant<'a> = (usize, Domains<'a>, Option<&'a str>);
 
 /// One way to list a pod.
 #[derive(Debug)]
@@ -152,8 +154,7 @@ pub(crate) struct Choices<'a> {
     proven_types: Option<NodeCondition>,
     /// Set for virtual pods: the cost limit of headroom, or `None` for an atomic group.
     reserved: Option<Option<NanoDollars>>,
-    /// By alternative, chosen domains and preferred zone.
-    cache: HashMap<(usize, Domains<'a>, Option<&'a str>), Result<Rc<Choice>, String>>,
+    cache: HashMap<Variant<'a>, Result<Rc<Choice>, String>>,
 }
 
 impl<'a> Choices<'a> {

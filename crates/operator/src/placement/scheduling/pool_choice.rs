@@ -133,8 +133,8 @@ impl<'a> RequirementBuilder<'a> {
             let lacks = |name: &str| {
                 is_extended(name) && self.supply.prices.has_resource(name) && !pool.kinds.has_resource(name)
             };
-            pool.kinds.len() > 0
-                && (pool.kinds.holding(&spec.requests).len() == 0
+            pool.kinds.listed() > 0
+                && (pool.kinds.holding(&spec.requests).listed() == 0
                     || spec.requests.iter().any(|(name, _)| lacks(name.as_str())))
         };
         match self

@@ -121,7 +121,7 @@ fn accept_pool(pool: &wire::PoolUsage) -> Result<Vec<pool::Limit>, Error> {
     let accept = |(i, one): (usize, &wire::pool_usage::Limit)| {
         text(&format!("limits[{i}].name"), &one.name)?;
         match one.limit.min(one.used) {
-            found @ ..0 => Err(Error::at(&format!("limits[{i}]"), Problem::TooSmall { found, least: 0 })),
+            found @ ..0 => Err(Error::at(format!("limits[{i}]"), Problem::TooSmall { found, least: 0 })),
             _ => Ok(pool::Limit::new(&one.name, one.limit, one.used)),
         }
     };
