@@ -254,7 +254,7 @@ impl Run {
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
         if let Some(cluster) = pools::changed_by(step) {
-            self.monitor.pools_change(self.world.now, cluster);
+            self.monitor.pools_change(&self.world, cluster);
         }
         match step {
             Step::Apply(cluster, workload) => self.world.apply(*cluster, &workload.manifests())?,
@@ -409,10 +409,16 @@ impl Run {
                 self.waits.insert((at, pod), since);
                 let waited = now.since(since);
                 // Only its timeout tells a machine that never joins from a slow one, and a back-off follows the second.
-                let excuses = [(
-                    waited <= WAIT_LIMIT + (FAILURE_TIMEOUT + WAIT_LIMIT) * self.failed_joins,
-                    "a machine never joins",
-                )];
+                let excuses = [
+                    (
+                        waited <= WAIT_LIMIT + (FAILURE_TIMEOUT + WAIT_LIMIT) * self.failed_joins,
+                        "a machine never joins",
+                    ),
+                    (
+                        waited <= WAIT_LIMIT * 3 / 2 && self.monitor.has_learned_taint(at, since),
+                        "a round showed a taint",
+                    ),
+                ];
                 Rule::PodsRun.require(
                     "a Pending pod gets its machine in time",
                     waited <= WAIT_LIMIT,

@@ -127,8 +127,15 @@ impl Monitor {
         self.down_until = until;
     }
 
-    pub(super) fn pools_change(&mut self, now: UnixNanos, cluster: usize) {
-        self.clusters[cluster].pools_changed = now;
+    /// Pods that are Pending may get machines again, also if the pool no longer allows those that are coming.
+    pub(super) fn pools_change(&mut self, world: &World, cluster: usize) {
+        self.clusters[cluster].pools_changed = world.now;
+        self.clusters[cluster].unschedulable += world.pending_pods(cluster).count();
+    }
+
+    /// Whether a machine was released after this time because of a taint that nothing had declared.
+    pub(super) fn has_learned_taint(&self, cluster: usize, since: UnixNanos) -> bool {
+        self.clusters[cluster].learned_taint.values().any(|at| *at > since)
     }
 
     /// Records a fault that may leave pods of every cluster without room.

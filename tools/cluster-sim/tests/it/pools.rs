@@ -152,6 +152,7 @@ fn a_limit_holds_across_restarts_while_machines_are_coming_and_the_pod_is_told()
     sim.wait(300);
     sim.expect("running==2 joins==2 untold==0");
     assert!(sim.warnings("web").contains("pool main"), "{}", sim.warnings("web"));
+    assert!(!sim.warnings("web").contains("not being delivered"), "{}", sim.warnings("web"));
     let status = sim.world.pool_status(0, "main");
     assert_eq!([&status["limits"], &status["dollarsPerHour"]], ["cpu 16/16", "0.80"]);
 }

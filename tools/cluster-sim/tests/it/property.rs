@@ -52,7 +52,7 @@ fn the_guarantees_hold_on_random_scenarios() {
 
 #[test]
 fn the_guarantees_hold_while_pools_change() {
-    for seed in (0..SEEDS).chain([167]) {
+    for seed in (0..SEEDS).chain([167, 234, 562]) {
         if let Err(violation) = property::check_with_pools(seed) {
             panic!("{violation}\n{}", property::explain_with_pools(seed, false).unwrap_err());
         }

@@ -15,6 +15,8 @@ use super::quantities::parse;
 
 /// How the shard begins a note about a limit.
 pub(crate) const LIMIT: &str = "the fleet policy limits this ";
+/// The same for the limit of a pool.
+pub(crate) const POOL_LIMIT: &str = "the pool ";
 
 /// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(60);

@@ -12,7 +12,7 @@ use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::devices::CLASS_RESOURCE;
 use crate::placement::model::io::Config;
 use crate::placement::model::listing::{Listing, Row, UnitKey};
-use crate::placement::model::supply::{Supply, Verdict};
+use crate::placement::model::supply::{LIMIT, POOL_LIMIT, Supply, Verdict};
 
 /// Messages are truncated to this many bytes.
 const MAX_MESSAGE_BYTES: usize = 1024;
@@ -82,7 +82,10 @@ impl<'a> Wait<'a> {
                     return Wait::NoMachine(listing.row(*row), key, verdict);
                 }
                 let machine = machine_at(&verdict.machines, *position);
-                if !verdict.note.is_empty() && (machine.is_some() || *position < verdict.served) {
+                // A limit holds back the row's other pods, and delays no machine that was chosen.
+                let is_limit = [LIMIT, POOL_LIMIT].iter().any(|start| verdict.note.starts_with(start));
+                if !verdict.note.is_empty() && !is_limit && (machine.is_some() || *position < verdict.served)
+                {
                     return Wait::Delayed(machine, verdict);
                 }
                 machine.map_or(Wait::Undecided, |machine| {
