@@ -1,9 +1,8 @@
 //! The cluster's pools, each with the machines of the shard's catalogue that meet its requirements.
 
-use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bigfleet_proto::validate::rollup::{MAX_CATALOGUE_KEYS, MAX_POOLS};
 use bigfleet_types::{PenaltyBucket, Resources, attributes, keys};
@@ -41,7 +40,8 @@ pub(crate) struct PoolState {
     /// The keys of its requirements that no machine declares. As in Karpenter, the pool gives its nodes a value.
     pub(crate) chosen_keys: BTreeSet<String>,
     pub(crate) problem: Option<Problem>,
-    estimates: RefCell<HashMap<Demand, Estimate>>,
+    /// Behind a mutex, because the public `Core` is `Sync`.
+    estimates: Mutex<HashMap<Demand, Estimate>>,
 }
 
 impl PoolState {
@@ -111,7 +111,7 @@ impl PoolState {
 
     /// Repeated plans ask the same, and each answer reads all of the pool's kinds.
     pub(crate) fn estimate(&self, demand: Demand, zones: &Zones) -> Estimate {
-        let mut estimates = self.estimates.borrow_mut();
+        let mut estimates = self.estimates.lock().unwrap_or_else(PoisonError::into_inner);
         if estimates.len() >= MAX_ESTIMATES {
             estimates.clear();
         }
