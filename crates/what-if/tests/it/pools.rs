@@ -5,10 +5,10 @@ use bigfleet_types::MachineState;
 use bigfleet_what_if::{Change, Prediction, predict};
 use serde_json::{Value, json};
 
-/// The tainted pool `data`, which has the dearer type.
+/// The tainted pool `data`, which has the more expensive type.
 fn data() -> Value {
     let spec = json!({
-        "requirements": [{ "key": "node.kubernetes.io/instance-type", "operator": "In", "values": ["dear"] }],
+        "requirements": [{ "key": "node.kubernetes.io/instance-type", "operator": "In", "values": ["expensive"] }],
         "taints": [{ "key": "team", "value": "data", "effect": "NoSchedule" }],
     });
     json!({ "template": { "metadata": { "labels": { "team": "data" } }, "spec": spec } })
@@ -22,9 +22,10 @@ fn fleet(data: Option<&Value>, more: &[Value]) -> State {
             "capacityType": "CAPACITY_TYPE_ON_DEMAND", "resources": { "resources": { "cpu": "8", "memory": "32Gi" } },
         }})
     };
-    let slots = (0..4)
-        .flat_map(|at| [machine(format!("c{at}"), "cheap", 0.25), machine(format!("d{at}"), "dear", 0.5)]);
-    let mut bound = machine("a".to_owned(), "dear", 0.5);
+    let slots = (0..4).flat_map(|at| {
+        [machine(format!("c{at}"), "cheap", 0.25), machine(format!("d{at}"), "expensive", 0.5)]
+    });
+    let mut bound = machine("a".to_owned(), "expensive", 0.5);
     for (key, value) in [("state", "MACHINE_STATE_CONFIGURED"), ("cluster", "shop"), ("zone", "a")] {
         bound["machine"][key] = value.into();
     }
@@ -82,7 +83,7 @@ fn the_pools_of_a_manifest_choose_the_machines() {
     let objects =
         [pool("data", &data()), pool("general", &json!({})), deployment("web", 2), deployment("data", 1)];
     let prediction = add(&fleet(None, &[]), &objects);
-    assert_eq!(bought(&prediction), [("cheap", 2), ("dear", 1)], "{prediction:?}");
+    assert_eq!(bought(&prediction), [("cheap", 2), ("expensive", 1)], "{prediction:?}");
     assert_eq!(prediction.unmet, []);
 }
 
@@ -108,11 +109,11 @@ fn saved_nodes_count_against_a_limit_until_they_are_lost() {
     let mut spec = data();
     spec["limits"] = json!({ "nodes": 2 });
     let (state, pods) = (fleet(Some(&spec), &[]), deployment("data", 3));
-    assert_eq!(bought(&add(&state, std::slice::from_ref(&pods))), [("dear", 1)]);
+    assert_eq!(bought(&add(&state, std::slice::from_ref(&pods))), [("expensive", 1)]);
     let changes = [adding(std::slice::from_ref(&pods)), Change::LoseZone { zone: "a".into() }];
-    assert_eq!(bought(&predict(&state, &changes, None).unwrap()), [("dear", 2)]);
+    assert_eq!(bought(&predict(&state, &changes, None).unwrap()), [("expensive", 2)]);
     spec["limits"] = json!({ "cpu": 24 });
-    assert_eq!(bought(&add(&state, &[pool("data", &spec), pods])), [("dear", 2)]);
+    assert_eq!(bought(&add(&state, &[pool("data", &spec), pods])), [("expensive", 2)]);
 }
 
 #[test]
@@ -122,7 +123,7 @@ fn only_a_raised_minimum_buys_machines_and_a_static_pool_stays_static() {
     let state = fleet(Some(&spec), &[]);
     assert_eq!(bought(&add(&state, &[deployment("data", 1)])), []);
     spec["replicas"] = 3.into();
-    assert_eq!(bought(&add(&state, &[pool("data", &spec)])), [("dear", 2)]);
+    assert_eq!(bought(&add(&state, &[pool("data", &spec)])), [("expensive", 2)]);
 }
 
 #[test]
@@ -133,6 +134,10 @@ fn saved_pods_return_to_their_tainted_pool() {
     });
     let state = fleet(Some(&data()), &[pending]);
     let prediction = predict(&state, &[Change::LoseZone { zone: "a".into() }], None).unwrap();
-    assert_eq!((prediction.without.bought, bought(&prediction)), (1, vec![("dear", 1)]), "{prediction:?}");
+    assert_eq!(
+        (prediction.without.bought, bought(&prediction)),
+        (1, vec![("expensive", 1)]),
+        "{prediction:?}"
+    );
     assert_eq!(prediction.with.unmet_needs, 0);
 }

@@ -137,8 +137,10 @@ fn nodes_left_behind_by_scale_down_are_not_a_mass_failure() {
 
 #[test]
 fn a_failed_configure_does_not_abandon_the_other_machines_of_its_zone() {
-    let other =
-        MachineClass { zones: vec!["zone-b".to_owned()], ..MachineClass::new("dear", 4, "8", "32Gi", 0.5) };
+    let other = MachineClass {
+        zones: vec!["zone-b".to_owned()],
+        ..MachineClass::new("expensive", 4, "8", "32Gi", 0.5)
+    };
     let (fleet, boot_time) = (vec![MachineClass::default(), other], Duration::from_secs(90));
     let mut sim = Sim::with(Settings { fleet, boot_time, ..Settings::default() });
     sim.apply(&Workload::deployment("web", 3, "5"));

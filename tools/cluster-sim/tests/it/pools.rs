@@ -115,7 +115,7 @@ fn an_undeclared_architecture_is_taken_from_the_name_without_pools_too() {
 #[test]
 fn the_highest_weight_wins_and_then_the_lowest_cost() {
     let mut sim = Sim::with_pool(&of_type("t3.2xlarge", ""));
-    sim.pool("dear", &of_type("m7i.2xlarge", "weight: 5"));
+    sim.pool("expensive", &of_type("m7i.2xlarge", "weight: 5"));
     sim.pool("fair", &of_type("m5.2xlarge", "weight: 5"));
     sim.run(&large("web", 2), 2);
     sim.wait(1800);

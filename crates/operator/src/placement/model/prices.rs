@@ -149,7 +149,7 @@ impl Prices {
     }
 
     /// The lowest hourly effective cost of machines of one offering for some pods, in billionths of a dollar. An offering
-    /// that is unavailable or too risky counts as dearer than all others.
+    /// that is unavailable or too risky counts as more expensive than all others.
     pub(crate) fn total_cost(&self, size: &Resources, penalty: PenaltyBucket, pods: u64) -> Option<i128> {
         let cost = |offering: &Arc<Offering>| {
             let fits =
