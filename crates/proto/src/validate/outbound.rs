@@ -117,6 +117,7 @@ impl From<&Machine> for wire::Machine {
             allocatable: vector(&machine.allocatable),
             cluster: machine.cluster.as_ref().map(ToString::to_string).unwrap_or_default(),
             shard_metadata: metadata::encode(&machine.attribution),
+            ..Self::default()
         }
     }
 }

@@ -209,6 +209,7 @@ impl CapacityProvider for Service {
             revision: page.cursor.into(),
             removed_ids: page.removed,
             releases_failed,
+            unavailable: Vec::new(),
         };
         *answer.get_mut() = self.0.shared.faults.list(list);
         Ok(answer)

@@ -58,8 +58,8 @@ impl Encoded {
                     pairs(part)?;
                     facts.host = true;
                 }
-                (4 | 5, Value::Bytes(part)) => drop(text(part)?),
-                (6, Value::Number(_)) | (7 | 8, Value::Wide) => {}
+                (4 | 5 | 102 | 103, Value::Bytes(part)) => drop(text(part)?),
+                (6 | 100 | 101 | 105, Value::Number(_)) | (7 | 8, Value::Wide) => {}
                 (9 | 13, Value::Bytes(part)) => amounts(part)?,
                 (10, Value::Bytes(part)) => pairs(part)?,
                 (12, Value::Bytes(part)) => facts.error = !text(part)?.is_empty(),
@@ -68,7 +68,8 @@ impl Encoded {
                     pairs(part)?;
                     facts.noted = true;
                 }
-                (1..=10 | 12..=15, _) => return Err("a field has the wrong protobuf wire type"),
+                (104, Value::Bytes(part)) => drop(pb::MachineTaint::decode(part).map_err(|_| BROKEN)?),
+                (1..=10 | 12..=15 | 100..=105, _) => return Err("a field has the wrong protobuf wire type"),
                 _ => {}
             }
         }
@@ -181,6 +182,12 @@ mod tests {
             allocatable: Some(pb::Resources { resources: map("memory") }),
             cluster: "c".into(),
             shard_metadata: map("note"),
+            single_use: true,
+            refused: true,
+            only_cluster: "c".into(),
+            node_class: "n".into(),
+            taints: vec![pb::MachineTaint { key: "k".into(), value: "v".into(), effect: "NoExecute".into() }],
+            outdated: true,
         }
     }
 

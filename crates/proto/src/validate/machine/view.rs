@@ -48,6 +48,12 @@ impl<'a> View<'a> {
             allocatable,
             cluster,
             shard_metadata,
+            single_use: _,
+            refused: _,
+            only_cluster: _,
+            node_class: _,
+            taints: _,
+            outdated: _,
         } = machine;
         let mut vector = |vector: &Option<wire::Resources>| {
             let entries = vector.as_ref()?.resources.iter();

@@ -101,6 +101,7 @@ prop_compose! {
             allocatable: vector(vectors.1),
             cluster: words.1,
             shard_metadata,
+            ..Default::default()
         }
     }
 }

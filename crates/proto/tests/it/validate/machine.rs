@@ -50,6 +50,7 @@ fn machine(state: MachineState) -> Machine {
         allocatable: Some(Resources { resources: map(&[("cpu", "1900m")]) }),
         cluster: if bound { "c1".to_owned() } else { String::new() },
         shard_metadata: if bound { map(&[(metadata::PRIORITY, "9")]) } else { map(&[]) },
+        ..Default::default()
     }
 }
 
@@ -337,6 +338,7 @@ fn a_bad_record_does_not_affect_others_and_the_last_duplicate_wins() {
         revision: Bytes::from_static(b"7"),
         removed_ids: vec!["gone".to_owned(), String::new()],
         releases_failed: false,
+        unavailable: Vec::new(),
     };
     let listing = list(&message);
     let seen: Vec<Option<&str>> =
