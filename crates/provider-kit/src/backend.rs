@@ -8,6 +8,7 @@ use crate::blob::Blob;
 use crate::instance::{Host, Instance};
 use crate::kind::Kind;
 use crate::table::{Outcome, Work};
+use crate::unavailable::Unavailable;
 
 /// Why an operation failed. The kit removes secrets, truncates it to 4 KiB and stores it as `last_error`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -16,13 +17,14 @@ pub struct Error {
     reason: String,
     untouched: bool,
     unresumable: bool,
+    pub(crate) unavailable: Option<Box<Unavailable>>,
 }
 
 impl Error {
     /// Creates an error with the message `reason`.
     #[must_use]
     pub fn new(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), untouched: false, unresumable: false }
+        Self { reason: reason.into(), untouched: false, unresumable: false, unavailable: None }
     }
 
     /// Creates the error for a Create that left nothing behind, such as one refused for lack of quota.
@@ -32,6 +34,14 @@ impl Error {
     #[must_use]
     pub fn untouched(reason: impl Into<String>) -> Self {
         Self { untouched: true, ..Self::new(reason) }
+    }
+
+    /// Creates the error for a Create or a launch that was refused and left nothing behind. The kit reports `entry` to
+    /// shards for three minutes, and answers the Creates that it covers with `RESOURCE_EXHAUSTED`.
+    #[must_use]
+    pub fn refused(entry: Unavailable) -> Self {
+        let error = Self::untouched(&entry.reason);
+        Self { unavailable: Some(Box::new(entry)), ..error }
     }
 
     /// Creates the error that [`Backend::resume`] returns for an operation that it cannot resume.
@@ -167,6 +177,11 @@ pub trait Backend: Send + Sync + 'static {
     fn in_stock(&self, machine: &pb::Machine) -> Result<(), String> {
         let _ = machine;
         Ok(())
+    }
+
+    /// The slots that cannot be created now, in addition to those of [`Error::refused`]. Must not block.
+    fn unavailable(&self) -> Vec<Unavailable> {
+        Vec::new()
     }
 
     /// Waits until the cluster shows the machine's node as Ready. The machine is Configured only after that; the

@@ -5,6 +5,7 @@
 //! kills its whole process group. Standard error is free-form: if the exit status is not 0, its last line becomes
 //! the failure reason. [`protocol`] documents every field, and [`schema`] returns the same as JSON Schema.
 
+mod platform;
 pub mod protocol;
 
 use std::sync::{Mutex, PoisonError};
@@ -39,6 +40,12 @@ const WHAT: &str = "back end";
 #[must_use]
 pub fn schema() -> serde_json::Value {
     schemars::schema_for!(protocol::Protocol).to_value()
+}
+
+/// Returns the JSON Schema of requests and responses when [`Exec`] serves as a [`crate::single_use::Platform`].
+#[must_use]
+pub fn single_use_schema() -> serde_json::Value {
+    schemars::schema_for!(platform::Protocol).to_value()
 }
 
 /// The capabilities from the program's latest `describe` response.
@@ -89,19 +96,27 @@ impl Exec {
     async fn ask<T: serde::de::DeserializeOwned>(
         &self,
         request: &Request,
+        environment: Vec<(&'static str, String)>,
+    ) -> Result<T, Error> {
+        self.exchange(request.operation.name(), request.operation, request, environment).await
+    }
+
+    /// Runs the program for the operation `name`, within the concurrency limit of `limit`.
+    async fn exchange<T: serde::de::DeserializeOwned>(
+        &self,
+        name: &str,
+        limit: Task,
+        request: &(impl serde::Serialize + Sync),
         mut environment: Vec<(&'static str, String)>,
     ) -> Result<T, Error> {
-        let name = request.operation.name();
         environment.push(("BIGFLEET_SEED_COUNT", self.seed_count.to_string()));
         let mut input = Zeroizing::new(Vec::new());
         serde_json::to_writer(&mut *input, request)
             .map_err(|error| Error::new(format!("cannot encode the {name} request as JSON: {error}")))?;
         input.push(b'\n');
         // The semaphore is never closed, so this cannot fail.
-        let _slot = self.slots[request.operation as usize]
-            .acquire()
-            .await
-            .map_err(|error| Error::new(error.to_string()))?;
+        let _slot =
+            self.slots[limit as usize].acquire().await.map_err(|error| Error::new(error.to_string()))?;
         let run = Run { what: WHAT, environment, input: Some(&input), output: ANSWER };
         let ended = self.program.run(run).await?;
         // An error in the response is more informative than the exit status, so it takes precedence.

@@ -41,6 +41,7 @@ mod knobs;
 mod market;
 mod notices;
 mod options;
+mod platform;
 mod public;
 mod receipts;
 mod throttle;
@@ -64,6 +65,7 @@ pub use class_key::ClassKey;
 pub use control::Control;
 pub use knobs::{Corruption, ListFault};
 pub use options::{Dwell, InvalidOptions, Latencies, Latency, Market, Options, Shed, StockOuts};
+pub use platform::FakePlatform;
 
 /// Callbacks for a simulated host that joins or leaves a cluster. Their futures are dropped on timeout.
 #[async_trait]
@@ -202,8 +204,15 @@ impl FakeCloud {
         let unbound = self.options.unbound().map(move |instance| (named(instance), None));
         let bound = self.options.bound().map(move |(instance, binding)| (named(instance), Some(binding)));
         let seeds: server::Seeds<'_> = Box::new(unbound.chain(bound));
-        let kit =
-            server::Provider::launch(listener, backend, faults, self.kit, self.store, Some(seeds)).await?;
+        let kit = server::Provider::launch(
+            listener,
+            backend,
+            faults,
+            self.kit,
+            self.store,
+            server::Source::Seeds(seeds),
+        )
+        .await?;
         let control = Control::new(cloud, kit.provider().clone());
         if let Some(receipts) = self.receipts {
             tokio::spawn(

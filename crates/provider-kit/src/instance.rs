@@ -145,6 +145,29 @@ impl Instance {
     }
 }
 
+/// Reads and writes a capacity type by its label.
+pub(crate) mod capacity_type {
+    use bigfleet_types::CapacityType;
+    use serde::{Deserialize, Deserializer, Serializer, de::Error as _};
+
+    const ALL: [CapacityType; 4] =
+        [CapacityType::BareMetal, CapacityType::Reserved, CapacityType::OnDemand, CapacityType::Spot];
+
+    #[allow(clippy::trivially_copy_pass_by_ref, reason = "the signature is serde's")]
+    pub(crate) fn serialize<S: Serializer>(value: &CapacityType, out: S) -> Result<S::Ok, S::Error> {
+        out.serialize_str(value.label().unwrap_or("unspecified"))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<CapacityType, D::Error> {
+        let text = String::deserialize(input)?;
+        ALL.into_iter().find(|value| value.label() == Some(text.as_str())).ok_or_else(|| {
+            D::Error::custom(format!(
+                "{text:?} is not a capacity type; use bare-metal, reserved, on-demand or spot"
+            ))
+        })
+    }
+}
+
 #[cfg(test)]
 pub(crate) fn example(id: &str, host: bool) -> Instance {
     Instance {

@@ -9,6 +9,7 @@
 //! * [`table`]: the machine state machine, without I/O.
 //! * [`store`]: [`MemStore`] and the durable [`FileStore`].
 //! * [`server`]: the gRPC service, the journal and background operations.
+//! * [`single_use`]: platforms whose hosts take their join data at first boot.
 //! * [`fakecloud`]: a simulated cloud with fault injection.
 //! * [`baremetal`]: an inventory of machines, managed by local hooks.
 //! * [`exec`]: an external program as the back end.
@@ -47,9 +48,11 @@ pub mod seeds;
 pub mod server;
 #[deprecated(note = "renamed to `validate`")]
 pub mod shape;
+pub mod single_use;
 pub mod standard;
 pub mod store;
 pub mod table;
+mod unavailable;
 pub mod validate;
 
 pub use async_trait::async_trait;
@@ -64,3 +67,4 @@ pub use kind::Kind;
 pub use server::{Handle, Options, Provider, StartError, Timeouts};
 pub use store::{FileStore, MemStore, Store};
 pub use table::{Binding, Outcome, Work};
+pub use unavailable::Unavailable;

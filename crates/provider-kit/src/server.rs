@@ -6,6 +6,7 @@ pub mod admin_socket;
 pub mod cleanup;
 #[deprecated(note = "renamed to `admin_socket`")]
 pub mod desk;
+mod driver;
 mod handle;
 mod journal;
 mod list_rotation;
@@ -23,7 +24,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bigfleet_net::tls::Tls;
 use bigfleet_net::{admin, ids, limits};
@@ -42,7 +43,9 @@ use crate::faults::Faults;
 use crate::instance::{Instance, Invalid};
 use crate::kind::Kind;
 use crate::store::{self, Store};
-use crate::table::{Ack, Call, Checks, Refusal, Table, Unreadable, Work};
+use crate::table::{Ack, Call, Change, Checks, Refusal, Table, Unreadable, Work};
+use crate::unavailable::{Refusals, Unavailable};
+use driver::Driver;
 use journal::Journal;
 use list_rotation::ListRotation;
 use locks::MachineLocks;
@@ -162,7 +165,20 @@ pub enum StartError {
     Thread(std::io::Error),
 }
 
+/// Where a provider's machines come from.
+pub(crate) enum Source<'a> {
+    /// [`Backend::describe`].
+    Backend,
+    /// These, in place of the back end's first description.
+    Seeds(Seeds<'a>),
+    /// A platform, whose driver is also the back end.
+    Platform(Arc<Driver>),
+}
+
 pub(crate) struct Shared {
+    /// Set if the machines are single-use.
+    driver: Option<Arc<Driver>>,
+    refusals: Refusals,
     journal: Journal,
     locks: Arc<MachineLocks>,
     backend: Arc<dyn Backend>,
@@ -184,6 +200,10 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
+    fn unavailable(&self) -> Vec<Unavailable> {
+        [self.refusals.current(Instant::now()), self.backend.unavailable()].concat()
+    }
+
     fn running(&self) -> MutexGuard<'_, HashMap<MachineId, CancellationToken>> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -204,13 +224,12 @@ pub struct Provider {
 
 impl Provider {
     /// Opens the store, adopts what the back end describes, and resumes interrupted work. Serves nothing yet.
-    /// `seeds` replace the first description.
     async fn open(
         backend: Arc<dyn Backend>,
         faults: Arc<dyn Faults>,
         options: Options,
         mut store: Box<dyn Store>,
-        seeds: Option<Seeds<'_>>,
+        source: Source<'_>,
         registry: &mut Registry,
     ) -> Result<Self, StartError> {
         let mut table = Table::new(options.operation_prefix.clone()).strict_epoch(options.strict_epoch);
@@ -232,6 +251,8 @@ impl Provider {
         let security = metrics::Security::register(registry);
         let policy = policy::Policy::new(options.tls.is_some(), security.rejected.clone());
         let shared = Shared {
+            driver: if let Source::Platform(driver) = &source { Some(Arc::clone(driver)) } else { None },
+            refusals: Refusals::default(),
             journal: Journal::start(table, store).map_err(StartError::Thread)?,
             locks: Arc::new(MachineLocks::default()),
             backend,
@@ -250,7 +271,7 @@ impl Provider {
             stop: CancellationToken::new(),
         };
         let provider = Self { shared: Arc::new(shared) };
-        let described = match provider.prepare(seeds, &lost).await {
+        let described = match provider.prepare(source, &lost).await {
             Ok(described) => described,
             Err(error) => {
                 provider.close().await;
@@ -262,10 +283,13 @@ impl Provider {
     }
 
     /// Prepares the table for serving: assigns its identity, fails the `lost` joins and adds the back end's
-    /// machines. Returns the back end's description, which is empty if `seeds` replaced it.
-    async fn prepare(&self, seeds: Option<Seeds<'_>>, lost: &[Work]) -> Result<Vec<Instance>, StartError> {
+    /// machines. Returns the back end's description, which is empty for the other sources.
+    async fn prepare(&self, source: Source<'_>, lost: &[Work]) -> Result<Vec<Instance>, StartError> {
         let identity = ids::random_u64()?.max(1);
-        let (_, durable) = self.shared.journal.plan(|table| ((), table.plan_identity(identity)));
+        // Operation ids are idempotency keys at the cloud, so each new store counts from a random number.
+        let numbered = |change| Change { operations: identity >> 2, ..change };
+        let (_, durable) =
+            self.shared.journal.plan(|table| ((), table.plan_identity(identity).map(numbered)));
         durable.wait().await.map_err(StartError::NotStored)?;
         for work in lost {
             tracing::warn!(machine = %work.machine_id, "marking the machine Failed: a restart interrupted its Configure before the host received the bootstrap blob");
@@ -273,9 +297,12 @@ impl Provider {
                 self.shared.journal.plan(|table| ((), table.plan_end(work, Err(LOST_JOIN.into()))));
             durable.wait().await.map_err(StartError::NotStored)?;
         }
-        match seeds {
-            Some(seeds) => self.add_seeds(seeds).await.map(|()| Vec::new()).map_err(StartError::NotStored),
-            None => self.seed().await,
+        match source {
+            Source::Seeds(seeds) => {
+                self.add_seeds(seeds).await.map(|()| Vec::new()).map_err(StartError::NotStored)
+            }
+            Source::Backend => self.seed().await,
+            Source::Platform(driver) => Ok(driver.start(self).await.map(|()| Vec::new())?),
         }
     }
 
@@ -289,9 +316,18 @@ impl Provider {
             return Err(Status::unavailable("the provider is stopping and nothing was changed; try again"));
         }
         let overlaps = self.overlaps(&call).await;
+        // For a single-use machine, these two only take and free the slot.
+        let reserving = match (&shared.driver, call.command.kind()) {
+            (Some(driver), Kind::Create | Kind::Delete) => {
+                let reserving = driver.reserving.lock().await;
+                driver.recount(self);
+                Some(reserving)
+            }
+            _ => None,
+        };
         let lock = shared.locks.hold(&call.machine).await;
         let (plan, durable) = shared.journal.plan(|table| {
-            let mut plan = table.plan(&call, &BackendChecks(&*shared.backend));
+            let mut plan = table.plan(&call, &BackendChecks(shared));
             if overlaps {
                 table.mint_another(&call, &mut plan);
             }
@@ -308,10 +344,17 @@ impl Provider {
         if matches!(plan.answer, Err(Refusal::Fenced { .. } | Refusal::Superseded { .. })) {
             shared.security.fenced();
         }
+        if let Err(Refusal::OtherCluster { machine, bound, asked }) = &plan.answer
+            && self.machine(machine.as_str()).is_some_and(|it| it.only_cluster == *bound)
+        {
+            return Err(Status::aborted(format!(
+                "machine {machine:?} can only join cluster {bound:?}, not {asked:?}"
+            )));
+        }
         let mut ack = plan.answer?;
         if let Some((cancel, work)) = work {
             let begin = Begin::Fresh { blob, token };
-            if shared.options.settle_before_ack {
+            if shared.options.settle_before_ack || reserving.is_some() {
                 self.work(work, begin, cancel).await;
                 if let Some(machine) = self.machine(call.machine.as_str()) {
                     ack.machine = machine;
@@ -378,14 +421,15 @@ impl Provider {
     }
 }
 
-struct BackendChecks<'a>(&'a dyn Backend);
+struct BackendChecks<'a>(&'a Shared);
 
 impl Checks for BackendChecks<'_> {
     fn can_delete(&self, machine: &pb::Machine) -> bool {
-        self.0.can_delete(machine)
+        self.0.backend.can_delete(machine)
     }
 
     fn in_stock(&self, machine: &pb::Machine) -> Result<(), String> {
-        self.0.in_stock(machine)
+        let entry = self.0.unavailable().into_iter().find(|entry| entry.covers(machine));
+        entry.map_or_else(|| self.0.backend.in_stock(machine), |entry| Err(entry.reason))
     }
 }

@@ -22,7 +22,9 @@ use bigfleet_net::listen;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::backend::Backend;
-use crate::server::Provider;
+use crate::fakecloud::{self, FakePlatform};
+use crate::server::{Handle, Provider, StartError};
+use crate::single_use::Platform;
 use crate::store::{FileStore, MemStore, Store};
 
 pub use settings::{Settings, Unusable};
@@ -41,10 +43,55 @@ pub fn main(
     name: &str,
     backend: impl AsyncFnOnce(&Settings) -> Result<Arc<dyn Backend>, Problem>,
 ) -> ExitCode {
-    let settings = match Settings::read(name, std::env::args().skip(1)) {
-        Ok(settings) => settings,
+    let read = Settings::read(name, std::env::args().skip(1)).map(|settings| (settings, ()));
+    run(name, read, Settings::HELP, async |settings, ()| {
+        let (backend, options) = (backend(settings).await?, settings.kit.clone());
+        serve(settings, async |listener, store| Provider::start(listener, backend, options, store).await)
+            .await
+    })
+}
+
+/// Like [`main`], for a platform with single-use hosts. `F` holds the provider's own flags.
+///
+/// If `platform` returns `None`, for example after a check that a flag asked for, nothing is served and the exit
+/// status is 0. With `--use-fake-backend` it is not called, and a [`FakePlatform`] is served.
+pub fn main_single_use<F: clap::Args>(
+    name: &str,
+    platform: impl AsyncFnOnce(&Settings, F) -> Result<Option<Arc<dyn Platform>>, Problem>,
+) -> ExitCode {
+    let mut own =
+        F::augment_args(clap::Command::new("own")).disable_help_flag(true).help_template("{options}");
+    let help = format!("{}\nFlags of this provider:\n\n{}", Settings::HELP, own.render_help());
+    run(name, Settings::read_more(name, std::env::args().skip(1)), &help, async |settings, flags| {
+        let platform: Arc<dyn Platform> = if settings.use_fake_backend {
+            let options = fakecloud::Options { slots: settings.seed_count, ..fakecloud::Options::default() };
+            Arc::new(FakePlatform::new(
+                &options,
+                settings.state.as_ref().map(|state| state.join("hosts.json")),
+            )?)
+        } else if let Some(platform) = platform(settings, flags).await? {
+            platform
+        } else {
+            return Ok(());
+        };
+        serve(settings, async |listener, store| {
+            Provider::start_single_use(listener, platform, &settings.provider, settings.kit.clone(), store)
+                .await
+        })
+        .await
+    })
+}
+
+fn run<F>(
+    name: &str,
+    read: Result<(Settings, F), Unusable>,
+    help: &str,
+    body: impl AsyncFnOnce(&Settings, F) -> Result<(), Problem>,
+) -> ExitCode {
+    let (settings, flags) = match read {
+        Ok(read) => read,
         Err(Unusable::Help) => {
-            print(&mut std::io::stdout(), Settings::HELP);
+            print(&mut std::io::stdout(), help);
             return ExitCode::SUCCESS;
         }
         Err(unusable) => {
@@ -66,12 +113,7 @@ pub fn main(
         tracing::warn!(%error, "cannot raise the open-file limit; connections beyond it will wait");
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let ended = runtime.map_err(Problem::from).and_then(|runtime| {
-        runtime.block_on(async {
-            let backend = backend(&settings).await?;
-            serve(&settings, backend).await
-        })
-    });
+    let ended = runtime.map_err(Problem::from).and_then(|runtime| runtime.block_on(body(&settings, flags)));
     match ended {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
@@ -86,7 +128,10 @@ fn print(to: &mut impl std::io::Write, text: &str) {
     let _ = to.write_all(text.as_bytes());
 }
 
-async fn serve(settings: &Settings, backend: Arc<dyn Backend>) -> Result<(), Problem> {
+async fn serve(
+    settings: &Settings,
+    start: impl AsyncFnOnce(listen::Listener, Box<dyn Store>) -> Result<Handle, StartError>,
+) -> Result<(), Problem> {
     // Installed before the ready line is printed, because a signal may follow it at once.
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let store: Box<dyn Store> = match &settings.state {
@@ -94,7 +139,7 @@ async fn serve(settings: &Settings, backend: Arc<dyn Backend>) -> Result<(), Pro
         None => Box::new(MemStore),
     };
     let listener = listen::bind_addr(&settings.addr).await?;
-    let mut provider = Provider::start(listener, backend, settings.kit.clone(), store).await?;
+    let mut provider = start(listener, store).await?;
     let mut out = std::io::stdout();
     writeln!(out, "ready provider {}", provider.dial_addr())?;
     out.flush()?;

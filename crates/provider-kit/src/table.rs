@@ -14,6 +14,7 @@ mod fence;
 mod list;
 mod plan;
 mod record;
+mod single_use;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -26,11 +27,13 @@ use crate::defects::{Defect, Switch};
 use crate::kind::Kind;
 
 pub use change::{Change, Mark, StoredMachine, StoredOperation};
+pub(crate) use describe::{HOST_GONE, slot};
 pub use encoded::Encoded;
 pub use fence::MAX_GHOSTS;
 pub use list::Page;
 pub use plan::{Ack, Binding, Call, Checks, Command, Failure, Outcome, Plan, Refusal, Token, Work};
 pub use record::Record;
+pub(crate) use single_use::placeholder;
 
 /// The number of removed machine ids kept for deltas. A cursor older than these gets a full list.
 const MAX_TOMBSTONES: usize = 10_000;
@@ -268,6 +271,11 @@ impl Table {
         (self.identity == 0 && identity != 0).then(|| Change { identity, ..Change::default() })
     }
 
+    /// The id of the release of a Failed machine. Revisions are unique in a table, and its identity among tables.
+    pub(crate) fn release_id(&self, failed: &Record) -> String {
+        format!("{}-release-{:x}-{}", self.prefix, self.identity, failed.revision())
+    }
+
     /// The operations that were in progress when the table was stored, in machine id order.
     #[must_use]
     pub fn interrupted(&self) -> Vec<Work> {
@@ -307,7 +315,7 @@ impl Table {
 }
 
 impl Work {
-    fn under_way(id: &MachineId, record: &Record) -> Option<Self> {
+    pub(crate) fn under_way(id: &MachineId, record: &Record) -> Option<Self> {
         let kind = Kind::under_way(record.state)?;
         Some(Self {
             kind,

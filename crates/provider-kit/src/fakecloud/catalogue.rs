@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_types::CapacityType;
 use serde::{Deserialize, Serialize};
 
-use crate::instance::{Host, Instance};
+use crate::instance::{Host, Instance, capacity_type};
 use crate::table::Binding;
 
 /// The default provider name in host references.
@@ -295,28 +295,6 @@ fn demo() -> Vec<Class> {
         sold(class("gcp-od", n2, gcp, 24), CapacityType::OnDemand, 0.38, 0.05),
         sold(class("gcp-spot", n2, gcp, 12), CapacityType::Spot, 0.10, 0.30),
     ]
-}
-
-mod capacity_type {
-    use bigfleet_types::CapacityType;
-    use serde::{Deserialize, Deserializer, Serializer, de::Error as _};
-
-    const ALL: [CapacityType; 4] =
-        [CapacityType::BareMetal, CapacityType::Reserved, CapacityType::OnDemand, CapacityType::Spot];
-
-    #[allow(clippy::trivially_copy_pass_by_ref, reason = "the signature is serde's")]
-    pub(super) fn serialize<S: Serializer>(value: &CapacityType, out: S) -> Result<S::Ok, S::Error> {
-        out.serialize_str(value.label().unwrap_or("unspecified"))
-    }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<CapacityType, D::Error> {
-        let text = String::deserialize(input)?;
-        ALL.into_iter().find(|value| value.label() == Some(text.as_str())).ok_or_else(|| {
-            D::Error::custom(format!(
-                "{text:?} is not a capacity type; use bare-metal, reserved, on-demand or spot"
-            ))
-        })
-    }
 }
 
 #[cfg(test)]

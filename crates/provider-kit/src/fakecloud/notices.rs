@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::control::Control;
 
 const ANNOUNCED: f64 = 0.99;
-const POLL: Duration = Duration::from_millis(500);
+pub(super) const POLL: Duration = Duration::from_millis(500);
 
 /// Announces the machines that `file` lists, each until its host is gone.
 pub(super) async fn follow(control: Control, file: PathBuf) {
@@ -36,7 +36,7 @@ pub(super) async fn follow(control: Control, file: PathBuf) {
 }
 
 /// Reads and removes the file. An empty one stays, because its writer may have only just created it.
-async fn take(file: &Path) -> String {
+pub(super) async fn take(file: &Path) -> String {
     let text = match tokio::fs::read_to_string(file).await {
         Ok(text) if !text.is_empty() => tokio::fs::remove_file(file).await.map(|()| text),
         other => other,

@@ -236,6 +236,9 @@ impl Provider {
         instance: Option<&Instance>,
         dry_run: bool,
     ) -> Result<String, String> {
+        if self.shared.driver.is_some() {
+            return Err("a single-use machine cannot be repaired; use --release".to_owned());
+        }
         let instance = instance.ok_or_else(|| format!("the back end does not describe {id:?}"))?;
         instance.validate(self.shared.options.require_zone).map_err(|error| error.to_string())?;
         if !dry_run {

@@ -14,9 +14,10 @@ use tonic::server::NamedService as _;
 
 use super::listing::Lists;
 use super::service::Service;
-use super::{Options, Provider, Seeds, StartError, admin_server};
+use super::{Driver, Options, Provider, Source, StartError, admin_server};
 use crate::backend::Backend;
 use crate::faults::{Faults, NoFaults};
+use crate::single_use::Platform;
 use crate::store::Store;
 
 /// The server stopped unexpectedly.
@@ -71,17 +72,39 @@ impl Provider {
         options: Options,
         store: Box<dyn Store>,
     ) -> Result<Handle, StartError> {
-        Self::launch(listener, backend, faults, options, store, None).await
+        Self::launch(listener, backend, faults, options, store, Source::Backend).await
     }
 
-    /// As [`Provider::start_with_faults`], with `seeds` in place of the back end's first description.
+    /// Like [`Provider::start`], for a platform with single-use hosts. `name` marks the provider's hosts, so no other
+    /// installation on the platform may have it. With a [`crate::MemStore`], a restart keeps every machine with a host.
+    ///
+    /// # Errors
+    /// See [`StartError`]; nothing is served then.
+    pub async fn start_single_use(
+        listener: Listener,
+        platform: Arc<dyn Platform>,
+        name: &str,
+        options: Options,
+        store: Box<dyn Store>,
+    ) -> Result<Handle, StartError> {
+        if name.is_empty() {
+            let error =
+                crate::backend::Error::new("the provider has no name to mark its hosts with; set --provider");
+            return Err(StartError::Describe(error.into()));
+        }
+        let driver = Arc::new(Driver::new(platform, name));
+        let source = Source::Platform(Arc::clone(&driver));
+        Self::launch(listener, driver, Arc::new(NoFaults), options, store, source).await
+    }
+
+    /// As [`Provider::start_with_faults`], with the machines of `source`.
     pub(crate) async fn launch(
         listener: Listener,
         backend: Arc<dyn Backend>,
         faults: Arc<dyn Faults>,
         options: Options,
         store: Box<dyn Store>,
-        seeds: Option<Seeds<'_>>,
+        source: Source<'_>,
     ) -> Result<Handle, StartError> {
         let mut registry = Registry::default();
         let build = BuildInfo::this("provider");
@@ -98,7 +121,7 @@ impl Provider {
                 "no TLS: anyone who can reach this port can create, drain and delete machines; set --tls-cert, --tls-key and --tls-ca, or run on a trusted network only"
             );
         }
-        let provider = Self::open(backend, faults, options, store, seeds, &mut registry).await?;
+        let provider = Self::open(backend, faults, options, store, source, &mut registry).await?;
 
         let (local, dial) = (listener.local_addr(), listener.dial_addr());
         let (health, health_service) = tonic_health::server::health_reporter();

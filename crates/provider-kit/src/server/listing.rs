@@ -37,9 +37,14 @@ pub(super) struct Listed {
 impl Listed {
     /// # Errors
     /// `RESOURCE_EXHAUSTED` if the response exceeds the List size limit.
-    pub(super) fn new(page: Page, releases_failed: bool) -> Result<Self, Status> {
+    pub(super) fn new(
+        page: Page,
+        releases_failed: bool,
+        unavailable: Vec<pb::Unavailable>,
+    ) -> Result<Self, Status> {
         let (revision, removed_ids) = (page.cursor.into(), page.removed);
-        let rest = pb::MachineList { revision, removed_ids, releases_failed, ..Default::default() };
+        let rest =
+            pb::MachineList { revision, removed_ids, releases_failed, unavailable, ..Default::default() };
         let tail = Bytes::from(rest.encode_to_vec());
         let of = |machine: &Encoded| {
             let length = machine.bytes().len();

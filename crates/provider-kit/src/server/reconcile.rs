@@ -44,11 +44,17 @@ pub struct Reconciled {
 }
 
 impl Provider {
-    /// Calls the back end's `describe`. A panic becomes an error, so later reconciliations still run.
     pub(super) async fn described(&self) -> Result<Vec<Instance>, DescribeError> {
+        self.query(async { self.shared.backend.describe().await }).await
+    }
+
+    /// Runs a query of the back end. A panic becomes an error, so later reconciliations still run.
+    pub(super) async fn query<T>(
+        &self,
+        query: impl Future<Output = Result<T, backend::Error>>,
+    ) -> Result<T, DescribeError> {
         let limit = self.shared.options.reconcile_timeout;
-        let describe = AssertUnwindSafe(async { self.shared.backend.describe().await }).catch_unwind();
-        match timeout(limit, describe).await {
+        match timeout(limit, AssertUnwindSafe(query).catch_unwind()).await {
             Ok(Ok(described)) => Ok(described?),
             Ok(Err(_panic)) => {
                 self.shared.metrics.panics.inc();
@@ -93,6 +99,10 @@ impl Provider {
 
     async fn reconcile_once(&self) -> Result<Reconciled, String> {
         let _one_at_a_time = self.shared.reconciling.lock().await;
+        if let Some(driver) = &self.shared.driver {
+            let changed = driver.reconcile(self).await.map_err(|error| error.to_string())?;
+            return Ok(Reconciled { changed, invalid: 0 });
+        }
         let as_of = self.revision();
         let described = self.described().await.map_err(|error| error.to_string())?;
         let (mut named, mut seen, mut valid) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
@@ -145,7 +155,7 @@ impl Provider {
 
     /// Plans a change for each of `ids`, waits until all are stored, and cancels operations that they made
     /// obsolete.
-    async fn change_all(
+    pub(super) async fn change_all(
         &self,
         ids: &[MachineId],
         mut plan: impl FnMut(&mut Table, usize) -> Option<Change>,
@@ -306,8 +316,16 @@ mod tests {
     async fn a_failure_does_not_stop_the_work_that_came_after_it() {
         let options = Options { reconcile_interval: None, ..Options::default() };
         let (backend, faults, store) = (Arc::new(Endless), Arc::new(NoFaults), Box::new(MemStore));
-        let provider =
-            Provider::open(backend, faults, options, store, None, &mut Registry::default()).await.unwrap();
+        let provider = Provider::open(
+            backend,
+            faults,
+            options,
+            store,
+            crate::server::Source::Backend,
+            &mut Registry::default(),
+        )
+        .await
+        .unwrap();
         let id = MachineId::trusted("m");
         let lock = provider.shared.locks.hold(&id).await;
         let call = Call {

@@ -77,8 +77,16 @@ mod tests {
     async fn other_calls_complete_in_the_middle_of_a_full_list() {
         let backend = Arc::new(Pretend::new("test", seeds::quarters("slot", CHUNK as u64 + 1), true));
         let (faults, store, mut registry) = (Arc::new(NoFaults), Box::new(MemStore), Registry::default());
-        let provider =
-            Provider::open(backend, faults, Options::default(), store, None, &mut registry).await.unwrap();
+        let provider = Provider::open(
+            backend,
+            faults,
+            Options::default(),
+            store,
+            crate::server::Source::Backend,
+            &mut registry,
+        )
+        .await
+        .unwrap();
         let all = BTreeSet::new();
         let mut list = std::pin::pin!(provider.list(&all, 0, b""));
         assert!(futures::poll!(&mut list).is_pending());

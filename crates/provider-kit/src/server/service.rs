@@ -14,6 +14,7 @@ use super::listing::Listed;
 use crate::blob::Blob;
 use crate::faults::Method;
 use crate::table::{Ack, Call, Page, Refusal};
+use crate::unavailable::Unavailable;
 use crate::validate::{self, Malformed};
 
 /// The response header that marks a List as continuing from its cursor (`delta`) or not (`full`).
@@ -197,10 +198,14 @@ impl CapacityProvider for Service {
             .await?;
         let mut answer = Response::new(pb::MachineList::default());
         let releases_failed = self.0.shared.backend.releases_failed();
+        if let Some(driver) = &self.0.shared.driver {
+            driver.recount(&self.0);
+        }
+        let unavailable = self.0.shared.unavailable().into_iter().map(Unavailable::wire).collect();
         let kind = if continues { "delta" } else { "full" };
         answer.metadata_mut().insert(LIST_KIND, MetadataValue::from_static(kind));
         if !self.0.shared.faults.alters() && self.0.shared.options.switch().on().is_none() {
-            answer.extensions_mut().insert(Listed::new(page, releases_failed)?);
+            answer.extensions_mut().insert(Listed::new(page, releases_failed, unavailable)?);
             return Ok(answer);
         }
         let machines = page.machines.iter().map(|machine| self.shown(Arc::new(machine.decode())));
@@ -209,7 +214,7 @@ impl CapacityProvider for Service {
             revision: page.cursor.into(),
             removed_ids: page.removed,
             releases_failed,
-            unavailable: Vec::new(),
+            unavailable,
         };
         *answer.get_mut() = self.0.shared.faults.list(list);
         Ok(answer)

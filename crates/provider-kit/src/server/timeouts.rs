@@ -9,6 +9,8 @@ use crate::kind::Kind;
 use crate::table::Work;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);
+/// The Configure of a single-use machine includes its boot.
+const LAUNCH: Duration = Duration::from_secs(15 * 60);
 
 /// Commissioning, rebooting and wiping a physical machine take far longer than their counterparts in a cloud.
 const BARE_METAL: Timeouts =
@@ -27,7 +29,8 @@ pub(super) fn timed_out(kind: Kind, limit: Duration) -> String {
 pub struct Timeouts {
     /// Create; default 5 min.
     pub create: Duration,
-    /// Configure and the node-ready check together; default 5 min.
+    /// Configure and the node-ready check together; default 5 min. While all limits are at their defaults, a
+    /// single-use machine gets 15 min.
     pub configure: Duration,
     /// Drain; default 10 min. A Drain always gets at least its grace period plus this limit or 1 min, whichever is
     /// less.
@@ -63,7 +66,9 @@ impl Timeouts {
 
     /// The timeout of one operation.
     pub(super) fn of_work(&self, work: &Work) -> Duration {
-        self.limit(work.kind, work.machine.capacity_type(), work.grace_seconds)
+        let limit = self.limit(work.kind, work.machine.capacity_type(), work.grace_seconds);
+        let boots = work.machine.single_use && work.kind == Kind::Configure && *self == Self::default();
+        if boots { limit.max(LAUNCH) } else { limit }
     }
 
     /// A back end may use the whole grace period of a Drain, so the limit always exceeds it.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bigfleet_types::MachineId;
 use futures::FutureExt as _;
@@ -12,8 +12,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::Provider;
 use super::timeouts::timed_out;
+use super::{Provider, Shared};
 use crate::backend::{Backend, Created, Error, Operation};
 use crate::blob::Blob;
 use crate::defects::Defect;
@@ -21,6 +21,7 @@ use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::scrub::scrub;
 use crate::table::{Failure, Outcome, Work};
+use crate::unavailable::Unavailable;
 
 /// The delay between attempts to store an operation's result.
 const STORE_RETRY: Duration = Duration::from_secs(1);
@@ -75,7 +76,7 @@ impl Provider {
         let rejoins = work.kind == Kind::Configure && matches!(begin, Begin::Resumed { .. });
         // Outlives the operation, so that a graceful stop also waits until the result is stored.
         let token = Mutex::new(None);
-        let did = AssertUnwindSafe(perform(&*shared.backend, &work, begin, &token)).catch_unwind();
+        let did = AssertUnwindSafe(perform(shared, &work, begin, &token)).catch_unwind();
         let mut did = std::pin::pin!(did.fuse());
         let performed = async {
             match timeout(limit, did.as_mut()).await {
@@ -84,7 +85,11 @@ impl Provider {
                     shared.metrics.panics.inc();
                     Err(format!("the back end panicked in {}", work.kind).into())
                 }
-                Err(_elapsed) => Err(timed_out(work.kind, limit).into()),
+                Err(_elapsed) => {
+                    let detail = shared.driver.as_ref().and_then(|driver| driver.detail(&work.machine_id));
+                    let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+                    Err(scrub(&(timed_out(work.kind, limit) + &detail), None).into())
+                }
             }
         };
         let mut result = tokio::select! {
@@ -92,11 +97,18 @@ impl Provider {
             () = cancel.cancelled() => return,
             () = shared.stop.cancelled() => return,
         };
-        if rejoins && let Err(Failure { reason, .. }) = &mut result {
+        // A restart does not disturb a single-use host, which has its blob from the launch.
+        if rejoins
+            && !work.machine.single_use
+            && let Err(Failure { reason, .. }) = &mut result
+        {
             *reason =
                 scrub(&format!("Configure was interrupted by a restart of the provider: {reason}"), None);
         }
         self.end(&work, result).await;
+        if let (Some(driver), Kind::Drain) = (&shared.driver, work.kind) {
+            driver.refresh(self, &work.machine_id).await;
+        }
         if shared.options.switch().is(Defect::LateSuccessWins) && !did.is_terminated() {
             tokio::select! {
                 () = shared.stop.cancelled() => {}
@@ -156,12 +168,12 @@ impl Provider {
 /// Calls the back end for one operation, and scrubs errors for `last_error`. `unresumable` holds the operation's
 /// token for as long as a restart would lose the operation.
 async fn perform(
-    backend: &dyn Backend,
+    shared: &Shared,
     work: &Work,
     begin: Begin,
     unresumable: &Mutex<Option<TaskTrackerToken>>,
 ) -> Result<Outcome, Failure> {
-    let operation = work.operation();
+    let (backend, operation) = (&*shared.backend, work.operation());
     let hold = |token| *unresumable.lock().unwrap_or_else(PoisonError::into_inner) = token;
     let blob = match begin {
         Begin::Fresh { blob, token } => {
@@ -169,10 +181,12 @@ async fn perform(
             blob.unwrap_or_default()
         }
         Begin::Resumed { described } => {
-            return resume(backend, work, operation, described).await.map_err(|error| failure(&error, None));
+            return resume(backend, work, operation, described)
+                .await
+                .map_err(|error| failure(shared, &error, None));
         }
     };
-    let clean = |error: Error| failure(&error, Some(&blob));
+    let clean = |error: Error| failure(shared, &error, Some(&blob));
     if work.kind == Kind::Configure {
         // The blob is never stored, so no restart can repeat this step.
         backend.configure(operation, &blob).await.map_err(clean)?;
@@ -204,6 +218,11 @@ async fn resume(
     }
 }
 
-fn failure(error: &Error, blob: Option<&Blob>) -> Failure {
-    Failure { reason: scrub(&error.to_string(), blob), untouched: error.is_untouched() }
+/// Also records a refusal, so that no List shows the failure without it.
+fn failure(shared: &Shared, error: &Error, blob: Option<&Blob>) -> Failure {
+    let reason = scrub(&error.to_string(), blob);
+    if let Some(entry) = error.unavailable.clone() {
+        shared.refusals.add(Unavailable { reason: reason.clone(), ..*entry }, Instant::now());
+    }
+    Failure { reason, untouched: error.is_untouched() }
 }

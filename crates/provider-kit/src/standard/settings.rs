@@ -80,6 +80,8 @@ struct Flags {
     seed_count: u64,
     #[arg(long, value_parser = duration::parse)]
     transition_timeout: Option<Duration>,
+    #[arg(long, default_value = "1m", value_parser = interval)]
+    reconcile_interval: Duration,
     #[arg(long, default_value = "info", value_parser = log_level)]
     log_level: tracing::Level,
     #[arg(long)]
@@ -113,7 +115,8 @@ Serve the BigFleet CapacityProvider gRPC API. Flags take one dash or two.
   --use-fake-backend         simulate machines instead of managing real ones
   --seed-count N             number of simulated machines [32]
   --transition-timeout TIME  timeout of every Create, Configure, Drain and Delete
-                             [5m, Drain 10m; on bare metal 1h, Create 6h]
+                             [5m, Drain 10m; on bare metal 1h, Create 6h; single-use Configure 15m]
+  --reconcile-interval TIME  time between readings of all machines and prices [1m]
   --log-level LEVEL          error, warn, info, debug or trace; logs go to standard error [info]
   --reflection               enable gRPC server reflection
   --strict-epoch             once a shard has used a newer epoch on any machine, reject its
@@ -133,12 +136,28 @@ Serve the BigFleet CapacityProvider gRPC API. Flags take one dash or two.
     /// # Errors
     /// [`Unusable::Help`] if help was requested, or else an invalid flag.
     pub fn read(name: &str, arguments: impl Iterator<Item = String>) -> Result<Self, Unusable> {
-        let command = Flags::command();
+        Self::read_with(name, Flags::command(), arguments).map(|(settings, _)| settings)
+    }
+
+    /// Also parses the provider's own flags `F`.
+    pub(super) fn read_more<F: clap::Args>(
+        name: &str,
+        arguments: impl Iterator<Item = String>,
+    ) -> Result<(Self, F), Unusable> {
+        let own = F::augment_args(clap::Command::new("own"));
+        let command = Flags::command().args(own.get_arguments().cloned().map(go_syntax));
+        let (settings, matches) = Self::read_with(name, command, arguments)?;
+        Ok((settings, F::from_arg_matches(&matches).map_err(|error| unusable(&error))?))
+    }
+
+    fn read_with(
+        name: &str,
+        command: clap::Command,
+        arguments: impl Iterator<Item = String>,
+    ) -> Result<(Self, clap::ArgMatches), Unusable> {
         let arguments = with_two_dashes(&command, arguments);
-        let flags = command
-            .try_get_matches_from(arguments)
-            .and_then(|matches| Flags::from_arg_matches(&matches))
-            .map_err(|error| unusable(&error))?;
+        let matches = command.try_get_matches_from(arguments).map_err(|error| unusable(&error))?;
+        let flags = Flags::from_arg_matches(&matches).map_err(|error| unusable(&error))?;
 
         let path = |text: Option<String>| text.filter(|text| !text.is_empty()).map(PathBuf::from);
         let provider = flags.provider.unwrap_or_else(|| name.to_owned());
@@ -151,12 +170,13 @@ Serve the BigFleet CapacityProvider gRPC API. Flags take one dash or two.
             metrics_addr: flags.metrics_addr,
             admin_socket: path(flags.admin_socket).or_else(|| state.as_deref().and_then(socket_beside)),
             timeouts: timeout.map(Timeouts::all).unwrap_or_default(),
+            reconcile_interval: Some(flags.reconcile_interval),
             reflection: flags.reflection,
             strict_epoch: flags.strict_epoch,
             tls: Tls::from_flags(files.map(|files| files.of_id(&provider)), guards, flags.require_tls)?,
             ..Options::default()
         };
-        Ok(Self {
+        let settings = Self {
             addr: flags.addr,
             provider,
             use_fake_backend: flags.use_fake_backend,
@@ -164,7 +184,8 @@ Serve the BigFleet CapacityProvider gRPC API. Flags take one dash or two.
             state,
             log_level: flags.log_level,
             kit,
-        })
+        };
+        Ok((settings, matches))
     }
 }
 
@@ -208,7 +229,7 @@ fn unusable(error: &clap::Error) -> Unusable {
         (_, Some(problem)) => {
             Unusable::Value { flag, value: context(ContextKind::InvalidValue), problem: problem.to_string() }
         }
-        (ErrorKind::InvalidValue, None) => Unusable::Missing(flag),
+        (ErrorKind::InvalidValue | ErrorKind::MissingRequiredArgument, None) => Unusable::Missing(flag),
         _ => Unusable::Unknown(argument),
     }
 }
@@ -226,6 +247,10 @@ fn count(text: &str) -> Result<u64, String> {
     let most = crate::seeds::MAX_MACHINES;
     let count = text.parse().ok().filter(|count| *count <= most);
     count.ok_or_else(|| format!("expected a whole number from 0 to {most}"))
+}
+
+fn interval(text: &str) -> Result<Duration, &'static str> {
+    duration::parse(text).ok().filter(|it| !it.is_zero()).ok_or("expected a duration above 0, such as 30s")
 }
 
 fn log_level(text: &str) -> Result<tracing::Level, &'static str> {

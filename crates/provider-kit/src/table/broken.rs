@@ -86,7 +86,7 @@ impl Table {
     pub(crate) fn read_back(&self, mut change: Change) -> Change {
         match self.switch.on() {
             Some(Defect::MarksLostOverRestart) => change.mark = None,
-            Some(Defect::OperationsReusedOverRestart) => change.operations = 0,
+            Some(Defect::OperationsReusedOverRestart) if change.identity == 0 => change.operations = 0,
             _ => {}
         }
         change

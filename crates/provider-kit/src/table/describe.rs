@@ -116,8 +116,9 @@ impl Record {
     }
 }
 
-fn described(instance: &Instance) -> Record {
-    let machine = pb::Machine {
+/// The attributes of `instance`, without state and host.
+pub(crate) fn slot(instance: &Instance) -> pb::Machine {
+    pb::Machine {
         id: instance.id.clone(),
         instance_type: instance.instance_type.clone(),
         zone: instance.zone.clone(),
@@ -128,7 +129,11 @@ fn described(instance: &Instance) -> Record {
         allocatable: wire_resources(&instance.allocatable),
         labels: instance.labels.clone(),
         ..pb::Machine::default()
-    };
+    }
+}
+
+fn described(instance: &Instance) -> Record {
+    let machine = slot(instance);
     match &instance.host {
         None => Record::new(machine, MachineState::Speculative),
         Some(host) => {

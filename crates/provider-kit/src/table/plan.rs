@@ -117,7 +117,7 @@ pub enum Refusal {
     /// No such machine.
     #[error("machine_id: no machine {0:?}")]
     Unknown(MachineId),
-    /// The machine serves, or joins, a cluster other than the one asked for.
+    /// The machine serves, joins or is restricted to a cluster other than the one asked for.
     #[error(
         "machine {machine:?} is bound to cluster {bound:?}; drain it before it is configured for {asked:?}"
     )]
@@ -242,7 +242,7 @@ impl Outcome {
 pub struct Failure {
     /// The reason, for `last_error`.
     pub reason: String,
-    /// Whether the operation was a Create that created nothing.
+    /// Whether the operation was a Create, or the launch of a single-use machine, that created nothing.
     pub untouched: bool,
 }
 
@@ -329,11 +329,12 @@ impl Table {
         let record = self.records.get(id).ok_or_else(|| Refusal::Unknown(id.clone()))?;
         let machine = record.machine();
         let joined = matches!(record.state, MachineState::Configuring | MachineState::Configured);
+        let only = if joined { &machine.cluster } else { &machine.only_cluster };
         if let Command::Configure(binding) = command
-            && joined
-            && machine.cluster != binding.cluster
+            && !only.is_empty()
+            && *only != binding.cluster
         {
-            let (bound, asked) = (machine.cluster.clone(), binding.cluster.clone());
+            let (bound, asked) = (only.clone(), binding.cluster.clone());
             return Err(Refusal::OtherCluster { machine: id.clone(), bound, asked });
         }
         if let Some(operation) = record.repeat(kind) {
@@ -440,6 +441,11 @@ impl Table {
                 ));
             }
             Err(Failure { reason, untouched }) => {
+                if untouched && work.kind == Kind::Configure && work.machine.single_use {
+                    record.unbind();
+                    let machine = record.edit();
+                    (machine.host, machine.refused) = (None, true);
+                }
                 record.fail(&reason);
                 record.untouched = untouched && work.kind == Kind::Create;
             }

@@ -90,7 +90,9 @@ impl Record {
     /// Starts an operation, and discards the ids of the operations that led to the current state.
     pub(super) fn start(&mut self, kind: Kind, operation: String) {
         let earlier = std::mem::take(&mut self.operations).into_iter();
-        let kept = earlier.filter(|(of, _)| *of != kind && of.target() != self.state);
+        // The id of its Configure identifies a single-use machine's host until the Drain has ended.
+        let keeps_launch = kind == Kind::Drain && self.edit().single_use;
+        let kept = earlier.filter(|(of, _)| *of != kind && (keeps_launch || of.target() != self.state));
         self.operations = kept.chain([(kind, operation.into())]).collect();
         self.enter(kind.transitional());
     }
@@ -106,6 +108,12 @@ impl Record {
         machine.cluster.clear();
         machine.shard_metadata.clear();
         machine.last_error.clear();
+        (machine.refused, machine.outdated) = (false, false);
+        if machine.single_use
+            && let Some(host) = &mut machine.host
+        {
+            host.r#ref = super::placeholder(&machine.id);
+        }
     }
 
     pub(super) fn edit(&mut self) -> &mut pb::Machine {

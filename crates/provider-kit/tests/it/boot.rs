@@ -36,10 +36,10 @@ async fn the_program_sees_the_operation_and_the_blob() {
         cat > "$out.stdin"
     "#;
     let cloud = start(shell(dir.path(), script)).await;
-    cloud.client.configure_with("idle-1", "cluster-a", b"secret\0blob", metadata()).await.unwrap();
+    let ack = cloud.client.configure_with("idle-1", "cluster-a", b"secret\0blob", metadata()).await.unwrap();
     cloud.settled("idle-1", Configured).await;
     assert_eq!(
-        read(dir.path(), "Configure.env"),
+        read(dir.path(), "Configure.env").replace(&ack.operation_id, "op-1"),
         "BIGFLEET_CLUSTER=cluster-a\nBIGFLEET_INSTANCE_TYPE=m6i.large\nBIGFLEET_MACHINE_ID=idle-1\n\
          BIGFLEET_OPERATION=Configure\nBIGFLEET_OPERATION_ID=op-1\nBIGFLEET_ZONE=zone-b\n"
     );

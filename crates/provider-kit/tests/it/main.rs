@@ -15,4 +15,5 @@ mod list;
 mod model;
 mod release;
 mod serving;
+mod single_use;
 mod tls;

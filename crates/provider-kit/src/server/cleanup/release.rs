@@ -15,7 +15,7 @@ use crate::kind::Kind;
 use crate::scrub::scrub;
 use crate::server::Provider;
 use crate::server::timeouts::timed_out;
-use crate::table::{Record, Table, Work, wire_state};
+use crate::table::{Change, Record, Table, Work, wire_state};
 
 pub(super) const MOVED_ON: &str = "it changed during the clean-up; list the Failed machines again";
 
@@ -44,14 +44,28 @@ impl Provider {
     ) -> Result<String, String> {
         let backend = &self.shared.backend;
         let unchanged = |table: &Table| table.has_same_failure(id, failed);
+        if let Some(driver) = &self.shared.driver {
+            if !request.dry_run {
+                if let Some(launch) = failed.launch() {
+                    let grace = Duration::from_secs(request.grace_seconds.into());
+                    let limit = self.shared.options.timeouts.drain + grace;
+                    timeout(limit, driver.terminate(launch, grace))
+                        .await
+                        .map_err(|_| timed_out(Kind::Drain, limit))?;
+                }
+                let plan = |table: &mut Table| unchanged(table).then(|| table.plan_release(id, None))?;
+                self.store_release(id, plan).await?;
+                driver.refresh(self, id).await;
+            }
+            return Ok(format!(
+                "Speculative ({})",
+                failed.launch().map_or("no host", |_| "terminate the host")
+            ));
+        }
         if instance.is_none() && backend.is_authoritative() {
             if !request.dry_run {
                 let plan = |table: &mut Table| unchanged(table).then(|| table.plan_removal(id.as_str()))?;
-                self.change_one(id.as_str(), plan)
-                    .await
-                    .map_err(|e| e.to_string())?
-                    .then_some(())
-                    .ok_or(MOVED_ON)?;
+                self.store_release(id, plan).await?;
             }
             return Ok("removed (the back end no longer has it)".to_owned());
         }
@@ -93,13 +107,18 @@ impl Provider {
                 self.release_step(Kind::Delete, id, failed, &machine, request).await?;
             }
             let plan = |table: &mut Table| unchanged(table).then(|| table.plan_release(id, kept))?;
-            self.change_one(id.as_str(), plan)
-                .await
-                .map_err(|e| e.to_string())?
-                .then_some(())
-                .ok_or(MOVED_ON)?;
+            self.store_release(id, plan).await?;
         }
         Ok(format!("{state} ({steps})"))
+    }
+
+    async fn store_release(
+        &self,
+        id: &MachineId,
+        plan: impl FnOnce(&mut Table) -> Option<Change>,
+    ) -> Result<(), String> {
+        let changed = self.change_one(id.as_str(), plan).await.map_err(|error| error.to_string())?;
+        changed.then_some(()).ok_or_else(|| MOVED_ON.to_owned())
     }
 
     /// Runs one Drain or Delete on the back end under the usual timeout.
@@ -115,13 +134,8 @@ impl Provider {
         let state = wire_state(kind.transitional());
         let work = Work {
             kind,
-            // Revisions are unique, so the id is too. Retrying the release of the same record reuses it.
-            operation_id: format!(
-                "{}-release-{}-{}",
-                options.operation_prefix,
-                failed.revision(),
-                kind.number()
-            ),
+            // Retrying the release of the same record reuses the id.
+            operation_id: format!("{}-{}", self.shared.journal.read().release_id(failed), kind.number()),
             machine_id: id.clone(),
             machine: Arc::new(pb::Machine { state, last_error: String::new(), ..machine.clone() }),
             grace_seconds: request.grace_seconds.into(),

@@ -42,13 +42,20 @@ impl Provider {
             shared.security.fenced();
         }
         let record = record?;
-        let operation_id = format!("{}-release-{}", shared.options.operation_prefix, record.revision());
+        let operation_id = shared.journal.read().release_id(&record);
         let ack = Ack { operation_id, machine: record.machine() };
         if record.state() == MachineState::Failed
-            && shared.releases.lock().insert(call.machine, record).is_none()
+            && shared.releases.lock().insert(call.machine.clone(), record.clone()).is_none()
         {
             let provider = self.clone();
-            let releasing = async move { provider.release_requested().await };
+            let releasing = async move {
+                if provider.shared.driver.is_none() {
+                    return provider.release_requested().await;
+                }
+                // Not in a batch, where a refused machine would wait for other hosts to end.
+                log(&call.machine, provider.release_one(&call.machine, &record, None).await);
+                provider.shared.releases.lock().remove(&call.machine);
+            };
             shared.tasks.spawn(shared.stop.clone().run_until_cancelled_owned(releasing));
         }
         Ok(ack)
@@ -71,10 +78,7 @@ impl Provider {
             described.iter().map(|one| (one.id.as_str(), one)).collect();
         let described = &described;
         let release = |(id, record): (MachineId, Record)| async move {
-            match self.release_one(&id, &record, described.get(id.as_str()).copied()).await {
-                Ok(result) => tracing::info!(machine = %id, result, "released a Failed machine"),
-                Err(error) => tracing::warn!(machine = %id, error, "cannot release a Failed machine"),
-            }
+            log(&id, self.release_one(&id, &record, described.get(id.as_str()).copied()).await);
         };
         futures::stream::iter(batch).for_each_concurrent(CONCURRENT, release).await;
     }
@@ -96,5 +100,12 @@ impl Provider {
         }
         let request = Request { grace_seconds: GRACE_SECONDS, ..Request::default() };
         self.release(id, record, instance, &request, Drain::RequiredUnlessDeleted).await
+    }
+}
+
+fn log(id: &MachineId, result: Result<String, String>) {
+    match result {
+        Ok(result) => tracing::info!(machine = %id, result, "released a Failed machine"),
+        Err(error) => tracing::warn!(machine = %id, error, "cannot release a Failed machine"),
     }
 }

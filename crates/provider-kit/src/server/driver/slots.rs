@@ -1,0 +1,237 @@
+//! The window of free slots for each offering.
+//!
+//! Slot ids are random. After a restart without a store, no new slot therefore has the id of a host that is not listed
+//! yet, and no call that was meant for the previous process finds a slot.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bigfleet_proto::v1alpha1 as pb;
+use bigfleet_types::{MachineId, MachineState};
+
+use super::{Driver, State};
+use crate::backend::Operation;
+use crate::scrub::scrub;
+use crate::server::{NotStored, Provider};
+use crate::single_use::Catalogue;
+use crate::table::{Change, Encoded, Table};
+use crate::unavailable::{KEPT, Unavailable};
+
+const FREE_SLOTS: usize = 5;
+const MOST_FREE_SLOTS: usize = 10_000;
+/// Creates with shorter pauses than this belong to one burst.
+const BURST: Duration = Duration::from_secs(30);
+/// A window shrinks to its usual size after this long without a Create.
+const QUIET: Duration = Duration::from_secs(600);
+/// The relative change at which a price is published. Each one makes every shard read the slots again.
+const PRICE_STEP: f64 = 0.02;
+
+/// An offering: node class, instance type, zone and capacity type.
+pub(super) type Key = (String, String, String, i32);
+
+pub(super) fn key(machine: &pb::Machine) -> Key {
+    (machine.node_class.clone(), machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type)
+}
+
+pub(super) struct Class {
+    pub(super) max: usize,
+    pub(super) revision: String,
+}
+
+pub(super) struct Window {
+    /// A slot without an id.
+    slot: Encoded,
+    /// The offering's machines, in any state.
+    machines: Vec<MachineId>,
+    /// The wanted number of free slots.
+    size: usize,
+    /// The Creates of this burst since `size` changed.
+    taken: usize,
+    last_create: Instant,
+}
+
+impl State {
+    /// The free slots of an offering, and how many it should have.
+    fn free(&self, key: &Key) -> (Vec<MachineId>, usize) {
+        let (Some(window), Some(class)) = (self.windows.get(key), self.classes.get(&key.0)) else {
+            return (Vec::new(), 0);
+        };
+        let free =
+            Vec::from_iter(window.machines.iter().filter(|id| !self.in_use.contains_key(*id)).cloned());
+        let room = class.max.saturating_sub(window.machines.len() - free.len());
+        // One slot stays at the maximum, so that shards can say why it is not bought.
+        (free, window.size.min(room).clamp(1, MOST_FREE_SLOTS))
+    }
+
+    /// Names the slots that an offering lacks.
+    fn refill(&mut self, key: &Key) -> Vec<(MachineId, Encoded)> {
+        let (free, wanted) = self.free(key);
+        let Some(window) = self.windows.get_mut(key) else { return Vec::new() };
+        let suffixes = (free.len()..wanted).filter_map(|_| bigfleet_net::ids::random_u64().ok());
+        let ids = Vec::from_iter(suffixes.map(|n| MachineId::trusted(format!("{}-{:012x}", key.0, n >> 16))));
+        window.machines.extend_from_slice(&ids);
+        ids.into_iter().map(|id| (id, window.slot.clone())).collect()
+    }
+}
+
+impl Driver {
+    pub(super) fn set_catalogue(&self, provider: &Provider, catalogue: Catalogue) {
+        let Catalogue { node_classes, mut unavailable } = catalogue;
+        let slots = Vec::from_iter(node_classes.iter().map(|class| class.slots()));
+        let mut state = self.state.lock();
+        let (classes, mut windows) = (std::mem::take(&mut state.classes), std::mem::take(&mut state.windows));
+        for (class, slots) in node_classes.into_iter().zip(slots) {
+            let (name, size) = (class.name, class.free_slots.unwrap_or(FREE_SLOTS));
+            let twice = state
+                .classes
+                .contains_key(&name)
+                .then(|| format!("two node classes are named {name}; rename one"));
+            let slots = match twice.map_or(slots, Err) {
+                Ok(slots) => slots,
+                Err(reason) => {
+                    unavailable.push(Unavailable::node_class(name, reason));
+                    continue;
+                }
+            };
+            for mut slot in slots {
+                let key = key(&slot);
+                let window = match windows.remove(&key) {
+                    Some(old) => {
+                        let published = old.slot.decode().price_per_hour;
+                        if (slot.price_per_hour - published).abs() < published * PRICE_STEP {
+                            slot.price_per_hour = published;
+                        }
+                        let size = if old.last_create.elapsed() < QUIET { old.size.max(size) } else { size };
+                        Window { slot: Encoded::of(&slot), size, ..old }
+                    }
+                    None => Window {
+                        slot: Encoded::of(&slot),
+                        machines: Vec::new(),
+                        size,
+                        taken: 0,
+                        last_create: Instant::now(),
+                    },
+                };
+                state.windows.entry(key).or_insert(window);
+            }
+            if classes.get(&name).is_some_and(|old| old.revision != class.revision) {
+                provider.shared.refusals.forget(&name);
+            }
+            state.classes.insert(name, Class { max: class.max_machines, revision: class.revision });
+        }
+        for entry in &mut unavailable {
+            entry.reason = scrub(&entry.reason, None);
+            if !state.unavailable.contains(entry) {
+                tracing::warn!(node_class = entry.node_class, reason = entry.reason, "slots are unavailable");
+            }
+        }
+        state.unavailable = unavailable;
+    }
+
+    /// Updates all machines from the catalogue, and adds and removes slots. Returns the number of changes.
+    pub(super) async fn reconcile_slots(&self, provider: &Provider) -> Result<usize, NotStored> {
+        let ids = provider.scan(|id, _| Some(id.clone())).await;
+        let mut changed = 0;
+        for ids in ids.chunks(1024) {
+            changed += provider.change_all(ids, |table, at| self.plan_offering(table, &ids[at])).await?;
+        }
+        let _reserving = self.reserving.lock().await;
+        let mut machines = HashMap::<Key, Vec<MachineId>>::new();
+        for (id, state, encoded) in provider.scan(|id, it| Some((id.clone(), it.state(), it.encoded()))).await
+        {
+            let machine = encoded.decode();
+            machines.entry(key(&machine)).or_default().push(id.clone());
+            if state != MachineState::Speculative {
+                self.state.lock().in_use.insert(id, machine.node_class);
+            }
+        }
+        self.recount(provider);
+        let (mut missing, mut surplus) = (Vec::new(), Vec::new());
+        {
+            let mut state = self.state.lock();
+            let mut keys = Vec::new();
+            for (key, window) in &mut state.windows {
+                window.machines = machines.remove(key).unwrap_or_default();
+                keys.push((key.clone(), window.last_create.elapsed() >= QUIET));
+            }
+            for (key, is_quiet) in keys {
+                let (free, wanted) = state.free(&key);
+                if is_quiet
+                    && let (Some(extra), Some(window)) = (free.get(wanted..), state.windows.get_mut(&key))
+                {
+                    // The scan has sorted the ids.
+                    window.machines.retain(|id| extra.binary_search(id).is_err());
+                    surplus.extend_from_slice(extra);
+                }
+                missing.extend(state.refill(&key));
+            }
+        }
+        changed +=
+            provider.change_all(&surplus, |table, at| table.plan_removal(surplus[at].as_str())).await?;
+        Ok(changed + add(provider, &missing).await?)
+    }
+
+    /// Plans to update a machine from its offering. A bound one keeps the attributes of its launch, except for the price.
+    fn plan_offering(&self, table: &mut Table, id: &MachineId) -> Option<Change> {
+        let (machine, mut state) = (table.machine(id.as_str())?, self.state.lock());
+        if machine.refused {
+            // Shards release it at once, unless they are old or were told not to release machines.
+            let since = *state.refused.entry(id.clone()).or_insert_with(Instant::now);
+            return (since.elapsed() >= KEPT).then(|| table.plan_release(id, None))?;
+        }
+        state.refused.remove(id);
+        let Some(slot) = state.windows.get(&key(&machine)).map(|window| window.slot.decode()) else {
+            let is_explained = state.unavailable.iter().any(|entry| entry.covers(&machine));
+            let is_free = machine.state() == pb::MachineState::Speculative;
+            return (is_free && !is_explained).then(|| table.plan_removal(id.as_str()))?;
+        };
+        table.plan_edit(id, |edited| {
+            if machine.cluster.is_empty() {
+                let pb::Machine { id, state, host, last_error, .. } = Arc::unwrap_or_clone(machine);
+                *edited = pb::Machine { id, state, host, last_error, ..slot };
+            } else {
+                edited.price_per_hour = slot.price_per_hour;
+            }
+        })
+    }
+
+    /// Removes what a machine still has of its previous host, such as an announced interruption.
+    pub(in crate::server) async fn refresh(&self, provider: &Provider, id: &MachineId) {
+        // The journal logs a failure, and the next reconciliation repeats this.
+        let _ = provider.change_one(id.as_str(), |table| self.plan_offering(table, id)).await;
+    }
+
+    /// Stops counting the machines that have become free.
+    pub(in crate::server) fn recount(&self, provider: &Provider) {
+        let table = provider.shared.journal.read();
+        let is_used = |id: &MachineId| {
+            table.record(id.as_str()).is_some_and(|it| it.state() != MachineState::Speculative)
+        };
+        self.state.lock().in_use.retain(|id, _| is_used(id));
+    }
+
+    /// Counts a slot as used, and replaces it in its window.
+    pub(super) async fn reserved(&self, provider: &Provider, operation: Operation<'_>) {
+        let missing = {
+            let (mut state, key) = (self.state.lock(), key(operation.machine));
+            state.in_use.insert(operation.id.clone(), key.0.clone());
+            if let Some(window) = state.windows.get_mut(&key) {
+                window.taken = if window.last_create.elapsed() < BURST { window.taken + 1 } else { 1 };
+                window.last_create = Instant::now();
+                if window.taken >= window.size {
+                    (window.size, window.taken) = (window.size.saturating_mul(2), 0);
+                }
+            }
+            state.refill(&key)
+        };
+        // The journal logs a failure, and the next reconciliation repeats this.
+        let _ = add(provider, &missing).await;
+    }
+}
+
+async fn add(provider: &Provider, slots: &[(MachineId, Encoded)]) -> Result<usize, NotStored> {
+    let ids = Vec::from_iter(slots.iter().map(|(id, _)| id.clone()));
+    let slot = |at: usize| pb::Machine { id: ids[at].to_string(), ..slots[at].1.decode() };
+    provider.change_all(&ids, |table, at| table.plan_slot(slot(at))).await
+}

@@ -1,0 +1,70 @@
+//! The tags of a host, from which its machine can be rebuilt.
+//!
+//! A launch has at most 29 tags. Their keys start with `bigfleet-`, and are valid as EC2 tags and as Kubernetes
+//! annotations. No value that the kit makes exceeds 256 bytes, and none is secret.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bigfleet_proto::v1alpha1 as pb;
+use prost::Message as _;
+
+use crate::backend::Operation;
+
+/// Tag values by key.
+pub type Tags = BTreeMap<String, String>;
+
+/// The provider's name, which distinguishes installations that share a platform.
+pub const PROVIDER: &str = "bigfleet-provider";
+/// The machine's id.
+pub const MACHINE: &str = "bigfleet-machine";
+/// The cluster that the host joins.
+pub const CLUSTER: &str = "bigfleet-cluster";
+/// The id of the Configure that launched the host.
+pub const OPERATION: &str = "bigfleet-operation";
+/// The node class's revision at the launch.
+pub const REVISION: &str = "bigfleet-revision";
+/// The prefix of the numbered parts of the machine's record, in protobuf and Base64.
+const RECORD: &str = "bigfleet-record-";
+/// 256 characters of Base64.
+const PART_BYTES: usize = 192;
+const MOST_PARTS: usize = 24;
+
+pub(crate) fn of_launch(provider: &str, operation: Operation<'_>, revision: &str) -> Tags {
+    let mut machine = pb::Machine { host: None, ..operation.machine.clone() };
+    let named = [
+        (PROVIDER, provider.to_owned()),
+        (MACHINE, std::mem::take(&mut machine.id)),
+        (CLUSTER, std::mem::take(&mut machine.cluster)),
+        (OPERATION, operation.operation_id.to_owned()),
+        (REVISION, revision.to_owned()),
+    ];
+    // The labels go first, because the Node has them too.
+    let too_long = |machine: &pb::Machine| machine.encoded_len() > PART_BYTES * MOST_PARTS;
+    if too_long(&machine) {
+        machine.labels.clear();
+    }
+    if too_long(&machine) {
+        machine.shard_metadata.clear();
+    }
+    let record = machine.encode_to_vec();
+    let parts = record.chunks(PART_BYTES).take(MOST_PARTS).enumerate();
+    let parts = parts.map(|(n, part)| (format!("{RECORD}{n}"), STANDARD.encode(part)));
+    named.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(parts).collect()
+}
+
+/// Rebuilds the machine of a launch. A damaged record gives a machine without a size, which can still be released.
+pub(crate) fn machine(tags: &Tags) -> pb::Machine {
+    let text: String = (0..MOST_PARTS).map_while(|n| tags.get(&format!("{RECORD}{n}")).cloned()).collect();
+    let record = STANDARD.decode(text).ok().and_then(|bytes| pb::Machine::decode(&bytes[..]).ok());
+    // `single_use` follows the size in the encoding, so a record that was cut before the size lacks it.
+    let record = record.filter(|machine| machine.single_use).unwrap_or_else(|| pb::Machine {
+        instance_type: "unknown".to_owned(),
+        capacity_type: pb::CapacityType::OnDemand.into(),
+        single_use: true,
+        ..pb::Machine::default()
+    });
+    let tag = |key| tags.get(key).cloned().unwrap_or_default();
+    pb::Machine { id: tag(MACHINE), cluster: tag(CLUSTER), ..record }
+}
