@@ -81,7 +81,8 @@ pub fn for_obstacle(cause: &str) -> &'static str {
              `bigfleet ctl machines --state Failed`"
         }
         "creates_failing" | "out_of_stock" => {
-            "check the offering's stock and quota at the provider, or let the pods use other types or zones"
+            "check the offering's stock and quota at the provider and fix any quoted error, or let the pods use \
+             other types or zones"
         }
         "stuck" => {
             "look at the machine with `bigfleet ctl explain --machine`; the provider has to finish or fail its operation"

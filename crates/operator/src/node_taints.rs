@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use bigfleet_proto::v1alpha1::Taint;
+use bigfleet_types::keys;
 
 use crate::node_labels;
 
@@ -42,6 +43,16 @@ pub(crate) fn parse_taint(text: &str) -> Option<Parts> {
     let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
     (node_labels::is_valid(key, value) && EFFECTS.contains(&effect))
         .then(|| (key.to_owned(), value.to_owned(), effect.to_owned()))
+}
+
+/// The valid taints that the provider declares for a machine with these labels.
+pub(crate) fn declared(labels: &BTreeMap<String, String>) -> impl Iterator<Item = Taint> {
+    let listed = labels.get(keys::TAINTS).into_iter().flat_map(|list| list.split(','));
+    listed.filter_map(|text| parse_taint(text.trim())).map(|(key, value, effect)| Taint {
+        key,
+        value,
+        effect,
+    })
 }
 
 fn entry(text: &str) -> Option<(Taint, Option<(String, String)>)> {

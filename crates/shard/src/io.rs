@@ -276,7 +276,7 @@ pub enum Mutation {
         grace: Duration,
     },
     /// Delete the host. For a Failed machine, set `DeleteRequest.release_failed`; the core asks for that only if
-    /// [`Known::releases_failed`].
+    /// [`Known::releases_failed`], or its launch was refused.
     Delete,
 }
 

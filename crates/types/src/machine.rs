@@ -275,6 +275,42 @@ impl Machine {
         self.labels.get(keys::PROVIDER).map_or(crate::provider::DEFAULT, |name| name)
     }
 
+    /// The name of the provider's recipe for its host; empty if there is none.
+    #[must_use]
+    pub fn node_class(&self) -> &str {
+        self.labels.get(keys::NODE_CLASS).map_or("", |name| name)
+    }
+
+    /// Whether Create only reserves it, Configure launches its host, and Drain terminates that.
+    #[must_use]
+    pub fn is_single_use(&self) -> bool {
+        self.labels.get(keys::SINGLE_USE).is_some_and(|value| &**value == "true")
+    }
+
+    /// Whether it is Failed because its launch was refused, which left no host.
+    #[must_use]
+    pub fn is_refused(&self) -> bool {
+        self.state == MachineState::Failed && self.host.is_none() && self.labels.get(keys::REFUSED).is_some()
+    }
+
+    /// Whether it can join `cluster`, or with `None` every cluster.
+    #[must_use]
+    pub fn can_join(&self, cluster: Option<&ClusterId>) -> bool {
+        self.labels
+            .get(keys::ONLY_CLUSTER)
+            .is_none_or(|only| cluster.is_some_and(|id| id.as_str() == &**only))
+    }
+
+    /// Whether its price is charged in its present state.
+    #[must_use]
+    pub fn incurs_cost(&self) -> bool {
+        match self.state {
+            MachineState::Speculative => false,
+            MachineState::Failed => self.host.is_some(),
+            state => state.is_bound() || !self.is_single_use(),
+        }
+    }
+
     /// The resources available to pods: `allocatable` if specified, otherwise `resources`.
     #[must_use]
     pub fn capacity(&self) -> &Resources {

@@ -55,6 +55,14 @@ pub mod keys {
     pub const NODE_CLASS: &str = "bigfleet.lucy.sh/node-class";
     /// The taints that a provider declares for a machine, as `KEY=VALUE:EFFECT` with commas between them. No node has it.
     pub const TAINTS: &str = "bigfleet.lucy.sh/taints";
+    /// `true` on a machine whose host is launched by Configure and terminated by Drain.
+    pub const SINGLE_USE: &str = "bigfleet.lucy.sh/single-use";
+    /// `true` on a Failed machine whose launch was refused and left no host. No node has it.
+    pub const REFUSED: &str = "bigfleet.lucy.sh/refused";
+    /// The only cluster that a machine can join. No node has it.
+    pub const ONLY_CLUSTER: &str = "bigfleet.lucy.sh/only-cluster";
+    /// `true` on a machine whose node class would now launch a different host. No node has it.
+    pub const OUTDATED: &str = "bigfleet.lucy.sh/outdated";
     /// The labels whose values come from a machine's own fields.
     pub const OF_FIELDS: &[&str] =
         &[INSTANCE_TYPE, INSTANCE_TYPE_BETA, ZONE, ZONE_BETA, CAPACITY_TYPE, CAPACITY_TYPE_KARPENTER];

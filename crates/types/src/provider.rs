@@ -3,9 +3,13 @@
 //! A shard has at most one *unnamed* provider, whose ids and labels stay as it reports them.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Stands for the unnamed provider wherever a name is needed.
 pub const DEFAULT: &str = "default";
+/// How the host reference of a single-use machine begins while it has no real host.
+pub const PLACEHOLDER_PREFIX: &str = "reserved:";
 
 /// Leaves room for an id or an instance type in a label value.
 const MAX_NAME_BYTES: usize = 24;
@@ -45,4 +49,26 @@ pub fn bare_id<'a>(provider: &str, id: &'a str) -> Option<&'a str> {
 #[must_use]
 pub fn qualified_type<'a>(provider: &str, instance_type: &'a str) -> Cow<'a, str> {
     if provider == DEFAULT { instance_type.into() } else { [provider, "_", instance_type].concat().into() }
+}
+
+/// The name in node reports of a [`qualified_type`] in a node class, which may be empty: `TYPE CLASS`.
+#[must_use]
+pub fn type_in_class<'a>(qualified_type: &'a str, node_class: &str) -> Cow<'a, str> {
+    if node_class.is_empty() {
+        qualified_type.into()
+    } else {
+        [qualified_type, " ", node_class].concat().into()
+    }
+}
+
+/// Finds a machine's entry among the types of a node report. Older operators name no node class.
+#[must_use]
+pub fn reported_type<'t, T>(
+    types: &'t BTreeMap<Arc<str>, T>,
+    provider: &str,
+    instance_type: &str,
+    node_class: &str,
+) -> Option<&'t T> {
+    let name = qualified_type(provider, instance_type);
+    types.get(&*type_in_class(&name, node_class)).or_else(|| types.get(&*name))
 }

@@ -15,7 +15,7 @@ use bigfleet_engine::matches;
 use bigfleet_operator::placement::{Observation, Reservation};
 use bigfleet_proto::validate::rollup::{RowKey, row_key};
 use bigfleet_types::placement::{NodeReport, NodeUse, TypeAllocatable, Unit, UnitDemand};
-use bigfleet_types::{Machine, MachineId, Need, Profile, Resources, pool};
+use bigfleet_types::{Machine, MachineId, Need, Profile, Resources, pool, provider};
 
 pub(crate) use self::node::Node;
 pub(crate) use self::pods::{EXISTING_NODE, may_use_existing_nodes};
@@ -105,8 +105,9 @@ impl Saved {
 
     /// The allocatable resources of a machine's node, and what the per-node pods of its type request.
     pub(crate) fn size(&self, machine: &Machine) -> (Resources, Resources) {
-        let name = bigfleet_types::provider::qualified_type(machine.provider(), &machine.instance_type);
-        let known = self.types.as_ref().and_then(|types| types.get(&*name));
+        let known = self.types.as_ref().and_then(|types| {
+            provider::reported_type(types, machine.provider(), &machine.instance_type, machine.node_class())
+        });
         (node::allocatable(machine, known), known.map(|known| known.overhead.clone()).unwrap_or_default())
     }
 

@@ -10,7 +10,7 @@ use bigfleet_engine::{Action, ActionKind, Decisions, Engine, Event, Facts, Polic
 use bigfleet_proto::v1alpha1::{LabelValues, PlacementUpdate};
 use bigfleet_shard::frames;
 use bigfleet_types::placement::{NodeUse, UnitDemand};
-use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, UnixNanos};
+use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, UnixNanos, keys};
 
 use crate::Error;
 use crate::cluster::Cluster;
@@ -34,7 +34,9 @@ pub(crate) struct World {
     changed: BTreeSet<MachineId>,
     clusters: BTreeMap<ClusterId, Cluster>,
     /// The fleet's values of the labels that operators have asked about.
-    labels: BTreeMap<Arc<str>, LabelValues>,
+    labels: BTreeMap<(Arc<str>, Option<ClusterId>), LabelValues>,
+    /// The clusters with machines that no other can join. Only they have label values of their own.
+    dedicated: BTreeSet<Arc<str>>,
     outcome: Outcome,
 }
 
@@ -54,6 +56,11 @@ impl World {
             changed: BTreeSet::new(),
             clusters: input.ready.iter().map(|id| (id.clone(), Cluster::new(id.clone()))).collect(),
             labels: BTreeMap::new(),
+            dedicated: input
+                .fleet
+                .iter()
+                .filter_map(|(one, _)| one.labels.get(keys::ONLY_CLUSTER).cloned())
+                .collect(),
             outcome: Outcome::default(),
         };
         for (id, rows) in &input.demand {
@@ -216,23 +223,23 @@ impl World {
         }
         for (id, cluster) in &mut self.clusters {
             let Some(operator) = &mut cluster.operator else { continue };
+            let scope = self.dedicated.contains(id.as_str()).then_some(id);
+            let machines = self.machines.values().filter(|(machine, _)| machine.can_join(scope));
             let labels = operator.report.label_keys.iter().map(|key| {
-                let working =
-                    self.machines.values().filter(|(machine, _)| machine.state != MachineState::Failed);
+                let working = machines.clone().filter(|(machine, _)| machine.state != MachineState::Failed);
                 let values = || {
                     let values =
                         BTreeSet::from_iter(working.filter_map(|(machine, _)| machine.described(key)));
                     frames::label_values(key, values.iter().map(|value| &**value))
                 };
-                self.labels.entry(key.clone()).or_insert_with(values).clone()
+                self.labels.entry((key.clone(), scope.cloned())).or_insert_with(values).clone()
             });
             let update =
                 PlacementUpdate { rows: rows.remove(id).unwrap_or_default(), labels: labels.collect() };
             operator.answer(update);
             let is_free =
                 |machine: &Machine| matches!(machine.state, MachineState::Speculative | MachineState::Idle);
-            let all =
-                self.machines.values().map(|(machine, _)| (&**machine, machine.price, is_free(machine)));
+            let all = machines.map(|(machine, _)| (&**machine, machine.price, is_free(machine)));
             operator.send_catalogue(|keys| frames::price_list(all, keys));
         }
     }
@@ -261,9 +268,12 @@ impl World {
                         return;
                     }
                 }
+                let is_terminated = action.kind == ActionKind::Reclaim && machine.is_single_use();
                 let facts = self.enter(&action.machine, MachineState::Idle);
                 let has_failed = usage.is_some_and(|usage| usage.node_use == NodeUse::Failed);
-                facts.into_iter().for_each(|facts| facts.eligibility.acquirable = !has_failed);
+                facts
+                    .into_iter()
+                    .for_each(|facts| facts.eligibility.acquirable = !has_failed && !is_terminated);
             }
             ActionKind::Delete => _ = self.enter(&action.machine, MachineState::Speculative),
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use bigfleet_operator::placement::{DisruptionPolicy, PoolMode};
+use bigfleet_types::keys;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::settings::Flags;
@@ -73,6 +74,17 @@ impl World {
             ("operator", "--pools") if value == "off" => operator.pools = PoolMode::Off,
             ("provider", "--async-stock-out") => {
                 self.provider.sold_out = value.split(',').map(Into::into).collect()
+            }
+            ("provider", "--fail-launches") => {
+                self.provider.launches.failing = value.split(',').map(Into::into).collect()
+            }
+            ("provider", "--refuse-spot") => {
+                self.provider.launches.spot_refusal = (!value.is_empty()).then(|| value.to_owned())
+            }
+            ("provider", "--ignore-labels") => self.provider.launches.ignores_labels = value.parse()?,
+            ("provider", "--outdated") => {
+                let slot = self.provider.slot_of(value).context("no machine has this node")?;
+                Arc::make_mut(&mut slot.machine).labels.insert(keys::OUTDATED.into(), "true".into());
             }
             ("provider", "--configure-latency") => self.provider.configure_time = duration()?,
             ("pod-controller", "--unmanaged-node-selector") => {

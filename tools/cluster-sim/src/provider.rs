@@ -7,6 +7,7 @@
 //! ends before the host has booted, Configure and Drain fail on a host that they cannot reach, Drain leaves the
 //! kubelet and its containers running, and only a label links a machine to its Node.
 
+mod launches;
 pub(crate) mod lies;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +17,10 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
-use bigfleet_types::provider::DEFAULT;
-use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState, Probability, UnixNanos, keys};
+use bigfleet_types::provider::{DEFAULT, PLACEHOLDER_PREFIX};
+use bigfleet_types::{
+    Attribution, CapacityType, Host, Machine, MachineId, MachineState, Probability, UnixNanos, keys,
+};
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::class::{MachineClass, node_name};
@@ -95,6 +98,8 @@ impl Slot {
 #[derive(Debug, Clone, Copy)]
 enum Stage {
     Finish,
+    /// Gives a single-use machine its host.
+    Launch,
     Register,
     /// Waits for the pods to leave, at most until this deadline.
     Drain(UnixNanos),
@@ -130,6 +135,7 @@ pub(crate) struct Provider {
     pub(crate) has_extensions: bool,
     pub(crate) can_delete: bool,
     pub(crate) lies: lies::Lies,
+    pub(crate) launches: launches::Launches,
     boot_time: Duration,
     timers: Timers<(MachineId, u64, Stage)>,
     hosts: u64,
@@ -175,6 +181,7 @@ impl Provider {
             has_extensions: true,
             can_delete: true,
             lies: lies::Lies::default(),
+            launches: launches::Launches::default(),
             boot_time,
             timers,
             hosts: 0,
@@ -213,8 +220,18 @@ impl Provider {
     ) -> Result<Acknowledged, CallError> {
         self.unbind_forgotten(id);
         let slot = self.slots.get_mut(id).ok_or(CallError::NotFound)?;
+        let is_single_use = slot.machine.is_single_use();
         let (call, during, stage) = match &mutation {
+            Mutation::Create
+                if slot.machine.capacity_type == CapacityType::Spot
+                    && let Some(entry) = self.launches.unavailable(now) =>
+            {
+                return Err(CallError::Exhausted(entry.reason));
+            }
             Mutation::Create => (Call::Create, MachineState::Creating, Stage::Finish),
+            Mutation::Configure { .. } if is_single_use => {
+                (Call::Configure, MachineState::Configuring, Stage::Launch)
+            }
             Mutation::Configure { .. } => (Call::Configure, MachineState::Configuring, Stage::Finish),
             Mutation::Drain { grace } => {
                 (Call::Drain, MachineState::Draining, Stage::Drain(now.after(*grace)))
@@ -248,6 +265,7 @@ impl Provider {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 caller.clone_into(&mut slot.owner);
                 (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
+                slot.labels.retain(|_, _| !self.launches.ignores_labels);
                 let label = || (keys::MACHINE_HASH.to_owned(), keys::machine_hash(id.as_str()));
                 slot.labels.extend(self.has_machine_labels.then(label));
                 let has = |label: &String| {
@@ -258,7 +276,11 @@ impl Provider {
             }
             slot.operations += 1;
             let time = if call == Call::Configure { self.configure_time } else { OPERATION_TIME };
-            self.timers.set(now.after(self.rng.jitter(time)), (id.clone(), slot.operations, stage));
+            if is_single_use && call == Call::Create {
+                finish(slot, &mut self.hosts);
+            } else {
+                self.timers.set(now.after(self.rng.jitter(time)), (id.clone(), slot.operations, stage));
+            }
             self.events.push((slot.cluster(), Event::Called { call, machine: id.to_string() }));
         }
         Ok(Acknowledged {
@@ -297,7 +319,7 @@ impl Provider {
         }
     }
 
-    fn slot_of(&mut self, node: &str) -> Option<&mut Slot> {
+    pub(crate) fn slot_of(&mut self, node: &str) -> Option<&mut Slot> {
         self.slots.values_mut().find(|slot| slot.node().as_deref() == Some(node))
     }
 
@@ -320,13 +342,29 @@ impl Provider {
                 fail(slot, "out of stock".into());
                 continue;
             }
-            if matches!(state, MachineState::Configuring | MachineState::Deleting | MachineState::Failed) {
+            let is_launching = state == MachineState::Configuring && slot.machine.is_single_use();
+            if matches!(state, MachineState::Configuring | MachineState::Deleting | MachineState::Failed)
+                && !is_launching
+            {
                 stop_host(slot, clusters);
             }
             let cluster = slot.cluster().and_then(|index| clusters.get_mut(index)).map(AsMut::as_mut);
             let node = slot.node().unwrap_or_default();
             let is_dead = self.dead_zones.contains(&*slot.machine.zone);
             match (stage, cluster) {
+                (Stage::Launch, _) => {
+                    let is_sold_out = self.sold_out.contains(&slot.machine.instance_type);
+                    let machine = Arc::make_mut(&mut slot.machine);
+                    let error = self.launches.error(now, machine, is_sold_out);
+                    machine.host = error.is_none().then(|| new_host(&mut self.hosts));
+                    if let Some(error) = error {
+                        fail(slot, error.into());
+                        continue;
+                    }
+                    let booted = now.after(self.boot_time);
+                    self.timers.set(booted, (id.clone(), operation, Stage::Register));
+                    self.timers.set(booted.after(READY_TIME * 3), (id, operation, Stage::Finish));
+                }
                 (Stage::Register, _) if is_dead => {}
                 (Stage::Finish, Some(_)) if is_dead => {
                     self.timers.set(now.after(CONFIGURE_TIMEOUT), (id, operation, Stage::TimeOut))
@@ -380,7 +418,7 @@ impl Provider {
                         slot.reachable_from = Some(now.after(self.boot_time));
                     }
                     finish(slot, &mut self.hosts);
-                    if slot.machine.state == MachineState::Configured {
+                    if slot.machine.state == MachineState::Configured && !is_launching {
                         self.timers.set(
                             now.after(self.rng.jitter(self.boot_time)),
                             (id, operation, Stage::Register),
@@ -423,11 +461,18 @@ fn finish(slot: &mut Slot, hosts: &mut u64) {
     }
     if machine.state == MachineState::Speculative {
         machine.host = None;
+        machine.labels.retain(|key, _| ![keys::REFUSED, keys::OUTDATED].contains(&&**key));
         // An announced interruption was that of the host.
         let usual = Probability::new(slot.class.interruption_probability);
         machine.interruption_probability = usual.unwrap_or(machine.interruption_probability);
+    } else if machine.state == MachineState::Idle && machine.is_single_use() {
+        machine.host = Some(Host { provider: "sim".into(), reference: PLACEHOLDER_PREFIX.into() });
     } else if machine.host.is_none() {
-        *hosts += 1;
-        machine.host = Some(Host { provider: "sim".into(), reference: format!("i-{hosts:03}").into() });
+        machine.host = Some(new_host(hosts));
     }
+}
+
+fn new_host(hosts: &mut u64) -> Host {
+    *hosts += 1;
+    Host { provider: "sim".into(), reference: format!("i-{hosts:03}").into() }
 }

@@ -12,19 +12,19 @@ use super::row::Row;
 use super::table::{ClusterDemand, Demand, Tables};
 use crate::base::bits::has;
 use crate::base::hash::{KeyedMap, KeyedSet, Map};
-use crate::base::index::{AttributionIx, ClassIx, ClusterIx, ProfileIx, RowIx};
+use crate::base::index::{AttributionIx, ClassIx, ClusterIx, ProfileIx, RowIx, ValueIx};
 use crate::fleet::{Fleet, Member, MembershipChange};
 use crate::model::matching::Matching;
 use crate::model::resource_vector::ResourceVector;
 use crate::model::symbols::Symbols;
 
-/// Caches, by gang profile and size, whether some free machine holds a whole gang.
+/// Caches, by gang profile, scope and size, whether some free machine holds a whole gang.
 ///
 /// An entry can change only when a class gains its first free machine or loses its last one;
 /// [`Self::revalidate`] handles that.
 #[derive(Debug, Default)]
 pub(crate) struct FreeFitCache {
-    free: KeyedMap<(Fingerprint, ResourceVector), bool>,
+    free: KeyedMap<(Fingerprint, ValueIx, ResourceVector), bool>,
 }
 
 impl GangSet {
@@ -183,7 +183,7 @@ impl FreeFitCache {
                 || member.attribution == fold.attribution
                 || set.attributions.binary_search(&member.attribution).is_ok()
         };
-        let free = self.free.entry((set.fingerprint, set.size.clone()));
+        let free = self.free.entry((set.fingerprint, matching.scope(set.profile), set.size.clone()));
         if *free.or_insert_with(|| is_free(fleet, matching, set.profile, &set.size)) {
             Fit::Free
         } else if members().any(|member| {
@@ -212,8 +212,8 @@ impl FreeFitCache {
         if flipped.is_empty() {
             return changed;
         }
-        self.free.retain(|(fingerprint, aggregate), free| {
-            let Some(profile) = matching.find(*fingerprint) else { return false };
+        self.free.retain(|(fingerprint, scope, aggregate), free| {
+            let Some(profile) = matching.find(*fingerprint, *scope) else { return false };
             matching.update(profile, &fleet.classes);
             let concerns = |class: &ClassIx| {
                 let class_is_free = fleet.classes.supply(*class).is_free();

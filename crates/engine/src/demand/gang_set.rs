@@ -104,7 +104,7 @@ impl FoldTemplates {
             precedence: precedence(&fold, None),
             arrival: arrival.unwrap_or_default(),
             cluster: first.cluster,
-            profile: matching.retain(&fold.profile, symbols),
+            profile: matching.retain(&fold.profile, matching.scope(first.profile), symbols),
             overhead_terms: Box::default(),
             attribution: symbols
                 .attribution(NeedAttribution::of(fold.profile.fingerprint(), &fold.group).bytes()),

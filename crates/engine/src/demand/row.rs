@@ -142,11 +142,12 @@ pub(super) fn compile(
 ) -> Row {
     let name =
         OwnerName { cluster, attribution: NeedAttribution::of(need.profile.fingerprint(), &need.group) };
+    let scope = symbols.scope(cluster);
     let Owner { cluster, attribution } = symbols.owner(&name);
     if need.profile.same().is_some() && units.is_none() {
         symbols.mention_gang(attribution);
     }
-    let profile = matching.retain(&need.profile, symbols);
+    let profile = matching.retain(&need.profile, scope, symbols);
     let [aggregate, min_unit] = match units {
         None => [&need.aggregate, &need.min_unit].map(|amounts| symbols.dimensions.vector(amounts)),
         Some(_) => Default::default(),
@@ -156,7 +157,7 @@ pub(super) fn compile(
         for term in &overhead.terms {
             let (both, zero) = ([need.profile.requirements(), term].concat(), PenaltyBucket::ZERO);
             let narrower = Arc::new(Profile::new(both, Vec::new(), 0, zero, zero));
-            overhead_terms.push((matching.retain(&narrower, symbols), at));
+            overhead_terms.push((matching.retain(&narrower, scope, symbols), at));
         }
     }
     Row {

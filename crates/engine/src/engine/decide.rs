@@ -434,6 +434,7 @@ impl Engine {
     fn rebuild(&mut self, by_host: bool) {
         let mut symbols = Symbols::default();
         symbols.distinct_hosts = by_host;
+        self.symbols.dedicated.iter().for_each(|cluster| _ = symbols.dedicate(cluster));
         symbols.epoch = self.symbols.epoch.wrapping_add(1);
         self.matching = Matching::default();
         self.templates = FoldTemplates::default();

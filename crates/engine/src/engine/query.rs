@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::{EffectiveCost, MachineId, MachineState, Need, NeedKey, PenaltyBucket, UnixNanos};
+use bigfleet_types::{
+    ClusterId, EffectiveCost, MachineId, MachineState, Need, NeedKey, PenaltyBucket, UnixNanos,
+};
 
 use super::decide::Engine;
-use crate::base::index::{PlaceIx, Slot};
+use crate::base::index::{PlaceIx, Slot, ValueIx};
 use crate::demand::Row;
 use crate::model::decision::ActionKind;
 use crate::model::event::Eligibility;
@@ -73,7 +75,17 @@ impl Engine {
     /// Takes time in proportion to the matching machine classes. Empty when no row has the Need's profile.
     #[must_use]
     pub fn cheapest_unclaimed(&self, need: &Need, most: usize) -> Vec<Alternative> {
-        let Some(profile) = self.matching.find(need.profile.fingerprint()) else { return Vec::new() };
+        self.cheapest_in(ValueIx::ABSENT, need, most)
+    }
+
+    /// [`Self::cheapest_unclaimed`] for a row of `cluster`, which may have machines that no other cluster can join.
+    #[must_use]
+    pub fn cheapest_unclaimed_for(&self, cluster: &ClusterId, need: &Need, most: usize) -> Vec<Alternative> {
+        self.cheapest_in(self.symbols.scope(cluster), need, most)
+    }
+
+    fn cheapest_in(&self, scope: ValueIx, need: &Need, most: usize) -> Vec<Alternative> {
+        let Some(profile) = self.matching.find(need.profile.fingerprint(), scope) else { return Vec::new() };
         let dimension = |(name, amount)| Some((self.symbols.dimensions.find(name)?, amount));
         let wanted = need.min_unit.iter().filter(|(_, amount)| *amount > 0).map(dimension);
         let Some(wanted) = wanted.collect::<Option<Vec<(usize, i64)>>>() else { return Vec::new() };

@@ -2,10 +2,12 @@
 //! matching and cost are computed per class.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys, provider};
 use smallvec::SmallVec;
 
+use super::policy::Policy;
 use super::resource_vector::ResourceVector;
 use super::shape::MachineShape;
 use super::symbols::Symbols;
@@ -31,6 +33,12 @@ pub(crate) struct Traits {
     pub(crate) probability: Probability,
     /// The value of [`keys::AVOIDED`], or 0.
     pub(crate) avoidance: u8,
+    /// The node class, which may be empty.
+    pub(crate) node_class: ValueIx,
+    /// The only cluster that can take the machines, or [`ValueIx::ABSENT`].
+    pub(crate) only_cluster: ValueIx,
+    /// Whether an Idle machine is only a reservation.
+    is_single_use: bool,
     /// The values of the label keys that requirements mention, by `KeyIx`.
     pub(crate) attributes: SmallVec<[ValueIx; 8]>,
 }
@@ -57,8 +65,18 @@ impl Traits {
             price: shape.price,
             probability: shape.probability,
             avoidance: shape.attribute(keys::AVOIDED).and_then(|level| level.parse().ok()).unwrap_or(0),
+            node_class: symbols.value(shape.attribute(keys::NODE_CLASS).unwrap_or_default()),
+            only_cluster: shape
+                .attribute(keys::ONLY_CLUSTER)
+                .map_or(ValueIx::ABSENT, |id| symbols.dedicate(id)),
+            is_single_use: shape.attribute(keys::SINGLE_USE) == Some("true"),
             attributes,
         }
+    }
+
+    /// How long an Idle machine is kept; `None` for ever.
+    pub(crate) fn idle_hold(&self, policy: &Policy) -> Option<Duration> {
+        if self.is_single_use { Some(Duration::ZERO) } else { policy.idle_hold(self.capacity_type) }
     }
 }
 

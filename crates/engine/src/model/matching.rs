@@ -106,6 +106,8 @@ pub(crate) type Serial = u64;
 struct Entry {
     serial: Serial,
     fingerprint: Fingerprint,
+    /// The [`Symbols::scope`] of its rows.
+    scope: ValueIx,
     interruption: PenaltyBucket,
     terms: Vec<Term>,
     same: Option<KeyIx>,
@@ -117,13 +119,22 @@ struct Entry {
 }
 
 impl Entry {
+    fn failing(&self, traits: &Traits) -> Option<usize> {
+        let is_foreign = traits.only_cluster != ValueIx::ABSENT && traits.only_cluster != self.scope;
+        if is_foreign {
+            Some(self.terms.len())
+        } else {
+            self.terms.iter().position(|term| !term.meets(traits))
+        }
+    }
+
     #[cold]
     fn update(&mut self, classes: &Classes) {
         self.bits.resize(classes.len().div_ceil(64), 0);
         for position in self.classes_seen..classes.len() {
             let class = ClassIx::new(position);
             let traits = &classes.get(class).traits;
-            if self.terms.iter().all(|term| term.meets(traits)) {
+            if self.failing(traits).is_none() {
                 self.bits[position / 64] |= 1 << (position % 64);
                 self.matching.push(class);
             }
@@ -138,7 +149,7 @@ impl Entry {
 /// dropped with the last row that uses it, and a rebuild drops all.
 #[derive(Debug, Default)]
 pub(crate) struct Matching {
-    by_fingerprint: KeyedMap<Fingerprint, ProfileIx>,
+    by_fingerprint: KeyedMap<(Fingerprint, ValueIx), ProfileIx>,
     entries: Vec<Option<Entry>>,
     free: Vec<ProfileIx>,
     serials: Serial,
@@ -146,9 +157,14 @@ pub(crate) struct Matching {
 
 impl Matching {
     /// Adds a reference to the entry of a profile, which is compiled if it is new.
-    pub(crate) fn retain(&mut self, profile: &Arc<Profile>, symbols: &mut Symbols) -> ProfileIx {
+    pub(crate) fn retain(
+        &mut self,
+        profile: &Arc<Profile>,
+        scope: ValueIx,
+        symbols: &mut Symbols,
+    ) -> ProfileIx {
         let fingerprint = profile.fingerprint();
-        if let Some(ix) = self.by_fingerprint.get(&fingerprint) {
+        if let Some(ix) = self.by_fingerprint.get(&(fingerprint, scope)) {
             if let Some(entry) = &mut self.entries[ix.at()] {
                 entry.needs += 1;
             }
@@ -158,6 +174,7 @@ impl Matching {
         let entry = Entry {
             serial: self.serials,
             fingerprint,
+            scope,
             interruption: profile.interruption(),
             terms: profile.requirements().iter().map(|r| Term::compile(r, symbols)).collect(),
             same: profile.same().map(|requirement| symbols.mention_key(&requirement.key)),
@@ -174,13 +191,17 @@ impl Matching {
             self.entries.push(Some(entry));
             ProfileIx::new(self.entries.len() - 1)
         };
-        self.by_fingerprint.insert(fingerprint, ix);
+        self.by_fingerprint.insert((fingerprint, scope), ix);
         ix
     }
 
     /// The entry of a profile that is in use.
-    pub(crate) fn find(&self, fingerprint: Fingerprint) -> Option<ProfileIx> {
-        self.by_fingerprint.get(&fingerprint).copied()
+    pub(crate) fn find(&self, fingerprint: Fingerprint, scope: ValueIx) -> Option<ProfileIx> {
+        self.by_fingerprint.get(&(fingerprint, scope)).copied()
+    }
+
+    pub(crate) fn scope(&self, ix: ProfileIx) -> ValueIx {
+        self.entries[ix.at()].as_ref().map_or(ValueIx::ABSENT, |entry| entry.scope)
     }
 
     /// A number that no other profile has had since the last rebuild.
@@ -193,7 +214,7 @@ impl Matching {
         let Some(entry) = &mut self.entries[ix.at()] else { return };
         entry.needs -= 1;
         if entry.needs == 0 {
-            self.by_fingerprint.remove(&entry.fingerprint);
+            self.by_fingerprint.remove(&(entry.fingerprint, entry.scope));
             self.entries[ix.at()] = None;
             self.free.push(ix);
         }
@@ -214,9 +235,9 @@ impl Matching {
         self.entries.iter_mut().flatten().for_each(|entry| entry.update(classes));
     }
 
-    /// The index of the first requirement that a class does not meet.
+    /// The index of the first requirement that a class does not meet; past the last for another cluster's class.
     pub(crate) fn failing(&self, ix: ProfileIx, traits: &Traits) -> Option<usize> {
-        self.entries[ix.at()].as_ref()?.terms.iter().position(|term| !term.meets(traits))
+        self.entries[ix.at()].as_ref()?.failing(traits)
     }
 
     pub(crate) fn matches(&self, ix: ProfileIx, class: ClassIx) -> bool {
@@ -292,7 +313,7 @@ mod tests {
             assert_eq!(matches(&profile, &machine), *expected, "{profile:?}");
             let (mut symbols, mut matching, mut classes) =
                 (Symbols::default(), Matching::default(), Classes::default());
-            let ix = matching.retain(&profile, &mut symbols);
+            let ix = matching.retain(&profile, ValueIx::ABSENT, &mut symbols);
             let class = crate::model::class::class_of(&machine, &mut classes, &mut symbols);
             matching.update(ix, &classes);
             assert_eq!(matching.matches(ix, class), *expected, "memo of {profile:?}");

@@ -3,6 +3,7 @@
 //! Indices depend on the order of events. They may identify things, but must never order anything that a
 //! decision depends on.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_types::ClusterId;
@@ -85,6 +86,8 @@ pub(crate) struct Symbols {
     hosts: Set<ValueIx>,
     /// Some gang needs a single host, so every hostname has its own class.
     pub(crate) distinct_hosts: bool,
+    /// The clusters that have had machines which no other cluster can join. A rebuild keeps them.
+    pub(crate) dedicated: BTreeSet<String>,
     pub(crate) dimensions: Dimensions,
     /// A requirement mentions a key or hostname that the classes do not reflect, so a rebuild is needed.
     pub(crate) classes_stale: bool,
@@ -109,6 +112,7 @@ impl Default for Symbols {
             of_gangs: Vec::new(),
             hosts: Set::default(),
             distinct_hosts: false,
+            dedicated: BTreeSet::new(),
             dimensions: Dimensions::default(),
             classes_stale: false,
             ranks: Vec::new(),
@@ -159,6 +163,18 @@ impl Symbols {
         let value = self.value(host);
         self.classes_stale |= self.hosts.insert(value);
         value
+    }
+
+    /// Interns the only cluster of a machine. The rows of a new one must be compiled again, with their [`Self::scope`].
+    pub(crate) fn dedicate(&mut self, cluster: &str) -> ValueIx {
+        self.classes_stale |= self.dedicated.insert(cluster.to_owned());
+        self.value(cluster)
+    }
+
+    /// Which dedicated machines a cluster can take. Clusters without any share [`ValueIx::ABSENT`], and so their caches.
+    pub(crate) fn scope(&self, cluster: &ClusterId) -> ValueIx {
+        let value = self.dedicated.get(cluster.as_str()).and_then(|name| self.values.get(name));
+        value.map_or(ValueIx::ABSENT, ValueIx::from)
     }
 
     /// The keys that live requirements mention, by [`KeyIx`].

@@ -20,7 +20,7 @@ pub(super) const SHARED: [(Tier, PlaceIx); 3] = [
 ];
 
 /// The populated classes that match some profiles. The classes of a group match the same profiles, and have
-/// one provider, instance type, capacity type, capacity and cost.
+/// one provider, instance type, node class, capacity type, capacity and cost.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     pub(super) of_class: Map<ClassIx, usize>,
@@ -42,6 +42,7 @@ impl Groups {
             let key = (
                 traits.provider,
                 traits.instance_type,
+                traits.node_class,
                 traits.capacity_type,
                 class.capacity,
                 class.price,

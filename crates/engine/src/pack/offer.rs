@@ -25,8 +25,8 @@ pub(super) struct Offers<'a> {
     report: Option<&'a NodeReport>,
     /// By dimension: the smallest reservation known in the cluster.
     reserved: ResourceVector,
-    /// By provider, instance type and declared capacity.
-    known: Map<(ValueIx, ValueIx, CapacityIx), ResourceVector>,
+    /// By provider, instance type, node class and declared capacity.
+    known: Map<(ValueIx, ValueIx, ValueIx, CapacityIx), ResourceVector>,
 }
 
 impl<'a> Offers<'a> {
@@ -81,13 +81,16 @@ impl<'a> Offers<'a> {
     /// What a machine of a class offers before a row's overhead.
     pub(super) fn of(&mut self, pass: &Pass<'_>, class: ClassIx) -> &ResourceVector {
         let class = pass.fleet.classes.get(class);
-        let key = (class.traits.provider, class.traits.instance_type, class.capacity);
+        let key =
+            (class.traits.provider, class.traits.instance_type, class.traits.node_class, class.capacity);
         self.known.entry(key).or_insert_with(|| {
             let instance_type = pass.symbols.value_text(class.traits.instance_type);
             let provider =
                 pass.symbols.value_text(class.traits.provider).map_or(provider::DEFAULT, |name| name);
-            let name = instance_type.map(|name| provider::qualified_type(provider, name));
-            let reported = self.report.zip(name).and_then(|(report, name)| report.types.get(&*name));
+            let node_class = pass.symbols.value_text(class.traits.node_class).map_or("", |name| name);
+            let reported = self.report.zip(instance_type).and_then(|(report, name)| {
+                provider::reported_type(&report.types, provider, name, node_class)
+            });
             let offer = |(dimension, resource): (usize, &ResourceName)| {
                 let name = resource.as_str();
                 let dimension_of_class = pass.symbols.dimensions.find(resource);

@@ -24,15 +24,14 @@ pub(super) fn hold(fleet: &Fleet, slot: Slot, policy: &Policy) -> Option<(UnixNa
     if !fleet.releasable(slot) || !matches!(fleet.place(slot)?, Place::Idle | Place::Held) {
         return None;
     }
-    Some((fleet.idle_since(slot)?, policy.idle_hold(fleet.capacity_type(slot))?))
+    Some((fleet.idle_since(slot)?, fleet.classes.get(fleet.class(slot)).traits.idle_hold(policy)?))
 }
 
 impl Holds {
     /// Builds the index from all Idle machines.
     pub(crate) fn reset(&mut self, fleet: &Fleet, policy: &Policy) {
         let idle = fleet.pools.all().filter(|pool| matches!(pool.place, PlaceIx::IDLE | PlaceIx::HELD));
-        let held = idle
-            .filter(|pool| policy.idle_hold(fleet.classes.get(pool.class).traits.capacity_type).is_some());
+        let held = idle.filter(|pool| fleet.classes.get(pool.class).traits.idle_hold(policy).is_some());
         let slots = held.flat_map(|pool| pool.members().iter().copied());
         let end = |slot| hold(fleet, slot, policy).map(|(since, hold)| (since.after(hold), slot));
         let ends: Vec<(UnixNanos, Slot)> = slots.filter_map(end).collect();

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{NodeObservation, NodeStateUpdate, OperatorMessage};
-use bigfleet_types::{MachineId, MachineState, UnixNanos, keys};
+use bigfleet_types::{MachineId, MachineState, UnixNanos, keys, provider};
 
 use super::Core;
 use super::drain::counts;
@@ -164,7 +164,8 @@ impl Core {
 
     /// Handles a machine that is coming to the cluster. If it has a new host, the old host's Node is deleted.
     pub(super) fn on_rebinding(&mut self, now: UnixNanos, id: &MachineId, state: MachineState, host: &str) {
-        let is_new_host = state == MachineState::Creating;
+        let is_new_host = state == MachineState::Creating
+            || (state == MachineState::Configuring && host.starts_with(provider::PLACEHOLDER_PREFIX));
         if self.leftovers.released.is_empty() && !is_new_host {
             return;
         }

@@ -136,7 +136,8 @@ impl Core {
         }
     }
 
-    /// Adds missing labels to a machine's Node: the machine ID, and those that a kubelet may not set.
+    /// Adds missing labels to a machine's Node: the machine ID, and those that a kubelet may not set. A single-use
+    /// host may have joined without the bootstrap data, so it gets all.
     pub(super) fn label_node(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(Machine { frame: Some((frame, Verdict::Put(_))), node: Some(name), .. }) =
             self.machines.get(id)
@@ -144,9 +145,11 @@ impl Core {
             return;
         };
         let Some(node) = self.nodes.get(name) else { return };
+        let is_single_use = frame.labels.contains_key(keys::SINGLE_USE);
         let is_missing = |(key, value): &(&String, &String)| {
             // Nodes that joined under an older release lack Karpenter's label.
             (node_labels::is_set_by_operator(key, value)
+                || (is_single_use && node_labels::is_set_by_kubelet(key, value) && *key != keys::OUTDATED)
                 || [keys::CAPACITY_TYPE_KARPENTER, keys::PROVIDER].contains(&key.as_str()))
                 && !node.labels.contains_key(*key)
         };

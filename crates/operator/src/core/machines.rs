@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::NodeStateUpdate;
-use bigfleet_types::{MachineId, MachineState, NanoDollars, Probability, Quantity, UnixNanos, is_extended};
+use bigfleet_types::{
+    MachineId, MachineState, NanoDollars, Probability, Quantity, UnixNanos, is_extended, keys,
+};
 
 use super::Core;
 use super::counters::bump;
@@ -87,6 +89,9 @@ impl Core {
         if matches!(verdict, Verdict::Put(_)) {
             self.on_rebinding(now, &id, state, &update.provider_id);
         }
+        // A list of taints may be too long for a label.
+        update.taints.extend(crate::node_taints::declared(&update.labels));
+        update.labels.remove(keys::TAINTS);
         let omitted = omit_unstorable(&mut update);
         if !omitted.is_empty() && !known {
             tracing::warn!(

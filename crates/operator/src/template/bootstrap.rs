@@ -204,10 +204,12 @@ impl Bootstrap {
             ])
         };
         let requirements = Value::List(request.requirements.iter().map(requirement).collect());
+        let declared = Vec::from_iter(node_taints::declared(&request.labels));
         let mut taints: Vec<&Taint> = request
             .taints
             .iter()
             .filter(|taint| node_taints::is_valid(taint))
+            .chain(&declared)
             .chain(self.taints.of(&request.labels))
             .collect();
         // The API server rejects a Node with two taints of the same key and effect.

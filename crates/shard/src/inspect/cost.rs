@@ -214,7 +214,7 @@ impl Collector for Cost {
             (MachineState::Failed, _) if machine.host.is_some() => {
                 self.flag("failed_with_host", machine, price)
             }
-            (MachineState::Idle, CapacityType::OnDemand | CapacityType::Spot) => {
+            (MachineState::Idle, CapacityType::OnDemand | CapacityType::Spot) if machine.incurs_cost() => {
                 self.waste.add(machine, "");
                 let MachineStanding { since, until, disposition, .. } = *standing();
                 let twice_the_hold = until.map(|until| until.after(until.since(since)));

@@ -122,10 +122,10 @@ impl Filter {
 }
 
 /// Nanodollars per hour. `None` for a slot, which has a price but is not billed until the provider accepts its
-/// Create.
+/// Create, and for other machines without a host.
 pub(super) fn billed<'a>(machine: &Machine, standing: impl Fn() -> &'a MachineStanding) -> Option<i64> {
     match machine.state {
-        MachineState::Speculative => None,
+        _ if !machine.incurs_cost() => None,
         MachineState::Creating if standing().unaccepted => None,
         _ => Some(machine.price.nano()),
     }

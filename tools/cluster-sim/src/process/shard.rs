@@ -251,6 +251,7 @@ impl Shard {
         match output {
             Output::List { call, mut known } => {
                 known.set_releases_failed(provider.has_extensions && !self.ignores_extensions);
+                known.set_unavailable(Vec::from_iter(provider.launches.unavailable(now)));
                 let at = self.control.provider_of(call);
                 let listed = provider.lies.reach(at).map(|()| provider.list(at, &self.control.own_ids()));
                 Some(Input::listed(call, known, listed))

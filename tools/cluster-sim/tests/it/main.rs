@@ -25,6 +25,7 @@ mod restarts;
 mod scale_down;
 mod scale_up;
 mod shutdown;
+mod single_use;
 mod splitting;
 mod steering;
 mod what_if;

@@ -258,7 +258,7 @@ impl<'p, 'a> Fates<'p, 'a> {
         if let Some(at) = failing {
             let requirement = self.row.need.profile.requirements().get(at);
             return Rule::Requirement(
-                requirement.map(|requirement| requirement.key.clone()).unwrap_or_default(),
+                requirement.map_or_else(|| keys::ONLY_CLUSTER.into(), |requirement| requirement.key.clone()),
             );
         }
         if let Some(footprint) = &self.footprint {

@@ -182,7 +182,7 @@ pub(super) fn release(
         },
         _ => Why::HoldOver {
             since: fleet.idle_since(slot)?,
-            hold: policy.idle_hold(fleet.capacity_type(slot))?,
+            hold: fleet.classes.get(fleet.class(slot)).traits.idle_hold(policy)?,
         },
     };
     let cost = EffectiveCost::new(fleet.price(slot), Probability::ZERO, PenaltyBucket::ZERO);

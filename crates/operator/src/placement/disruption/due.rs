@@ -106,7 +106,8 @@ impl Due {
         };
         let is_drifted = || {
             let versions = minor_version(&node.status.kubelet_version).zip(self.server);
-            self.revisions.is_outdated(machine.bound_at)
+            machine.is_outdated
+                || self.revisions.is_outdated(machine.bound_at)
                 || versions.is_some_and(|(own, server)| own < server)
                 || pool.is_some_and(|pool| pool.is_drifted(&machine.labels, object))
         };

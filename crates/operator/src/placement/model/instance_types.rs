@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::TypeAllocatable;
 use bigfleet_proto::validate::MAX_TEXT_BYTES;
-use bigfleet_types::{ResourceName, Resources, UnixNanos, attributes, is_extended, keys};
+use bigfleet_types::{ResourceName, Resources, UnixNanos, attributes, is_extended, keys, provider};
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, INDEXED, NodeState, PodState};
@@ -25,11 +25,12 @@ use crate::node_labels::KUBELET_LABELS;
 use crate::node_labels::type_key;
 
 /// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
-const STARTUP_TAINTS: [&str; 11] = [
+const STARTUP_TAINTS: [&str; 12] = [
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
     "node.kubernetes.io/network-unavailable",
     "node.cloudprovider.kubernetes.io/uninitialized",
+    "node.cluster.x-k8s.io/uninitialized",
     "node.cilium.io/agent-not-ready",
     "ebs.csi.aws.com/agent-not-ready",
     "efs.csi.aws.com/agent-not-ready",
@@ -382,9 +383,10 @@ impl InstanceTypes {
             // Every row subtracts these, so they are added back for a type whose nodes keep them off.
             let repelled =
                 sets.requests(|set| matching::allows(set, &plain) && !matching::allows(set, &node));
+            let class = facts.label(keys::NODE_CLASS).filter(|_| is_exact).unwrap_or_default();
             // Facts come from a ConfigMap too, and a malformed one must not get the roll-up refused.
             Some(TypeAllocatable {
-                instance_type: facts.name().to_owned(),
+                instance_type: provider::type_in_class(facts.name(), class).into_owned(),
                 allocatable: parse(&facts.allocatable)
                     .filter(|all| !all.is_empty())?
                     .add(&repelled)
@@ -397,9 +399,10 @@ impl InstanceTypes {
                 reserved: parse(&facts.reserved)?.to_strings(),
             })
         };
-        let named = self.types.values().filter(|facts| (1..=MAX_TEXT_BYTES).contains(&facts.name().len()));
-        let mut all = Vec::from_iter(named.filter_map(report));
-        // The shard has one size for a type, so of several pools and node classes it gets the smallest.
+        let named = self.types.values().filter(|facts| !facts.name().is_empty());
+        let mut all =
+            Vec::from_iter(named.filter_map(report).filter(|one| one.instance_type.len() <= MAX_TEXT_BYTES));
+        // The shard has one size for a type in a node class, so of several pools it gets the smallest.
         all.sort_by_cached_key(|one| {
             let room = parse(&one.allocatable)
                 .zip(parse(&one.overhead))

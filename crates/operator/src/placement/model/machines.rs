@@ -12,7 +12,7 @@ use hashbrown::HashMap;
 use super::cluster::Cluster;
 use super::instance_types::{InstanceTypes, Sample, facts_key};
 use super::io::Config;
-use super::matching::{Taint, is_enforced};
+use super::matching::{Taint, is_enforced, print_taint};
 use super::objects::Labels;
 use super::pool::REVISION;
 use super::pools::Pools;
@@ -21,7 +21,7 @@ use super::quantities::parse;
 use super::zones;
 use crate::io::{Node, UpcomingNode};
 use crate::node_annotations::{interruption_deadline, is_our_cordon};
-use crate::node_labels::type_key;
+use crate::node_labels::{machine_label, type_key};
 
 /// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
 const NOTICE: u32 = 900_000_000;
@@ -80,6 +80,8 @@ pub(crate) struct Machine {
     pub(crate) recovered_at: Option<UnixNanos>,
     /// Whether its node has had workload pods. That is assumed if it joined long before this process started.
     pub(crate) was_used: bool,
+    /// Whether its provider would now launch a different host.
+    pub(crate) is_outdated: bool,
     /// Whether a Node was seen that registered for this binding.
     had_node: bool,
     configured_at: Option<UnixNanos>,
@@ -147,7 +149,8 @@ impl Machine {
                 pool.labels.clone().into_iter().chain([(REVISION.to_owned(), pool.revision.clone())]),
             );
         }
-        let is_outdated = name.is_some() && pool.map(|pool| &pool.revision) != object.labels.get(REVISION);
+        let is_outdated = self.is_outdated
+            || (name.is_some() && pool.map(|pool| &pool.revision) != object.labels.get(REVISION));
         let taints = pools.declared_taints(name, &self.labels);
         Some(Sample { node, object, labels, taints, resources: &self.resources, is_outdated })
     }
@@ -179,8 +182,14 @@ impl Machines {
             machine.node = view.node.map(Arc::from);
             self.by_node.extend(machine.node.clone().map(|node| (node, view.id.clone())));
         }
+        machine.is_outdated = view.object.labels.contains_key(keys::OUTDATED);
         if machine.labels != view.object.labels || is_new {
             machine.labels.clone_from(&view.object.labels);
+            machine.labels.remove(keys::OUTDATED);
+            if !view.object.taints.is_empty() {
+                let taints = Vec::from_iter(view.object.taints.iter().map(print_taint));
+                machine.labels.insert(keys::TAINTS.to_owned(), taints.join(","));
+            }
             machine.pool = machine.label(keys::POOL).map(Arc::from).or(machine.pool.take());
             machine.resources = parse(&view.object.resources).unwrap_or_default();
         }
@@ -364,6 +373,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         failed_at: None,
         recovered_at: None,
         was_used: is_old,
+        is_outdated: false,
         had_node: false,
         configured_at: None,
         joined_at: None,
@@ -417,9 +427,15 @@ impl Starting<'_> {
         (taints().next().is_none()
             && !self.sample.object.unschedulable
             && !self.awaits_csi_driver()
+            && !self.awaits_declared_labels()
             && !self.types.awaits_labels(self.cluster, self.sample))
             || in_use
             || ready_for.is_none_or(|time| time >= self.config.startup_taint_timeout)
+    }
+
+    /// Whether the host has joined without the bootstrap data, and the operator's labels have yet to appear.
+    fn awaits_declared_labels(&self) -> bool {
+        self.sample.labels.contains_key(keys::SINGLE_USE) && machine_label(self.sample.object).is_none()
     }
 
     /// Whether a pending pod's volume needs a topology label that a CSI driver adds when it registers.

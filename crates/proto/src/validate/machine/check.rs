@@ -4,15 +4,16 @@ use std::fmt;
 use std::sync::Arc;
 
 use bigfleet_types::{
-    Attribution, CapacityType, ClusterId, Host, Machine, MachineId, MachineState, NanoDollars, Probability,
-    Resources, is_extended, provider,
+    Attribution, CapacityType, ClusterId, Host, Labels, Machine, MachineId, MachineState, NanoDollars,
+    Probability, Resources, is_extended, keys, provider,
 };
 
 use super::owner::{OWNER_KEY, OwnIds, PROVIDER_KEY};
 use super::view::View;
 use super::{MAX_LABELS, MAX_LAST_ERROR_BYTES, MAX_METADATA_BYTES, Reason, Record, Refused, Violation};
+use crate::v1alpha1::MachineTaint;
 use crate::validate::amounts::Supply;
-use crate::validate::{Error, Problem, Texts, metadata};
+use crate::validate::{Error, MAX_TEXT_BYTES, Problem, Texts, metadata, shown};
 
 const CUT_MARK: &str = " [cut]";
 const NO_ERROR_GIVEN: &str = "the provider reports FAILED without an error";
@@ -77,9 +78,11 @@ fn build(
         let problem = Problem::TooMany { found: wire.labels.len(), limit: MAX_LABELS };
         return Err(structural("labels", problem));
     }
-    let host = host(wire.host, texts);
+    let is_failed_launch = state == MachineState::Failed && (wire.single_use || wire.refused);
+    let is_placeholder = |host: &Host| host.reference.starts_with(provider::PLACEHOLDER_PREFIX);
+    let host = host(wire.host, texts).filter(|host| !(is_failed_launch && is_placeholder(host)));
     let (cluster, attribution) = binding(wire, state, texts, violations)?;
-    if cluster.is_some() && host.is_none() {
+    if cluster.is_some() && host.is_none() && !is_failed_launch {
         return Err(structural("host", Problem::Missing("although the machine has a cluster")));
     }
 
@@ -95,10 +98,56 @@ fn build(
         interruption_probability,
         resources,
         allocatable,
-        labels: wire.labels.clone(),
+        labels: labels(wire, texts)?,
         last_error: last_error(wire.last_error, state, texts, violations),
         attribution,
     })
+}
+
+/// The machine's labels, and one for each extension field that is set, because [`Machine`] cannot gain fields.
+fn labels(wire: &View<'_>, texts: &mut Texts) -> Result<Labels, Refused> {
+    let taints = wire.taints.iter().enumerate().map(taint).collect::<Result<Vec<_>, _>>()?.join(",");
+    // Operators put these two into requirements.
+    for (field, found) in [("taints", taints.len()), ("node_class", wire.node_class.len())] {
+        if found > MAX_TEXT_BYTES {
+            return Err(structural(field, Problem::TooLong { found, limit: MAX_TEXT_BYTES }));
+        }
+    }
+    if !wire.only_cluster.is_empty() {
+        ClusterId::parse(wire.only_cluster)
+            .map_err(|error| structural("only_cluster", Problem::Id(error)))?;
+    }
+    let flag = |is_set: bool| if is_set { "true" } else { "" };
+    let fields = [
+        (keys::SINGLE_USE, flag(wire.single_use)),
+        (keys::REFUSED, flag(wire.refused)),
+        (keys::ONLY_CLUSTER, wire.only_cluster),
+        (keys::NODE_CLASS, wire.node_class),
+        (keys::TAINTS, taints.as_str()),
+        (keys::OUTDATED, flag(wire.outdated)),
+    ];
+    let mut set = fields.into_iter().filter(|(_, value)| !value.is_empty()).peekable();
+    if set.peek().is_none() {
+        return Ok(wire.labels.clone());
+    }
+    let own = wire.labels.iter().map(|(key, value)| (key.clone(), value.clone()));
+    let labels: Labels = own.chain(set.map(|(key, value)| (texts.text(key), texts.text(value)))).collect();
+    Ok(texts.extended_labels.get_or_insert(labels).clone())
+}
+
+/// Prints the taint at an index as `KEY[=VALUE]:EFFECT`.
+fn taint((at, MachineTaint { key, value, effect }): (usize, &MachineTaint)) -> Result<String, Refused> {
+    let is_plain =
+        key.bytes().chain(value.bytes()).all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
+    let text = format!("{key}{}{value}:{effect}", if value.is_empty() { "" } else { "=" });
+    if is_plain
+        && !key.is_empty()
+        && ["NoSchedule", "PreferNoSchedule", "NoExecute"].contains(&effect.as_str())
+    {
+        return Ok(text);
+    }
+    let expected = "a taint: use a label's key and value, and NoSchedule, PreferNoSchedule or NoExecute";
+    Err(structural(&format!("taints[{at}]"), Problem::OutOfRange { found: shown(&text), expected }))
 }
 
 /// Returns the machine's cluster and Need attribution.

@@ -16,7 +16,7 @@ use super::owner::OwnIds;
 use super::view::View;
 use super::walk::{self, Reader};
 use super::{MAX_REVISION_BYTES, Record, Violation};
-use crate::v1alpha1::MachineList;
+use crate::v1alpha1::{MachineList, Unavailable};
 use crate::validate::Unreadable;
 use crate::validate::cursor::{Cursor, Unusual, delimited, varint};
 use crate::validate::digest::Key;
@@ -25,6 +25,9 @@ const MACHINES: u64 = delimited(1);
 const REVISION: u64 = delimited(2);
 const REMOVED_IDS: u64 = delimited(100);
 const RELEASES_FAILED: u64 = varint(101);
+const UNAVAILABLE: u64 = delimited(102);
+/// Each entry is compared with each slot. The Creates that further ones would have saved are refused instead.
+const MAX_UNAVAILABLE: usize = 1024;
 
 /// The difference between a List and the previous one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -74,6 +77,7 @@ pub struct Known {
     /// The next List holds only the changes since `revision`.
     is_delta: bool,
     releases_failed: bool,
+    unavailable: Vec<Unavailable>,
 }
 
 /// The cache entry of one machine.
@@ -165,6 +169,17 @@ impl Known {
     /// Sets [`Self::releases_failed`] for an in-process provider.
     pub fn set_releases_failed(&mut self, releases: bool) {
         self.releases_failed = releases;
+    }
+
+    /// What the provider cannot launch, according to the first 1,024 entries in its last List.
+    #[must_use]
+    pub fn unavailable(&self) -> &[Unavailable] {
+        &self.unavailable
+    }
+
+    /// Sets [`Self::unavailable`] for an in-process provider.
+    pub fn set_unavailable(&mut self, entries: Vec<Unavailable>) {
+        self.unavailable = entries;
     }
 
     /// Keeps `machine` in place of an equal record, so that the caller's copy is the only one in memory.
@@ -293,7 +308,7 @@ impl Known {
         };
         let (mut cursor, mut at) = (Cursor::new(bytes), 0);
         let (mut revision, mut removed): (&[u8], _) = (&[], Vec::new());
-        let mut releases_failed = false;
+        let (mut releases_failed, mut unavailable) = (false, Vec::new());
         loop {
             match cursor.key()? {
                 0 => break,
@@ -309,7 +324,11 @@ impl Known {
                     }
                 }
                 RELEASES_FAILED => releases_failed = cursor.int64()? != 0,
-                key => cursor.skip_unless(key, &[1, 2, 100, 101])?,
+                UNAVAILABLE => {
+                    unavailable.push(Unavailable::decode(cursor.bytes()?).map_err(|_| Unusual)?);
+                    unavailable.truncate(MAX_UNAVAILABLE);
+                }
+                key => cursor.skip_unless(key, &[1, 2, 100, 101, 102])?,
             }
         }
         let mut records = walk.end();
@@ -323,7 +342,7 @@ impl Known {
             }
         };
         (self.revision, self.is_delta) = (revision.clone(), false);
-        self.releases_failed = releases_failed;
+        (self.releases_failed, self.unavailable) = (releases_failed, unavailable);
         Ok(Listing { records, revision, removed })
     }
 

@@ -26,6 +26,12 @@ pub(super) struct View<'a> {
     pub(super) cluster: &'a str,
     /// Sorted by key, without duplicates.
     pub(super) shard_metadata: Vec<(&'a str, &'a str)>,
+    pub(super) single_use: bool,
+    pub(super) refused: bool,
+    pub(super) only_cluster: &'a str,
+    pub(super) node_class: &'a str,
+    pub(super) taints: Vec<wire::MachineTaint>,
+    pub(super) outdated: bool,
 }
 
 impl<'a> View<'a> {
@@ -48,12 +54,12 @@ impl<'a> View<'a> {
             allocatable,
             cluster,
             shard_metadata,
-            single_use: _,
-            refused: _,
-            only_cluster: _,
-            node_class: _,
-            taints: _,
-            outdated: _,
+            single_use,
+            refused,
+            only_cluster,
+            node_class,
+            taints,
+            outdated,
         } = machine;
         let mut vector = |vector: &Option<wire::Resources>| {
             let entries = vector.as_ref()?.resources.iter();
@@ -78,6 +84,12 @@ impl<'a> View<'a> {
                 .iter()
                 .map(|(key, value)| (key.as_str(), value.as_str()))
                 .collect(),
+            single_use: *single_use,
+            refused: *refused,
+            only_cluster,
+            node_class,
+            taints: taints.clone(),
+            outdated: *outdated,
         }
     }
 }

@@ -7,8 +7,10 @@ use std::hash::{Hasher as _, RandomState};
 
 use bigfleet_types::Labels;
 use hashbrown::HashMap;
+use prost::Message as _;
 
 use super::view::View;
+use crate::v1alpha1::MachineTaint;
 use crate::validate::amounts::Supply;
 use crate::validate::cursor::{Cursor, Read, Unusual, delimited, fixed64, varint};
 use crate::validate::digest::Key;
@@ -28,11 +30,17 @@ const LAST_ERROR: u64 = delimited(12);
 const ALLOCATABLE: u64 = delimited(13);
 const CLUSTER: u64 = delimited(14);
 const METADATA: u64 = delimited(15);
+const SINGLE_USE: u64 = varint(100);
+const REFUSED: u64 = varint(101);
+const ONLY_CLUSTER: u64 = delimited(102);
+const NODE_CLASS: u64 = delimited(103);
+const TAINTS: u64 = delimited(104);
+const OUTDATED: u64 = varint(105);
 /// Field 1: the map of a resource vector, the key of a map entry, or the provider of a host.
 const FIRST: u64 = delimited(1);
 const SECOND: u64 = delimited(2);
 /// The numbers of a machine's fields.
-const MACHINE: [u64; 14] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15];
+const MACHINE: [u64; 20] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15, 100, 101, 102, 103, 104, 105];
 
 /// Returns a record's digest and its unvalidated id.
 ///
@@ -124,6 +132,12 @@ impl<'a> Reader<'a> {
                 }
                 CLUSTER => into.cluster = cursor.text()?,
                 METADATA => into.shard_metadata.push(pair(cursor.bytes()?)?),
+                SINGLE_USE => into.single_use = cursor.int64()? != 0,
+                REFUSED => into.refused = cursor.int64()? != 0,
+                ONLY_CLUSTER => into.only_cluster = cursor.text()?,
+                NODE_CLASS => into.node_class = cursor.text()?,
+                TAINTS => into.taints.push(MachineTaint::decode(cursor.bytes()?).map_err(|_| Unusual)?),
+                OUTDATED => into.outdated = cursor.int64()? != 0,
                 _ => cursor.skip_unless(key, &MACHINE)?,
             }
         }

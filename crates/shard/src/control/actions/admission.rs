@@ -96,7 +96,7 @@ impl Admission<'_> {
                 true
             }
             ActionKind::Provision => {
-                self.restrictions.cooldowns.is_out_of_stock(&record.offering(), now)
+                self.restrictions.is_out_of_stock(&record.machine, now)
                     || !self.ownership.may_buy(action, &record.machine)
                     || self.restrictions.fleet_limit.keeps_room_from(self.ctx, action, &record.machine)
             }

@@ -6,13 +6,12 @@ use std::sync::Arc;
 
 use bigfleet_engine::Action;
 use bigfleet_types::placement::NodeReport;
-use bigfleet_types::{Machine, MachineId, Need, Resources, is_extended, provider};
+use bigfleet_types::{ClusterId, Machine, MachineId, Need, Resources, is_extended, provider};
 use itertools::Itertools as _;
 
 use crate::audit::{ALTERNATIVES, Choice, Offer};
 use crate::control::handler::handler;
 use crate::control::state::{BufferedEngine, Context, Demand, Effects, Inventory, Placement, Sessions};
-use crate::providers::NameSet;
 
 /// How many offerings to ask the engine for, until enough are left. It lists a type once for each zone.
 const OFFERINGS_ASKED: [usize; 2] = [16, 128];
@@ -41,12 +40,13 @@ impl AlternativeFinder<'_> {
         let overhead = |name: &str| units.map_or(0, |units| units.overhead.get(name));
         let wanted =
             pod.iter().map(|(name, amount)| (name.clone(), amount.saturating_add(overhead(name.as_str()))));
-        let providers = self.sessions.providers_of(&key.cluster);
-        let cluster = (report.is_some() || self.ctx.has_named_providers()).then(|| key.cluster.clone());
+        let is_dedicated = self.inventory.capacity_counts().scope(&key.cluster).is_some();
+        let cluster =
+            (report.is_some() || is_dedicated || self.ctx.has_named_providers()).then(|| key.cluster.clone());
         let cache_key = (cluster, key.fingerprint, Resources::from_amounts(wanted));
         let cached = self.effects.audit_trail.cheapest.get(&cache_key).cloned();
-        let cheapest =
-            cached.unwrap_or_else(|| self.cheapest(need, providers, &cache_key.2, report.map(|one| &**one)));
+        let cheapest = cached
+            .unwrap_or_else(|| self.cheapest(need, &key.cluster, &cache_key.2, report.map(|one| &**one)));
         self.effects.audit_trail.cheapest.insert(cache_key, cheapest.clone());
         Some(Choice { pod, cheapest })
     }
@@ -67,7 +67,7 @@ impl AlternativeFinder<'_> {
     fn cheapest(
         &self,
         need: &Need,
-        providers: &NameSet,
+        cluster: &ClusterId,
         wanted: &Resources,
         report: Option<&NodeReport>,
     ) -> Arc<[Offer]> {
@@ -75,8 +75,9 @@ impl AlternativeFinder<'_> {
             wanted.iter().filter(|(name, _)| report.is_none() || !may_be_undeclared(name.as_str()));
         let min_unit = Resources::from_amounts(declared.map(|(name, amount)| (name.clone(), amount)));
         let (sized, mut offers) = (Need { min_unit, ..need.clone() }, Vec::new());
+        let providers = self.sessions.providers_of(cluster);
         for asked in OFFERINGS_ASKED {
-            let found = self.engine.decided().cheapest_unclaimed(&sized, asked);
+            let found = self.engine.decided().cheapest_unclaimed_for(cluster, &sized, asked);
             offers = (found.iter().filter_map(|alternative| self.inventory.machine(&alternative.machine)))
                 .filter(|machine| providers.contains(machine.provider()))
                 .filter(|machine| report.is_none_or(|report| holds(machine, wanted, report)))
@@ -101,12 +102,15 @@ fn may_be_undeclared(resource: &str) -> bool {
 
 /// Whether the machine's node would have room for `wanted`, by what the cluster has seen of its type.
 fn holds(machine: &Machine, wanted: &Resources, report: &NodeReport) -> bool {
+    let seen = provider::reported_type(
+        &report.types,
+        machine.provider(),
+        &machine.instance_type,
+        machine.node_class(),
+    );
     wanted.iter().all(|(name, amount)| {
         let (name, declared) = (name.as_str(), machine.capacity().get(name.as_str()));
-        let (allocatable, taken) = match report
-            .types
-            .get(&*provider::qualified_type(machine.provider(), &machine.instance_type))
-        {
+        let (allocatable, taken) = match seen {
             Some(seen) => match seen.allocatable.get(name) {
                 0 if is_extended(name) || may_be_undeclared(name) => (declared, seen.overhead.get(name)),
                 allocatable => (allocatable, seen.overhead.get(name)),

@@ -120,6 +120,14 @@ impl Executor<'_> {
         {
             return;
         }
+        if work.kind() == ActionKind::Bootstrap
+            && record.machine.is_single_use()
+            && record.extra().reserved_for != work.action.need_key
+        {
+            // The engine prefers it for being Idle, which saves nothing here. It is deleted, and then competes by price.
+            self.effects.needs_cycle = true;
+            return MachineUpdater!(self).change(now, &id, |record| record.extra_mut().reserved_for = None);
+        }
         let (machine, is_unusable) = (record.machine.clone(), record.is_unusable());
         self.count_action(&work);
         if work.kind() == ActionKind::Preempt

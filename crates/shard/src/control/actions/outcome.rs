@@ -149,6 +149,7 @@ impl OutcomeHandler<'_> {
         };
         self.providers.of_mut(id).fence.accepted();
         if operation == Operation::Create
+            && !machine.is_single_use()
             && let Some(record) = self.inventory.get(id)
         {
             self.restrictions.cooldowns.in_stock(&record.offering());
@@ -159,7 +160,7 @@ impl OutcomeHandler<'_> {
         let failed = machine.state == MachineState::Failed;
         let continues = machine.state == MachineState::Idle
             && operation == Operation::Create
-            && self.ctx.settings.configure_delay.is_zero()
+            && (self.ctx.settings.configure_delay.is_zero() || machine.is_single_use())
             && !self.providers.of(id).is_halted(self.ctx)
             && self.has_operator(work.as_deref());
         // Polling takes over. If the machine is already in its target state, `adopt` finishes the operation

@@ -122,7 +122,7 @@ impl LimitReviewer<'_> {
     ) -> Option<Vec<Action>> {
         let (cluster, usage, engine) = (&verdict.key.cluster, self.inventory.usage()?, self.engine.decided());
         let (rules, need) = (policy.rules(cluster), self.smallest_pod(verdict));
-        let mut offered = engine.cheapest_unclaimed(&need, OFFERINGS).into_iter();
+        let mut offered = engine.cheapest_unclaimed_for(cluster, &need, OFFERINGS).into_iter();
         // One that has room already does not serve the Need, or the engine would have bought it.
         let slot = offered.find_map(|offer| {
             self.inventory.machine(&offer.machine).filter(|slot| {
@@ -146,8 +146,9 @@ impl LimitReviewer<'_> {
         let mut ranked = Vec::from_iter(records.filter_map(|record| {
             let machine = &*record.machine;
             let rank = engine.victim_rank(&machine.id, preemptor)?;
-            let is_usable =
-                machine.capacity().covers(&need.min_unit) && bigfleet_engine::matches(&need.profile, machine);
+            let is_usable = machine.capacity().covers(&need.min_unit)
+                && bigfleet_engine::matches(&need.profile, machine)
+                && machine.can_join(Some(cluster));
             let gives_way = record.state() == MachineState::Configured
                 && is_elastic(machine.capacity_type)
                 && measure.of(machine) > 0

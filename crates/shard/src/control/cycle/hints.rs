@@ -6,7 +6,7 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::available_capacity_update::Confidence;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{AvailableCapacityUpdate, ShardMessage};
-use bigfleet_types::{Fingerprint, NanoDollars, Profile, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, NanoDollars, Profile, UnixNanos};
 
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::offering_of;
@@ -36,7 +36,7 @@ impl HintPublisher<'_> {
     /// Sends `all` changed hints that are due, or only those for new profiles: a hint visits every matching class.
     pub(crate) fn send_hints(&mut self, now: UnixNanos, all: bool) {
         let mut hints = std::mem::take(&mut self.sent.hints);
-        let mut computed: BTreeMap<(Fingerprint, &NameSet), CapacityHint> = BTreeMap::new();
+        let mut computed: BTreeMap<_, CapacityHint> = BTreeMap::new();
         let mut demanded: BTreeSet<Fingerprint> = BTreeSet::new();
         let mut frames = Vec::new();
         let none = BTreeMap::new();
@@ -48,6 +48,7 @@ impl HintPublisher<'_> {
         };
         for (cluster, session) in clusters {
             let (demand, providers) = (self.demand.get(cluster), self.sessions.providers_of(cluster));
+            let scope = self.inventory.capacity_counts().scope(cluster);
             let profiles = demand.map_or(&none, |demand| &demand.rows.profiles);
             let sent = hints.sent.entry(cluster.clone()).or_default();
             sent.retain(|fingerprint, _| profiles.contains_key(fingerprint));
@@ -61,8 +62,8 @@ impl HintPublisher<'_> {
                 }
                 let matching = hints.matching.entry(fingerprint).or_default();
                 let hint = *computed
-                    .entry((fingerprint, providers))
-                    .or_insert_with(|| self.hint(now, profile, providers, matching));
+                    .entry((fingerprint, providers, scope))
+                    .or_insert_with(|| self.hint(now, profile, providers, scope, matching));
                 if last.is_some_and(|(before, at)| !hint.differs_from(*before) && now.since(*at) < REFRESH) {
                     continue;
                 }
@@ -86,6 +87,7 @@ impl HintPublisher<'_> {
         now: UnixNanos,
         profile: &Profile,
         providers: &NameSet,
+        scope: Option<&ClusterId>,
         matching: &mut Matching,
     ) -> CapacityHint {
         let capacity_counts = self.inventory.capacity_counts();
@@ -102,13 +104,15 @@ impl HintPublisher<'_> {
             *known = known.iter().chain(price).min().copied();
         };
         let classes = matching.classes.iter().filter_map(|number| capacity_counts.class(*number));
-        for class in classes.filter(|class| providers.contains(class.sample.provider())) {
+        for class in classes
+            .filter(|class| providers.contains(class.sample.provider()) && class.sample.can_join(scope))
+        {
             let slots = class.speculative.values().sum::<u32>();
             idle = idle.saturating_add(class.idle.values().sum());
             later = later.saturating_add(class.later);
             cheaper(&mut idle_cost, class.idle.keys().next());
             let key = offering_of(&class.sample);
-            if self.restrictions.cooldowns.is_out_of_stock(&key, now)
+            if self.restrictions.is_out_of_stock(&class.sample, now)
                 || self.restrictions.failures.withholds(&key)
             {
                 later = later.saturating_add(slots);

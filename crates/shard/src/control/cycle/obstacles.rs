@@ -244,7 +244,11 @@ impl ObstacleFinder<'_> {
                 format!("the fleet policy limits dollars, and {} has no price", describe_offering(offering));
             (machine, Obstacle::new(Cause::PolicyLimit, message, now))
         });
-        let offerings: Vec<_> = failing
+        let unavailable = &self.restrictions.unavailable;
+        let classes = self.inventory.capacity_counts().from(0).take_while(|_| !unavailable.is_empty());
+        let offerings: Vec<_> = classes
+            .filter_map(|(_, class)| Some((&class.sample, unavailable.obstacle(&class.sample)?.clone())))
+            .chain(failing)
             .chain(self.restrictions.cooldowns.stock_outs(now))
             .chain(self.ownership.withheld_offerings())
             .chain(unpriced)
@@ -282,6 +286,7 @@ impl ObstacleFinder<'_> {
             let would_serve = |machine: &Machine| {
                 machine.capacity().covers(&verdict.need.min_unit)
                     && bigfleet_engine::matches(profile, machine)
+                    && machine.can_join(Some(&verdict.key.cluster))
                     && self.sessions.providers_of(&verdict.key.cluster).contains(machine.provider())
             };
             let offering = offerings.iter().find(|(machine, _)| would_serve(machine));

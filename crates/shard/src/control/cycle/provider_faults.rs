@@ -83,7 +83,7 @@ impl FaultFinder<'_> {
         }
         let failures = &self.restrictions.failures;
         for (scope, streak) in failures.open().filter(|(_, streak)| streak.is_blocking(now)) {
-            if let FailureScope::Joins(cluster, provider) | FailureScope::JoinsOf(cluster, (.., provider)) =
+            if let FailureScope::Joins(cluster, provider) | FailureScope::JoinsOf(cluster, (.., provider, _)) =
                 scope
                 && let Some(all) = failures.get(&FailureScope::Joins(cluster.clone(), provider.clone()))
                 && !self.has_waiting_probe(all)

@@ -204,7 +204,7 @@ impl VerdictPublisher<'_> {
             }
             let labels = keys
                 .iter()
-                .map(|key| self.placement.labels.values(key, self.sessions.providers_of(cluster)))
+                .map(|key| self.placement.labels.values(key, cluster, self.sessions.providers_of(cluster)))
                 .collect();
             let mut bytes = 0;
             let rows = rows.into_iter().take_while(|row| {

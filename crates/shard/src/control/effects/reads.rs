@@ -1,5 +1,7 @@
 //! Sends the List and Get calls that are due.
 
+use std::time::Duration;
+
 use bigfleet_types::UnixNanos;
 
 use crate::control::handler::handler;
@@ -8,6 +10,9 @@ use crate::control::state::provider::calls::Call;
 use crate::control::state::reconcile::Source;
 use crate::control::state::{Context, Effects, Inventory, Ownership, Providers, Reconcile};
 use crate::io::{Known, Output};
+
+/// The shortest time from one List to an early one.
+const EARLY_LIST_GAP: Duration = Duration::from_secs(1);
 
 handler! {
     /// Issues the read-only provider calls.
@@ -30,6 +35,13 @@ impl ProviderReader<'_> {
         for (provider, Source { lists, removals }) in
             self.providers.all.iter_mut().zip(&mut self.reconcile.sources)
         {
+            if lists.at.is_some()
+                && self.effects.needs_list.remove(&*provider.name)
+                && lists.failures == 0
+                && !removals.is_holding()
+            {
+                lists.at = lists.at.min(Some(lists.asked.after(EARLY_LIST_GAP)));
+            }
             if self.ctx.stopping || lists.at.is_none_or(|at| at > now) {
                 continue;
             }

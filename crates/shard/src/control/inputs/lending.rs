@@ -132,6 +132,8 @@ fn selects(selector: &Selector, machine: &Machine) -> bool {
     (selector.capacity_types.is_empty() || selector.capacity_types.contains(&machine.capacity_type))
         && machine.capacity().covers(&selector.min_unit)
         && bigfleet_engine::matches(&selector.profile, machine)
+// A request does not say which cluster it is for.
+&& machine.can_join(None)
 }
 
 /// The machine's rank as a victim. `None` unless `stage` is a drain and the machine ranks below its

@@ -14,9 +14,11 @@ use tracing::warn;
 use crate::control::effects::messages::OperatorSender;
 use crate::control::handler::handler;
 use crate::control::inputs::removals::RemovalHandler;
+use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::observe::Observer;
 use crate::control::state::config::SETTLED_FOR;
 use crate::control::state::inventory::record::Record;
+use crate::control::state::restrictions::unavailable::covers;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Reconcile, Restrictions, Sessions, ShortfallTracker, Tombstones,
@@ -84,6 +86,7 @@ impl ListHandler<'_> {
             at,
             known.releases_failed() && self.ctx.settings.release_failed_after.is_some(),
         );
+        self.set_unavailable(now, at, &known);
         self.ctx.count_violations(&violations);
         self.ctx
             .safety_metrics
@@ -131,6 +134,17 @@ impl ListHandler<'_> {
         self.review_ownership_after_list();
         if self.reconcile.sources[at].lists.needs_whole {
             self.reconcile.sources[at].list_now(now);
+        }
+    }
+
+    fn set_unavailable(&mut self, now: UnixNanos, at: usize, known: &Known) {
+        let name = &self.providers.all[at].name;
+        let changed = self.restrictions.unavailable.replace(now, name, known.unavailable());
+        if !changed.is_empty() {
+            EngineSync!(self).refresh_where(now, |record| {
+                record.state() == MachineState::Speculative
+                    && changed.iter().any(|entry| covers(entry, &record.machine))
+            });
         }
     }
 

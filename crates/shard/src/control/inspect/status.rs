@@ -148,6 +148,7 @@ impl StatusView<'_> {
             .restrictions
             .cooldowns
             .stock_outs(now)
+            .filter(|(machine, _)| self.restrictions.unavailable.obstacle(machine).is_none())
             .map(|(machine, obstacle)| (machine.provider(), obstacle));
         // A pause or a dry run must not hide that the provider is down.
         let halted = self.providers.halted_by(self.ctx, now).filter(|one| one.cause != Cause::ProviderDown);
@@ -163,6 +164,7 @@ impl StatusView<'_> {
             .chain(problems)
             .chain(joins)
             .chain(streaks)
+            .chain(self.restrictions.unavailable.obstacles())
             .chain(stock_outs)
     }
 

@@ -63,6 +63,10 @@ impl SummaryView<'_> {
             let sample = &class.sample;
             *types.entry(sample.instance_type.to_string()).or_default() += saturating_count(class.members);
             *zones.entry(sample.zone.to_string()).or_default() += saturating_count(class.members);
+            // Dedicated machines are never lent.
+            if !sample.can_join(None) {
+                continue;
+            }
             let region = quota_region(sample).unwrap_or("");
             let (pool, allocatable) = pools.entry((offering_of(sample), region)).or_insert_with(|| {
                 let pool = PoolCount {

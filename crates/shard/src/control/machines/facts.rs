@@ -77,7 +77,7 @@ impl FactsView<'_> {
             MachineState::Speculative
                 if cooling
                     || !has(Operation::Create)
-                    || self.restrictions.cooldowns.is_out_of_stock(&record.offering(), now)
+                    || self.restrictions.is_out_of_stock(&record.machine, now)
                     || self.restrictions.failures.withholds(&record.offering())
                     || is_uncountable
                     || self.ownership.withholds(&record.machine).is_some() =>
@@ -89,6 +89,7 @@ impl FactsView<'_> {
                 acquirable: has(Operation::Configure)
                     && !record.extra().node_failed
                     && !is_to_be_deleted()
+                    && (record.extra().reserved_for.is_some() || !record.machine.is_single_use())
                     && !is_uncountable,
                 releasable: has(Operation::Delete),
                 ..Eligibility::ALL

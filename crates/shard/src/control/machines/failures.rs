@@ -62,8 +62,11 @@ impl FailureHandler<'_> {
         cause: &str,
     ) {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
+        if machine.is_refused() {
+            return self.on_stock_out(now, id, in_flight, cause);
+        }
         let cause: Arc<str> = shortened(cause).into();
-        if in_flight.operation == Operation::Create {
+        if [Operation::Create, Operation::launching(&machine)].contains(&in_flight.operation) {
             self.avoid_similar(now, &machine, in_flight, &cause);
         }
         for scope in self.scopes(id, in_flight) {
@@ -98,7 +101,22 @@ impl FailureHandler<'_> {
 
     /// Ends the failure streaks of an operation that reached its target state.
     pub(crate) fn count_success(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight) {
-        let created = self.inventory.machine(id).filter(|_| in_flight.operation == Operation::Create);
+        if let Some(machine) = self.inventory.machine(id).filter(|machine| machine.is_single_use()) {
+            let offering = offering_of(machine);
+            if in_flight.operation == Operation::Create {
+                // A reservation proves nothing, but the provider adds a slot in its place.
+                self.effects.needs_list.insert(machine.provider().to_owned());
+                return;
+            }
+            // A launch that began before a refusal must not end its pause.
+            if in_flight.operation == Operation::Configure
+                && !self.restrictions.cooldowns.is_out_of_stock(&offering, in_flight.began)
+            {
+                self.restrictions.cooldowns.in_stock(&offering);
+            }
+        }
+        let created =
+            self.inventory.machine(id).filter(|machine| in_flight.operation == Operation::launching(machine));
         if let Some(scope) = created.and_then(|machine| self.restrictions.avoidance.succeeded(machine)) {
             info!(machine = %id, "{scope} can be created again");
             self.effects.needs_cycle = true;
@@ -182,6 +200,8 @@ impl FailureHandler<'_> {
     pub(crate) fn on_stock_out(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight, cause: &str) {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
         self.avoid_similar(now, &machine, in_flight, &shortened(cause).into());
+        // The provider may know what else would be refused.
+        self.effects.needs_list.extend(machine.is_single_use().then(|| machine.provider().to_owned()));
         let class = offering_of(&machine);
         if let Some(until) = self.restrictions.cooldowns.out_of_stock(&machine, now) {
             warn!(

@@ -144,7 +144,7 @@ impl Observer<'_> {
             }
             _ => false,
         };
-        if is_same_hardware {
+        if is_same_hardware && !record.machine.is_single_use() {
             let failures = record.extra().failures_in_a_row;
             let until = now.after(cooldown_after(failures).max(REST_AFTER_RELEASE));
             MachineUpdater!(self).cool_down(now, id, failures, until);

@@ -53,14 +53,18 @@ impl UnusableMachines<'_> {
 
     /// The next step in the release of an unusable machine, if one is due.
     pub(crate) fn next_step(&self, now: UnixNanos, record: &Record) -> Option<ActionKind> {
+        let was_just_called =
+            matches!(record.extra().release, Release::Called(at) if now.since(at) < CALL_AGAIN_AFTER);
+        // There is no host to inspect and no pod to protect.
+        if record.machine.is_refused() {
+            return (!was_just_called).then_some(ActionKind::Delete);
+        }
         let hold = self.ctx.settings.release_failed_after?;
         if record.state() == MachineState::Idle {
             // Its containers may still run, and the operator cannot let their pods start elsewhere until they stop.
-            let is_left_to_engine = self.ctx.config.policy.idle_hold(record.machine.capacity_type).is_some();
+            let is_left_to_engine = self.ctx.idle_hold(record).is_some();
             return (!is_left_to_engine).then_some(ActionKind::Delete);
         }
-        let was_just_called =
-            matches!(record.extra().release, Release::Called(at) if now.since(at) < CALL_AGAIN_AFTER);
         if !self.inventory.releases_failed.contains(record.machine.provider())
             || now.since(record.state_since) < hold
             || was_just_called

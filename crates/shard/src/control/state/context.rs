@@ -6,7 +6,7 @@ use bigfleet_proto::v1alpha1::ShardProblem;
 use bigfleet_types::MachineState;
 use prometheus_client::registry::Registry;
 
-use crate::control::state::config::Config;
+use crate::control::state::config::{Config, StuckAfter};
 use crate::control::state::fleet_policy::PolicyState;
 use crate::control::state::inventory::operation::InFlight;
 use crate::control::state::inventory::record::Record;
@@ -17,6 +17,8 @@ use crate::metrics::{Metrics, PlacementMetrics, ProviderMetrics, SafetyMetrics};
 /// cycle.
 const MIN_REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 const MIN_DRAIN_TIMEOUT: Duration = Duration::from_secs(900);
+/// A Configure that includes the host's boot. Providers give up after 15 minutes by default, and say why.
+const LAUNCH_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// The read-only environment of the handlers.
 pub(crate) struct Context {
@@ -85,6 +87,9 @@ impl Context {
     pub(crate) fn idle_hold(&self, record: &Record) -> Option<Duration> {
         /// For a booted host that its pods no longer needed. It outlasts a restart of their operator.
         const UNNEEDED: Duration = Duration::from_secs(60);
+        if record.machine.is_single_use() {
+            return Some(Duration::ZERO);
+        }
         let (hold, extra) = (self.config.policy.idle_hold(record.machine.capacity_type)?, record.extra());
         Some(if extra.node_failed || extra.retired || extra.is_surplus {
             Duration::ZERO
@@ -100,6 +105,10 @@ impl Context {
         let state = record.state();
         let of_type = self.settings.stuck_after_by_type.get(&(record.machine.capacity_type, state));
         let limit = of_type.copied().unwrap_or_else(|| self.config.stuck.of(state));
+        let is_default = of_type.is_none() && limit == StuckAfter::default().configure;
+        if state == MachineState::Configuring && is_default && record.machine.is_single_use() {
+            return LAUNCH_TIMEOUT;
+        }
         if state != MachineState::Draining {
             return limit;
         }

@@ -4,7 +4,7 @@ pub(crate) mod audit_trail;
 pub(crate) mod log_limiter;
 pub(crate) mod timers;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bigfleet_proto::v1alpha1::ShardMessage;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
@@ -21,6 +21,8 @@ pub(crate) struct Effects {
     pub(crate) timers: Timers,
     /// Set when something changed that the next cycle must see. Cleared just before the engine decides.
     pub(crate) needs_cycle: bool,
+    /// The providers whose slots or stock have probably changed since their last List.
+    pub(crate) needs_list: BTreeSet<String>,
     pub(crate) audit_trail: AuditTrail,
     pub(crate) log_limiter: LogLimiter,
     rng: Box<dyn Rng>,
@@ -32,6 +34,7 @@ impl Effects {
             outputs: VecDeque::new(),
             timers: Timers::default(),
             needs_cycle: false,
+            needs_list: BTreeSet::new(),
             audit_trail: AuditTrail::default(),
             log_limiter: LogLimiter::default(),
             rng,

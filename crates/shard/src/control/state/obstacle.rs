@@ -26,9 +26,14 @@ impl Obstacle {
     }
 }
 
-pub(crate) fn describe_offering((instance_type, zone, capacity_type, provider): &Offering) -> String {
+pub(crate) fn describe_offering((instance_type, zone, capacity_type, provider, class): &Offering) -> String {
     let zone = if zone.is_empty() { String::new() } else { format!(" in {zone}") };
-    format!("{capacity_type} {instance_type}{zone}{}", at_provider(provider))
+    format!("{capacity_type} {instance_type}{zone}{}{}", of_class(class.as_deref()), at_provider(provider))
+}
+
+/// A suffix for messages.
+pub(crate) fn of_class(node_class: Option<&str>) -> String {
+    node_class.map(|name| format!(" of node class {name}")).unwrap_or_default()
 }
 
 /// A suffix for messages.

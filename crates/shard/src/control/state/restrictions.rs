@@ -6,8 +6,9 @@ pub(crate) mod failures;
 pub(crate) mod fleet_limit;
 pub(crate) mod protection;
 pub(crate) mod shapes;
+pub(crate) mod unavailable;
 
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, UnixNanos};
 
 use self::avoidance::Avoidance;
 use self::cooldowns::Cooldowns;
@@ -15,7 +16,9 @@ use self::failures::Failures;
 use self::fleet_limit::FleetLimit;
 use self::protection::Protection;
 use self::shapes::Shapes;
+use self::unavailable::Unavailability;
 use crate::control::state::context::Context;
+use crate::control::state::inventory::record::offering_of;
 use crate::control::state::ownership::Ownership;
 
 /// Inputs of a machine's eligibility. After changing one, refresh the affected machines with `EngineSync`.
@@ -27,9 +30,15 @@ pub(crate) struct Restrictions {
     pub(crate) fleet_limit: FleetLimit,
     pub(crate) shapes: Shapes,
     pub(crate) protection: Protection,
+    pub(crate) unavailable: Unavailability,
 }
 
 impl Restrictions {
+    /// Whether the provider has just refused a slot's offering, or says that it would.
+    pub(crate) fn is_out_of_stock(&self, slot: &Machine, now: UnixNanos) -> bool {
+        self.cooldowns.is_out_of_stock(&offering_of(slot), now) || self.unavailable.obstacle(slot).is_some()
+    }
+
     /// Whether the machines of a cluster cannot be preempted.
     pub(crate) fn is_protected(
         &self,

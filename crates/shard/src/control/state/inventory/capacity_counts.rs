@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher, RandomState};
 use std::sync::Arc;
 
-use bigfleet_types::{Machine, MachineState, NanoDollars};
+use bigfleet_types::{ClusterId, Machine, MachineState, NanoDollars, keys};
 use hashbrown::HashMap;
 
 use crate::control::state::inventory::record::Record;
@@ -58,6 +58,8 @@ pub(crate) struct CapacityCounts {
     next: usize,
     /// Classes without a machine. They keep their number until the next [`CapacityCounts::sweep`].
     empty: BTreeSet<usize>,
+    /// The clusters that have had machines which no other can join.
+    dedicated: BTreeSet<Arc<str>>,
 }
 
 impl CapacityCounts {
@@ -68,6 +70,16 @@ impl CapacityCounts {
 
     pub(crate) fn class(&self, number: usize) -> Option<&Class> {
         self.classes.get(&number)
+    }
+
+    /// The argument of [`Machine::can_join`] for a cluster. It is `None` for most, so that they can share results.
+    pub(crate) fn scope<'c>(&self, cluster: &'c ClusterId) -> Option<&'c ClusterId> {
+        self.dedicated.contains(cluster.as_str()).then_some(cluster)
+    }
+
+    /// The number of clusters with a scope. It never falls.
+    pub(crate) fn scopes(&self) -> usize {
+        self.dedicated.len()
     }
 
     /// The number of the next class.
@@ -101,6 +113,7 @@ impl CapacityCounts {
                 };
                 let number = self.next;
                 self.next += 1;
+                self.dedicated.extend(machine.labels.get(keys::ONLY_CLUSTER).cloned());
                 self.classes.insert(number, class);
                 self.numbers.insert(key, number);
                 number

@@ -97,17 +97,19 @@ impl InventoryGauges {
         let weight = i128::from(sign);
         *self.machines.entry((state, capacity, bucket(penalty))).or_default() += sign;
         // Until the provider accepts a Create, the machine is still only a slot there.
-        let priced_as = if record.is_billed() { state } else { MachineState::Speculative };
+        let is_charged = record.is_billed() && machine.incurs_cost();
+        let priced_as = if is_charged { state } else { MachineState::Speculative };
         *self.price.entry((priced_as, capacity)).or_default() += weight * i128::from(machine.price.nano());
         let totals = self.providers.entry(provider_of(machine)).or_default();
         totals.machines += sign;
         *totals.by_state.entry(state).or_default() += sign;
         totals.bound += sign * i64::from(machine.cluster.is_some());
         if record.is_billed() {
-            totals.price += weight * i128::from(machine.price.nano());
+            let cost = if is_charged { weight * i128::from(machine.price.nano()) } else { 0 };
+            totals.price += cost;
             let (machines, price) = self.billed.entry(machine.cluster.clone()).or_default();
             *machines += sign;
-            *price += weight * i128::from(machine.price.nano());
+            *price += cost;
             if *machines == 0 {
                 self.billed.remove(&machine.cluster);
             }

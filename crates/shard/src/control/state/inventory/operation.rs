@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::{Action, ActionKind};
-use bigfleet_types::{ClusterId, MachineState, Need, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineState, Need, NeedKey, UnixNanos};
 
 use crate::io::CallId;
 
@@ -37,6 +37,11 @@ impl Operation {
             Self::Drain => MachineState::Draining,
             Self::Delete => MachineState::Deleting,
         }
+    }
+
+    /// The operation that gets a machine its host, and so shows whether its offering is in stock.
+    pub(crate) fn launching(machine: &Machine) -> Self {
+        if machine.is_single_use() { Self::Configure } else { Self::Create }
     }
 
     /// The outcome label for an error of this operation.

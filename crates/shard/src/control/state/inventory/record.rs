@@ -45,6 +45,8 @@ pub(crate) struct Extra {
     pub(crate) unaccepted: bool,
     /// Idle machines: the cluster that it was created for.
     pub(crate) meant_for: Option<ClusterId>,
+    /// Idle single-use machines: the Need that it was created or preempted for. No other may take it.
+    pub(crate) reserved_for: Option<NeedKey>,
     /// Creating, or Idle since: it was bought for pending pods, which need it within seconds or not at all.
     pub(crate) is_for_pods: bool,
     /// Draining machines: why.
@@ -104,8 +106,8 @@ static NO_EXTRA: LazyLock<Extra> = LazyLock::new(Extra::default);
 /// The name of a provider; `None` for the unnamed one.
 pub(crate) type Named = Option<Arc<str>>;
 
-/// An offering, whose machines run out together: (instance type, zone, capacity type, provider).
-pub(crate) type Offering = (Arc<str>, Arc<str>, CapacityType, Named);
+/// An offering, whose machines run out together: (instance type, zone, capacity type, provider, node class).
+pub(crate) type Offering = (Arc<str>, Arc<str>, CapacityType, Named, Option<Arc<str>>);
 
 pub(crate) fn provider_of(machine: &Machine) -> Named {
     machine.labels.get(keys::PROVIDER).cloned()
@@ -117,7 +119,14 @@ pub(crate) fn lacks_price(machine: &Machine) -> bool {
 }
 
 pub(crate) fn offering_of(machine: &Machine) -> Offering {
-    (machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type, provider_of(machine))
+    let node_class = machine.labels.get(keys::NODE_CLASS).cloned();
+    (
+        machine.instance_type.clone(),
+        machine.zone.clone(),
+        machine.capacity_type,
+        provider_of(machine),
+        node_class,
+    )
 }
 
 impl Record {
@@ -162,7 +171,8 @@ impl Record {
 
     /// When a new host has had `delay` to boot; `None` for other machines.
     pub(crate) fn booted_at(&self, delay: Duration) -> Option<UnixNanos> {
-        (self.may_be_booting && !delay.is_zero()).then(|| self.state_since.after(delay))
+        (self.may_be_booting && !delay.is_zero() && !self.machine.is_single_use())
+            .then(|| self.state_since.after(delay))
     }
 
     /// Whether no cluster can use it until it has been released or repaired.
@@ -231,7 +241,13 @@ impl Record {
         if self.extra.is_none() && state != MachineState::Failed {
             return;
         }
+        let is_reservation = state == MachineState::Idle && self.machine.is_single_use();
         let extra = self.extra_mut();
+        extra.reserved_for = match &extra.purpose {
+            _ if !is_reservation => None,
+            Purpose::Preemption(by) => Some(by.need.clone()),
+            _ => extra.created_for.clone(),
+        };
         extra.stuck = false;
         extra.withheld = false;
         extra.dispute.take_if(|_| !matches!(state, MachineState::Configured | MachineState::Draining));

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::LabelValues;
-use bigfleet_types::{Machine, MachineState, provider};
+use bigfleet_types::{ClusterId, Machine, MachineState, keys, provider};
 use itertools::Itertools as _;
 
 use crate::control::state::inventory::Inventory;
@@ -20,11 +20,13 @@ pub(crate) struct LabelIndex {
     version: u64,
 }
 
-type Counts = BTreeMap<Named, BTreeMap<String, usize>>;
+/// The provider of some machines, and the only cluster that they can join.
+type Source = (Named, Option<Arc<str>>);
+type Counts = BTreeMap<Source, BTreeMap<String, usize>>;
 
-fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<(Named, Cow<'a, str>)> {
+fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<(Source, Cow<'a, str>)> {
     let machine = machine.filter(|machine| machine.state != MachineState::Failed)?;
-    Some((provider_of(machine), machine.described(key)?))
+    Some(((provider_of(machine), machine.labels.get(keys::ONLY_CLUSTER).cloned()), machine.described(key)?))
 }
 
 impl LabelIndex {
@@ -59,18 +61,21 @@ impl LabelIndex {
         }
     }
 
-    /// The values of a tracked key at some providers, sorted.
-    pub(crate) fn values(&self, key: &str, providers: &NameSet) -> LabelValues {
+    /// The values of a tracked key that a cluster can get from some providers, sorted.
+    pub(crate) fn values(&self, key: &str, cluster: &ClusterId, providers: &NameSet) -> LabelValues {
         let all = self.keys.get(key).into_iter().flatten();
-        let used = all.filter(|(name, _)| providers.contains(name.as_deref().unwrap_or(provider::DEFAULT)));
+        let used = all.filter(|((name, only), _)| {
+            providers.contains(name.as_deref().unwrap_or(provider::DEFAULT))
+                && only.as_deref().is_none_or(|only| only == cluster.as_str())
+        });
         let values = used.map(|(_, counts)| counts.keys()).kmerge().dedup();
         crate::frames::label_values(key, values.map(String::as_str))
     }
 }
 
 /// Returns whether the value is new.
-fn add(counts: &mut Counts, (provider, value): (Named, Cow<'_, str>)) -> bool {
-    let counts = counts.entry(provider).or_default();
+fn add(counts: &mut Counts, (source, value): (Source, Cow<'_, str>)) -> bool {
+    let counts = counts.entry(source).or_default();
     match counts.get_mut(&*value) {
         Some(count) => {
             *count += 1;
@@ -81,8 +86,8 @@ fn add(counts: &mut Counts, (provider, value): (Named, Cow<'_, str>)) -> bool {
 }
 
 /// Returns whether the value is gone.
-fn subtract(counts: &mut Counts, (provider, value): (Named, Cow<'_, str>)) -> bool {
-    let counts = counts.entry(provider).or_default();
+fn subtract(counts: &mut Counts, (source, value): (Source, Cow<'_, str>)) -> bool {
+    let counts = counts.entry(source).or_default();
     let Some(count) = counts.get_mut(&*value) else { return false };
     *count -= 1;
     *count == 0 && counts.remove(&*value).is_some()

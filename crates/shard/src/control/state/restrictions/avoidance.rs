@@ -18,12 +18,14 @@ use crate::cause::Cause;
 use crate::control::state::backoff::Backoff;
 use crate::control::state::inventory::capacity_counts::CapacityCounts;
 use crate::control::state::inventory::record::{Named, Offering, offering_of};
-use crate::control::state::obstacle::{Obstacle, at_provider};
+use crate::control::state::obstacle::{Obstacle, at_provider, of_class};
 use crate::control::state::restrictions::failures::MEMORY;
 
 /// Longer than the search for other capacity, so that a pod does not return to what has just failed it.
 const FIRST_PAUSE: Duration = Duration::from_mins(1);
 const LONGEST_PAUSE: Duration = Duration::from_mins(5);
+/// A launch can take minutes to fail. Its pause lasts for this many such launches, so that further offerings get a turn.
+const LAUNCHES_PER_PAUSE: u32 = 3;
 /// Two families are often sold out at once. With three, all types are suspected.
 const FAMILIES: usize = 3;
 /// The most scopes that are named to one row.
@@ -37,13 +39,15 @@ enum Types {
     One(Arc<str>),
 }
 
-/// Some offerings of one provider. `None` stands for all values. A scope sorts before those that it contains.
+/// Some offerings of one provider and node class. A zone or capacity type of `None` stands for all. A scope sorts
+/// before those that it contains.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Scope {
     types: Types,
     zone: Option<Arc<str>>,
     capacity_type: Option<CapacityType>,
     provider: Named,
+    node_class: Option<Arc<str>>,
 }
 
 /// The part of a type's name that its other sizes share: `m5` of `m5.large`, `n2` of `n2-standard-4`, and
@@ -58,10 +62,16 @@ fn family(instance_type: &str) -> Arc<str> {
 
 impl Scope {
     /// The scopes that contain an offering, the widest first.
-    fn all((instance_type, zone, capacity_type, provider): &Offering) -> impl Iterator<Item = Self> {
+    fn all((instance_type, zone, capacity_type, provider, class): &Offering) -> impl Iterator<Item = Self> {
         let types = [Types::All, Types::Family(family(instance_type)), Types::One(instance_type.clone())];
         itertools::iproduct!(types, [None, Some(zone.clone())], [None, Some(*capacity_type)]).map(
-            |(types, zone, capacity_type)| Self { types, zone, capacity_type, provider: provider.clone() },
+            |(types, zone, capacity_type)| Self {
+                types,
+                zone,
+                capacity_type,
+                provider: provider.clone(),
+                node_class: class.clone(),
+            },
         )
     }
 
@@ -96,11 +106,11 @@ impl std::fmt::Display for Scope {
             Types::One(instance_type) => write!(f, "{instance_type} machines")?,
         }
         self.zone.iter().filter(|zone| !zone.is_empty()).try_for_each(|zone| write!(f, " in {zone}"))?;
-        f.write_str(&at_provider(&self.provider))
+        write!(f, "{}{}", of_class(self.node_class.as_deref()), at_provider(&self.provider))
     }
 }
 
-/// A Create that has failed.
+/// A Create, or the Configure of a single-use machine, that has failed.
 pub(crate) struct Failure<'f> {
     pub(crate) machine: &'f Arc<Machine>,
     pub(crate) began: UnixNanos,
@@ -147,6 +157,8 @@ impl Avoidance {
     pub(crate) fn failed(&mut self, now: UnixNanos, failure: &Failure<'_>) -> Option<(Scope, UnixNanos)> {
         let (offering, mut widest) = (offering_of(failure.machine), None);
         let mut suspected: Vec<Scope> = Vec::new();
+        let launch = if failure.machine.is_single_use() { now.since(failure.began) } else { Duration::ZERO };
+        let first = launch.saturating_mul(LAUNCHES_PER_PAUSE).clamp(FIRST_PAUSE, MEMORY / 3);
         for scope in Scope::all(&offering) {
             let evidence = self.evidence.entry(scope.clone()).or_insert_with(|| Evidence {
                 since: now,
@@ -172,7 +184,7 @@ impl Avoidance {
             };
             suspected.extend(evidence.pause.map(|_| scope.clone()));
             if begins {
-                let pause = Backoff::next(evidence.pause, now, FIRST_PAUSE, LONGEST_PAUSE);
+                let pause = Backoff::next(evidence.pause, now, first, LONGEST_PAUSE.max(first));
                 (evidence.pause, evidence.cause, evidence.failed) =
                     (Some(pause), failure.cause.clone(), BTreeSet::new());
                 widest.get_or_insert((scope, pause.until));
@@ -265,6 +277,7 @@ impl Avoidance {
             self.evidence.get(*scope).is_some_and(|evidence| {
                 (scope.types == Types::All || evidence.clusters.contains(cluster))
                     && bigfleet_engine::matches(profile, &evidence.machine)
+                    && evidence.machine.can_join(Some(cluster))
             })
         };
         let named = self.widest.iter().filter(concerns).take(NAMED);

@@ -10,7 +10,7 @@ use crate::cause::Cause;
 use crate::control::state::backoff::Backoff;
 use crate::control::state::inventory::operation::Operation;
 use crate::control::state::inventory::record::{Named, Offering, offering_of, provider_of};
-use crate::control::state::obstacle::{Obstacle, describe_offering};
+use crate::control::state::obstacle::{Obstacle, describe_offering, shortened};
 
 /// The cooldown of a machine after this many consecutive failed operations.
 pub(crate) fn cooldown_after(failures_in_a_row: u32) -> Duration {
@@ -24,7 +24,7 @@ pub(crate) fn cooldown_after(failures_in_a_row: u32) -> Duration {
     }
 }
 
-/// An offering for which the provider answered RESOURCE_EXHAUSTED.
+/// An offering for which the provider answered RESOURCE_EXHAUSTED, or refused a launch.
 #[derive(Debug)]
 struct StockOut {
     pause: Backoff,
@@ -53,7 +53,7 @@ impl Cooldowns {
         Some(backoff.until)
     }
 
-    /// Resets the offering's back-off, after a Create was accepted.
+    /// Resets the offering's back-off, after a Create was accepted or a single-use host has joined.
     pub(crate) fn in_stock(&mut self, class: &Offering) {
         self.stock_outs.remove(class);
     }
@@ -65,10 +65,13 @@ impl Cooldowns {
     /// The offerings in a cooldown, each with one of its machines.
     pub(crate) fn stock_outs(&self, now: UnixNanos) -> impl Iterator<Item = (&Arc<Machine>, Obstacle)> {
         self.stock_outs.iter().filter(move |(_, out)| out.pause.until > now).map(|(class, out)| {
-            let message = format!(
-                "{} is out of stock; it is tried again with a growing pause",
-                describe_offering(class)
-            );
+            let problem = if out.machine.is_refused() {
+                format!("cannot be launched: {}", shortened(&out.machine.last_error))
+            } else {
+                "is out of stock".to_owned()
+            };
+            let message =
+                format!("{} {problem}; it is tried again with a growing pause", describe_offering(class));
             (&out.machine, Obstacle::new(Cause::OutOfStock, message, out.since))
         })
     }

@@ -41,10 +41,13 @@ impl FailureScope {
     }
 
     pub(crate) fn joins(cluster: &ClusterId, machine: &Machine) -> [Self; 2] {
-        [
-            Self::JoinsOf(cluster.clone(), offering_of(machine)),
-            Self::Joins(cluster.clone(), provider_of(machine)),
-        ]
+        // The Configure of a single-use machine creates its host, so demand must move as after failed Creates.
+        let own = if machine.is_single_use() {
+            Self::creates(machine)
+        } else {
+            Self::JoinsOf(cluster.clone(), offering_of(machine))
+        };
+        [own, Self::Joins(cluster.clone(), provider_of(machine))]
     }
 
     /// The scopes whose breakers must admit an action on `machine`.

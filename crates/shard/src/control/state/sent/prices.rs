@@ -18,8 +18,8 @@ const REFRESH_EMPTY: Duration = Duration::from_secs(10);
 /// a cloud's nodes.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
-/// The providers that a cluster uses, and the labels of its catalogue.
-type ListKey = (NameSet, Vec<Arc<str>>);
+/// The providers that a cluster uses, the labels of its catalogue, and its [`CapacityCounts::scope`].
+type ListKey = (NameSet, Vec<Arc<str>>, Option<ClusterId>);
 
 #[derive(Debug, Default)]
 pub(crate) struct SentPrices {
@@ -37,6 +37,8 @@ pub(crate) struct SentPrices {
     next_stock_check: UnixNanos,
     /// Whether `lists` may be newer than what some receivers have.
     is_ahead: bool,
+    /// The number of scopes when `lists` were built.
+    scopes_seen: usize,
 }
 
 fn in_stock(counts: &CapacityCounts, avoidance: &Avoidance) -> BTreeSet<usize> {
@@ -79,6 +81,10 @@ impl SentPrices {
 
     /// Rebuilds the list if that is due. Returns the clusters that now have an outdated one.
     pub(crate) fn refresh(&mut self, now: UnixNanos, counts: &CapacityCounts) -> BTreeSet<ClusterId> {
+        // A cluster that gets its first dedicated machines needs a list of its own.
+        if std::mem::replace(&mut self.scopes_seen, counts.scopes()) != counts.scopes() {
+            (self.is_ahead, self.next_refresh) = (true, now);
+        }
         if now < self.next_refresh && !self.has_changed_early(now, counts) {
             return BTreeSet::new();
         }
@@ -99,7 +105,7 @@ impl SentPrices {
         }
         self.next_owned_check = now.after(CHECK_EVERY);
         if std::mem::replace(&mut self.classes_seen, counts.next()) != counts.next()
-            && self.lists.keys().any(|(_, keys)| !keys.is_empty())
+            && self.lists.keys().any(|(_, keys, _)| !keys.is_empty())
         {
             return true;
         }
@@ -121,7 +127,7 @@ impl SentPrices {
         self.receivers.get(cluster).is_none_or(|sent| sent != keys).then(|| {
             self.receivers.insert(cluster.clone(), keys.to_vec());
             self.lists
-                .entry((providers.clone(), keys.to_vec()))
+                .entry((providers.clone(), keys.to_vec(), counts.scope(cluster).cloned()))
                 .or_insert_with_key(|key| list(counts, key))
                 .clone()
         })
@@ -133,9 +139,13 @@ impl SentPrices {
     }
 }
 
-fn list(counts: &CapacityCounts, (providers, keys): &ListKey) -> PriceList {
+fn list(counts: &CapacityCounts, (providers, keys, scope): &ListKey) -> PriceList {
     let classes = counts.from(0).map(|(_, class)| class);
-    let classes = classes.filter(|class| class.members > 0 && providers.contains(class.sample.provider()));
+    let classes = classes.filter(|class| {
+        class.members > 0
+            && providers.contains(class.sample.provider())
+            && class.sample.can_join(scope.as_ref())
+    });
     let machines = classes.map(|class| {
         let price = class.idle.keys().take(1).chain(class.speculative.keys().take(1)).min();
         (&*class.sample, price.copied().unwrap_or(class.sample.price), price.is_some())
