@@ -3,11 +3,12 @@
 mod callers;
 mod calls;
 mod machines;
+mod only_cluster;
 mod restartable;
 mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -19,6 +20,8 @@ use crate::launch::Launch;
 use crate::record::{Exchange, Log};
 
 pub(crate) use calls::{CLUSTER, Kind, Token, metadata, token};
+pub(crate) use machines::covers;
+pub(crate) use only_cluster::FOREIGN;
 pub(crate) use waits::{rest, transitional};
 
 /// Timeouts and sizes.
@@ -69,6 +72,8 @@ pub(crate) struct Run {
     /// Machines that this run left Idle because they cannot be deleted.
     spare: Mutex<Vec<String>>,
     callers: callers::Callers,
+    /// Whether any response had a machine with `only_cluster`.
+    has_only_cluster: AtomicBool,
 }
 
 impl Run {
@@ -80,7 +85,8 @@ impl Run {
     /// Returns empty state, with its own tag, for another provider in the same run.
     fn elsewhere(&self) -> Self {
         let n = self.names.fetch_add(1, Ordering::Relaxed);
-        Self { tag: format!("{}-{n}", self.tag), ..Self::default() }
+        let has_only_cluster = self.has_only_cluster.load(Ordering::Relaxed).into();
+        Self { tag: format!("{}-{n}", self.tag), has_only_cluster, ..Self::default() }
     }
 }
 

@@ -13,6 +13,7 @@ mod list;
 mod metadata;
 mod property;
 mod scale;
+mod single_use;
 
 use crate::behaviour::Behaviour;
 
@@ -38,6 +39,12 @@ pub fn all() -> impl Iterator<Item = &'static Behaviour> {
     ]
     .into_iter()
     .flatten()
+}
+
+/// The behaviours that [`crate::run_single_use`] adds.
+#[must_use]
+pub fn single_use() -> &'static [Behaviour] {
+    single_use::TABLE
 }
 
 #[cfg(test)]

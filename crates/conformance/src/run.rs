@@ -105,9 +105,35 @@ pub async fn run(
     options: &Options,
     progress: &mut (dyn FnMut(&Event<'_>) + Send),
 ) -> Result<Report, Error> {
+    run_with(subject, options, &[], progress).await
+}
+
+/// Like [`run`], and also claims the profile `single-use`, which implies `cloud`.
+///
+/// # Errors
+/// As [`run`].
+pub async fn run_single_use(
+    subject: &Subject,
+    options: &Options,
+    progress: &mut (dyn FnMut(&Event<'_>) + Send),
+) -> Result<Report, Error> {
+    let mut options = options.clone();
+    options.profiles.insert(Profile::Cloud);
+    let mut report = run_with(subject, &options, family::single_use(), progress).await?;
+    report.reasons.push("the run included the single-use profile".to_owned());
+    Ok(report)
+}
+
+async fn run_with(
+    subject: &Subject,
+    options: &Options,
+    more: &'static [Behaviour],
+    progress: &mut (dyn FnMut(&Event<'_>) + Send),
+) -> Result<Report, Error> {
     let began = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let profiles = with_core(&options.profiles);
     let chosen: Vec<_> = family::all()
+        .chain(more)
         .filter(|behaviour| behaviour.profiles.iter().any(|profile| profiles.contains(profile)))
         .filter(|behaviour| options.only.as_ref().is_none_or(|only| only.takes(behaviour.id)))
         .collect();

@@ -24,8 +24,9 @@ pub(crate) struct Options {
 
 /// Each provider's name, command line and claimed profiles. `{bigfleet}`, `{template}` and `{folder}` are
 /// replaced with paths at run time.
-const CLAIMS: [(&str, &str, &str); 6] = [
+const CLAIMS: [(&str, &str, &str); 7] = [
     ("fakecloud", "'{bigfleet}' provider fakecloud", "core,cloud,spot,durable,scale"),
+    ("single-use", "'{bigfleet}' provider fakecloud --single-use", "single-use,spot"),
     ("fault", "'{bigfleet}' provider fault", "fault"),
     ("baremetal", "'{bigfleet}' provider baremetal", "core,bare-metal,durable,scale"),
     (

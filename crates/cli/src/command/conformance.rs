@@ -8,6 +8,7 @@ use anyhow::Context as _;
 use bigfleet_conformance::{
     Authority, Error as RunError, Event, Launch, Only, Options, Outcome as Found, Profile,
     Program as Provider, Report, Series, Settings, Subject, Verdict, behaviours, run as run_suite,
+    run_single_use, single_use_behaviours,
 };
 
 use super::{Failure, Outcome, block_on, print};
@@ -23,6 +24,8 @@ const MINTED: &str = "is not supported: the suite issues a certificate for each 
 const TARGET_VARIABLE: &str = "BIGFLEET_PROVIDER_TARGET";
 /// The exit status of a run that found no failure but did not cover enough to certify.
 const INCOMPLETE: u8 = 3;
+/// This profile has no variant in `Profile`, which cannot grow.
+const SINGLE_USE: &str = "single-use";
 
 settings! {
     pub(super) struct Flags {
@@ -32,7 +35,7 @@ settings! {
         "exec" => exec: Optional<Text> = "",
         /// Command that starts the provider with fault injection, for the fault and durable profiles; defaults to --exec
         "fault-exec" => fault_exec: Optional<Text> = "",
-        /// Profiles to test: any of core, cloud, spot, bare-metal, fault, durable and scale
+        /// Profiles to test: any of core, cloud, spot, bare-metal, single-use, fault, durable and scale
         "profile" => profiles: List = "core",
         /// Run only these comma-separated behaviours, such as B3*,FullLifecycle; a partial run does not certify
         "only" => only: Optional<Text> = "",
@@ -69,8 +72,10 @@ pub(super) const PROGRAM: Program<Flags> = Program {
 };
 
 fn options(flags: &Flags) -> Result<Options, Failure> {
-    let profiles: Result<BTreeSet<Profile>, _> = flags.profiles.iter().map(|word| word.parse()).collect();
-    let profiles = profiles.map_err(|error| Failure::Usage(format!("--profile: {error}")))?;
+    let parse = |word: &String| if word == SINGLE_USE { Ok(Profile::Cloud) } else { word.parse() };
+    let profiles: Result<BTreeSet<Profile>, _> = flags.profiles.iter().map(parse).collect();
+    let profiles =
+        profiles.map_err(|error| Failure::Usage(format!("--profile: {error}, or {SINGLE_USE}")))?;
     if profiles.is_empty() {
         return Err(Failure::Usage(
             "--profile: names no profile; give at least one, such as core".to_owned(),
@@ -162,7 +167,11 @@ fn run(flags: &Flags) -> Outcome {
     options.authority = authority(flags, &out)?;
     let subject = subject(flags, &out, options.authority.as_deref())?;
     block_on(async {
-        let report = run_suite(&subject, &options, &mut progress).await;
+        let report = if flags.profiles.iter().any(|word| word == SINGLE_USE) {
+            run_single_use(&subject, &options, &mut progress).await
+        } else {
+            run_suite(&subject, &options, &mut progress).await
+        };
         let report = report.map_err(|error| match error {
             RunError::Nothing { .. } => Failure::Usage(error.to_string()),
             error => error.into(),
@@ -214,6 +223,9 @@ fn listing() -> String {
     for behaviour in behaviours() {
         let profiles: Vec<_> = behaviour.profiles.iter().map(|p| p.name()).collect();
         text += &format!("{:<32} {:<12} {}\n", behaviour.id, profiles.join(","), behaviour.clause);
+    }
+    for behaviour in single_use_behaviours() {
+        text += &format!("{:<32} {SINGLE_USE:<12} {}\n", behaviour.id, behaviour.clause);
     }
     text
 }

@@ -8,6 +8,7 @@ use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::duration;
 use tonic::{Response, Status};
 
+use super::only_cluster::Machines;
 use super::{Context, map};
 use crate::check::{Check, ok, shown};
 use crate::record;
@@ -70,7 +71,7 @@ pub(crate) fn metadata() -> BTreeMap<String, String> {
 type Answer<T> = Result<T, Status>;
 
 impl Context {
-    async fn recorded<T>(
+    async fn recorded<T: Machines>(
         &self,
         sent: String,
         call: impl Future<Output = Answer<Response<T>>>,
@@ -88,7 +89,7 @@ impl Context {
             Err(status) => shown(status),
         };
         self.log.add(sent, received);
-        answer
+        answer.map(|response| self.translate_response(response))
     }
 
     pub(crate) async fn create_as(&self, id: &str, token: &Token) -> Answer<pb::TransitionAck> {
@@ -134,7 +135,7 @@ impl Context {
     ) -> Answer<pb::TransitionAck> {
         let caller = self.caller(token)?;
         let token = &caller.token;
-        let request = pb::ConfigureRequest {
+        let mut request = pb::ConfigureRequest {
             machine_id: id.to_owned(),
             cluster_id: cluster.to_owned(),
             bootstrap_blob: blob.to_vec().into(),
@@ -143,6 +144,8 @@ impl Context {
             sequence_number: token.sequence,
             shard_metadata: metadata.clone(),
         };
+        self.translate_request(&mut request).await;
+        let cluster = &request.cluster_id;
         let sent = format!(
             "Configure machine_id={id:?} cluster_id={cluster:?} bootstrap_blob={} bytes shard_metadata={} {}",
             blob.len(),

@@ -16,6 +16,14 @@ fn fails_on_create(machine: &pb::Machine) -> bool {
     machine.labels.get(CREATE_FAULT.0).is_some_and(|value| value == CREATE_FAULT.1)
 }
 
+/// Whether `entry` covers `machine`.
+pub(crate) fn covers(entry: &pb::Unavailable, machine: &pb::Machine) -> bool {
+    (entry.node_class.is_empty() || entry.node_class == machine.node_class)
+        && (entry.zone.is_empty() || entry.zone == machine.zone)
+        && [0, machine.capacity_type].contains(&entry.capacity_type)
+        && (entry.instance_types.is_empty() || entry.instance_types.contains(&machine.instance_type))
+}
+
 impl Context {
     /// Picks a Speculative machine that this behaviour has not picked yet, preferring one that the run has not
     /// used.
@@ -50,11 +58,12 @@ impl Context {
     async fn free_slots(&self, most: i32) -> Check<Vec<String>> {
         let states = vec![i32::from(S::Speculative)];
         let filter = pb::ListFilter { states, max_results: most, ..pb::ListFilter::default() };
-        let listed = ok("List of Speculative machines", self.list(filter).await)?.machines;
+        let pb::MachineList { machines, unavailable, .. } =
+            ok("List of Speculative machines", self.list(filter).await)?;
         let picked = lock(&self.picked);
-        Ok(listed
+        Ok(machines
             .into_iter()
-            .filter(|m| !fails_on_create(m))
+            .filter(|m| !fails_on_create(m) && !unavailable.iter().any(|entry| covers(entry, m)))
             .map(|m| m.id)
             .filter(|id| !picked.contains(id))
             .collect())

@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use bigfleet_conformance::{
     Authority, Error, Event, Lane, Launch, Options, Outcome, Profile, Report, Series, Spec, Subject, Verdict,
-    behaviours, run,
+    behaviours, run, run_single_use,
 };
 use bigfleet_net::tls::Tls;
-use bigfleet_provider_kit::fakecloud::Latency;
+use bigfleet_provider_kit::fakecloud::{self, FakePlatform, Latency};
+use bigfleet_provider_kit::{self as kit, MemStore, Provider};
 
 use crate::double::{Double, failed, judged, options, skipped};
 
@@ -110,4 +111,42 @@ async fn too_few_slots_prevent_certification() {
     assert_eq!(report.verdict, Verdict::Incomplete, "{}", report.text());
     assert!(!skipped(&report).is_empty());
     assert_eq!(failed(&report), BTreeSet::new(), "{}", report.text());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_use_machines_of_one_cluster_are_certified() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let rest = "only_cluster: prod, offerings: [{instance_type: t, zone: z, capacity_type: on-demand, price_per_hour: 1, resources: {cpu: '1'}}]";
+    let classes = format!(
+        "node_classes: [{{name: a, max_machines: 100, free_slots: 100, {rest}}}, {{name: b, max_machines: 0, {rest}}}]"
+    );
+    std::fs::write(&file, classes).unwrap();
+    let mut platform = FakePlatform::new(&fakecloud::Options::default(), None).unwrap();
+    platform.node_classes = Some(file.path().to_owned());
+    let listener = bigfleet_net::listen::bind("127.0.0.1:0").await.unwrap();
+    let start = Provider::start_single_use(
+        listener,
+        Arc::new(platform),
+        "p",
+        kit::Options::default(),
+        Box::new(MemStore),
+    );
+    let provider = start.await.unwrap();
+    let subject = Subject::Address(provider.dial_addr().to_string());
+    let report = run_single_use(&subject, &options(&[], None), &mut |_: &Event<'_>| {}).await.unwrap();
+    assert_eq!(report.verdict, Verdict::Certified, "{}", report.text());
+    assert!(
+        ["S101", "S102", "S103", "S104", "S105", "N103"].iter().all(|id| holds(&report, id)),
+        "{}",
+        report.text()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reusable_hosts_fail_the_single_use_profile() {
+    let spec = Spec { lane: Lane::Core, seed: 24, state: None, transition_timeout: None };
+    let running = Double::default().start(&spec).await.unwrap();
+    let subject = Subject::Address(running.addr().to_owned());
+    let report = run_single_use(&subject, &options(&[], Some("S1*")), &mut |_: &Event<'_>| {}).await.unwrap();
+    assert_eq!(failed(&report), ["S101", "S102"].into(), "{}", report.text());
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use bigfleet_provider_kit::exec::{Exec, schema};
+use bigfleet_provider_kit::exec::{Exec, schema, single_use_schema};
 
 use super::flags::{CommandLine, CommonFlags};
 use super::server::Server;
-use crate::config::kind::{Listen, Machines, Switch};
+use crate::config::kind::{Listen, Machines, PositiveDuration, Switch};
 use crate::config::{Program, settings};
 use crate::console::print;
 use crate::outcome::{Failure, Outcome};
@@ -21,6 +21,10 @@ settings! {
         "print-schema" => print_schema: Switch = "false",
         /// Number of simulated machines; passed to the backend program for use with --use-fake-backend
         "seed-count" => seed_count: Machines<u64> = "0",
+        /// The program's hosts take their join data at first boot; it implements catalogue, hosts, launch and terminate
+        "single-use" => single_use: Switch = "false",
+        /// Time between listings of all machines, which is the longest delay of an interruption notice
+        "reconcile-interval" => reconcile_interval: PositiveDuration = "1m",
     }
     include { common: CommonFlags }
 }
@@ -36,12 +40,17 @@ fn run(flags: &Flags) -> Outcome {
     let common = &flags.common;
     common.log.start();
     if flags.print_schema {
-        return print(&format!("{:#}\n", schema()));
+        return print(&format!("{:#}\n", if flags.single_use { single_use_schema() } else { schema() }));
     }
-    let server = Server::new("exec", &flags.addr, common)?;
+    let mut server = Server::new("exec", &flags.addr, common)?;
+    server.reconcile_interval = Some(flags.reconcile_interval);
     let missing =
         || Failure::Usage("--command: is missing; give the backend program and its arguments".into());
     let command = flags.command.clone().ok_or_else(missing)?;
     let backend = Exec::new(command, common.provider.clone(), flags.seed_count, common.use_fake_backend);
-    server.serve_backend(Arc::new(backend))
+    if flags.single_use {
+        server.serve_platform(Arc::new(backend))
+    } else {
+        server.serve_backend(Arc::new(backend))
+    }
 }

@@ -1,9 +1,12 @@
 //! `bigfleet provider fakecloud`.
 
+use std::sync::Arc;
+use std::time::Duration;
+
 use bigfleet_input::Limits;
 use bigfleet_provider_kit::Kind;
 use bigfleet_provider_kit::fakecloud::{
-    Class, Dwell, FakeCloud, Latency, Market, Options, Profile, Seeds, Shed, StockOuts,
+    Class, Dwell, FakeCloud, FakePlatform, Latency, Market, Options, Profile, Seeds, Shed, StockOuts,
 };
 
 use super::flags::{CommandLine, CommonFlags};
@@ -84,7 +87,8 @@ settings! {
         "stock-out-chance" => stock_out_chance: Fraction = "0",
         /// Length of each period for --stock-out-chance
         "stock-out-period" => stock_out_period: PositiveDuration = "1m",
-        /// Instance types whose Create is accepted and later ends in Failed without a host
+        /// Instance types whose Create is accepted and later ends in Failed without a host; with --single-use, whose
+        /// launch is refused
         "async-stock-out" => async_stock_out: List = "",
         /// Maximum rate of calls that change machines, per second; further calls get UNAVAILABLE. 0 means no limit
         "throttle-per-sec" => throttle_per_sec: Number = "0",
@@ -100,6 +104,10 @@ settings! {
         "like-public-providers" => like_public_providers: Switch = "false",
         /// Time from the end of a Create until the host can be reached, with --like-public-providers
         "boot-time" => boot_time: AnyDuration = "20s",
+        /// Launch hosts at Configure and terminate them at Drain. Each class of initial machines becomes a node class
+        "single-use" => single_use: Switch = "false",
+        /// YAML file with additional node classes and unavailable slots, read every 2 seconds; implies --single-use
+        "node-classes" => node_classes: Optional<FilePath> = "",
         /// Seed of the random number generator, to reproduce a run
         "random-seed" => random_seed: Count<u64> = "1",
     }
@@ -164,7 +172,7 @@ fn options(flags: &Flags) -> Result<Options, Failure> {
     Ok(options.take_environment(|name| std::env::var(name).ok()))
 }
 
-fn millis(duration: std::time::Duration) -> u64 {
+fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -178,9 +186,40 @@ fn archetypes(path: &std::path::Path) -> Result<Vec<Class>, Failure> {
     classes.ok_or_else(|| refuse(&"the file is empty; list the machine classes, or write []"))
 }
 
+fn platform(flags: &Flags) -> Result<FakePlatform, Failure> {
+    let options = options(flags)?;
+    let unsupported = [
+        ("seed-configured-per-cluster", flags.seed_configured_per_cluster > 0),
+        ("speculative-shed-at-seconds", options.shed.is_some()),
+        ("failure-rate-per-sec", flags.failure_rate_per_sec > 0.0),
+        ("instant", flags.instant),
+        ("latency-spread", flags.latency_spread > 1.0),
+        ("spot-market-every", options.market.is_some()),
+        ("stock-out-chance", options.stock_outs.is_some()),
+        ("throttle-per-sec", flags.throttle_per_sec > 0.0),
+        ("list-lag", options.list_lag_ms > 0),
+        ("ready-command", flags.ready_command.is_some()),
+        ("like-public-providers", flags.like_public_providers),
+    ];
+    if let Some((flag, _)) = unsupported.iter().find(|(_, is_set)| *is_set) {
+        return Err(Failure::Usage(format!("--{flag}: does not apply to single-use machines; remove it")));
+    }
+    let hosts = flags.common.state.as_ref().map(|state| state.join("hosts.json"));
+    let mut platform =
+        FakePlatform::new(&options, hosts).map_err(|error| Failure::Usage(error.to_string()))?;
+    platform.node_classes.clone_from(&flags.node_classes);
+    platform.sold_out.clone_from(&flags.async_stock_out);
+    platform.spot_notices.clone_from(&flags.spot_notices);
+    Ok(platform)
+}
+
 fn run(flags: &Flags) -> Outcome {
     flags.common.log.start();
-    let server = Server::new("fakecloud", &flags.addr, &flags.common)?;
+    let mut server = Server::new("fakecloud", &flags.addr, &flags.common)?;
+    if flags.single_use || flags.node_classes.is_some() {
+        server.reconcile_interval = flags.node_classes.as_ref().map(|_| Duration::from_secs(2)).or(server.reconcile_interval);
+        return server.serve_platform(Arc::new(platform(flags)?));
+    }
     let mut cloud = FakeCloud::new(options(flags)?).map_err(|error| Failure::Usage(error.to_string()))?;
     if let Some(command) = &flags.ready_command {
         cloud = cloud.ready_command(command.clone());

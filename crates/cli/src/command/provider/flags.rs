@@ -18,8 +18,8 @@ settings! {
         "provider" => provider: Optional<Line> = "",
         /// Simulate machines instead of managing real ones; fakecloud and fault always simulate
         "use-fake-backend" => use_fake_backend: Switch = "false",
-        /// Time allowed for each Create, Configure, Drain or Delete. 0 means 5m (Drain 10m), or for bare metal 1h
-        /// (Create 6h). A Drain is always allowed more than its grace period
+        /// Time allowed for each Create, Configure, Drain or Delete. 0 means 5m (Drain 10m, single-use Configure 15m),
+        /// or for bare metal 1h (Create 6h). A Drain is always allowed more than its grace period
         "transition-timeout" => transition_timeout: AnyDuration = "0",
         /// Unix socket for `bigfleet provider repair`; defaults to admin.sock in the --state directory
         "admin-socket" => admin_socket: Optional<FilePath> = "",

@@ -2,10 +2,12 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_net::listen::{self, Listener};
 use bigfleet_net::tls::Tls;
 use bigfleet_provider_kit::server::admin_socket::socket_beside;
+use bigfleet_provider_kit::single_use::Platform;
 use bigfleet_provider_kit::{Backend, FileStore, Handle, MemStore, Options, Provider, Store};
 use tokio::sync::watch;
 
@@ -20,6 +22,7 @@ pub(super) struct Server<'a> {
     addr: &'a listen::Addr,
     flags: &'a CommonFlags,
     tls: Option<Tls>,
+    pub(super) reconcile_interval: Option<Duration>,
 }
 
 impl<'a> Server<'a> {
@@ -29,7 +32,8 @@ impl<'a> Server<'a> {
         addr: &'a listen::Addr,
         flags: &'a CommonFlags,
     ) -> Result<Self, Failure> {
-        Ok(Self { name, addr, flags, tls: flags.tls.load(&flags.label(name))? })
+        let reconcile_interval = Options::default().reconcile_interval;
+        Ok(Self { name, addr, flags, tls: flags.tls.load(&flags.label(name))?, reconcile_interval })
     }
 
     /// Copies the flags into the provider kit's options.
@@ -49,13 +53,25 @@ impl<'a> Server<'a> {
         Ok(self.flags.state.as_ref().map(FileStore::open).transpose()?)
     }
 
-    pub(super) fn serve_backend(&self, backend: Arc<dyn Backend>) -> Outcome {
-        let mut options = Options::default();
+    fn options_and_store(&self) -> Result<(Options, Box<dyn Store>), Failure> {
+        let mut options = Options { reconcile_interval: self.reconcile_interval, ..Options::default() };
         self.configure(&mut options);
         let store: Box<dyn Store> = match self.store()? {
             Some(store) => Box::new(store),
             None => Box::new(MemStore),
         };
+        Ok((options, store))
+    }
+
+    pub(super) fn serve_platform(&self, platform: Arc<dyn Platform>) -> Outcome {
+        let ((options, store), name) = (self.options_and_store()?, self.flags.label(self.name));
+        self.serve(async |listener| {
+            Ok(Provider::start_single_use(listener, platform, &name, options, store).await?)
+        })
+    }
+
+    pub(super) fn serve_backend(&self, backend: Arc<dyn Backend>) -> Outcome {
+        let (options, store) = self.options_and_store()?;
         self.serve(async |listener| Ok(Provider::start(listener, backend, options, store).await?))
     }
 
