@@ -339,3 +339,18 @@ fn an_unowned_machine_changes_what_a_row_takes_in_its_cluster() {
         }
     }
 }
+
+/// Rows with one profile share their caches until a cluster gets machines of its own.
+#[test]
+fn a_dedicated_machine_that_appears_after_the_demand_goes_only_to_its_cluster() {
+    for row in [need(0, "cpu=2").build(), gang("g")] {
+        let mut engine = engine(Policy::default(), &[], &[]);
+        ["a", "b", "c"].into_iter().for_each(|name| want(&mut engine, name, &[&row]));
+        equals_a_full_decision(&mut engine);
+        for (id, only) in [("m", "b"), ("n", "b"), ("o", "c")] {
+            engine.apply(machine(id).has("cpu=2").zone("z").label(keys::ONLY_CLUSTER, only).event());
+            equals_a_full_decision(&mut engine);
+        }
+        assert_eq!(lines(&engine.decide(secs(1))), ["Bootstrap m b", "Bootstrap o c"]);
+    }
+}

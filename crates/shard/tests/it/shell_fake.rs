@@ -9,7 +9,7 @@ use bigfleet_net::{grpc, limits, listen};
 use bigfleet_proto::v1alpha1::capacity_provider_server::{CapacityProvider, CapacityProviderServer};
 use bigfleet_proto::v1alpha1::{
     ConfigureRequest, CreateRequest, DeleteRequest, DrainRequest, ListFilter, Machine, MachineList,
-    MachineRef, MachineState, TransitionAck,
+    MachineRef, MachineState, TransitionAck, Unavailable,
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status};
@@ -43,6 +43,7 @@ impl Asked {
 #[derive(Debug, Default)]
 struct State {
     machines: Vec<Machine>,
+    unavailable: Vec<Unavailable>,
     asked: Vec<Asked>,
     /// Errors for the next lifecycle calls. Once they run out, calls are accepted.
     refusals: VecDeque<Status>,
@@ -87,6 +88,10 @@ impl Fake {
         let fake = Self::default();
         fake.0.lock().unwrap().machines = machines;
         fake
+    }
+
+    pub(crate) fn set_unavailable(&self, entries: Vec<Unavailable>) {
+        self.0.lock().unwrap().unavailable = entries;
     }
 
     /// Rejects the next lifecycle call.
@@ -164,6 +169,7 @@ impl CapacityProvider for Fake {
     async fn list(&self, request: Request<ListFilter>) -> Result<Response<MachineList>, Status> {
         self.note_timeout(&request);
         let machines = self.0.lock().unwrap().machines.clone();
-        Ok(Response::new(MachineList { machines, ..MachineList::default() }))
+        let unavailable = self.0.lock().unwrap().unavailable.clone();
+        Ok(Response::new(MachineList { machines, unavailable, ..MachineList::default() }))
     }
 }

@@ -5,13 +5,14 @@ use bigfleet_proto::v1alpha1::operator_message::Payload as Said;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Heard;
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{
-    ActionFilter, CapacityNeed, ClusterCapacityNeeds, GetCostRequest, MachineState as Wire, NodeReport,
-    ReclaimAck, TypeAllocatable,
+    ActionFilter, CapacityNeed, ClusterCapacityNeeds, GetCostRequest, Machine, MachineState as Wire,
+    NodeReport, ReclaimAck, TypeAllocatable, Unavailable,
 };
 use bigfleet_provider_kit::Instance;
 use bigfleet_types::MachineState;
 
 use crate::core_reporter::{listed, usage};
+use crate::shell_fake::{Fake, idle};
 use crate::shell_flow::{all_in, cloud, count, hosts, slot};
 use crate::shell_inspect::{all_machines, computed, status};
 use crate::shell_inspect_actions::actions;
@@ -153,5 +154,28 @@ async fn the_alternatives_to_a_purchase_are_other_types_that_hold_the_pod() {
     let offers = record.chosen.iter().chain(&record.alternatives);
     assert_eq!(Vec::from_iter(offers.map(|offer| &offer.instance_type)), ["best", "second", "third"]);
     assert_eq!(record.shape.unwrap().resources, cpu("6"));
+    stop(shard).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_what_is_unavailable_and_charges_no_machine_without_a_host() {
+    let priced = |id| Machine { price_per_hour: 1.0, ..idle(id) };
+    let fake = Fake::with(vec![
+        priced("host"),
+        Machine { single_use: true, ..priced("reserved") },
+        Machine { state: Wire::Failed.into(), host: None, ..priced("failed") },
+    ]);
+    let (reason, node_class) = ("no such subnet".to_owned(), "web".to_owned());
+    fake.set_unavailable(vec![Unavailable { reason, node_class, ..Unavailable::default() }]);
+    let (dir, served) = (tempfile::tempdir().unwrap(), fake.serve("127.0.0.1:0").await);
+    let shard = start(options(dir.path(), served.addr)).await;
+    let mut client = computed(&shard).await;
+    let cost = client.get_cost(GetCostRequest::default()).await.unwrap().into_inner().total.unwrap();
+    let first = status(&mut client).await;
+    assert_eq!((cost.dollars_per_hour, first.totals.unwrap().dollars_per_hour), (1.0, 1.0));
+    assert_eq!(first.breakers[0].message, "machines of node class web cannot be launched: no such subnet");
+    served.fake.set_unavailable(Vec::new());
+    eventually("the end of the entry", async || status(&mut client).await.breakers.is_empty().then_some(()))
+        .await;
     stop(shard).await;
 }

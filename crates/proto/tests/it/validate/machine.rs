@@ -1,11 +1,11 @@
 use bigfleet_proto::v1alpha1::{
-    CapacityType, HostRef, Machine, MachineList, MachineState, Resources, TransitionAck,
+    CapacityType, HostRef, Machine, MachineList, MachineState, MachineTaint, Resources, TransitionAck,
 };
 use bigfleet_proto::validate::machine::{
     Known, Listing, MAX_LAST_ERROR_BYTES, Reason, Record, Violation, acknowledged, record,
 };
 use bigfleet_proto::validate::metadata;
-use bigfleet_types::{Attribution, MachineId, StampedPenalty};
+use bigfleet_types::{Attribution, MachineId, StampedPenalty, keys};
 use bytes::Bytes;
 use prost::Message as _;
 
@@ -415,5 +415,49 @@ fn golden_machines_pass_or_are_refused() {
         for passed in &listing.records.changed {
             assert!(passed.machine.is_ok() && passed.violations.is_empty(), "{provider}: {passed:?}");
         }
+    }
+}
+
+fn taint(key: &str, value: &str, effect: &str) -> MachineTaint {
+    MachineTaint { key: key.to_owned(), value: value.to_owned(), effect: effect.to_owned() }
+}
+
+#[test]
+fn extension_fields_become_labels_and_a_refused_launch_needs_no_host() {
+    for host in [None, Some(HostRef { provider: "p".to_owned(), r#ref: "reserved:m-1".to_owned() })] {
+        let wire = Machine {
+            host,
+            cluster: "c1".to_owned(),
+            single_use: true,
+            refused: true,
+            only_cluster: "c1".to_owned(),
+            node_class: "gpu".to_owned(),
+            taints: vec![taint("a", "b", "NoSchedule"), taint("c", "", "NoExecute")],
+            outdated: true,
+            ..machine(MachineState::Failed)
+        };
+        let passed = record(&wire);
+        assert_eq!(
+            list(&MachineList { machines: vec![wire], ..MachineList::default() }).records.changed[0],
+            passed
+        );
+        let machine = passed.machine.unwrap();
+        assert!(machine.is_single_use() && machine.is_refused() && !machine.incurs_cost());
+        let labels = ["k", keys::ONLY_CLUSTER, keys::NODE_CLASS, keys::TAINTS, keys::OUTDATED];
+        assert_eq!(
+            labels.map(|key| machine.attribute(key).unwrap()),
+            ["v", "c1", "gpu", "a=b:NoSchedule,c:NoExecute", "true"]
+        );
+    }
+}
+
+#[test]
+fn taints_that_would_read_as_others_or_not_fit_into_a_requirement_are_refused() {
+    for (taints, field) in [
+        (vec![taint("a", "b:NoExecute,c", "NoSchedule")], "taints[0]"),
+        (vec![taint("a", "", "NoSchedule"), taint("b", "", "Never")], "taints[1]"),
+        (vec![taint("a", "", "NoSchedule"); 30], "taints"),
+    ] {
+        assert_eq!(edited(MachineState::Idle, |m| m.taints = taints).machine.unwrap_err().error.field, field);
     }
 }
