@@ -62,12 +62,19 @@ tls:
 
 # What new machines boot with. See docs/joining.md.
 bootstrap:
-  # kubeadm or k3s: uses the shipped template, and mints tokens in that distribution's group.
+  # kubeadm, k3s or eks: uses the shipped template. The first two mint tokens in that distribution's group.
   distribution: ""
+  # Required for eks, with apiServerEndpoint. `aws eks describe-cluster` prints all three.
+  eks:
+    clusterName: ""
+    serviceCIDR: ""
+  # For kubeadm with a cloud controller: the kubelet's settings, by provider. See docs/joining.md.
+  cloud: {}
+  #   default: {external: true, providerIDCommand: 'echo hcloud://$(cloud-init query instance_id)'}
   # Mints tokens for a bootstrapTemplate of your own, and lets them request kubelet certificates.
   mintTokens: false
-  # A machine has at least this long to join.
-  ttl: 10m
+  # A machine has at least this long to join. For a single-use machine that includes its boot.
+  ttl: 15m
   # By default the address in kube-public/cluster-info.
   apiServerEndpoint: ""
   # KEY=VALUE:EFFECT, with @LABEL=VALUE for some machines only.

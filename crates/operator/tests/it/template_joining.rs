@@ -110,3 +110,59 @@ fn text_functions_take_their_arguments_as_in_helm() {
         assert!(render(&format!("{{{{ {pipeline} }}}}"), "m").unwrap_err().contains(said), "{pipeline}");
     }
 }
+
+#[test]
+fn the_eks_template_is_a_node_config_in_which_labels_and_taints_stay_text() {
+    let variables = r#"{{ $clusterName := "123" }}{{ $serviceCIDR := "10.100.0.0/16" }}"#;
+    let expected = format!(
+        r#"apiVersion: node.eks.aws/v1alpha1
+kind: NodeConfig
+spec:
+  cluster:
+    name: "123"
+    apiServerEndpoint: "https://api:6443"
+    certificateAuthority: "YWJj"
+    cidr: "10.100.0.0/16"
+  kubelet:
+    flags:
+      - "--node-labels=bigfleet.lucy.sh/machine-hash={HOSTILE_HASH},pool=gpu"
+    config:
+      registerWithTaints:
+        - {{key: "gpu", value: "a", effect: "NoSchedule"}}
+        - {{key: "all", value: "", effect: "NoExecute"}}
+        - {{key: "gpus", value: "yes", effect: "NoSchedule"}}
+"#
+    );
+    assert_eq!(render(&format!("{variables}{}", shipped("eks")), HOSTILE).unwrap(), expected);
+}
+
+#[test]
+fn the_kubeadm_template_passes_the_settings_for_a_cloud_controller_and_refuses_a_bad_provider_id() {
+    // Assembles the template as the chart does, and runs only the part that writes the configuration.
+    let configuration = |external: bool, command: &str| {
+        let variables = format!("{{{{ $external := {external} }}}}{{{{ $idCommand := {command:?} }}}}");
+        let arguments = [
+            r#"kubeletExtraArgs:{{ if eq .Provider "default" }}"#,
+            &variables,
+            &shipped("kubeadm-cloud"),
+            "{{ end }}",
+        ]
+        .concat();
+        let script = render(&shipped("kubeadm").replace("kubeletExtraArgs:", &arguments), "m").unwrap();
+        let script = format!("{}\ncat \"$work/join.yaml\"", script.split_once("\ncluster=").unwrap().0);
+        let output = Command::new("sh").args(["-c", &script]).output().unwrap();
+        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    };
+    let external = "    - {name: cloud-provider, value: external}\n";
+    let id = "    - {name: provider-id, value: \"hcloud://7\"}\n";
+    for ((_, text), expected) in [
+        (configuration(true, "echo \"hcloud://$(echo '7')\""), [external, id].concat()),
+        (configuration(true, ""), external.to_owned()),
+        (configuration(false, "echo hcloud://7"), id.to_owned()),
+    ] {
+        assert!(text.contains(&format!("kubeletExtraArgs:\n{expected}    - name: node-labels\n")), "{text}");
+    }
+    for command in ["echo a://b; false", "echo hcloud://$(false)", "echo 7", "echo 'a://b\", c: d'"] {
+        assert_eq!(configuration(true, command).0, 77, "{command}");
+    }
+}

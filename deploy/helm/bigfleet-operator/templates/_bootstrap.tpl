@@ -1,13 +1,29 @@
 {{/* The bootstrap template's text; empty for none. */}}
 {{- define "bigfleet.bootstrapTemplate" -}}
 {{- if .Values.bootstrapTemplate }}{{ .Values.bootstrapTemplate }}
-{{- else if .Values.bootstrap.distribution }}{{ .Files.Get (printf "files/bootstrap/%s.tmpl" .Values.bootstrap.distribution) }}
+{{- else if .Values.bootstrap.distribution }}
+  {{- $bootstrap := .Values.bootstrap }}
+  {{- if eq $bootstrap.distribution "eks" }}
+    {{- $eks := $bootstrap.eks | default dict }}
+    {{- if not (and $eks.clusterName $eks.serviceCIDR $bootstrap.apiServerEndpoint) }}
+      {{- fail "bootstrap.distribution is eks: set bootstrap.eks.clusterName, bootstrap.eks.serviceCIDR and bootstrap.apiServerEndpoint, which `aws eks describe-cluster` prints" }}
+    {{- end }}
+    {{- printf "{{ $clusterName := %q }}{{ $serviceCIDR := %q }}" $eks.clusterName $eks.serviceCIDR }}
+  {{- end }}
+  {{- /* Without bootstrap.cloud the text is unchanged, because a change makes every node drift. */}}
+  {{- $arguments := "kubeletExtraArgs:" }}
+  {{- range $provider, $cloud := $bootstrap.cloud }}
+    {{- $variables := printf "{{ $external := %t }}{{ $idCommand := %q }}" ($cloud.external | default false) ($cloud.providerIDCommand | default "") }}
+    {{- $arguments = printf "%s{{ if eq .Provider %q }}%s%s{{ end }}" $arguments $provider $variables ($.Files.Get "files/bootstrap/kubeadm-cloud.tmpl") }}
+  {{- end }}
+  {{- .Files.Get (printf "files/bootstrap/%s.tmpl" $bootstrap.distribution) | replace "kubeletExtraArgs:" $arguments }}
 {{- end }}
 {{- end }}
 
 {{/* The group of minted tokens; empty when none are minted. kubeadm and k3s grant their own groups what joining needs. */}}
 {{- define "bigfleet.tokenGroup" -}}
-{{- if .Values.bootstrap.distribution }}system:bootstrappers:{{ .Values.bootstrap.distribution }}:default-node-token
+{{- if eq (toString .Values.bootstrap.distribution) "eks" }}
+{{- else if .Values.bootstrap.distribution }}system:bootstrappers:{{ .Values.bootstrap.distribution }}:default-node-token
 {{- else if .Values.bootstrap.mintTokens }}system:bootstrappers:bigfleet
 {{- end }}
 {{- end }}

@@ -13,6 +13,17 @@
 {{- if and .Values.bootstrap.mintTokens (not (include "bigfleet.bootstrapTemplate" .)) }}
   {{- fail "bootstrap.mintTokens is set, but nothing would use the tokens: set bootstrapTemplate or bootstrap.distribution" }}
 {{- end }}
+{{- if and .Values.bootstrap.mintTokens (eq (toString .Values.bootstrap.distribution) "eks") }}
+  {{- fail "bootstrap.mintTokens is set, but EKS nodes join with their IAM role: unset it" }}
+{{- end }}
+{{- range $provider, $_ := .Values.bootstrap.cloud }}
+  {{- if or $.Values.bootstrapTemplate (ne (toString $.Values.bootstrap.distribution) "kubeadm") }}
+    {{- fail "bootstrap.cloud is set, but only the shipped kubeadm template uses it: remove it, and set the kubelet's flags in bootstrapTemplate" }}
+  {{- end }}
+  {{- if not (has $provider ($.Values.bootstrap.providers | default (list "default"))) }}
+    {{- fail (printf "bootstrap.cloud names %s, which is not in bootstrap.providers: add it there, or write default for the unnamed provider" $provider) }}
+  {{- end }}
+{{- end }}
 {{- with compact (list .Values.tls.cert .Values.tls.key .Values.tls.ca) }}
   {{- if ne (len .) 3 }}
     {{- fail "only some of tls.cert, tls.key and tls.ca are set: set all three, as `bigfleet certs add-cluster` does" }}

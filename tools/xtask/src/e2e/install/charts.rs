@@ -36,6 +36,8 @@ const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (OPERATOR, "clusterID=a", "shardAddress"),
     (OPERATOR, "clusterID=A_b,shardAddress=s:1", "use lower-case letters"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=talos", "distribution"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=eks", "bootstrap.eks.serviceCIDR"),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.cloud.default.external=true", "shipped kubeadm"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.mintTokens=true", "set bootstrapTemplate"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,tls.key=k", "set all three"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,disruption.dirft=true", "dirft"),
