@@ -250,14 +250,14 @@ async fn a_lost_response_and_a_lagging_list_fail_no_machine() {
 async fn a_restart_without_a_store_rebuilds_only_its_own_machines() {
     let rig = Rig::start(world(), MemStore).await;
     let (running, leaving, booting) = (rig.running().await, rig.running().await, rig.launch().await);
-    let before = rig.get(&running).await;
+    let before = (rig.get(&running).await, rig.free("small"));
     let world = rig.stop().await;
     world.lock().hosts[1].state = HostState::Terminating;
     let (other, _) = serve(Manual(Arc::clone(&world)), "theirs", Timeouts::default(), MemStore).await;
     assert!(other.provider().machines().iter().all(|it| it.host.is_none()));
 
     let rig = Rig::start(world, MemStore).await;
-    assert_eq!(rig.get(&running).await, before);
+    assert_eq!((rig.get(&running).await, rig.free("small")), before);
     rig.end_host(&leaving, Draining).await;
     settled(&rig.client, &leaving, Idle).await;
     rig.world.lock().hosts[1].state = HostState::Ready;
@@ -289,6 +289,19 @@ async fn an_interrupted_launch_without_a_host_is_refused_and_a_late_host_is_adop
     rig.change(|world| world.hosts.push(host)).await;
     let adopted = rig.handle.provider().machines().into_iter().find(|it| it.host.is_some()).unwrap();
     assert_eq!((adopted.state, &*adopted.cluster), (number(Configured), "prod"));
+}
+
+#[tokio::test]
+async fn a_late_host_whose_slot_was_launched_again_is_terminated_before_it_joins() {
+    let rig = Rig::start(world(), MemStore).await;
+    let id = rig.launch().await;
+    let world = rig.stop().await;
+    let late = Host::new("late", HostState::Starting, world.lock().hosts.remove(0).tags);
+    let rig = Rig::start(world, MemStore).await;
+    assert_eq!(rig.running().await, id);
+    rig.change(|world| world.hosts.push(late)).await;
+    rig.end_host(&id, Configured).await;
+    assert_eq!(rig.world.lock().hosts[0].state, HostState::Ready);
 }
 
 #[tokio::test]

@@ -195,7 +195,7 @@ impl Driver {
 
     /// Gives a host without a record a machine. It is bound, because pods may run on the host.
     async fn adopt(&self, provider: &Provider, host: &Host) -> Result<Option<MachineId>, NotStored> {
-        let state = match host.state {
+        let mut state = match host.state {
             HostState::Terminated => return Ok(None),
             HostState::Terminating => MachineState::Draining,
             HostState::Ready => MachineState::Configured,
@@ -213,6 +213,10 @@ impl Driver {
         // The host's Node may have the machine id as a label, so the id is kept unless its slot is in use.
         if provider.machine(&machine.id).is_some_and(|known| known.state() != pb::MachineState::Speculative) {
             machine.id = format!("{}-{:08x}", machine.id, crc32fast::hash(launch.as_bytes()));
+            // The host was listed too late. It must not join as a second Node with that label.
+            if state == MachineState::Configuring {
+                state = MachineState::Draining;
+            }
         }
         let (id, class) = (MachineId::trusted(machine.id.as_str()), machine.node_class.clone());
         let r#ref = if host.reference.is_empty() { placeholder(&machine.id) } else { host.reference.clone() };

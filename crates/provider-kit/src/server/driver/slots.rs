@@ -1,9 +1,9 @@
 //! The window of free slots for each offering.
 //!
-//! Slot ids are random. After a restart without a store, no new slot therefore has the id of a host that is not listed
-//! yet, and no call that was meant for the previous process finds a slot.
+//! Slot ids follow from their offering. If a restart without a store renamed them, shards would take the List for
+//! truncated, and keep trying the old ones.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -65,11 +65,14 @@ impl State {
     }
 
     /// Names the slots that an offering lacks.
-    fn refill(&mut self, key: &Key) -> Vec<(MachineId, Encoded)> {
+    fn refill(&mut self, key: &Key) -> BTreeMap<MachineId, Encoded> {
         let (free, wanted) = self.free(key);
-        let Some(window) = self.windows.get_mut(key) else { return Vec::new() };
-        let suffixes = (free.len()..wanted).filter_map(|_| bigfleet_net::ids::random_u64().ok());
-        let ids = Vec::from_iter(suffixes.map(|n| MachineId::trusted(format!("{}-{:012x}", key.0, n >> 16))));
+        let Some(window) = self.windows.get_mut(key) else { return BTreeMap::new() };
+        let offering = crc32fast::hash(format!("{} {} {}", key.1, key.2, key.3).as_bytes());
+        let taken: HashSet<_> = window.machines.iter().collect();
+        let ids = (0..).map(|n| MachineId::trusted(format!("{}-{offering:08x}-{n:03}", key.0)));
+        let ids =
+            Vec::from_iter(ids.filter(|id| !taken.contains(id)).take(wanted.saturating_sub(free.len())));
         window.machines.extend_from_slice(&ids);
         ids.into_iter().map(|id| (id, window.slot.clone())).collect()
     }
@@ -147,7 +150,7 @@ impl Driver {
             }
         }
         self.recount(provider);
-        let (mut missing, mut surplus) = (Vec::new(), Vec::new());
+        let (mut missing, mut surplus) = (BTreeMap::new(), Vec::new());
         {
             let mut state = self.state.lock();
             let mut keys = Vec::new();
@@ -230,8 +233,8 @@ impl Driver {
     }
 }
 
-async fn add(provider: &Provider, slots: &[(MachineId, Encoded)]) -> Result<usize, NotStored> {
-    let ids = Vec::from_iter(slots.iter().map(|(id, _)| id.clone()));
-    let slot = |at: usize| pb::Machine { id: ids[at].to_string(), ..slots[at].1.decode() };
+async fn add(provider: &Provider, slots: &BTreeMap<MachineId, Encoded>) -> Result<usize, NotStored> {
+    let ids = Vec::from_iter(slots.keys().cloned());
+    let slot = |at: usize| pb::Machine { id: ids[at].to_string(), ..slots[&ids[at]].decode() };
     provider.change_all(&ids, |table, at| table.plan_slot(slot(at))).await
 }
