@@ -33,7 +33,7 @@ pub use fence::MAX_GHOSTS;
 pub use list::Page;
 pub use plan::{Ack, Binding, Call, Checks, Command, Failure, Outcome, Plan, Refusal, Token, Work};
 pub use record::Record;
-pub(crate) use single_use::placeholder;
+pub(crate) use record::placeholder;
 
 /// The number of removed machine ids kept for deltas. A cursor older than these gets a full list.
 const MAX_TOMBSTONES: usize = 10_000;

@@ -11,6 +11,11 @@ use super::{Unreadable, wire_state};
 use crate::instance::Host;
 use crate::kind::Kind;
 
+/// The host reference of a single-use machine whose real host does not exist or is not known yet.
+pub(crate) fn placeholder(id: &str) -> String {
+    format!("reserved:{id}")
+}
+
 /// The fields that callers see: encoded while stored, decoded while being edited.
 #[derive(Debug, Clone, PartialEq)]
 enum Shown {
@@ -112,7 +117,7 @@ impl Record {
         if machine.single_use
             && let Some(host) = &mut machine.host
         {
-            host.r#ref = super::placeholder(&machine.id);
+            host.r#ref = placeholder(&machine.id);
         }
     }
 

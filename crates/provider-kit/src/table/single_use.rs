@@ -6,11 +6,6 @@ use bigfleet_types::{MachineId, MachineState};
 use super::{Change, Record, Table};
 use crate::kind::Kind;
 
-/// The host reference of a single-use machine whose real host does not exist or is not known yet.
-pub(crate) fn placeholder(id: &str) -> String {
-    format!("reserved:{id}")
-}
-
 impl Table {
     /// Plans to edit a machine without changing its state. Returns `None` if nothing changed.
     pub(crate) fn plan_edit(
