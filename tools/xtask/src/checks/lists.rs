@@ -49,6 +49,11 @@ pub(super) const RELEASE: &[Check] = &[
     check("cases", &[GO], &["xtask e2e-cases --all"]),
     check("pod-controller", &[GO], &["xtask e2e-cases --pod-controller finished-job describe-pod"]),
     check("nodes", &[GO, Need::Hosts], &["xtask e2e-nodes --all"]),
+    check(
+        "cluster-api",
+        &[GO, Need::Hosts, Need::Program("python3")],
+        &["xtask e2e-nodes --script providers/cluster-api/e2e/story.py"],
+    ),
     check("kill9", &[], &["xtask kill9 --points 50", "xtask kill9 --provider --points 200"]),
     check("conformance", &[Need::Program("python3")], &["xtask certify", "xtask certify --tls"]),
     check("engine-seeds", &[], &["xtask properties --cases 10000", "xtask sim --first SEED --seeds 1000"]),

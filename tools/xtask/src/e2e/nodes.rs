@@ -41,6 +41,9 @@ pub(crate) struct Options {
     /// Every scene.
     #[arg(long, conflicts_with = "names")]
     all: bool,
+    /// Play this program instead, such as a provider's story. It is run with `build FOLDER`, and then in the scene with `play`.
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["names", "all"])]
+    script: Option<PathBuf>,
     /// How many run at once. Each takes 1 to 2 GiB of memory.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=32))]
     jobs: u32,
@@ -75,7 +78,9 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         return Ok(());
     }
     if let (Some(folder), [scene]) = (&options.inside, &scenes[..]) {
-        return Lab::new(folder, options.default_timers)?.play(scene.play);
+        let mut lab = Lab::new(folder, options.default_timers)?;
+        // The common checks expect the operator's tokens, and no denied request.
+        return if options.script.is_some() { (scene.play)(&mut lab) } else { lab.play(scene.play) };
     }
     let cgroups = machine::check().context("this machine cannot run e2e-nodes")?;
     run::remove_leftovers()?;
@@ -83,6 +88,12 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let executable = super::executable(options.bigfleet.as_deref())?;
     let deploy = options.deploy.clone().unwrap_or_else(|| workspace::root().join("deploy"));
     let run = Run::start(&cgroups, &executable, &image, &deploy)?;
+    if let Some(script) = &options.script {
+        let link = run.folder().join("script");
+        std::os::unix::fs::symlink(std::path::absolute(script)?, &link)?;
+        workspace::run(Command::new(link).arg("build").arg(run.folder().join("programs")))
+            .with_context(|| format!("--script {}", script.display()))?;
+    }
     let result = play_all(&scenes, &run, options);
     let cleaned = run.finish();
     result.and(cleaned)
@@ -114,7 +125,8 @@ fn play(scene: &Scene, run: &Run, options: &Options) -> Result<()> {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]);
     command.arg(host::script("lab.sh")).arg(run.folder().join("programs/xtask"));
-    command.args(["e2e-nodes", scene.name, "--inside"]).arg(&folder);
+    let selection = if options.script.is_some() { "--script=script" } else { scene.name };
+    command.args(["e2e-nodes", selection, "--inside"]).arg(&folder);
     command.args(options.default_timers.then_some("--default-timers"));
     let mut process = Process::start("transcript", command, &folder)?;
     let has_passed = process.wait(SCENE_LIMIT).is_ok_and(|status| status.success());
@@ -149,6 +161,9 @@ fn print_logs(folder: &Path) -> Result<()> {
 }
 
 fn select(options: &Options) -> Result<Vec<Scene>> {
+    if options.script.is_some() {
+        return Ok(vec![scenes::SCRIPT]);
+    }
     if options.all {
         return Ok(scenes::ALL.to_vec());
     }

@@ -120,7 +120,8 @@ impl Pods {
             command.args([flag, &pod["spec"]["securityContext"][field].to_string()]);
         }
         command.args(["--ro-bind", "/proc", "/proc", "--dev", "/dev"]);
-        command.arg("--ro-bind").arg(self.folder.join("image/rootfs/bigfleet")).arg("/bigfleet");
+        let program = container["command"][0].as_str().unwrap_or("/bigfleet");
+        command.arg("--ro-bind").arg(self.folder.join(format!("image/rootfs{program}"))).arg(program);
         command.arg("--ro-bind").arg(self.hosts_file(pod)?).arg("/etc/hosts");
         // The development build needs libraries, and fakecloud's hosts need a shell.
         let is_cloud = name(pod).contains("fakecloud");
@@ -155,7 +156,7 @@ impl Pods {
             let reference = format!("$({})", text(&variable["name"]));
             args = args.iter().map(|arg| arg.replace(&reference, value)).collect();
         }
-        command.args(["--remount-ro", "/", "/bigfleet"]).args(args);
+        command.args(["--remount-ro", "/", program]).args(args);
         Ok(command)
     }
 

@@ -22,6 +22,8 @@ const fn scene(name: &'static str, play: fn(&mut Lab) -> Result<()>, about: &'st
     Scene { name, about, play }
 }
 
+pub(super) const SCRIPT: Scene = scene("story", first_node::script, "the program of --script");
+
 pub(super) const ALL: &[Scene] = &[
     scene("first-node", first_node::first_node, "the commands of docs/first-node.md"),
     scene("move", moving::between_clusters, "a host moves to another cluster and keeps nothing of the first"),

@@ -16,7 +16,7 @@ use crate::e2e::fleet::NAMESPACE;
 use crate::e2e::install::guide;
 use crate::e2e::install::pods::Pods;
 use crate::e2e::nodes::backend::{Catalogue, HETZNER_CONFIGURE, HETZNER_DRAIN};
-use crate::e2e::nodes::host::Host;
+use crate::e2e::nodes::host::{self, Host};
 use crate::e2e::nodes::lab::{Final, Lab};
 use crate::e2e::plane::KWOK;
 use crate::e2e::world::ensure;
@@ -39,6 +39,10 @@ const AWAIT_DELETE: &str =
 pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
     lab.add_cluster("prod")?;
     prepare(lab)?;
+    // What step 2 installs, without the pod.
+    lab.a().api.send("POST", "/api/v1/namespaces", &json!({"metadata": {"name": NAMESPACE}}))?;
+    let service = json!({"metadata": {"name": PROVIDER}, "spec": {"ports": [{"port": 9000}]}});
+    lab.a().api.send("POST", &format!("/api/v1/namespaces/{NAMESPACE}/services"), &service)?;
     lab.ctl_flags =
         &["--tls-cert=readonly/tls.crt", "--tls-key=readonly/tls.key", "--tls-ca=readonly/ca.crt"];
     lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder));
@@ -86,6 +90,17 @@ pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
     Ok(())
 }
 
+/// Runs the program of `--script` in place of the page's commands. It starts hosts with `$HOST_SCRIPT`.
+pub(super) fn script(lab: &mut Lab) -> Result<()> {
+    lab.add_cluster("prod")?;
+    prepare(lab)?;
+    lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder));
+    let mut shell = guide::shell(&lab.folder, lab.a().kubectl().kubeconfig(), "../script play")?;
+    let mut script = shell.env("HOST_SCRIPT", host::script("host.sh")).spawn()?;
+    let status = lab.within(u32::MAX, "the script has ended", |_| script.try_wait()?.context("it runs"))?;
+    ensure(status.is_some_and(|status| status.success()), || "the script failed".to_owned())
+}
+
 /// Adds the cluster's first node, and lays out the folder in which the commands run.
 fn prepare(lab: &Lab) -> Result<()> {
     // Room for BigFleet's pods, but not for the example's, even while the shard restarts.
@@ -96,10 +111,6 @@ fn prepare(lab: &Lab) -> Result<()> {
         "status": {"allocatable": hardware, "capacity": hardware},
     });
     lab.a().api.send("POST", "/api/v1/nodes", &node)?;
-    // What step 2 installs, without the pod.
-    lab.a().api.send("POST", "/api/v1/namespaces", &json!({"metadata": {"name": NAMESPACE}}))?;
-    let service = json!({"metadata": {"name": PROVIDER}, "spec": {"ports": [{"port": 9000}]}});
-    lab.a().api.send("POST", &format!("/api/v1/namespaces/{NAMESPACE}/services"), &service)?;
     std::fs::create_dir_all(lab.folder.join("image/rootfs"))?;
     symlink(lab.shared("programs/bigfleet"), lab.folder.join("image/rootfs/bigfleet"))?;
     guide::prepare(&lab.folder, &lab.kubebox, &lab.shared("deploy"))

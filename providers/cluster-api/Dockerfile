@@ -1,0 +1,12 @@
+# One static executable, run as a non-root user. Build it from the repository's root, which has the provider kit.
+FROM rust:1.95-bookworm AS build
+COPY . /src
+WORKDIR /src/providers/cluster-api
+RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/providers/cluster-api/target \
+    cargo rustc --locked --release --bin bigfleet-provider-cluster-api -- -Ctarget-feature=+crt-static \
+    && cp target/release/bigfleet-provider-cluster-api /
+
+FROM scratch
+COPY --from=build /bigfleet-provider-cluster-api /
+USER 65532:65532
+ENTRYPOINT ["/bigfleet-provider-cluster-api"]

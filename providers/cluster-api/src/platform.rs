@@ -1,0 +1,213 @@
+//! The management cluster as a platform.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bigfleet_provider_kit::backend::Error;
+use bigfleet_provider_kit::single_use::{Catalogue, Events, Host, Platform, Tags, tags};
+use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use crate::api::{Api, Resource, items, names, text};
+use crate::machine::{self, REFERENCES, Recipe};
+use crate::node_class::{self, CLUSTER_ID};
+
+/// The kinds of each API group.
+type Discovery = BTreeMap<String, Vec<(String, Resource)>>;
+
+pub(crate) struct ClusterApi {
+    api: Api,
+    provider: String,
+    namespace: Option<String>,
+    provisioning_timeout: Duration,
+    /// By node class, as of the latest catalogue.
+    recipes: Mutex<BTreeMap<String, Arc<Recipe>>>,
+}
+
+impl ClusterApi {
+    pub(crate) fn new(
+        client: kube::Client,
+        provider: &str,
+        namespace: Option<String>,
+        provisioning_timeout: Duration,
+    ) -> Self {
+        Self {
+            api: Api::new(client),
+            provider: provider.to_owned(),
+            namespace,
+            provisioning_timeout,
+            recipes: Mutex::default(),
+        }
+    }
+
+    async fn list_own<T>(
+        &self,
+        resource: &Resource,
+        keep: impl Fn(&Value) -> Option<T>,
+    ) -> Result<Vec<T>, Error> {
+        let selector = format!("{}={}", tags::PROVIDER, self.provider);
+        Ok(self.api.list(resource, self.namespace.as_deref(), &selector, keep).await?)
+    }
+
+    /// Adds the MachineDeployment's templates to `recipe`, up to the first that cannot be read.
+    async fn read_templates(&self, recipe: &mut Recipe, discovery: &mut Discovery) -> Result<(), Error> {
+        for pointer in REFERENCES {
+            let Some(reference) = recipe.deployment["spec"]["template"]["spec"].pointer(pointer) else {
+                break;
+            };
+            let [group, kind, name] = ["apiGroup", "kind", "name"].map(|field| text(&reference[field]));
+            if !discovery.contains_key(group) {
+                discovery.insert(group.to_owned(), self.api.discover(group).await?);
+            }
+            let of_kind = |kind| discovery[group].iter().filter(move |(it, _)| it == kind).map(|(_, it)| it);
+            // A template's spec is valid only for a clone of the same version.
+            let resources = of_kind(kind).find_map(|templates| {
+                Some((
+                    templates,
+                    of_kind(machine::cloned_kind(kind)).find(|it| it.api_version == templates.api_version)?,
+                ))
+            });
+            let (templates, clones) = resources.ok_or_else(|| Error::new(format!("the cluster has no kind {kind} in {group}; install its provider, or correct the MachineDeployment")))?;
+            let template = self.api.get(templates, (names(&recipe.deployment).0, name)).await?;
+            let template = template.ok_or_else(|| {
+                Error::new(format!(
+                    "{kind} {name} does not exist; create it, or correct the MachineDeployment"
+                ))
+            })?;
+            recipe.templates.push((clones.clone(), template));
+        }
+        Ok(())
+    }
+
+    /// Deletes the clones of launches that ended before their Machine was created. They have no host, because
+    /// controllers ignore a clone until a Machine owns it.
+    pub(crate) async fn sweep(&self) -> Result<(), Error> {
+        let resources = BTreeSet::from_iter(
+            self.recipes.lock().values().flat_map(|it| &it.templates).map(|(it, _)| it.clone()),
+        );
+        let orphan = |it: &Value| {
+            let is_owned = items(&it["metadata"]["ownerReferences"]).next().is_some();
+            (!is_owned && machine::is_older(it, self.provisioning_timeout)).then(|| it.clone())
+        };
+        for resource in resources {
+            for clone in self.list_own(&resource, orphan).await? {
+                if self.api.get(&Resource::core("machines"), names(&clone)).await?.is_none() {
+                    tracing::info!(
+                        resource = resource.plural,
+                        name = names(&clone).1,
+                        "deleting an object that has no Machine"
+                    );
+                    self.api.delete(&resource, names(&clone)).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Clusters of one name in two namespaces would get each other's machines.
+fn ambiguity(deployment: &Value, all: &[Value]) -> Option<String> {
+    let (id, cluster) = (node_class::cluster_id(deployment), node_class::cluster(deployment));
+    let other =
+        all.iter().find(|it| node_class::cluster_id(it) == id && node_class::cluster(it) != cluster)?;
+    let (namespace, name) = node_class::cluster(other);
+    Some(format!("Cluster {namespace}/{name} also has the id {id}; set the annotation {CLUSTER_ID}"))
+}
+
+#[async_trait]
+impl Platform for ClusterApi {
+    async fn catalogue(&self) -> Result<Catalogue, Error> {
+        let namespace = self.namespace.as_deref();
+        let opted_in = |it: &Value| node_class::opts_in(it).then(|| it.clone());
+        let deployments =
+            self.api.list(&Resource::core("machinedeployments"), namespace, "", opted_in).await?;
+        let clusters =
+            self.api.list(&Resource::core("clusters"), namespace, "", |it| Some(it.clone())).await?;
+        let (mut catalogue, mut recipes, mut discovery) =
+            (Catalogue::default(), BTreeMap::new(), Discovery::new());
+        for deployment in &deployments {
+            let mut recipe = Recipe { deployment: deployment.clone(), templates: Vec::new() };
+            let unreadable = self.read_templates(&mut recipe, &mut discovery).await.err();
+            let class = node_class::read(
+                deployment,
+                recipe.templates.first().map_or(&Value::Null, |(_, it)| &it["status"]),
+            );
+            let cluster = clusters.iter().find(|it| names(it) == node_class::cluster(deployment));
+            let problem = node_class::obstacle(deployment, cluster)
+                .or_else(|| ambiguity(deployment, &deployments))
+                .or_else(|| unreadable.map(|error| error.to_string()))
+                .or_else(|| class.as_ref().err().cloned());
+            // A node class with a problem keeps its slots, so that the pods that would fit are told. It has no revision,
+            // because its hosts could not be replaced.
+            if let Ok(mut class) = class {
+                if problem.is_none() {
+                    class.revision = recipe.revision();
+                    recipes.insert(class.name.clone(), Arc::new(recipe));
+                }
+                catalogue.node_classes.push(class);
+            }
+            catalogue
+                .unavailable
+                .extend(problem.map(|reason| Unavailable::node_class(node_class::name(deployment), reason)));
+        }
+        *self.recipes.lock() = recipes;
+        Ok(catalogue)
+    }
+
+    async fn hosts(&self) -> Result<Vec<Host>, Error> {
+        self.list_own(&Resource::core("machines"), |it| machine::host(it, self.provisioning_timeout)).await
+    }
+
+    /// The blob is not used, because Cluster API makes its own bootstrap data.
+    async fn launch(&self, operation: Operation<'_>, tags: &Tags, _blob: &Blob) -> Result<(), Error> {
+        let class = &operation.machine.node_class;
+        let recipe = self.recipes.lock().get(class).cloned();
+        let recipe =
+            recipe.ok_or_else(|| Error::untouched(format!("node class {class} is no longer available")))?;
+        let (clones, machine) = recipe.objects(&self.provider, operation.operation_id, tags);
+        let error = 'refused: {
+            for (resource, clone) in &clones {
+                if let Err(error) = self.api.create(resource, clone).await {
+                    break 'refused error;
+                }
+            }
+            match self.api.create(&Resource::core("machines"), &machine).await {
+                Err(error) if error.is_rejection() => error,
+                result => return Ok(result?),
+            }
+        };
+        for (resource, clone) in &clones {
+            // The sweep removes what this leaves.
+            let _ = self.api.delete(resource, names(clone)).await;
+        }
+        Err(Error::refused(Unavailable::node_class(class, error.to_string())))
+    }
+
+    async fn terminate(&self, host: &Host, grace: Duration) -> Result<(), Error> {
+        let names =
+            host.id.split_once('/').ok_or_else(|| Error::new(format!("{} names no Machine", host.id)))?;
+        // 0 means no limit, and a PodDisruptionBudget could then block the deletion for ever.
+        let seconds = i32::try_from(grace.as_secs()).unwrap_or(i32::MAX).max(1);
+        let machines = Resource::core("machines");
+        self.api
+            .patch(&machines, names, &json!({"spec": {"deletion": {"nodeDrainTimeoutSeconds": seconds}}}))
+            .await?;
+        Ok(self.api.delete(&machines, names).await?)
+    }
+
+    async fn watch(&self, _events: Events) {
+        loop {
+            if let Err(error) = self.sweep().await {
+                tracing::warn!(%error, "cannot delete the objects of unfinished launches; trying again later");
+            }
+            tokio::time::sleep(self.provisioning_timeout).await;
+        }
+    }
+
+    /// The API server's lists are consistent.
+    fn listing_lag(&self) -> Duration {
+        Duration::ZERO
+    }
+}
