@@ -9,6 +9,7 @@
 //!   new one sends its own instruction if it still wants the machine;
 //! * while the node has the cordon of a proposal that has ended;
 //! * after a new binding that reuses the previous binding's Node;
+//! * after it had stopped listing the machine for this cluster;
 //! * long after the drain's deadline.
 
 use std::collections::BTreeSet;
@@ -56,6 +57,14 @@ impl Core {
                 .drains
                 .values()
                 .any(|drain| drain.machine == *id && drain.ordered_in == Some(self.sessions))
+    }
+
+    /// Whether a machine's node has the operator's cordon, and no drain that this session has ordered.
+    pub(super) fn has_cordon_without_drain(&self, id: &MachineId) -> bool {
+        let node = self.machines.get(id).and_then(|machine| self.nodes.get(machine.node.as_ref()?));
+        self.session.as_ref().is_some_and(|session| session.resynced)
+            && node.is_some_and(|node| node_annotations::is_our_cordon(node))
+            && !self.is_ordered_now(id)
     }
 
     fn is_configured(&self, id: &MachineId) -> bool {

@@ -35,3 +35,23 @@ fn a_shard_that_starts_with_an_empty_list_keeps_its_quota_and_its_loans() {
 fn a_machine_that_is_borrowed_from_a_third_shard_goes_to_the_higher_priority_and_stays_there() {
     pass([308, 3282]);
 }
+
+#[test]
+fn a_borrowed_host_that_may_have_joined_a_silent_cluster_is_not_returned() {
+    pass([3138]);
+}
+
+#[test]
+fn a_victim_that_a_list_omits_after_a_restart_is_not_left_cordoned() {
+    pass([1227]);
+}
+
+#[test]
+fn a_stale_list_does_not_return_a_lent_machine_to_its_cluster() {
+    pass([3576]);
+}
+
+#[test]
+fn a_cluster_with_the_id_of_another_does_not_confirm_a_twin_shard() {
+    pass([3016]);
+}

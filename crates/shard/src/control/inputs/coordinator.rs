@@ -91,7 +91,8 @@ impl CoordinatorHandler<'_> {
         let before = self.ownership.state.clone();
         let state = &mut self.ownership.state;
         state.coordinator_term = answer.coordinator_term;
-        let has_operator = self.sessions.clusters().next().is_some();
+        let has_operator =
+            self.sessions.clusters().any(|(cluster, _)| !self.ownership.evidence.doubts(cluster));
         state.extension.provisional_until.take_if(|until| has_operator || now.0 >= *until);
         record_moves(state, &answer.cluster_owners);
         match &answer.assignment {

@@ -24,6 +24,7 @@ use crate::control::state::{
     Reconcile, Restrictions, Sessions, ShortfallTracker, Tombstones,
 };
 use crate::io::{CallError, Known, Listing, Refused, Reported};
+use crate::ownership::Stage;
 
 handler! {
     /// Applies the provider's responses to List calls.
@@ -220,6 +221,9 @@ impl ListHandler<'_> {
         if let Some(id) = id.filter(|id| source(id).removals.is_denied(now, id)) {
             return self.inventory.mark_unverified(id);
         }
+        if let Some(machine) = theirs.ok().filter(|theirs| self.restores_binding(theirs)) {
+            self.ownership.awaited.insert(machine.id.clone());
+        }
         // The List may be older than this shard's ownership of the machine.
         let may_predate = |id| source(id).lists.needs_whole || self.ownership.awaits(id);
         if let Some(id) = id.filter(|id| self.inventory.get(id).is_none() && may_predate(id)) {
@@ -235,13 +239,28 @@ impl ListHandler<'_> {
         }
     }
 
+    /// Whether a record would return a machine to the cluster that it has left for another shard. A stale List does so.
+    fn restores_binding(&self, theirs: &Machine) -> bool {
+        theirs.cluster.as_ref().is_some_and(|cluster| {
+            self.tombstones.contains(cluster, &theirs.id)
+                && self.inventory.get(&theirs.id).is_none()
+                && !self.ownership.arriving.contains(cluster)
+                && self.ownership.owns(theirs)
+                && !self.ownership.owns_unbound(theirs)
+        })
+    }
+
     /// After a List: repeats the Gets that failed, describes lent machines, and forgets clusters that have no
     /// session, no machine and no demand.
     fn review_ownership_after_list(&mut self) {
         let ownership = &mut *self.ownership;
-        // A borrowed machine that a List omits would be returned as unused.
+        // A borrowed machine that a List omits would be returned as unused, and a victim would be lent as drained.
+        let transfers = &ownership.state.transfers;
+        let drains = transfers.lendings().values().filter(|one| matches!(one.stage, Stage::Draining { .. }));
+        let victims = drains.flat_map(|lending| lending.machines.keys());
+        let victims = victims.filter(|id| self.reconcile.listed(&self.providers.routes, id).is_none());
         let unlisted =
-            ownership.state.transfers.borrowed().keys().filter(|id| self.inventory.get_by_str(id).is_none());
+            transfers.borrowed().keys().chain(victims).filter(|id| self.inventory.get_by_str(id).is_none());
         ownership.awaited.extend(
             unlisted.take_while(|_| self.reconcile.is_complete()).map(|id| MachineId::trusted(id.as_str())),
         );

@@ -53,7 +53,10 @@ impl CoordinatorReporter<'_> {
         );
         let has_shortfalls = SummaryView!(self).has_shortfalls();
         let connected = self.sessions.clusters().map(|(cluster, _)| cluster);
-        let served = connected.filter(|cluster| self.ownership.serves(cluster));
+        // The coordinator takes a session as proof that this is the real process.
+        let is_provisional = self.ownership.durable.1.extension.provisional_until.is_some();
+        let is_doubtful = |cluster| is_provisional && self.ownership.evidence.doubts(cluster);
+        let served = connected.filter(|cluster| self.ownership.serves(cluster) && !is_doubtful(*cluster));
         let clusters: Vec<String> = served.take(MAX_CLUSTER_IDS).map(ToString::to_string).collect();
         let of_clusters = self.clusters_report();
 
@@ -92,7 +95,7 @@ impl CoordinatorReporter<'_> {
             },
             held_assignment: reporting.wants_assignment.then(|| durable.assignment.to_wire()),
             recovering: durable.extension.recovering,
-            provisional: durable.extension.provisional_until.is_some() && clusters.is_empty(),
+            provisional: is_provisional && clusters.is_empty(),
             has_unwritten_changes: ownership.version > *version,
             report_interval_millis: count(ownership.settings.report_interval.unwrap_or_default().as_millis()),
             // The shell adds the coordinator group, which it keeps in a file of its own.

@@ -68,7 +68,7 @@ impl Observer<'_> {
             }
             MachineUpdater!(self).insert(now, reported.clone());
             self.effects.needs_cycle = true;
-            return self.sync_operation(now, id, reported.state, false);
+            return self.sync_operation(now, id, reported, false);
         };
         let before = record.machine.clone();
         let was_released = matches!(record.extra().release, Release::Called(_));
@@ -106,7 +106,7 @@ impl Observer<'_> {
             let cluster = self.inventory.get(id).and_then(Record::notified_cluster);
             self.effects.needs_cycle |= cluster.is_some_and(|of| self.placement.reports.get(of).is_some());
         }
-        self.sync_operation(now, id, before.state, node_had_failed);
+        self.sync_operation(now, id, &before, node_had_failed);
         if was_released {
             self.rest_released_hardware(now, id);
         }
@@ -205,13 +205,7 @@ impl Observer<'_> {
     }
 
     /// Finishes or starts the in-flight operation so that it matches the machine's state.
-    fn sync_operation(
-        &mut self,
-        now: UnixNanos,
-        id: &MachineId,
-        before: MachineState,
-        node_had_failed: bool,
-    ) {
+    fn sync_operation(&mut self, now: UnixNanos, id: &MachineId, before: &Machine, node_had_failed: bool) {
         let Some(record) = self.inventory.get(id) else { return };
         let state = record.state();
         let in_progress = Operation::of(state);
@@ -227,14 +221,14 @@ impl Observer<'_> {
     }
 
     /// Finishes an operation and records whether it succeeded.
-    fn finish(&mut self, now: UnixNanos, id: &MachineId, before: MachineState, node_had_failed: bool) {
+    fn finish(&mut self, now: UnixNanos, id: &MachineId, before: &Machine, node_had_failed: bool) {
         let Some(in_flight) = self.inventory.finish_operation(id, now) else { return };
         self.providers.of_mut(id).breaker.ends(id);
         self.effects.needs_cycle = true;
         let Some(record) = self.inventory.get(id) else { return };
         let (state, operation) = (record.state(), in_flight.operation);
         let is_unconfirmed = matches!(&in_flight.stage, Stage::Poll(Poll { unconfirmed: Some(_), .. }));
-        if operation.state().target() == Some(state) && before == operation.state() {
+        if operation.state().target() == Some(state) && before.state == operation.state() {
             self.on_success(now, id, &in_flight);
         } else if state == MachineState::Failed {
             let cause = record.machine.last_error.clone();
@@ -260,6 +254,8 @@ impl Observer<'_> {
             if operation == Operation::Configure {
                 let failures = self.inventory.get(id).map_or(1, |record| record.extra().failures_in_a_row);
                 MachineUpdater!(self).cool_down(now, id, failures, now.after(MAY_JOIN_WITHIN));
+                MachineUpdater!(self)
+                    .change(now, id, |record| record.extra_mut().may_have_joined.clone_from(&before.cluster));
             }
         }
     }

@@ -197,10 +197,25 @@ impl MachineUpdater<'_> {
     /// Ends the machine's cooldown if it has expired.
     pub(crate) fn end_cooldown(&mut self, now: UnixNanos, id: &MachineId) {
         let over = |record: &Record| record.extra().cooldown_until.is_some_and(|until| until <= now);
-        if self.inventory.get(id).is_some_and(over) {
-            self.change(now, id, |record| record.extra_mut().cooldown_until = None);
-            self.effects.needs_cycle = true;
+        let Some(extra) = self.inventory.get(id).filter(|record| over(record)).map(Record::extra) else {
+            return;
+        };
+        // Only the cluster can tell whether the host has joined it.
+        let silence =
+            extra.may_have_joined.as_ref().and_then(|of| self.restrictions.protection.silent_since.get(of));
+        if silence.is_some_and(Option::is_some) {
+            return self.cool_down(
+                now,
+                id,
+                extra.failures_in_a_row,
+                now.after(self.ctx.config.cycle_interval),
+            );
         }
+        self.change(now, id, |record| {
+            record.extra_mut().cooldown_until = None;
+            record.extra_mut().may_have_joined = None;
+        });
+        self.effects.needs_cycle = true;
     }
 }
 

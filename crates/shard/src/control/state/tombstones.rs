@@ -78,6 +78,11 @@ impl Tombstones {
         tombstones.drop_while(|_, kept| kept > PER_CLUSTER)
     }
 
+    /// Whether the machine has recently left the cluster.
+    pub(crate) fn contains(&self, cluster: &ClusterId, id: &MachineId) -> bool {
+        self.0.get(cluster).is_some_and(|tombstones| tombstones.by_id.contains_key(id))
+    }
+
     /// Drops the tombstone of a machine that is bound to the cluster again.
     pub(crate) fn forget(&mut self, cluster: &ClusterId, id: &MachineId) {
         if let Some(tombstones) = self.0.get_mut(cluster) {

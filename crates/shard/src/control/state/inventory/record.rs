@@ -72,6 +72,8 @@ pub(crate) struct Extra {
     pub(crate) release: Release,
     /// Configured or Draining, although the provider does not have it in this cluster.
     pub(crate) dispute: Option<Dispute>,
+    /// Idle after the provider undid a Configure: the cluster that the host may have joined all the same.
+    pub(crate) may_have_joined: Option<ClusterId>,
     /// The provider reports a price of 0, and the record has the last one before that.
     pub(crate) has_stale_price: bool,
 }
@@ -250,6 +252,7 @@ impl Record {
         };
         extra.stuck = false;
         extra.withheld = false;
+        extra.may_have_joined = None;
         extra.dispute.take_if(|_| !matches!(state, MachineState::Configured | MachineState::Draining));
         if state != MachineState::Creating {
             extra.unaccepted = false;

@@ -50,8 +50,14 @@ pub(crate) fn identity_of(uid: &str) -> String {
 }
 
 impl Evidence {
+    /// Whether the cluster's operator may belong to a second cluster with the same id.
+    pub(crate) fn doubts(&self, cluster: &ClusterId) -> bool {
+        self.operators.get(cluster).is_some_and(|one| !one.identity.is_empty() && !one.is_proven)
+    }
+
     /// Whether a host is withheld because it may be that of a cluster which has not said so yet.
     pub(crate) fn holds(&self, record: &Record) -> bool {
-        self.holds_idle_hosts && record.state() == MachineState::Idle && !record.is_emptied
+        record.extra().may_have_joined.is_some()
+            || (self.holds_idle_hosts && record.state() == MachineState::Idle && !record.is_emptied)
     }
 }
