@@ -103,7 +103,7 @@ pub(crate) struct Cluster {
     pub(crate) daemon_sets: BTreeMap<String, DaemonSet>,
     jobs: BTreeMap<String, Job>,
     pub(crate) cron_jobs: BTreeMap<String, CronJob>,
-    limit_ranges: BTreeMap<String, LimitRange>,
+    pub(crate) limit_ranges: BTreeMap<String, LimitRange>,
     quotas: BTreeMap<String, ResourceQuota>,
     pub(crate) budgets: BTreeMap<String, PodDisruptionBudget>,
     pub(crate) claims: BTreeMap<String, PersistentVolumeClaim>,

@@ -275,3 +275,13 @@ fn two_due_nodes_do_not_keep_each_other_for_headroom() {
 fn an_empty_node_is_released_when_the_rest_of_a_due_nodes_headroom_cannot_be_bought() {
     property::check(2693, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_pod_that_is_nominated_for_the_room_of_a_stuck_victim_gets_a_machine() {
+    property::check(1453, Mode::Placement).unwrap();
+}
+
+#[test]
+fn headroom_is_not_bought_on_machines_that_are_too_small_for_the_daemon_sets() {
+    property::check(785, Mode::Placement).unwrap();
+}

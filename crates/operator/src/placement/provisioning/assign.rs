@@ -166,10 +166,10 @@ pub(crate) fn assign_planned<'a>(
 fn nominated<'a>(cluster: &'a Cluster, pod: &PodState, scope: Scope<'_>) -> Option<&'a NodeState> {
     let (node, _) = cluster.node(pod.pod.nominated.as_deref()?)?;
     let victims_leave = || cluster.pods_on(node).any(|other| other.is_leaving(scope.now));
-    // A new machine is faster than a victim with a long grace period, whose successor needs one in any case.
+    // A new machine is faster than a victim that is stuck or has a long grace period, whose successor needs one anyway.
     let is_slow = || {
         !node.free.covers(&pod.template.size)
-            && cluster.pods_on(node).any(|other| other.is_leaving(scope.now) && other.occupies)
+            && cluster.pods_on(node).any(|other| other.pod.deletion.is_some() && other.occupies)
     };
     (pod.template.is_per_node() || ((scope.usable(pod)(node) || victims_leave()) && !is_slow()))
         .then_some(node)

@@ -1,6 +1,7 @@
 //! Checks that every purchase has a cause, and that its machine is used.
 
 use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
+use crate::class::MachineClass;
 use crate::coverage::{self, Excuse};
 use crate::property::{Rule, Violation, pools};
 use crate::provider::Slot;
@@ -69,11 +70,22 @@ impl Monitor {
         let is_first_taint =
             is_tainted && !is_due && bought < *memory.learned_taint.entry(pool.clone()).or_insert(now);
         let class = world.provider.slots.get(machine).map(|slot| &slot.class);
-        let is_first_size = class.is_some_and(|class| {
-            !class.reserved.is_empty()
-                && bought < *memory.learned_sizes.entry(format!("{pool}/{}", class.name)).or_insert(now)
-        });
+        let mut is_first_of = |class: &MachineClass| {
+            bought < *memory.learned_sizes.entry(format!("{pool}/{}", class.name)).or_insert(now)
+        };
+        let is_first_size = class.is_some_and(|class| !class.reserved.is_empty() && is_first_of(class));
+        let cluster = &world.sites[at].cluster;
+        let pod_limit =
+            class.and_then(|class| class.resources.get("pods")?.parse().ok()).unwrap_or(usize::MAX);
+        let lacks_slots = is_replacement
+            && cluster.nodes.keys().any(|other| cluster.pods_on(other).count() > pod_limit)
+            && class.is_some_and(|class| is_first_of(class));
+        // Only a pod shows what admission adds to its template, and a DaemonSet has none before the first node.
+        let is_before_daemons =
+            !cluster.limit_ranges.is_empty() && memory.joined.values().all(|(at, _)| bought < *at);
         let excuses = [
+            (lacks_slots, "the first machines of a type whose pod limit is not declared"),
+            (is_before_daemons, "a LimitRange enlarges a DaemonSet that had no pod yet"),
             (is_first_size, "the first machines of a type that is smaller than declared"),
             (is_first_taint, "the cluster's first tainted machines"),
             (is_due, "the user made it due"),
