@@ -14,9 +14,9 @@ pub(super) const PODS: &str = "pods";
 /// The kubelet's default.
 const DEFAULT_PODS: i64 = 110;
 
-/// All that a cluster's offers depend on besides the class: the resource names, the smallest reservation, and each
-/// reported type with its allocatable resources and overhead.
-pub(super) type OfferInputs = (Vec<ResourceName>, ResourceVector, Vec<(Arc<str>, [ResourceVector; 2])>);
+/// All that a cluster's offers depend on besides the class: the resource names, the smallest reservation, the
+/// smallest memory overhead, and each reported type with its allocatable resources and overhead.
+pub(super) type OfferInputs = (Vec<ResourceName>, ResourceVector, i64, Vec<(Arc<str>, [ResourceVector; 2])>);
 
 /// Translates resources into a cluster's own dimensions: the resources that its units request, sorted by
 /// name.
@@ -25,15 +25,18 @@ pub(super) struct Offers<'a> {
     report: Option<&'a NodeReport>,
     /// By dimension: the smallest reservation known in the cluster.
     reserved: ResourceVector,
+    /// The memory that DaemonSets take in every row. A machine needs it even for pods that request none.
+    daemon_memory: i64,
     /// By provider, instance type, node class and declared capacity.
     known: Map<(ValueIx, ValueIx, ValueIx, CapacityIx), ResourceVector>,
 }
 
 impl<'a> Offers<'a> {
     pub(super) fn new<'d>(
-        demands: impl Iterator<Item = &'d UnitDemand>,
+        demands: impl Iterator<Item = &'d UnitDemand> + Clone,
         report: Option<&'a NodeReport>,
     ) -> Self {
+        let daemon_memory = demands.clone().map(|demand| demand.overhead.get("memory")).min().unwrap_or(0);
         let requested = demands.flat_map(|demand| &demand.units).flat_map(|unit| unit.resources.iter());
         let mut names = vec![ResourceName::new(PODS)];
         for (name, _) in requested {
@@ -47,7 +50,7 @@ impl<'a> Offers<'a> {
             types.and_then(|types| types.values().map(|known| known.reserved.get(name.as_str())).min())
         };
         let reserved = names.iter().map(|name| smallest(name).unwrap_or(0)).collect();
-        Self { names, report, reserved, known: Map::default() }
+        Self { names, report, reserved, daemon_memory, known: Map::default() }
     }
 
     pub(super) fn inputs(&self) -> OfferInputs {
@@ -55,7 +58,7 @@ impl<'a> Offers<'a> {
         let types = types.map(|(name, known)| {
             (name.clone(), [&known.allocatable, &known.overhead].map(|one| self.vector(one)))
         });
-        (self.names.clone(), self.reserved.clone(), types.collect())
+        (self.names.clone(), self.reserved.clone(), self.daemon_memory, types.collect())
     }
 
     pub(super) fn has_report(&self) -> bool {
@@ -91,11 +94,16 @@ impl<'a> Offers<'a> {
             let reported = self.report.zip(instance_type).and_then(|(report, name)| {
                 provider::reported_type(&report.types, provider, name, node_class)
             });
+            let capacity = |name: &ResourceName| {
+                pass.symbols.dimensions.find(name).map_or(0, |at| class.traits.capacity.get(at))
+            };
+            let memory = ResourceName::new("memory");
+            if (1..self.daemon_memory).contains(&capacity(&memory)) {
+                return self.names.iter().map(|_| 0).collect();
+            }
             let offer = |(dimension, resource): (usize, &ResourceName)| {
                 let name = resource.as_str();
-                let dimension_of_class = pass.symbols.dimensions.find(resource);
-                let declared = match (dimension_of_class.map_or(0, |at| class.traits.capacity.get(at)), name)
-                {
+                let declared = match (capacity(resource), name) {
                     (0, PODS) => DEFAULT_PODS,
                     (0, "ephemeral-storage") => i64::MAX,
                     (0, _) if name.starts_with(ATTACHABLE_VOLUMES) => smallest_limit(self.report, name),

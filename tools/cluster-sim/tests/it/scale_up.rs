@@ -293,3 +293,15 @@ fn a_pod_does_not_wait_for_a_machine_whose_node_was_deleted_before_it_was_ready(
     sim.kubectl("delete node node-001");
     sim.reach(90, "running==1");
 }
+
+#[test]
+fn a_pod_without_a_memory_request_gets_a_machine_that_holds_the_daemon_sets() {
+    let mut sim = Sim::on(&[
+        MachineClass::new("nano", 3, "2", "100Mi", 0.01),
+        MachineClass::new("small", 3, "2", "2Gi", 0.05),
+    ]);
+    sim.apply(&Workload::daemon_set("agent", "100m").request("memory", "256Mi"));
+    sim.run(&Workload::deployment("web", 1, "1"), 1);
+    sim.wait(600);
+    sim.expect("joins==1 cents==5 daemons==1");
+}
