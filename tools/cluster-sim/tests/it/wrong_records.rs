@@ -1,7 +1,7 @@
 //! Wrong answers of the provider, and mistakes with cluster ids. Pods and hosts are counted where they really are.
 
 use bigfleet_cluster_sim::{Call, Event, Lie, MachineClass, Process, Settings, Workload};
-use bigfleet_types::NanoDollars;
+use bigfleet_types::{MachineState, NanoDollars};
 
 use crate::harness::Sim;
 
@@ -165,4 +165,17 @@ fn pending_pods_are_told_while_the_shard_is_down() {
     assert_eq!(sim.count(is_told), 2);
     sim.world.start(Process::Shard);
     sim.reach(120, "running==8");
+}
+
+#[test]
+fn a_host_that_is_forgotten_as_it_joins_is_kept_for_as_long_as_its_operator_is_down() {
+    let mut sim = Sim::new();
+    sim.apply(&Workload::deployment("web", 1, "6"));
+    sim.until(60, |world| world.provider_machines().any(|one| one.state == MachineState::Configured));
+    sim.world.kill(Process::Operator(0));
+    sim.world.lose_provider_store();
+    sim.wait(1800);
+    sim.world.start(Process::Operator(0));
+    sim.wait(1800);
+    sim.expect("running==1 killed==0 creates==1 deletes==0 cordoned==0");
 }
