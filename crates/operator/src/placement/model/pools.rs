@@ -21,6 +21,8 @@ use crate::node_taints::NodeTaints;
 
 /// The cache of estimates is emptied at this size.
 const MAX_ESTIMATES: usize = 10_000;
+/// The same for the lists of matching kinds, each of which may have the whole catalogue.
+const MAX_MATCHING: usize = 16;
 
 /// Why a pool buys nothing: the reason of its Ready condition, and the message.
 pub(crate) type Problem = (&'static str, String);
@@ -29,6 +31,14 @@ pub(crate) type Problem = (&'static str, String);
 type Estimate = Result<i128, String>;
 /// The pods' conditions, the requests of one, their penalty and their number.
 type Demand = (Vec<NodeCondition>, Resources, PenaltyBucket, u64);
+
+/// The caches of [`PoolState::estimate`].
+#[derive(Debug, Default)]
+struct Estimates {
+    by_demand: HashMap<Demand, Estimate>,
+    /// The kinds that meet some conditions. Most pods have the same few.
+    matching: HashMap<Vec<NodeCondition>, Prices>,
+}
 
 /// A valid pool, and what the catalogue says about it.
 #[derive(Debug, Default)]
@@ -41,7 +51,7 @@ pub(crate) struct PoolState {
     pub(crate) chosen_keys: BTreeSet<String>,
     pub(crate) problem: Option<Problem>,
     /// Behind a mutex, because the public `Core` is `Sync`.
-    estimates: Mutex<HashMap<Demand, Estimate>>,
+    estimates: Mutex<Estimates>,
 }
 
 impl PoolState {
@@ -112,21 +122,28 @@ impl PoolState {
     /// Repeated plans ask the same, and each answer reads all of the pool's kinds.
     pub(crate) fn estimate(&self, demand: Demand, zones: &Zones) -> Estimate {
         let mut estimates = self.estimates.lock().unwrap_or_else(PoisonError::into_inner);
-        if estimates.len() >= MAX_ESTIMATES {
-            estimates.clear();
+        let Estimates { by_demand, matching } = &mut *estimates;
+        if by_demand.len() >= MAX_ESTIMATES {
+            by_demand.clear();
+        }
+        if matching.len() >= MAX_MATCHING {
+            matching.clear();
         }
         let estimate = |(conditions, size, penalty, pods): &Demand| {
-            let matching = self.kinds.meeting(conditions, zones);
+            let matching =
+                matching.entry(conditions.clone()).or_insert_with(|| self.kinds.meeting(conditions, zones));
             if matching.listed() == 0 {
                 let conditions = Vec::from_iter(conditions.iter().map(describe));
                 return Err(format!("none of its machines has {}", conditions.join(" and ")));
             }
-            let holding = matching.holding(size);
-            let cost = holding.total_cost(size, *penalty, *pods);
+            let cost = matching.total_cost(size, *penalty, *pods);
             let cost = cost.ok_or_else(|| format!("none of its matching machines holds {size}"))?;
-            self.check_min_values(&holding, zones).map(|()| cost)
+            if !self.spec.min_values.is_empty() {
+                self.check_min_values(&matching.holding(size), zones)?;
+            }
+            Ok(cost)
         };
-        estimates.entry(demand).or_insert_with_key(estimate).clone()
+        by_demand.entry(demand).or_insert_with_key(estimate).clone()
     }
 }
 

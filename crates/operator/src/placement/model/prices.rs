@@ -37,6 +37,14 @@ struct Offering {
     cost: (NanoDollars, Probability),
 }
 
+impl Offering {
+    /// How many pods with these requests a machine holds.
+    fn room(&self, requests: &[(&str, i64)]) -> u64 {
+        let fits = requests.iter().map(|(name, amount)| self.resources.get(name) / (*amount).max(1));
+        fits.min().map_or(u64::MAX, i64::unsigned_abs)
+    }
+}
+
 /// The cheapest first. Empty if the shard has sent none.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Prices {
@@ -140,26 +148,44 @@ impl Prices {
         self.filtered(|offering| conditions.iter().all(|one| meets(offering, one)))
     }
 
-    /// The offerings that may hold a pod. A device that none of them declares may be published by a driver.
-    pub(crate) fn holding(&self, size: &Resources) -> Self {
-        let known = Vec::from_iter(size.iter().filter(|(name, _)| self.has_resource(name.as_str())));
-        self.filtered(|offering| {
-            known.iter().all(|(name, amount)| offering.resources.get(name.as_str()) >= *amount)
-        })
+    /// The amounts that some offering declares. Any other may be a device that a driver publishes.
+    fn declared<'s>(&self, size: &'s Resources) -> Vec<(&'s str, i64)> {
+        size.iter()
+            .map(|(name, amount)| (name.as_str(), amount))
+            .filter(|(name, _)| self.has_resource(name))
+            .collect()
     }
 
-    /// The lowest hourly effective cost of machines of one offering for some pods, in billionths of a dollar. An offering
-    /// that is unavailable or too risky counts as more expensive than all others.
+    /// The offerings that may hold a pod.
+    pub(crate) fn holding(&self, size: &Resources) -> Self {
+        let declared = self.declared(size);
+        self.filtered(|offering| offering.room(&declared) > 0)
+    }
+
+    /// The lowest hourly effective cost of machines of one offering for some pods, in billionths of a dollar; `None` if
+    /// none holds one. An offering that is unavailable or too risky counts as more expensive than all others, and one
+    /// that does not declare the pods' devices as the next most expensive.
     pub(crate) fn total_cost(&self, size: &Resources, penalty: PenaltyBucket, pods: u64) -> Option<i128> {
-        let cost = |offering: &Arc<Offering>| {
-            let fits =
-                size.iter().map(|(name, amount)| offering.resources.get(name.as_str()) / amount.max(1));
-            let machines =
-                pods.div_ceil(fits.filter(|fits| *fits > 0).min().map_or(u64::MAX, i64::unsigned_abs));
-            let cost = effective_cost(offering.cost, penalty).filter(|_| offering.is_available);
-            cost.map_or(i128::MAX, |cost| i128::from(cost.nano()) * i128::from(machines))
-        };
-        self.offerings.iter().map(cost).min()
+        let (declared, mut lowest) = (self.declared(size), None);
+        let [cpu, memory] =
+            INDEXED.map(|name| declared.iter().find(|one| one.0 == name).map_or(0, |one| one.1));
+        for offering in &self.offerings {
+            if lowest.is_some_and(|lowest| lowest <= i128::from(offering.cost.0.nano())) {
+                break;
+            }
+            if offering.size[0] >= cpu
+                && offering.size[1] >= memory
+                && let room @ 1.. = offering.room(&declared)
+            {
+                let cost = effective_cost(offering.cost, penalty).filter(|_| offering.is_available);
+                let cost =
+                    cost.map_or(i128::MAX, |cost| i128::from(cost.nano()) * i128::from(pods.div_ceil(room)));
+                lowest = lowest.into_iter().chain([cost]).min();
+            }
+        }
+        let is_missing = |name: &str| is_extended(name) && declared.iter().all(|one| one.0 != name);
+        let lacks_device = size.iter().any(|(name, _)| is_missing(name.as_str()));
+        lowest.map(|cost: i128| if lacks_device { cost.saturating_add(i128::MAX / 2) } else { cost })
     }
 
     /// The lowest hourly effective cost of a machine with the CPU, memory and devices of `needed`.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::available_capacity_update::Confidence;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{AvailableCapacityUpdate, ShardMessage};
-use bigfleet_types::{ClusterId, Fingerprint, NanoDollars, Profile, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, NanoDollars, Profile, UnixNanos, provider};
 
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::offering_of;
@@ -37,7 +37,7 @@ impl HintPublisher<'_> {
     pub(crate) fn send_hints(&mut self, now: UnixNanos, all: bool) {
         let mut hints = std::mem::take(&mut self.sent.hints);
         let mut computed: BTreeMap<_, CapacityHint> = BTreeMap::new();
-        let mut demanded: BTreeSet<Fingerprint> = BTreeSet::new();
+        let mut demanded: BTreeMap<Fingerprint, &Profile> = BTreeMap::new();
         let mut frames = Vec::new();
         let none = BTreeMap::new();
         let stale = std::mem::take(&mut hints.stale);
@@ -54,16 +54,15 @@ impl HintPublisher<'_> {
             sent.retain(|fingerprint, _| profiles.contains_key(fingerprint));
             for (fingerprint, used) in profiles.iter().filter(|(_, used)| !used.is_replacement_only()) {
                 let (fingerprint, profile) = (*fingerprint, &used.profile);
-                demanded.insert(fingerprint);
+                demanded.insert(fingerprint, profile);
                 let last = sent.get(&fingerprint);
                 let interval = self.ctx.config.available_capacity_interval;
                 if last.is_some_and(|(_, at)| !all || now.since(*at) < interval) {
                     continue;
                 }
-                let matching = hints.matching.entry(fingerprint).or_default();
                 let hint = *computed
                     .entry((fingerprint, providers, scope))
-                    .or_insert_with(|| self.hint(now, profile, providers, scope, matching));
+                    .or_insert_with(|| self.hint(now, profile, providers, scope, &mut hints.matching));
                 if last.is_some_and(|(before, at)| !hint.differs_from(*before) && now.since(*at) < REFRESH) {
                     continue;
                 }
@@ -72,7 +71,7 @@ impl HintPublisher<'_> {
             }
         }
         if all {
-            hints.matching.retain(|fingerprint, _| demanded.contains(fingerprint));
+            hints.matching.keep(&BTreeSet::from_iter(demanded.into_values().flat_map(Profile::requirements)));
         }
         self.sent.hints = hints;
         for (session, update) in frames {
@@ -91,29 +90,27 @@ impl HintPublisher<'_> {
         matching: &mut Matching,
     ) -> CapacityHint {
         let capacity_counts = self.inventory.capacity_counts();
-        for (number, class) in capacity_counts.from(matching.seen) {
-            if bigfleet_engine::matches(profile, &class.sample) {
-                matching.classes.push(number);
-            }
-        }
-        matching.seen = capacity_counts.next();
-        matching.classes.retain(|number| capacity_counts.class(*number).is_some());
+        // Both checks read the labels of each class, and most fleets need neither.
+        let uses_all = !self.ctx.has_named_providers()
+            && providers.contains(provider::DEFAULT)
+            && capacity_counts.scopes() == 0;
+        let has_stock_outs = self.restrictions.may_withhold_offerings(now);
         let (mut idle, mut speculative, mut later) = (0u32, 0u32, 0u32);
         let (mut idle_cost, mut speculative_cost) = (None, None);
         let cheaper = |known: &mut Option<NanoDollars>, price: Option<&NanoDollars>| {
             *known = known.iter().chain(price).min().copied();
         };
-        let classes = matching.classes.iter().filter_map(|number| capacity_counts.class(*number));
-        for class in classes
-            .filter(|class| providers.contains(class.sample.provider()) && class.sample.can_join(scope))
-        {
+        let classes = matching.classes(profile, capacity_counts);
+        for class in classes.filter(|class| {
+            uses_all || (providers.contains(class.sample.provider()) && class.sample.can_join(scope))
+        }) {
             let slots = class.speculative.values().sum::<u32>();
             idle = idle.saturating_add(class.idle.values().sum());
             later = later.saturating_add(class.later);
             cheaper(&mut idle_cost, class.idle.keys().next());
-            let key = offering_of(&class.sample);
-            if self.restrictions.is_out_of_stock(&class.sample, now)
-                || self.restrictions.failures.withholds(&key)
+            if has_stock_outs
+                && (self.restrictions.is_out_of_stock(&class.sample, now)
+                    || self.restrictions.failures.withholds(&offering_of(&class.sample)))
             {
                 later = later.saturating_add(slots);
             } else {

@@ -39,6 +39,13 @@ impl Restrictions {
         self.cooldowns.is_out_of_stock(&offering_of(slot), now) || self.unavailable.obstacle(slot).is_some()
     }
 
+    /// Whether any offering may be out of stock or withheld after failures.
+    pub(crate) fn may_withhold_offerings(&self, now: UnixNanos) -> bool {
+        self.cooldowns.stock_outs(now).next().is_some()
+            || !self.unavailable.is_empty()
+            || self.failures.iter().next().is_some()
+    }
+
     /// Whether the machines of a cluster cannot be preempted.
     pub(crate) fn is_protected(
         &self,

@@ -1,9 +1,12 @@
-//! Caches the capacity hints sent to each cluster, and the machine classes that each profile matches.
+//! Caches the capacity hints sent to each cluster, and the machine classes that meet each requirement.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_proto::v1alpha1::available_capacity_update::Confidence;
-use bigfleet_types::{ClusterId, Fingerprint, NanoDollars, UnixNanos};
+use bigfleet_types::{ClusterId, Fingerprint, NanoDollars, PenaltyBucket, Profile, Requirement, UnixNanos};
+
+use crate::control::state::inventory::capacity_counts::{CapacityCounts, Class};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CapacityHint {
@@ -21,21 +24,60 @@ impl CapacityHint {
     }
 }
 
-/// A cluster's sent hints are dropped when its session ends. A profile's matches are extended as classes
-/// appear, and dropped when no cluster asks for the profile.
+/// A cluster's sent hints are dropped when its session ends.
 #[derive(Debug, Default)]
 pub(crate) struct SentHints {
     pub(crate) sent: BTreeMap<ClusterId, BTreeMap<Fingerprint, (CapacityHint, UnixNanos)>>,
-    pub(crate) matching: BTreeMap<Fingerprint, Matching>,
+    pub(crate) matching: Matching,
     /// Clusters that connected or changed their demand since the last cycle.
     pub(crate) stale: BTreeSet<ClusterId>,
 }
 
-/// The classes numbered below `seen` that a profile matches.
+/// By requirement, because profiles share most of theirs: the first class that has not been tested, and the earlier ones
+/// that meet it, in order.
 #[derive(Debug, Default)]
-pub(crate) struct Matching {
-    pub(crate) seen: usize,
-    pub(crate) classes: Vec<usize>,
+pub(crate) struct Matching(BTreeMap<Requirement, (usize, Vec<usize>)>);
+
+impl Matching {
+    /// The classes that a profile matches.
+    pub(crate) fn classes<'a>(
+        &'a mut self,
+        profile: &Profile,
+        counts: &'a CapacityCounts,
+    ) -> impl Iterator<Item = &'a Class> + use<'a> {
+        for requirement in profile.requirements() {
+            let (seen, numbers) = self.0.entry(requirement.clone()).or_default();
+            if *seen < counts.next() {
+                let alone = Profile::new(
+                    vec![requirement.clone()],
+                    Vec::new(),
+                    0,
+                    PenaltyBucket::ZERO,
+                    PenaltyBucket::ZERO,
+                );
+                let new = counts.from(std::mem::replace(seen, counts.next()));
+                numbers.retain(|number| counts.class(*number).is_some());
+                numbers.extend(
+                    new.filter(|(_, class)| bigfleet_engine::matches(&alone, &class.sample))
+                        .map(|(number, _)| number),
+                );
+            }
+        }
+        let mut lists = Vec::from_iter(profile.requirements().iter().map(|one| &self.0[one].1));
+        lists.sort_by_key(|numbers| Reverse(numbers.len()));
+        let shortest = lists.pop();
+        let all = counts.from(0).take_while(move |_| shortest.is_none()).map(|(_, class)| class);
+        let common = shortest
+            .into_iter()
+            .flatten()
+            .filter(move |number| lists.iter().all(|list| list.binary_search(number).is_ok()));
+        all.chain(common.filter_map(|number| counts.class(*number)))
+    }
+
+    /// Drops all other requirements.
+    pub(crate) fn keep(&mut self, demanded: &BTreeSet<&Requirement>) {
+        self.0.retain(|requirement, _| demanded.contains(requirement));
+    }
 }
 
 impl SentHints {
