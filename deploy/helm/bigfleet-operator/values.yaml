@@ -74,7 +74,7 @@ bootstrap:
   # Mints tokens for a bootstrapTemplate of your own, and lets them request kubelet certificates.
   mintTokens: false
   # A machine has at least this long to join. For a single-use machine that includes its boot.
-  ttl: 15m
+  ttl: 10m
   # By default the address in kube-public/cluster-info.
   apiServerEndpoint: ""
   # KEY=VALUE:EFFECT, with @LABEL=VALUE for some machines only.
