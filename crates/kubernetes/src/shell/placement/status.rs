@@ -42,6 +42,9 @@ impl StatusWriter {
         status: &PoolStatus,
     ) -> Result<(), WriteError> {
         let resource = ApiResource::erase::<CapacityPool>(&());
+        // Kubernetes 1.34 turns a map that an apply empties into null, which the schema refuses.
+        let mut status = json!(status);
+        status.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, value| *value != json!({})));
         // Unlike a merge, an apply removes the resources that the pool no longer has.
         let patch = json!({"apiVersion": resource.api_version, "kind": resource.kind, "status": status});
         let api = Api::<DynamicObject>::all_with(inner.client.clone(), &resource);
