@@ -53,18 +53,19 @@ impl Core {
     /// updates.
     pub(super) fn is_ordered_now(&self, id: &MachineId) -> bool {
         self.session.as_ref().is_some_and(|session| session.resynced || session.is_partial)
-            && self
-                .drains
-                .values()
-                .any(|drain| drain.machine == *id && drain.ordered_in == Some(self.sessions))
+            && self.has_drain_of_this_session(id)
+    }
+
+    fn has_drain_of_this_session(&self, id: &MachineId) -> bool {
+        self.drains.values().any(|drain| drain.machine == *id && drain.ordered_in == Some(self.sessions))
     }
 
     /// Whether a machine's node has the operator's cordon, and no drain that this session has ordered.
     pub(super) fn has_cordon_without_drain(&self, id: &MachineId) -> bool {
         let node = self.machines.get(id).and_then(|machine| self.nodes.get(machine.node.as_ref()?));
-        self.session.as_ref().is_some_and(|session| session.resynced)
+        self.session.as_ref().is_some_and(|session| session.placement)
             && node.is_some_and(|node| node_annotations::is_our_cordon(node))
-            && !self.is_ordered_now(id)
+            && !self.has_drain_of_this_session(id)
     }
 
     fn is_configured(&self, id: &MachineId) -> bool {
