@@ -217,7 +217,8 @@ fn run(flags: &Flags) -> Outcome {
     flags.common.log.start();
     let mut server = Server::new("fakecloud", &flags.addr, &flags.common)?;
     if flags.single_use || flags.node_classes.is_some() {
-        server.reconcile_interval = flags.node_classes.as_ref().map(|_| Duration::from_secs(2)).or(server.reconcile_interval);
+        server.reconcile_interval =
+            flags.node_classes.as_ref().map(|_| Duration::from_secs(2)).or(server.reconcile_interval);
         return server.serve_platform(Arc::new(platform(flags)?));
     }
     let mut cloud = FakeCloud::new(options(flags)?).map_err(|error| Failure::Usage(error.to_string()))?;
