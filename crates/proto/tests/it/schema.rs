@@ -5,12 +5,13 @@ use bigfleet_proto::schema::{COMMITTED_FILE, Schema, Subject, check, compare};
 use crate::golden::fixture;
 
 /// Messages, enums and services that the public schema lacks. Everything else must match it field by field.
-const OURS: [&str; 35] = [
+const OURS: [&str; 37] = [
     "bigfleet.v1alpha1.AssignmentSet",
     "bigfleet.v1alpha1.ClusterOwner",
     "bigfleet.v1alpha1.LabelValues",
     "bigfleet.v1alpha1.MachineComing",
     "bigfleet.v1alpha1.MachineSelector",
+    "bigfleet.v1alpha1.MachineTaint",
     "bigfleet.v1alpha1.NamespaceUsage",
     "bigfleet.v1alpha1.ConditionalOverhead",
     "bigfleet.v1alpha1.ConditionalOverhead.Term",
@@ -36,6 +37,7 @@ const OURS: [&str; 35] = [
     "bigfleet.v1alpha1.RowVerdict",
     "bigfleet.v1alpha1.TransferPhase",
     "bigfleet.v1alpha1.TypeAllocatable",
+    "bigfleet.v1alpha1.Unavailable",
     "bigfleet.v1alpha1.Unit",
     "bigfleet.v1alpha1.UnitVerdict",
     "bigfleet.v1alpha1.UnitVerdict.Reason",
