@@ -106,7 +106,7 @@ mod tests {
         let error = run(&options).unwrap_err().to_string();
         assert_eq!(
             error,
-            "--provider moon: is none of fakecloud, fault, baremetal, exec-sh, exec-py, template"
+            "--provider moon: is none of fakecloud, single-use, fault, baremetal, exec-sh, exec-py, template"
         );
     }
 }
