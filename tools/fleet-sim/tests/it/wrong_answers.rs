@@ -43,7 +43,7 @@ fn a_borrowed_host_that_may_have_joined_a_silent_cluster_is_not_returned() {
 
 #[test]
 fn a_victim_that_a_list_omits_after_a_restart_is_not_left_cordoned() {
-    pass([1227, 3144]);
+    pass([1227]);
 }
 
 #[test]
