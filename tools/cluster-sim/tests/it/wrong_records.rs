@@ -177,5 +177,8 @@ fn a_host_that_is_forgotten_as_it_joins_is_kept_for_as_long_as_its_operator_is_d
     sim.wait(1800);
     sim.world.start(Process::Operator(0));
     sim.wait(1800);
-    sim.expect("running==1 killed==0 creates==1 deletes==0 cordoned==0");
+    sim.expect("running==1 killed==0 joins==1 machines==1 cordoned==0");
+    let is_deleted =
+        |event: &Event| matches!(event, Event::Called { call: Call::Delete, machine } if machine == "m/0");
+    assert_eq!(sim.count(is_deleted), 0);
 }
