@@ -58,6 +58,11 @@ pub trait Platform: Send + Sync + 'static {
         Duration::from_secs(120)
     }
 
+    /// A Configure with a larger blob is `INVALID_ARGUMENT`, and changes nothing. Default 4 MiB, the kit's own limit.
+    fn max_blob_bytes(&self) -> usize {
+        crate::validate::MAX_BLOB_BYTES
+    }
+
     /// The pause between calls of [`Platform::hosts`] while a host boots or ends. Default 2 s.
     fn poll_interval(&self) -> Duration {
         Duration::from_secs(2)

@@ -93,6 +93,10 @@ impl Driver {
         shared.map(|shared| Provider { shared }).ok_or_else(|| Error::new("the provider has stopped"))
     }
 
+    pub(super) fn max_blob_bytes(&self) -> usize {
+        self.platform.max_blob_bytes()
+    }
+
     fn launch_of(&self, id: &MachineId) -> Option<String> {
         self.provider().ok()?.shared.journal.read().record(id.as_str())?.launch().map(str::to_owned)
     }

@@ -120,9 +120,15 @@ impl CapacityProvider for Service {
         {
             return self.refuse(Method::Configure, denied).await;
         }
-        match validate::configure(request) {
-            Ok((call, blob)) => self.change(Method::Configure, call, Some(blob)).await,
-            Err(malformed) => self.refuse(Method::Configure, malformed).await,
+        let (len, driver) = (request.bootstrap_blob.len(), self.0.shared.driver.as_ref());
+        let exceeded = driver.map(|driver| driver.max_blob_bytes()).filter(|most| len > *most);
+        match (validate::configure(request), exceeded) {
+            (Ok(_), Some(most)) => {
+                let reason = format!("bootstrap_blob has {len} bytes, must have at most {most}");
+                self.refuse(Method::Configure, Status::invalid_argument(reason)).await
+            }
+            (Ok((call, blob)), None) => self.change(Method::Configure, call, Some(blob)).await,
+            (Err(malformed), _) => self.refuse(Method::Configure, malformed).await,
         }
     }
 
