@@ -149,8 +149,10 @@ impl Core {
             (MachineState::Draining, _) => self.drain_without_instruction(now, &id),
             // The provider refused the drain.
             (MachineState::Configured, _) if before == Some(MachineState::Draining) => self.cancel_drain(&id),
-            // The shard had lost sight of the machine, and of any drain that cordoned its node.
-            (MachineState::Configured, _) if stored.is_none() && self.has_cordon_without_drain(&id) => {
+            // The drain that cordoned the node has ended with its session, or the shard has lost sight of it.
+            (MachineState::Configured, _)
+                if (before.is_none() || stored.is_none()) && self.has_cordon_without_drain(&id) =>
+            {
                 self.cancel_drain(&id)
             }
             // The shard withdrew its instruction. The session's first Configured does not count, because it

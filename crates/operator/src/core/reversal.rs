@@ -9,7 +9,8 @@
 //!   new one sends its own instruction if it still wants the machine;
 //! * while the node has the cordon of a proposal that has ended;
 //! * after a new binding that reuses the previous binding's Node;
-//! * after it had stopped listing the machine for this cluster;
+//! * in a session's first report of the machine, or after it had stopped listing the machine for this cluster. This
+//!   needs a shard with placement, which reports every machine that it drains as Draining;
 //! * long after the drain's deadline.
 
 use std::collections::BTreeSet;
@@ -60,11 +61,14 @@ impl Core {
         self.drains.values().any(|drain| drain.machine == *id && drain.ordered_in == Some(self.sessions))
     }
 
-    /// Whether a machine's node has the operator's cordon, and no drain that this session has ordered.
+    /// Whether a machine's node was cordoned for the shard, and has no drain that this session has ordered.
     pub(super) fn has_cordon_without_drain(&self, id: &MachineId) -> bool {
         let node = self.machines.get(id).and_then(|machine| self.nodes.get(machine.node.as_ref()?));
         self.session.as_ref().is_some_and(|session| session.placement)
-            && node.is_some_and(|node| node_annotations::is_our_cordon(node))
+            && node.is_some_and(|node| {
+                let order = node_annotations::drain(node).map(|(order, _)| order);
+                node_annotations::is_our_cordon(node) && order != Some(node_annotations::INTERRUPTION)
+            })
             && !self.has_drain_of_this_session(id)
     }
 

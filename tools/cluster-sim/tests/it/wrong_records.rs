@@ -168,7 +168,7 @@ fn pending_pods_are_told_while_the_shard_is_down() {
 }
 
 #[test]
-fn a_host_that_is_forgotten_as_it_joins_is_kept_for_as_long_as_its_operator_is_down() {
+fn a_host_that_is_forgotten_as_it_joins_is_kept_and_not_replaced_while_its_operator_is_down() {
     let mut sim = Sim::new();
     sim.apply(&Workload::deployment("web", 1, "6"));
     sim.until(60, |world| world.provider_machines().any(|one| one.state == MachineState::Configured));
@@ -177,8 +177,5 @@ fn a_host_that_is_forgotten_as_it_joins_is_kept_for_as_long_as_its_operator_is_d
     sim.wait(1800);
     sim.world.start(Process::Operator(0));
     sim.wait(1800);
-    sim.expect("running==1 killed==0 joins==1 machines==1 cordoned==0");
-    let is_deleted =
-        |event: &Event| matches!(event, Event::Called { call: Call::Delete, machine } if machine == "m/0");
-    assert_eq!(sim.count(is_deleted), 0);
+    sim.expect("running==1 killed==0 joins==1 machines==1 creates==1 deletes==0 cordoned==0");
 }

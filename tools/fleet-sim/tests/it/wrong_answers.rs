@@ -43,7 +43,7 @@ fn a_borrowed_host_that_may_have_joined_a_silent_cluster_is_not_returned() {
 
 #[test]
 fn a_victim_that_a_list_omits_after_a_restart_is_not_left_cordoned() {
-    pass([1227]);
+    pass([1227, 3144]);
 }
 
 #[test]
@@ -54,4 +54,9 @@ fn a_stale_list_does_not_return_a_lent_machine_to_its_cluster() {
 #[test]
 fn a_cluster_with_the_id_of_another_does_not_confirm_a_twin_shard() {
     pass([3016]);
+}
+
+#[test]
+fn a_shard_that_has_lost_its_disk_gives_up_no_quota_before_it_has_listed_its_hosts() {
+    pass([1998]);
 }

@@ -89,9 +89,10 @@ impl Admission<'_> {
         }
         let Some(cluster) = &action.cluster else { return false };
         match action.kind {
-            // The machines that are being looked up may already meet this demand.
+            // Machines that are being looked up, or that may have joined, may already meet this demand.
             ActionKind::Provision | ActionKind::Bootstrap
-                if self.ownership.unverified_claims().any(|claimant| claimant == cluster) =>
+                if self.ownership.evidence.may_have_grown.contains(cluster)
+                    || self.ownership.unverified_claims().any(|claimant| claimant == cluster) =>
             {
                 true
             }

@@ -89,7 +89,7 @@ impl CoordinatorReporter<'_> {
             coordinator_term: durable.coordinator_term,
             restricted: durable.assignment.restricted,
             quota_usage: if ready {
-                ownership.quotas.to_wire(|at| self.reconcile.sources[at].is_counted())
+                ownership.quotas.to_wire(|at| self.reconcile.sources[at].is_current())
             } else {
                 Vec::new()
             },

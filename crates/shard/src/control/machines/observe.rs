@@ -256,6 +256,8 @@ impl Observer<'_> {
                 MachineUpdater!(self).cool_down(now, id, failures, now.after(MAY_JOIN_WITHIN));
                 MachineUpdater!(self)
                     .change(now, id, |record| record.extra_mut().may_have_joined.clone_from(&before.cluster));
+                let is_silent = |of: &ClusterId| self.restrictions.protection.since(now, None, of).is_some();
+                self.ownership.evidence.may_have_grown.extend(before.cluster.clone().filter(is_silent));
             }
         }
     }

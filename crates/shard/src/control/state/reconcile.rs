@@ -76,6 +76,11 @@ impl Source {
         self.lists.last.is_some() || self.lists.is_disabled
     }
 
+    /// Whether the inventory also has its machines in the domains and clusters that the shard has just gained.
+    pub(crate) fn is_current(&self) -> bool {
+        self.lists.is_disabled || (self.is_counted() && !self.lists.needs_whole && !self.lists.awaits_whole)
+    }
+
     /// [`Self::list_now`], at most once per cycle interval.
     pub(crate) fn list_early(&mut self, ctx: &Context, now: UnixNanos) {
         if self.lists.at.is_some()

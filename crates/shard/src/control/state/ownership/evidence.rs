@@ -34,6 +34,8 @@ pub(crate) struct Evidence {
     pub(crate) unlisted: usize,
     /// Whether their machines may be among the Idle hosts.
     pub(crate) holds_idle_hosts: bool,
+    /// The silent clusters that a host may have joined although the provider denies it. Their last demand may be met.
+    pub(crate) may_have_grown: BTreeSet<ClusterId>,
     /// When a second cluster last asked for each id.
     pub(crate) conflicts: BTreeMap<ClusterId, UnixNanos>,
     /// The clusters whose machines are being released.
