@@ -9,9 +9,10 @@ use crate::coverage::Coverage;
 const MAX_EXCUSED_PERCENT: usize = 2;
 /// The share of its check, in percent, that an excuse may have, if that is more than [`MAX_EXCUSED_PERCENT`]. Most of these
 /// measure how often the scenarios contain something that BigFleet must respect.
-const EXCUSED_PERCENT: [(&str, u64); 13] = [
+const EXCUSED_PERCENT: [(&str, u64); 14] = [
     ("a pod is protected", 33),
     ("a pod has a preference", 8),
+    ("a replica has just left a due node", 15),
     ("the fit is not certain", 6),
     ("the node is kept for an hour", 3),
     ("no node in the failed zone", 45),

@@ -16,6 +16,7 @@ use super::{Rule, Violation, violated};
 use super::{pools, preferences};
 use crate::coverage;
 use crate::history::{Call, Event};
+use crate::kube::Cluster;
 use crate::kube::filter::View;
 use crate::kube::objects::{Node, Pod, annotation};
 use crate::provider::Slot;
@@ -58,6 +59,8 @@ struct Memory {
     moved: BTreeMap<String, f64>,
     /// By [`successor_key`]: whether the workload's preference was met when the node of such a pod was last cordoned.
     was_met: BTreeMap<String, bool>,
+    /// By controller uid: when one of its pods was last evicted from a due node.
+    left_due_node: BTreeMap<String, UnixNanos>,
     /// The pods that were bound without replacing an evicted one.
     newcomers: BTreeSet<String>,
     /// The highest hourly cost of a replacement that was asked for, and when a roll-up last had one as high.
@@ -218,6 +221,7 @@ impl Monitor {
         }
         let used: BTreeSet<&str> =
             cluster.pods.values().filter(|pod| pod.is_workload()).filter_map(Pod::node).collect();
+        memory.empty_since.retain(|name, _| cluster.nodes.contains_key(name));
         for (name, node) in &cluster.nodes {
             if used.contains(name.as_str()) || !node.kubelet_runs || !node.is_ready() || node.is_cordoned() {
                 memory.empty_since.remove(name);
@@ -296,9 +300,7 @@ impl Monitor {
                 memory.bound.insert(pod.clone(), now);
                 let evicted = eviction_behind(memory, pod).or(memory.displaced.get(pod).copied());
                 match evicted.zip(cluster.pods.get(pod)) {
-                    Some((evicted, pod)) => {
-                        judge_preference(world, at, (memory, &self.renewals), pod, evicted)?
-                    }
+                    Some((evicted, pod)) => judge_preference(cluster, memory, pod, evicted)?,
                     None => {
                         memory.disturbed = now;
                         memory.newcomers.insert(pod.clone());
@@ -388,6 +390,9 @@ impl Monitor {
         let memory = &mut self.clusters[at];
         memory.evictions.check(cluster, pod, world.now.since(memory.changed) <= RACE)?;
         if let Some((owner, (_, replicas))) = pod.owner_uid().zip(cluster.scale_of(pod)) {
+            if self.renewals.maybe_due.contains(node) {
+                memory.left_due_node.insert(owner.to_owned(), world.now);
+            }
             let moved = memory.moved.entry(owner.to_owned()).or_default();
             *moved += 1.0 / f64::from(replicas.max(1));
             // A workload that has been moved three times is left alone for an hour.
@@ -420,13 +425,11 @@ impl Monitor {
 
 /// Checks the successor of an evicted pod when it is bound.
 fn judge_preference(
-    world: &World,
-    at: usize,
-    (memory, renewals): (&Memory, &Renewals),
+    cluster: &Cluster,
+    memory: &Memory,
     pod: &Pod,
     evicted: UnixNanos,
 ) -> Result<(), Violation> {
-    let cluster = &world.sites[at].cluster;
     if successor_key(pod).and_then(|key| memory.was_met.get(key)) != Some(&true) {
         return Ok(());
     }
@@ -437,9 +440,14 @@ fn judge_preference(
     {
         return Ok(());
     }
+    let left_due_node = pod.owner_uid().and_then(|owner| memory.left_due_node.get(owner));
     let excuses = [
         (memory.disturbed.after(RACE) >= evicted, "another pod changed meanwhile"),
-        (renewals.has_due_node(cluster), "a node of the cluster is due"),
+        // A due node has to go even if that breaks a preference.
+        (
+            left_due_node.is_some_and(|at| at.after(pod.grace()) >= evicted),
+            "a replica has just left a due node",
+        ),
     ];
     Rule::ScaleDownIsHarmless.require(
         "a preference stays met",
