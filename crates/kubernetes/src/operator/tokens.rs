@@ -34,7 +34,8 @@ pub struct Minting {
 }
 
 impl Minting {
-    /// A new token every `ttl`, each valid for twice that, so that a machine always has at least `ttl` to join.
+    /// A new token every half `ttl`, each valid for twice `ttl`. A machine therefore has at least 1.5 `ttl` to join, which
+    /// with the default covers the 15 minutes of a single-use machine's launch.
     /// `groups` is a comma-separated list of the groups that a token authenticates as.
     ///
     /// # Errors
@@ -51,6 +52,14 @@ impl Minting {
             )),
             None => Ok(Self { ttl: ttl.max(Duration::from_secs(1)), groups: groups.join(",") }),
         }
+    }
+
+    fn life(&self) -> Duration {
+        2 * self.ttl
+    }
+
+    fn period(&self) -> Duration {
+        self.ttl / 2
     }
 }
 
@@ -89,7 +98,7 @@ pub(super) async fn mint_forever(client: Client, minting: Minting, current: watc
     let (mut backoff, mut ledger) = (Backoff::new(RETRY.0, RETRY.1), Ledger::new(client));
     loop {
         let began = Instant::now();
-        let expires = began + 2 * minting.ttl;
+        let expires = began + minting.life();
         let next = match mint(&secrets, &minting).await {
             Ok((name, token, expiration)) => {
                 tracing::info!(secret = name, "minted a bootstrap token");
@@ -101,7 +110,7 @@ pub(super) async fn mint_forever(client: Client, minting: Minting, current: watc
                     problem: None,
                 });
                 backoff.reset();
-                began + minting.ttl
+                began + minting.period()
             }
             Err(problem) => {
                 tracing::error!(
@@ -133,7 +142,7 @@ pub(super) async fn mint_forever(client: Client, minting: Minting, current: watc
 async fn mint(secrets: &Api<Secret>, minting: &Minting) -> Result<(String, String, Timestamp), String> {
     let (id, secret) = (random_text(6)?, random_text(16)?);
     let expiration =
-        Timestamp::now().checked_add(2 * minting.ttl).map_err(|error| format!("--bootstrap-ttl: {error}"))?;
+        Timestamp::now().checked_add(minting.life()).map_err(|error| format!("--bootstrap-ttl: {error}"))?;
     let name = format!("{SECRET_PREFIX}{id}");
     let fields = [
         ("description", "Lets machines from BigFleet join"),
@@ -175,5 +184,17 @@ fn explain(error: &kube::Error) -> String {
             status.message
         ),
         other => api_error::describe(other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn with_the_default_ttl_a_token_outlasts_a_launch_until_it_is_replaced() {
+        let minting = Minting::new(Duration::from_mins(10), "system:bootstrappers:test").unwrap();
+        assert_eq!(minting.life(), Duration::from_mins(20));
+        assert!(minting.life() - minting.period() >= Duration::from_mins(15));
     }
 }

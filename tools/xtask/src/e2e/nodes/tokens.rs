@@ -11,8 +11,8 @@ use base64::engine::general_purpose::STANDARD;
 use super::super::install::leaks::encodings;
 use super::cluster::Cluster;
 
-/// A token lasts two periods and is then deleted, so a third exists only briefly.
-pub(super) const MOST_AT_ONCE: usize = 3;
+/// A token lasts four periods and is then deleted, so a fifth exists only briefly.
+pub(super) const MOST_AT_ONCE: usize = 5;
 /// How often the process list is read. A command that ends sooner may be missed.
 const SAMPLE: Duration = Duration::from_millis(50);
 
