@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bigfleet_operator::io::WriteError;
 use bigfleet_operator::placement::{
-    CANDIDATE_TAINT, DeploymentRestart, Effect, NodePatch, PodEvent, PodEviction,
+    CANDIDATE_TAINT, DeploymentRestart, Effect, NodePatch, PodEvent, PodEviction, PoolStatus,
 };
 use bigfleet_operator::service::{ClusterShell as _, Note, PlacementShell as _};
 use serde_json::json;
@@ -107,6 +107,23 @@ async fn the_candidate_taint_comes_and_goes_beside_other_taints() {
     assert_eq!(fake.calls("PATCH", "nodes").len(), 3, "nothing was left to change");
     shell.apply(node_patch("u", Some(false), None)).await.unwrap();
     assert_eq!(fake.get("nodes/n").unwrap()["spec"]["taints"], json!([other]));
+}
+
+#[tokio::test]
+async fn the_status_of_a_pool_without_nodes_has_no_empty_map() {
+    let fake = Fake::default();
+    fake.answer("PATCH", "capacitypools/web", 200, json!({ "metadata": {} }), 2);
+    let shell = limited_shell(&fake).shell;
+    for (nodes, resources) in [(1, json!({ "cpu": "2" })), (0, json!({}))] {
+        let status: PoolStatus =
+            serde_json::from_value(json!({ "nodes": nodes, "resources": resources })).unwrap();
+        shell.apply(Effect::SetPoolStatus("web".into(), status.into())).await.unwrap();
+    }
+    let calls = fake.calls("PATCH", "capacitypools/web");
+    let [before, after] = [0, 1].map(|at| &calls[at].body["status"]);
+    assert_eq!(before["resources"], json!({ "cpu": "2" }));
+    // Kubernetes 1.34 refuses an apply that empties a map.
+    assert_eq!((&after["nodes"], after.get("resources")), (&json!(0), None));
 }
 
 #[tokio::test(start_paused = true)]
