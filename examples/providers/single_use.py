@@ -2,6 +2,7 @@
 
 import json
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +29,15 @@ def answer(folder: Path, request: Json) -> Json:
         }
         return {"node_classes": [{"name": "workers", "max_machines": 100, "offerings": [offering]}]}
     if operation == "hosts":
-        return {"hosts": [json.loads(file.read_text()) for file in folder.glob("*.json")]}
+        return {"hosts": [json.loads(file.read_text()) for file in folder.glob("*.json")], "can_watch": True}
+    if operation == "watch":
+        # A real back end waits on the platform's queue of events. The deadline ends a killed provider's process.
+        deadline = time.monotonic() + 20
+        while not (notices := list(folder.glob("*.interrupted"))) and time.monotonic() < deadline:
+            time.sleep(0.2)
+        for notice in notices:
+            notice.unlink()
+        return {"interrupted": [notice.stem for notice in notices]}
     if operation == "launch":
         if (folder / "sold-out").exists():
             return {"refused": {"reason": "sold out", "instance_types": [request["instance_type"]]}}

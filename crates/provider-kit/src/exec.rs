@@ -8,6 +8,7 @@
 mod platform;
 pub mod protocol;
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
 
 use async_trait::async_trait;
@@ -64,6 +65,8 @@ pub struct Exec {
     seed_count: u64,
     fake: bool,
     capabilities: Mutex<Capabilities>,
+    /// From the latest `hosts` response of a program with single-use hosts.
+    can_watch: AtomicBool,
     /// Concurrency limits, indexed by [`Task`].
     slots: [Semaphore; 6],
 }
@@ -81,6 +84,7 @@ impl Exec {
             seed_count,
             fake,
             capabilities: Mutex::default(),
+            can_watch: AtomicBool::new(false),
             slots: std::array::from_fn(|_| Semaphore::new(CONCURRENT)),
         }
     }

@@ -363,6 +363,9 @@ impl Provider {
                 self.spawn_work(work, begin, cancel);
             }
         }
+        if let (Some(driver), Kind::Drain) = (&shared.driver, call.command.kind()) {
+            driver.await_acceptance(&call.machine).await;
+        }
         Ok(ack)
     }
 

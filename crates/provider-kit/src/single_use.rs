@@ -88,6 +88,10 @@ pub struct Host {
     /// Whether the platform has announced that it will take the host away.
     #[serde(default)]
     pub interrupted: bool,
+    /// Whether its Node exists, Ready or not. Pods may then run on it, so a restart without a store does not take it for
+    /// a launch, which can time out.
+    #[serde(default)]
+    pub has_node: bool,
     /// The tags of its launch. Additional ones are ignored.
     pub tags: Tags,
 }
@@ -97,7 +101,15 @@ impl Host {
     #[must_use]
     pub fn new(id: impl Into<String>, state: HostState, tags: Tags) -> Self {
         let id = id.into();
-        Self { reference: id.clone(), id, state, reason: String::new(), interrupted: false, tags }
+        Self {
+            reference: id.clone(),
+            id,
+            state,
+            reason: String::new(),
+            interrupted: false,
+            has_node: false,
+            tags,
+        }
     }
 
     /// The value of a tag; empty if it is missing.

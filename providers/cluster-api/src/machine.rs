@@ -12,9 +12,6 @@ use crate::node_class::digest;
 
 /// Where a Machine's spec refers to its infrastructure and to its bootstrap configuration.
 pub(crate) const REFERENCES: [&str; 2] = ["/infrastructureRef", "/bootstrap/configRef"];
-/// An older Machine with a Node has joined, and its health is the operator's concern. Otherwise a restart while
-/// Cluster API cannot reach the cluster would make working nodes time out as failed launches.
-const JOINED: Duration = Duration::from_secs(20 * 60);
 
 /// A MachineDeployment with its templates.
 #[derive(Debug)]
@@ -129,15 +126,14 @@ pub(crate) fn host(machine: &Value, provisioning_timeout: Duration) -> Option<Ho
                 "InfrastructureReady"
             },
         )
-    } else if condition("NodeReady")["status"] == "True"
-        || (machine["status"]["nodeRef"].is_object() && is_older(machine, JOINED))
-    {
+    } else if condition("NodeReady")["status"] == "True" {
         (HostState::Ready, "NodeReady")
     } else {
         (HostState::Starting, "NodeReady")
     };
     let mut host = Host::new(format!("{namespace}/{own_name}"), state, tags);
     host.reference = provider_id.to_owned();
+    host.has_node = machine["status"]["nodeRef"].is_object();
     host.reason = match ["message", "reason"].map(|field| text(&condition(cause)[field])) {
         ["", ""] => format!("the Machine has no {cause} condition; check Cluster API's controllers"),
         ["", reason] => format!("{cause}: {reason}"),

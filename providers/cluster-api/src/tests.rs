@@ -306,11 +306,13 @@ async fn a_host_follows_its_machine_and_is_drained_with_a_limit() {
         ("metadata creationTimestamp", json!(LONG_AGO), HostState::Refused),
         ("spec providerID", json!("lab://1"), HostState::Starting),
         ("status conditions", json!([{"type": "NodeReady", "status": "True"}]), HostState::Ready),
-        ("status", json!({"nodeRef": {"name": "unreachable"}}), HostState::Ready),
+        ("status", json!({"nodeRef": {"name": "unreachable"}}), HostState::Starting),
         ("metadata deletionTimestamp", json!(LONG_AGO), HostState::Terminating),
     ] {
         rig.set(MACHINE, path, value);
-        assert_eq!(rig.platform.hosts().await.unwrap()[0].state, state, "{path}");
+        let host = rig.platform.hosts().await.unwrap().remove(0);
+        assert_eq!(host.state, state, "{path}");
+        assert_eq!(host.has_node, ["status", "metadata deletionTimestamp"].contains(&path), "{path}");
     }
     let host = rig.platform.hosts().await.unwrap().remove(0);
     for _ in 0..2 {

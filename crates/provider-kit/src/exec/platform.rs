@@ -2,11 +2,13 @@
 //! does not limit the number of hosts that boot at once.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bigfleet_net::backoff::Backoff;
 use bigfleet_types::CapacityType;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
@@ -18,8 +20,12 @@ use super::protocol::{Task, VERSION};
 use crate::backend::{Error, Operation};
 use crate::blob::Blob;
 use crate::program::environment;
-use crate::single_use::{Catalogue, Host, Platform, Tags};
+use crate::scrub::scrub;
+use crate::single_use::{Catalogue, Events, Host, Platform, Tags};
 use crate::unavailable::Unavailable;
+
+/// The pause between `watch` requests, so that a program that responds at once does not use a whole core.
+const WATCH_PAUSE: Duration = Duration::from_secs(1);
 
 /// The request and the responses of a program with single-use hosts.
 #[derive(JsonSchema)]
@@ -33,6 +39,8 @@ pub(super) struct Protocol {
     hosts: Hosts,
     /// The response to `launch` and `terminate`.
     answer: Answer,
+    /// The response to `watch`.
+    watch: Notices,
 }
 
 /// One request.
@@ -70,6 +78,8 @@ enum Call<'a> {
     },
     /// Start to terminate a host, and do not wait for it.
     Terminate { host: &'a Host, grace_seconds: u64 },
+    /// Wait until a host is interrupted or lost. Only sent to programs that set `can_watch`.
+    Watch,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -77,6 +87,21 @@ enum Call<'a> {
 struct Hosts {
     /// All hosts of this provider. A new one may be missing for two minutes.
     hosts: Vec<Host>,
+    /// Whether the program implements `watch`. Only the first response counts.
+    #[serde(default)]
+    can_watch: bool,
+}
+
+/// `{}` means that nothing has happened.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Notices {
+    /// The ids of hosts that the platform will take away.
+    #[serde(default)]
+    interrupted: Vec<String>,
+    /// The reason for each host that is gone, by its id.
+    #[serde(default)]
+    lost: BTreeMap<String, String>,
 }
 
 /// `{}` means success. Any operation may also fail with `{"error": "..."}`.
@@ -99,6 +124,7 @@ impl Exec {
             Call::Hosts => ("hosts", Task::Describe),
             Call::Launch { .. } => ("launch", Task::Create),
             Call::Terminate { .. } => ("terminate", Task::Delete),
+            Call::Watch => ("watch", Task::ConfirmReady),
         };
         let environment = operation
             .map_or_else(|| vec![("BIGFLEET_OPERATION", name.to_owned())], |it| environment(name, &it));
@@ -114,7 +140,9 @@ impl Platform for Exec {
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, Error> {
-        self.call(Call::Hosts, None).await.map(|Hosts { hosts }| hosts)
+        let Hosts { hosts, can_watch } = self.call(Call::Hosts, None).await?;
+        self.can_watch.store(can_watch, Ordering::Relaxed);
+        Ok(hosts)
     }
 
     async fn launch(&self, operation: Operation<'_>, tags: &Tags, blob: &Blob) -> Result<(), Error> {
@@ -140,5 +168,28 @@ impl Platform for Exec {
         let Answer { refused } =
             self.call(Call::Terminate { host, grace_seconds: grace.as_secs() }, None).await?;
         refused.map_or(Ok(()), |entry| Err(Error::new(entry.reason)))
+    }
+
+    async fn watch(&self, events: Events) {
+        if !self.can_watch.load(Ordering::Relaxed) {
+            return;
+        }
+        let mut backoff = Backoff::new(WATCH_PAUSE, Duration::from_secs(30));
+        loop {
+            let pause = match self.call(Call::Watch, None).await {
+                Ok(Notices { interrupted, lost }) => {
+                    interrupted.iter().for_each(|id| events.interrupted(id));
+                    lost.iter().for_each(|(id, reason)| events.lost(id, reason));
+                    backoff.reset();
+                    WATCH_PAUSE
+                }
+                Err(error) => {
+                    let error = scrub(&error.to_string(), None);
+                    tracing::warn!(error, "cannot watch for interruptions; trying again");
+                    backoff.next_delay_os()
+                }
+            };
+            tokio::time::sleep(pause).await;
+        }
     }
 }

@@ -5,7 +5,7 @@
 mod hosts;
 mod slots;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -29,6 +29,8 @@ use hosts::Listing;
 
 /// After this many failed listings in a row nothing is launched, because no launch could be followed.
 const LISTING_FAILURES: u32 = 3;
+/// How long the acknowledgement of a Drain waits for the platform.
+const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(5);
 
 pub(crate) struct Driver {
     platform: Arc<dyn Platform>,
@@ -45,6 +47,8 @@ pub(crate) struct Driver {
     listing: watch::Sender<Arc<Listing>>,
     /// Asks for another listing.
     wanted: Notify,
+    /// The launches whose hosts the platform has agreed to terminate.
+    terminating: watch::Sender<HashSet<String>>,
 }
 
 #[derive(Default)]
@@ -83,8 +87,9 @@ impl Driver {
             state: Mutex::default(),
             reserving: tokio::sync::Mutex::default(),
             polling: tokio::sync::Mutex::default(),
-            listing: watch::Sender::new(Arc::new(Listing { began: started, hosts: HashMap::new() })),
+            listing: watch::Sender::new(Arc::new(Listing::new(started))),
             wanted: Notify::new(),
+            terminating: watch::Sender::default(),
         }
     }
 
@@ -137,6 +142,7 @@ impl Driver {
         let mut backoff = Backoff::new(self.platform.poll_interval(), Duration::from_secs(30));
         let mut hosts = self.listing.borrow().hosts.get(launch).cloned().unwrap_or_default();
         loop {
+            let mut has_failed = false;
             for host in hosts {
                 if matches!(host.state, HostState::Terminating | HostState::Terminated)
                     || asked.contains(&host.id)
@@ -145,10 +151,14 @@ impl Driver {
                 } else if let Err(error) = self.platform.terminate(&host, grace).await {
                     tracing::warn!(host = host.id, %error, "cannot terminate a host; trying again");
                     self.note_detail(launch, &error.to_string());
+                    has_failed = true;
                     tokio::time::sleep(backoff.next_delay_os()).await;
                 } else {
                     asked.push(host.id);
                 }
+            }
+            if !has_failed {
+                self.terminating.send_if_modified(|launches| launches.insert(launch.to_owned()));
             }
             hosts = self.next_hosts(launch).await;
             if hosts.iter().all(|host| host.state == HostState::Terminated) {
@@ -156,6 +166,16 @@ impl Driver {
                 return;
             }
         }
+    }
+
+    /// Waits briefly until the platform has accepted the machine's Drain. A restart without a store finds only such
+    /// Drains again, and shards count one that was acknowledged and lost as a failure.
+    pub(super) async fn await_acceptance(&self, id: &MachineId) {
+        let Some(launch) = self.launch_of(id) else { return };
+        let mut terminating = self.terminating.subscribe();
+        let accepted = async { terminating.wait_for(|launches| launches.contains(&launch)).await.is_ok() };
+        // The Drain continues either way.
+        let _ = tokio::time::timeout(ACKNOWLEDGE_WITHIN, accepted).await;
     }
 
     /// The revision under which `machine` can be launched now.

@@ -66,9 +66,16 @@ impl Timeouts {
 
     /// The timeout of one operation.
     pub(super) fn of_work(&self, work: &Work) -> Duration {
-        let limit = self.limit(work.kind, work.machine.capacity_type(), work.grace_seconds);
-        let boots = work.machine.single_use && work.kind == Kind::Configure && *self == Self::default();
-        if boots { limit.max(LAUNCH) } else { limit }
+        if work.machine.single_use && work.kind == Kind::Configure {
+            return self.of_launch(&work.machine);
+        }
+        self.limit(work.kind, work.machine.capacity_type(), work.grace_seconds)
+    }
+
+    /// The timeout of a single-use machine's Configure.
+    pub(super) fn of_launch(&self, machine: &pb::Machine) -> Duration {
+        let limit = self.limit(Kind::Configure, machine.capacity_type(), 0);
+        if *self == Self::default() { limit.max(LAUNCH) } else { limit }
     }
 
     /// A back end may use the whole grace period of a Drain, so the limit always exceeds it.

@@ -4,6 +4,7 @@
 //! annotations. No value that the kit makes exceeds 256 bytes, and none is secret.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -25,11 +26,13 @@ pub const CLUSTER: &str = "bigfleet-cluster";
 pub const OPERATION: &str = "bigfleet-operation";
 /// The node class's revision at the launch.
 pub const REVISION: &str = "bigfleet-revision";
+/// The time of the launch, in Unix seconds.
+const LAUNCHED: &str = "bigfleet-launched";
 /// The prefix of the numbered parts of the machine's record, in protobuf and Base64.
 const RECORD: &str = "bigfleet-record-";
 /// 256 characters of Base64.
 const PART_BYTES: usize = 192;
-const MOST_PARTS: usize = 24;
+const MOST_PARTS: usize = 23;
 
 pub(crate) fn of_launch(provider: &str, operation: Operation<'_>, revision: &str) -> Tags {
     let mut machine = pb::Machine { host: None, ..operation.machine.clone() };
@@ -39,6 +42,7 @@ pub(crate) fn of_launch(provider: &str, operation: Operation<'_>, revision: &str
         (CLUSTER, std::mem::take(&mut machine.cluster)),
         (OPERATION, operation.operation_id.to_owned()),
         (REVISION, revision.to_owned()),
+        (LAUNCHED, now().as_secs().to_string()),
     ];
     // The labels go first, because the Node has them too.
     let too_long = |machine: &pb::Machine| machine.encoded_len() > PART_BYTES * MOST_PARTS;
@@ -52,6 +56,15 @@ pub(crate) fn of_launch(provider: &str, operation: Operation<'_>, revision: &str
     let parts = record.chunks(PART_BYTES).take(MOST_PARTS).enumerate();
     let parts = parts.map(|(n, part)| (format!("{RECORD}{n}"), STANDARD.encode(part)));
     named.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(parts).collect()
+}
+
+/// The time since the launch; `None` if the tag is damaged.
+pub(crate) fn age(tags: &Tags) -> Option<Duration> {
+    Some(now().saturating_sub(Duration::from_secs(tags.get(LAUNCHED)?.parse().ok()?)))
+}
+
+fn now() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 /// Rebuilds the machine of a launch. A damaged record gives a machine without a size, which can still be released.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::{MachineId, MachineState};
+use bigfleet_types::{MachineId, MachineState, provider};
 
 use super::change::{StoredMachine, StoredOperation};
 use super::encoded::{Encoded, Facts};
@@ -13,7 +13,7 @@ use crate::kind::Kind;
 
 /// The host reference of a single-use machine whose real host does not exist or is not known yet.
 pub(crate) fn placeholder(id: &str) -> String {
-    format!("reserved:{id}")
+    format!("{}{id}", provider::PLACEHOLDER_PREFIX)
 }
 
 /// The fields that callers see: encoded while stored, decoded while being edited.

@@ -24,6 +24,8 @@ struct World {
     hosts: Vec<Host>,
     launch_error: Option<Error>,
     list_error: Option<Error>,
+    /// How many of the next terminations fail.
+    throttled: usize,
     lag: Duration,
     launches: usize,
     listings: usize,
@@ -54,12 +56,12 @@ impl Platform for Manual {
     }
 
     async fn terminate(&self, host: &Host, _grace: Duration) -> Result<(), Error> {
-        self.0
-            .lock()
-            .hosts
-            .iter_mut()
-            .filter(|it| it.id == host.id)
-            .for_each(|it| it.state = HostState::Terminating);
+        let mut world = self.0.lock();
+        if world.throttled > 0 {
+            world.throttled -= 1;
+            return Err(Error::new("throttled"));
+        }
+        world.hosts.iter_mut().filter(|it| it.id == host.id).for_each(|it| it.state = HostState::Terminating);
         Ok(())
     }
 
@@ -269,6 +271,29 @@ async fn a_restart_without_a_store_rebuilds_only_its_own_machines() {
 }
 
 #[tokio::test]
+async fn an_unready_host_that_may_have_pods_is_not_adopted_as_a_launch() {
+    let rig = Rig::start(world(), MemStore).await;
+    let ids = [rig.launch().await, rig.launch().await, rig.launch().await];
+    let world = rig.stop().await;
+    world.lock().hosts[0].has_node = true;
+    *world.lock().hosts[1].tags.get_mut("bigfleet-launched").unwrap() = "1".into();
+    let rig = Rig::start(world, MemStore).await;
+    for (id, state) in ids.iter().zip([Configured, Configured, Configuring]) {
+        assert_eq!(rig.get(id).await.state, number(state), "{id}");
+    }
+}
+
+#[tokio::test]
+async fn an_acknowledged_drain_survives_a_restart_without_a_store() {
+    let rig = Rig::start(world(), MemStore).await;
+    let id = rig.running().await;
+    rig.world.lock().throttled = 3;
+    rig.client.drain(&id, 0).await.unwrap();
+    let rig = Rig::start(rig.stop().await, MemStore).await;
+    assert_eq!(rig.get(&id).await.state, number(Draining));
+}
+
+#[tokio::test]
 async fn an_interrupted_launch_without_a_host_is_refused_and_a_late_host_is_adopted() {
     let folder = tempfile::tempdir().unwrap();
     let rig = Rig::start(world(), FileStore::open(folder.path()).unwrap()).await;
@@ -388,7 +413,7 @@ async fn a_changed_catalogue_updates_slots_and_outdates_hosts() {
 }
 
 #[tokio::test]
-async fn the_example_script_launches_refuses_and_terminates() {
+async fn the_example_script_launches_interrupts_terminates_and_refuses() {
     let folder = tempfile::tempdir().unwrap();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/providers/single_use.py");
     let program =
@@ -399,6 +424,11 @@ async fn the_example_script_launches_refuses_and_terminates() {
     client.create(&id).await.unwrap();
     let launch = client.configure(&id, "prod").await.unwrap().operation_id;
     assert_eq!(settled(&client, &id, Configured).await.host.unwrap().r#ref, launch);
+    std::fs::write(folder.path().join(format!("{launch}.interrupted")), "").unwrap();
+    eventually("the interruption is pushed", async || {
+        (client.get(&id).await.ok()?.interruption_probability == 0.99).then_some(())
+    })
+    .await;
     client.drain(&id, 0).await.unwrap();
     settled(&client, &id, Idle).await;
     std::fs::write(folder.path().join("sold-out"), "").unwrap();

@@ -26,6 +26,14 @@ pub(super) struct Listing {
     pub(super) began: Instant,
     /// A launch has several hosts only if the platform ignored its idempotency key. Terminated ones come last.
     pub(super) hosts: HashMap<String, Vec<Host>>,
+    /// The machine of each host that has one, by host id.
+    machines: HashMap<String, MachineId>,
+}
+
+impl Listing {
+    pub(super) fn new(began: Instant) -> Self {
+        Self { began, hosts: HashMap::new(), machines: HashMap::new() }
+    }
 }
 
 pub(super) fn describe(host: &Host, what: &str) -> String {
@@ -102,7 +110,7 @@ impl Driver {
     async fn poll(&self, provider: &Provider) -> Result<usize, DescribeError> {
         let _in_order = self.polling.lock().await;
         let result = async {
-            let mut listing = Listing { began: Instant::now(), hosts: HashMap::new() };
+            let mut listing = Listing::new(Instant::now());
             let mut hosts = provider.query(self.platform.hosts()).await?;
             hosts.retain(|host| host.tag(tags::PROVIDER) == self.name);
             hosts.sort_by_cached_key(|host| (host.state == HostState::Terminated, host.id.clone()));
@@ -112,7 +120,7 @@ impl Driver {
                 }
                 listing.hosts.entry(host.tag(tags::OPERATION).to_owned()).or_default().push(host);
             }
-            let changed = self.apply(provider, &listing).await.map_err(|error| not_stored(&error))?;
+            let changed = self.apply(provider, &mut listing).await.map_err(|error| not_stored(&error))?;
             // Published last, so that a machine has its real host before it becomes Configured.
             self.listing.send_replace(Arc::new(listing));
             Ok::<_, DescribeError>(changed)
@@ -137,9 +145,9 @@ impl Driver {
         })
     }
 
-    async fn apply(&self, provider: &Provider, listing: &Listing) -> Result<usize, NotStored> {
-        let bound = provider.scan(|id, record| Some((id.clone(), record.launch()?.to_owned()))).await;
-        let (mut ids, mut known): (Vec<_>, HashSet<_>) = bound.into_iter().unzip();
+    async fn apply(&self, provider: &Provider, listing: &mut Listing) -> Result<usize, NotStored> {
+        let mut bound = provider.scan(|id, record| Some((id.clone(), record.launch()?.to_owned()))).await;
+        let mut known: HashSet<_> = bound.iter().map(|(_, launch)| launch.clone()).collect();
         {
             let (mut state, lag) = (self.state.lock(), self.platform.listing_lag());
             state.launches.retain(|id, launch| known.contains(id) || launch.at >= listing.began);
@@ -147,10 +155,16 @@ impl Driver {
             state.ended.retain(|_, at| listing.began < *at + lag);
             known.extend(state.ended.keys().cloned());
         }
-        let before = ids.len();
-        for (_, hosts) in listing.hosts.iter().filter(|(launch, _)| !known.contains(*launch)) {
-            ids.extend(self.adopt(provider, &hosts[0]).await?);
+        self.terminating.send_modify(|launches| launches.retain(|launch| known.contains(launch)));
+        let before = bound.len();
+        for (launch, hosts) in listing.hosts.iter().filter(|(launch, _)| !known.contains(*launch)) {
+            bound.extend(self.adopt(provider, &hosts[0]).await?.map(|id| (id, launch.clone())));
         }
+        for (id, launch) in &bound {
+            let hosts = listing.hosts.get(launch).into_iter().flatten();
+            listing.machines.extend(hosts.map(|host| (host.id.clone(), id.clone())));
+        }
+        let ids = Vec::from_iter(bound.into_iter().map(|(id, _)| id));
         let changed = provider.change_all(&ids, |table, at| self.plan_host(table, &ids[at], listing)).await?;
         Ok(changed + ids.len() - before)
     }
@@ -195,13 +209,17 @@ impl Driver {
 
     /// Gives a host without a record a machine. It is bound, because pods may run on the host.
     async fn adopt(&self, provider: &Provider, host: &Host) -> Result<Option<MachineId>, NotStored> {
+        let (launch, mut machine) = (host.tag(tags::OPERATION), tags::machine(&host.tags));
+        // No launch lasts longer than this, so an older host may have joined, even if the platform cannot read its Node.
+        let limit = provider.shared.options.timeouts.of_launch(&machine);
+        let may_have_joined = host.has_node || tags::age(&host.tags).is_none_or(|age| age > limit);
         let mut state = match host.state {
             HostState::Terminated => return Ok(None),
             HostState::Terminating => MachineState::Draining,
             HostState::Ready => MachineState::Configured,
+            HostState::Starting if may_have_joined => MachineState::Configured,
             _ => MachineState::Configuring,
         };
-        let (launch, mut machine) = (host.tag(tags::OPERATION), tags::machine(&host.tags));
         if launch.is_empty() || machine.cluster.is_empty() || MachineId::parse(&machine.id).is_err() {
             tracing::warn!(
                 host = host.id,
@@ -219,7 +237,11 @@ impl Driver {
             }
         }
         let (id, class) = (MachineId::trusted(machine.id.as_str()), machine.node_class.clone());
-        let r#ref = if host.reference.is_empty() { placeholder(&machine.id) } else { host.reference.clone() };
+        let r#ref = match host.reference.as_str() {
+            "" if state == MachineState::Configured => host.id.clone(),
+            "" => placeholder(&machine.id),
+            reference => reference.to_owned(),
+        };
         machine.host = Some(pb::HostRef { provider: self.name.clone(), r#ref });
         self.note_launch(launch, String::new());
         if !provider.change_one(id.as_str(), |table| table.plan_adoption(machine, state, launch)).await? {
@@ -235,15 +257,12 @@ impl Driver {
     /// Applies a pushed event without waiting for the platform, which may be slow just then.
     async fn notice(&self, provider: &Provider, host: String, lost: Option<String>) {
         let listing = Arc::clone(&self.listing.borrow());
-        let launch =
-            listing.hosts.values().flatten().find(|it| it.id == host).map(|it| it.tag(tags::OPERATION));
+        let id = listing.machines.get(&host);
         self.state.lock().notices.insert(host, (Instant::now(), lost));
-        if launch.is_some() {
-            let ids = provider.scan(|id, record| (record.launch() == launch).then(|| id.clone())).await;
-            if provider.change_all(&ids, |table, at| self.plan_host(table, &ids[at], &listing)).await.is_err()
-            {
-                self.wanted.notify_one();
-            }
+        if let Some(id) = id
+            && provider.change_one(id.as_str(), |table| self.plan_host(table, id, &listing)).await.is_err()
+        {
+            self.wanted.notify_one();
         }
     }
 }
