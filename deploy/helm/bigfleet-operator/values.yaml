@@ -62,7 +62,7 @@ tls:
 
 # What new machines boot with. See docs/joining.md.
 bootstrap:
-  # kubeadm, k3s or eks: uses the shipped template. The first two mint tokens in that distribution's group.
+  # kubeadm, k3s, eks or cluster-api: uses the shipped template. The first two mint tokens in that distribution's group.
   distribution: ""
   # Required for eks, with apiServerEndpoint. `aws eks describe-cluster` prints all three.
   eks:
@@ -73,7 +73,7 @@ bootstrap:
   #   default: {external: true, providerIDCommand: 'echo hcloud://$(cloud-init query instance_id)'}
   # Mints tokens for a bootstrapTemplate of your own, and lets them request kubelet certificates.
   mintTokens: false
-  # A machine has at least this long to join. For a single-use machine that includes its boot.
+  # A minted token leaves a machine 1.5 to 2 times this long to join. For a single-use machine that includes its boot.
   ttl: 10m
   # By default the address in kube-public/cluster-info.
   apiServerEndpoint: ""

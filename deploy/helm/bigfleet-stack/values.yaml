@@ -43,7 +43,7 @@ operator:
   enabled: true
   podDemand: true
   bootstrap:
-    # kubeadm or k3s. A real provider's machines need this or bootstrapTemplate to join. See docs/joining.md.
+    # kubeadm, k3s, eks or cluster-api. A real provider's machines need this or bootstrapTemplate to join. See docs/joining.md.
     distribution: ""
 
 # The values of the chart bigfleet-dashboard. This chart sets its addresses and tls.enabled.

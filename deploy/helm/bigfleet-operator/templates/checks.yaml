@@ -16,6 +16,9 @@
 {{- if and .Values.bootstrap.mintTokens (eq (toString .Values.bootstrap.distribution) "eks") }}
   {{- fail "bootstrap.mintTokens is set, but EKS nodes join with their IAM role: unset it" }}
 {{- end }}
+{{- if and .Values.bootstrap.mintTokens (eq (toString .Values.bootstrap.distribution) "cluster-api") }}
+  {{- fail "bootstrap.mintTokens is set, but Cluster API mints its own tokens: unset it" }}
+{{- end }}
 {{- range $provider, $_ := .Values.bootstrap.cloud }}
   {{- if or $.Values.bootstrapTemplate (ne (toString $.Values.bootstrap.distribution) "kubeadm") }}
     {{- fail "bootstrap.cloud is set, but only the shipped kubeadm template uses it: remove it, and set the kubelet's flags in bootstrapTemplate" }}

@@ -37,6 +37,11 @@ const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (OPERATOR, "clusterID=A_b,shardAddress=s:1", "use lower-case letters"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=talos", "distribution"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.distribution=eks", "bootstrap.eks.serviceCIDR"),
+    (
+        OPERATOR,
+        "clusterID=a,shardAddress=s:1,bootstrap.distribution=cluster-api,bootstrap.mintTokens=true",
+        "Cluster API mints its own",
+    ),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.cloud.default.external=true", "shipped kubeadm"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrap.mintTokens=true", "set bootstrapTemplate"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,tls.key=k", "set all three"),
