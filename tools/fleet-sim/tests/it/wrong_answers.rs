@@ -48,7 +48,7 @@ fn a_victim_that_a_list_omits_after_a_restart_is_not_left_cordoned() {
 
 #[test]
 fn a_stale_list_does_not_return_a_lent_machine_to_its_cluster() {
-    pass([3576]);
+    pass([3576, 2211]);
 }
 
 #[test]

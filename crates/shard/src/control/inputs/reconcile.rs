@@ -241,12 +241,19 @@ impl ListHandler<'_> {
 
     /// Whether a record would return a machine to the cluster that it has left for another shard. A stale List does so.
     fn restores_binding(&self, theirs: &Machine) -> bool {
+        // Loans are stored, and tombstones end with the process.
+        let is_lent = || {
+            let mut all = self.ownership.state.transfers.lendings().values();
+            all.any(|one| {
+                !matches!(one.stage, Stage::Draining { .. }) && one.machines.contains_key(theirs.id.as_str())
+            })
+        };
         theirs.cluster.as_ref().is_some_and(|cluster| {
-            self.tombstones.contains(cluster, &theirs.id)
-                && self.inventory.get(&theirs.id).is_none()
+            self.inventory.get(&theirs.id).is_none()
                 && !self.ownership.arriving.contains(cluster)
                 && self.ownership.owns(theirs)
                 && !self.ownership.owns_unbound(theirs)
+                && (self.tombstones.contains(cluster, &theirs.id) || is_lent())
         })
     }
 
