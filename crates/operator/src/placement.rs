@@ -34,6 +34,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
 pub(crate) use self::disruption::evacuation::{Command, DrainState};
+pub use self::disruption::protection::lasting_protection;
 use self::model::cluster::Cluster;
 pub use self::model::device_objects::{
     Attribute, ClaimSource, Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_decide::policy::PolicyFile;
+use bigfleet_input::Limits;
 use bigfleet_types::{CapacityType, ClusterId, Machine, NanoDollars};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -65,9 +66,24 @@ pub enum Change {
         /// Its name; `default` for the unnamed one.
         provider: String,
     },
+    /// As [`Self::AddManifest`], for the files of a directory. They are one manifest, and errors name the file.
+    #[serde(skip)]
+    AddFiles {
+        /// The cluster's id.
+        cluster: String,
+        /// Each file's name and content.
+        files: Vec<(String, String)>,
+    },
 }
 
 impl Change {
+    /// The size of one manifest, or of all its files together.
+    pub const MANIFEST_LIMITS: Limits = {
+        let mut limits = Limits::SETTINGS;
+        limits.file_bytes = 256 << 20;
+        limits
+    };
+
     /// `index` is its position among the changes. `notes` gets what the prediction leaves out of it.
     pub(crate) fn apply(
         &self,
@@ -77,7 +93,12 @@ impl Change {
     ) -> Result<(), String> {
         match self {
             Self::AddManifest { cluster, manifest } => {
-                let manifest = manifest::read(manifest, &index.to_string(), notes)?;
+                let manifest = manifest::read(&[("the manifest", manifest)], &index.to_string(), notes)?;
+                cluster_named(world, cluster)?.add(manifest)?;
+            }
+            Self::AddFiles { cluster, files } => {
+                let files = Vec::from_iter(files.iter().map(|(name, text)| (&**name, &**text)));
+                let manifest = manifest::read(&files, &index.to_string(), notes)?;
                 cluster_named(world, cluster)?.add(manifest)?;
             }
             Self::LoseZone { zone } => {

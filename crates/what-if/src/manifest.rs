@@ -5,11 +5,12 @@ mod controllers;
 mod devices;
 mod quota;
 mod storage;
+mod unknown;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_input::{Limits, Node, Refused};
+use bigfleet_input::{Node, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::placement::{CapacityPool, Observation, Reservation};
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetSpec};
@@ -21,13 +22,12 @@ use self::controllers::{Autoscaler, Controller, Key};
 use self::devices::Devices;
 use self::quota::Quotas;
 use self::storage::Storage;
+use self::unknown::Unknown;
 use crate::workload::{MAX_PODS, Workload};
-use crate::{objects, reservations};
+use crate::{Change, objects, reservations};
 
 /// The pods of a StatefulSet differ, so each is a workload of its own, up to this many. Above it they are equal.
 const MAX_DISTINCT: u64 = 500;
-/// Objects that are named as left out; the others are counted.
-const MAX_LEFT_OUT: usize = 10;
 
 /// What a manifest adds to a cluster.
 #[derive(Debug, Default)]
@@ -50,32 +50,44 @@ struct Reader {
     devices: Devices,
     reservations: Vec<Reservation>,
     namespaces: BTreeMap<String, Namespace>,
-    left_out: Vec<String>,
+    unknown: Unknown,
     /// The number of objects so far.
     position: usize,
     manifest: Manifest,
 }
 
-/// `notes` gets what is left out or assumed. `uid_prefix` must differ between the manifests of one cluster.
-pub(crate) fn read(text: &str, uid_prefix: &str, notes: &mut Vec<String>) -> Result<Manifest, String> {
-    if text.len() > Limits::MANIFEST.file_bytes {
-        return Err(format!("the manifest has {} bytes; keep only its workloads, at most 1 MiB", text.len()));
+/// `files` has each file's name and text. `notes` gets what is left out or assumed. `uid_prefix` must differ between the
+/// manifests of one cluster.
+pub(crate) fn read(
+    files: &[(&str, &str)],
+    uid_prefix: &str,
+    notes: &mut Vec<String>,
+) -> Result<Manifest, String> {
+    let (bytes, limits) = (files.iter().map(|(_, text)| text.len()).sum::<usize>(), Change::MANIFEST_LIMITS);
+    if bytes > limits.file_bytes {
+        let most = limits.file_bytes >> 20;
+        return Err(format!("the manifest has {bytes} bytes; keep only its workloads, at most {most} MiB"));
     }
+    let each = |read: &mut dyn FnMut(&str, Node<'_>) -> Result<(), Refused>| {
+        files.iter().try_for_each(|(name, text)| {
+            objects::each(text, limits, &mut *read).map_err(|error| format!("in {name}, {error}"))
+        })
+    };
     let mut reader = Reader::default();
-    objects::each(text, Limits::MANIFEST, |kind, node| reader.read(kind, node))
-        .map_err(|error| format!("in the manifest, {error}"))?;
+    each(&mut |kind, node| reader.read(kind, node))?;
+    let unknown = reader.unknown.notes();
     if reader.controllers.is_empty() && reader.reservations.is_empty() && reader.manifest.pools.is_empty() {
-        return Err("the manifest has no workload; add a Deployment, StatefulSet, Job or Pod".to_owned());
+        let problem = "the manifest has no workload; add a Deployment, StatefulSet, Job or Pod".to_owned();
+        return Err(Vec::from_iter([problem].into_iter().chain(unknown)).join("\n"));
     }
+    // The prediction may be far too low without them, so they must be seen.
+    notes.splice(0..0, unknown);
     reader.expand(uid_prefix, notes).map_err(|(position, refused)| {
         // Reading again up to the object gives the error its line.
         let mut positions = 0..;
         let located =
-            objects::each(text, Limits::MANIFEST, |_, _| match positions.next() == Some(position) {
-                true => Err(refused.clone()),
-                false => Ok(()),
-            });
-        format!("in the manifest, {}", located.err().unwrap_or_else(|| refused.into()))
+            each(&mut |_, _| if positions.next() == Some(position) { Err(refused.clone()) } else { Ok(()) });
+        located.err().unwrap_or_else(|| format!("in the manifest, {refused}"))
     })
 }
 
@@ -135,11 +147,7 @@ impl Reader {
             }
             _ => match Controller::read(kind, node, self.position)? {
                 Some(controller) => drop(self.controllers.insert(controller.key(), controller)),
-                None => {
-                    let meta = node.object()?.take("metadata", Node::object);
-                    let name = meta.and_then(|mut meta| meta.take("name", Node::text));
-                    self.left_out.push(objects::display(kind, name.as_deref()));
-                }
+                None => self.unknown.add(kind, node)?,
             },
         }
         self.position += 1;
@@ -167,11 +175,6 @@ impl Reader {
                 notes.push(format!("{name}: counted as active, whatever its schedule or deadline"));
             }
             self.manifest.objects.push(reservations::accepted(&name, Box::new(object)));
-        }
-        let named = self.left_out.iter().take(MAX_LEFT_OUT);
-        notes.extend(named.map(|name| format!("{name}: left out, because this kind asks for no machine")));
-        if let Some(more @ 1..) = self.left_out.len().checked_sub(MAX_LEFT_OUT) {
-            notes.push(format!("{more} more objects are left out for the same reason"));
         }
         self.manifest.objects.extend(self.namespaces.values().filter_map(observe::namespace));
         self.manifest.objects.extend(self.storage.observations(notes));

@@ -205,7 +205,7 @@ pub struct Totals {
 #[schemars(rename = "WhatIfMachines")]
 #[non_exhaustive]
 pub struct Machines {
-    /// `None` for machines that serve no cluster.
+    /// Null for machines that serve no cluster.
     pub cluster: Option<String>,
     /// Their provider, unless that is the unnamed one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -252,7 +252,7 @@ pub struct Demand {
     pub priority: i32,
     /// Kubernetes quantities by resource name.
     pub missing: BTreeMap<String, String>,
-    /// The pods without a machine; `None` for a cluster that sends only totals.
+    /// The pods without a machine; null for a cluster that sends only totals.
     pub pods: Option<u64>,
     /// Why, in words.
     pub reason: String,

@@ -5,9 +5,11 @@
 
 mod catalogue;
 mod cluster;
+mod columns;
 mod groups;
 mod labels;
 mod offers;
+mod preferences;
 mod report;
 mod table;
 
@@ -21,9 +23,10 @@ use bigfleet_types::{CapacityType, ClusterId, Machine, keys};
 pub use self::catalogue::Catalogue;
 pub use self::cluster::Cluster;
 use self::cluster::Pod;
-pub use self::groups::LeftOut;
 use self::groups::{GROUP, Priced, Today};
-pub use self::report::{Report, Row, Side, Unplaced};
+pub use self::groups::{LeftOut, Protected};
+use self::preferences::Preferences;
+pub use self::report::{Fleet, Report, Row, Side, Unplaced};
 use crate::manifest::Manifest;
 use crate::report::Outcome;
 use crate::workload::{Workload, with_label};
@@ -38,6 +41,8 @@ const MAX_RUNS: usize = 3;
 pub struct Options {
     /// Whether the pods of on-demand nodes may move to spot machines.
     pub spot: bool,
+    /// Whether node groups without a burstable node, such as a `t3.large`, may get one.
+    pub burstable: bool,
     /// Whether the pods of amd64 nodes may move to arm64 machines.
     arm64: bool,
 }
@@ -69,6 +74,7 @@ pub fn report(cluster: &Cluster, catalogue: &Catalogue, options: &Options) -> Re
     let spot = has_spot.then(|| further(Options { spot: true, ..*options })).transpose()?;
     let arm64 = catalogue.has_arm64().then(|| further(Options { arm64: true, ..*options })).transpose()?;
     (report.spot_saving, report.arm64_saving) = (spot, arm64);
+    report.prices = report::prices(catalogue, &today);
     Ok(report)
 }
 
@@ -78,8 +84,8 @@ fn compare(
     catalogue: &Catalogue,
     options: &Options,
 ) -> Result<Report, Error> {
-    let (mut kept, mut unplaced) = (BTreeSet::new(), BTreeMap::new());
-    let mut outcome = Outcome::default();
+    let mut kept = BTreeSet::from_iter(today.protected.iter().map(|one| &*one.node));
+    let (mut unplaced, mut outcome) = (BTreeMap::new(), Outcome::default());
     for _ in 0..MAX_RUNS {
         let moving = today.pods.iter().filter(|(_, node)| !kept.contains(node.name));
         let pods = Vec::from_iter(moving.map(|(pod, node)| (*pod, &**node)));
@@ -130,9 +136,12 @@ fn simulate(
     state.input.ready.insert(id.clone());
     state.placement.reports.insert(id.clone(), Arc::default());
     let mut manifest = Manifest { objects: cluster.namespaces.clone(), ..Manifest::default() };
+    let preferences = Preferences::of(today);
     for (pod, node) in pods {
         let mut workload: Workload = pod.workload.clone();
-        Arc::make_mut(&mut workload.spec).node_selector.insert(GROUP.to_owned(), node.group.to_string());
+        let spec = Arc::make_mut(&mut workload.spec);
+        spec.node_selector.insert(GROUP.to_owned(), node.group.to_string());
+        preferences.require(&workload.name, spec);
         manifest.objects.extend(volumes(cluster, &workload, node));
         manifest.workloads.push(workload);
     }

@@ -1,6 +1,6 @@
 //! `bigfleet what-if FILE`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use bigfleet_decide::State;
 use bigfleet_input::Limits;
@@ -16,7 +16,12 @@ type Parse = fn(&str) -> Result<Change, String>;
 
 /// Each change's flag, value, help and parser.
 const CHANGES: [(&str, &str, &str, Parse); 7] = [
-    ("add", "CLUSTER=MANIFEST", "Add the workloads of a Kubernetes manifest file to a cluster", add),
+    (
+        "add",
+        "CLUSTER=MANIFEST",
+        "Add the workloads of a Kubernetes manifest, a file or a directory, to a cluster",
+        add,
+    ),
     ("lose-zone", "ZONE", "Remove all machines and Speculative slots of this zone", |zone| {
         Ok(Change::LoseZone { zone: zone.to_owned() })
     }),
@@ -49,9 +54,21 @@ const CHANGES: [(&str, &str, &str, Parse); 7] = [
 
 fn add(text: &str) -> Result<Change, String> {
     let (cluster, path) = text.split_once('=').ok_or("write CLUSTER=MANIFEST, such as east=web.yaml")?;
-    let manifest = content(Path::new(path), Limits::MANIFEST)
-        .map_err(|error| format!("{path} cannot be read: {error}"))?;
-    Ok(Change::AddManifest { cluster: cluster.to_owned(), manifest })
+    let (cluster, path) = (cluster.to_owned(), Path::new(path));
+    let cannot_read = |path: &Path, error| format!("{} cannot be read: {error}", path.display());
+    let read = |path: &Path| content(path, Change::MANIFEST_LIMITS).map_err(|error| cannot_read(path, error));
+    if !path.is_dir() {
+        return Ok(Change::AddManifest { cluster, manifest: read(path)? });
+    }
+    // As with `kubectl apply -f`, subdirectories and other files are skipped.
+    let entries = path.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let mut paths: Vec<PathBuf> = entries.map_err(|error| cannot_read(path, error))?;
+    paths.retain(|one| {
+        one.is_file() && one.extension().is_some_and(|end| end == "yaml" || end == "yml" || end == "json")
+    });
+    paths.sort();
+    let files = paths.iter().map(|path| Ok((path.display().to_string(), read(path)?)));
+    Ok(Change::AddFiles { cluster, files: files.collect::<Result<_, String>>()? })
 }
 
 fn price(text: &str) -> Result<Change, String> {
@@ -94,6 +111,7 @@ pub(super) fn output_arg() -> Arg {
     let formats = ["table", "json", "yaml"];
     Arg::new("output")
         .long("output")
+        .short('o')
         .value_name("FORMAT")
         .value_parser(formats)
         .default_value("table")

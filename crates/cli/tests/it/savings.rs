@@ -36,7 +36,7 @@ fn bad_files_are_refused_with_their_name_and_line() {
     for (objects, prices, expected) in [
         (bad, prices, &["bad.yaml: $.items[0].status.allocatable.cpu: \"two\"", "(line 9,"][..]),
         (huge, prices, &["huge.yaml", "limit of 512 MiB"]),
-        (bad, huge, &["huge.yaml", "limit of 16 MiB"]),
+        (bad, huge, &["huge.yaml", "limit of 1024 MiB"]),
     ] {
         let output = run(&["savings", objects, "--prices", prices]);
         assert_eq!(output.status.code(), Some(2));
@@ -88,6 +88,7 @@ fn a_cluster_is_read_page_by_page_without_the_optional_rights() {
     let (folder, prices) = (tempfile::tempdir().unwrap(), example("prices.csv"));
     let servers = [
         ("enough", api_server(&[("nodes", "Node"), ("pods", "Pod")])),
+        ("other", api_server(&[("nodes", "Node"), ("pods", "Pod")])),
         ("no-pods", api_server(&[("nodes", "Node")])),
     ];
     let clusters =
@@ -110,6 +111,16 @@ fn a_cluster_is_read_page_by_page_without_the_optional_rights() {
         serde_json::from_str(&stdout(&run(&[&common[..], &[&example("cluster.yaml")]].concat()))).unwrap();
     assert_eq!((&report["changes"], &report["pods"]), (&saved["changes"], &json!(7)));
     assert_has(&report["assumptions"].to_string(), &["You may not list persistentvolumes"]);
+    let fleet: Value =
+        serde_json::from_str(&stdout(&live(&["--context", "enough", "--context", "other"]))).unwrap();
+    assert_eq!((&fleet["clusters"]["other"], &fleet["today"]["nodes"]), (&report, &json!(10)));
     assert_has(&stderr(&live(&[])), &["cannot list pods", "pods in all namespaces"]);
     assert_has(&stderr(&live(&["--context", "typo"])), &["typo"]);
+}
+
+#[test]
+fn an_eks_cluster_needs_no_price_list() {
+    let output = run(&["savings", &example("cluster.yaml")]);
+    assert!(output.status.success(), "{}", stderr(&output));
+    assert_has(&stdout(&output), &["Dollars a month", "EC2 in us-east-1", "July 2026", "arm64 would save"]);
 }

@@ -336,3 +336,20 @@ fn the_example_is_printed_and_bad_changes_name_their_flag() {
         assert_has(&stderr(&output), &[message]);
     }
 }
+
+#[test]
+fn the_files_of_a_directory_are_one_manifest_and_an_error_names_its_file() {
+    let examples = format!("{}/../../examples/what-if", env!("CARGO_MANIFEST_DIR"));
+    let (fleet, checkout) = (format!("{examples}/fleet.json"), format!("{examples}/checkout.yaml"));
+    let predict = |path: &str| run(&["what-if", &fleet, "--add", &format!("shop={path}"), "-o", "json"]);
+    let folder = tempfile::tempdir().unwrap();
+    for (number, document) in std::fs::read_to_string(&checkout).unwrap().split("\n---").enumerate() {
+        std::fs::write(folder.path().join(format!("{number}.yaml")), document).unwrap();
+    }
+    std::fs::write(folder.path().join("README.md"), "a: [").unwrap();
+    let expected = stdout(&predict(&checkout));
+    assert!(expected.contains("bought"), "{expected}");
+    assert_eq!(stdout(&predict(folder.path().to_str().unwrap())), expected);
+    std::fs::write(folder.path().join("bad.yml"), "a: [").unwrap();
+    assert_has(&stderr(&predict(folder.path().to_str().unwrap())), &["bad.yml, ", "a bracket is not closed"]);
+}

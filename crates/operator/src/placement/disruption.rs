@@ -23,7 +23,7 @@ mod methods;
 mod node_marks;
 mod obstacle;
 mod offers;
-mod protection;
+pub(crate) mod protection;
 mod purchase;
 mod record;
 mod relocation;

@@ -8,34 +8,14 @@ use bigfleet_input::{Limits, Node, Refused, shown};
 use bigfleet_operator::placement::Labels;
 use bigfleet_types::{CapacityType, NanoDollars, Probability, Resources, Rounding};
 
+use super::columns::{self, Columns, KEYS, key};
 use super::{labels, table};
 
 const MAX_ENTRIES: usize = 50_000;
 /// No machine has less; a smaller amount of memory lacks its unit.
 const MIN_MEMORY: &str = "1Mi";
-/// Each key, and its other spellings in lower case without punctuation.
-const KEYS: [(&str, &[&str]); 17] = [
-    ("instance_type", &["instancetype", "type", "machinetype", "instance", "apiname"]),
-    ("name", &[]),
-    ("cpu", &["cpus", "vcpu", "vcpus", "cores"]),
-    ("memory", &["mem", "ram", "instancememory"]),
-    ("memory_gib", &["memorygib", "memorygb", "memorygi", "ramgib", "ramgb"]),
-    ("gpu", &["gpus"]),
-    ("pods", &["maxpods"]),
-    (
-        "price",
-        &["priceperhour", "hourlyprice", "ondemand", "ondemandprice", "priceusd", "cost", "costperhour"],
-    ),
-    ("spot_price", &["spotprice", "spot"]),
-    ("capacity_type", &["capacitytype"]),
-    ("zones", &["zone"]),
-    ("arch", &["architecture"]),
-    ("count", &[]),
-    ("interruption_probability", &["interruptionprobability"]),
-    ("resources", &[]),
-    ("allocatable", &[]),
-    ("labels", &[]),
-];
+/// Types without a price that a report names.
+const MAX_NAMED: usize = 50;
 
 /// Machines of one type, capacity type and price.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -67,7 +47,13 @@ pub struct Catalogue {
     types: BTreeMap<String, Vec<Entry>>,
     len: usize,
     /// The names of the columns that were not read.
-    pub(super) ignored_columns: Vec<String>,
+    ignored_columns: Vec<String>,
+    /// The types whose entry has no price.
+    unpriced: Vec<String>,
+    /// The rows of AWS's price list for other systems, tenancies and terms.
+    other_rows: usize,
+    /// For the built-in list: its region, and where its prices are from.
+    pub(super) source: Option<(&'static str, &'static str)>,
 }
 
 /// An entry while it is read.
@@ -79,32 +65,45 @@ struct Draft {
     spot_price: Option<f64>,
 }
 
-fn key(text: &str) -> Option<&'static str> {
-    let plain: String = text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
-    KEYS.iter().find(|(key, others)| *key == plain || others.contains(&&*plain)).map(|(key, _)| *key)
-}
-
 impl Catalogue {
-    /// The size of a file.
-    pub const LIMITS: Limits = Limits::SETTINGS;
+    /// The size of a file. AWS's price list for one region has several hundred megabytes.
+    pub const LIMITS: Limits = Limits::of_bytes(1 << 30);
+
+    /// The prices of EC2 in us-east-1 that are built in.
+    ///
+    /// # Errors
+    /// Never, unless the built-in file is damaged.
+    pub fn built_in() -> Result<Self, String> {
+        let source = "EC2 in us-east-1: on-demand as of July 2026 (from aws/karpenter-provider-aws), and spot less the \
+                      Spot Advisor's discounts of June 2025 (from alexei-led/spotinfo)";
+        let catalogue = Self::read(include_str!("../../data/aws-us-east-1.csv"))?;
+        Ok(Self { source: Some(("us-east-1", source)), ..catalogue })
+    }
 
     /// Reads a list in YAML or JSON, or a table with a header.
     ///
     /// # Errors
     /// A message with the line and the key of the first wrong entry, or that no entry has a price.
     pub fn read(text: &str) -> Result<Self, String> {
-        let mut catalogue = Self::default();
-        let is_header = |cells: &[String]| {
-            let has = |wanted: [&str; 2]| {
-                cells.iter().any(|cell| key(cell).is_some_and(|key| wanted.contains(&key)))
+        let (mut catalogue, mut known) = (Self::default(), None);
+        let table = table::each_row(text, columns::is_header, |(first, header), (line, cells)| {
+            let columns = match &mut known {
+                Some(columns) => columns,
+                None => {
+                    known.insert(Columns::of(header).map_err(|problem| format!("line {first}: {problem}"))?)
+                }
             };
-            has(["instance_type", "name"]) && has(["price", "spot_price"]) && !cells.concat().contains(':')
-        };
-        match table::read(text, is_header) {
-            Some(records) => catalogue.read_table(&records?)?,
-            None => bigfleet_input::parse(text, Self::LIMITS, |root| catalogue.read_list(root))
-                .map_err(|error| error.to_string())?,
-        }
+            catalogue.read_row(header, columns, &cells).map_err(|problem| format!("line {line}{problem}"))
+        });
+        catalogue.ignored_columns = known.map(|columns| columns.ignored).unwrap_or_default();
+        table.unwrap_or_else(|| {
+            bigfleet_input::parse(text, Limits::SETTINGS, |root| catalogue.read_list(root)).map_err(|error| {
+                let hint = "; a table needs a header with the columns name, cpu, memory and price";
+                let is_table =
+                    text.lines().take(2).all(|line| line.contains([',', ';', '\t']) && !line.contains(':'));
+                error.to_string() + if is_table && !text.is_empty() { hint } else { "" }
+            })
+        })?;
         match catalogue.len {
             0 => Err("has no instance type with a price; list each with its name, cpu, memory and price"
                 .to_owned()),
@@ -112,30 +111,46 @@ impl Catalogue {
         }
     }
 
-    fn read_table(&mut self, records: &[table::Record]) -> Result<(), String> {
-        let Some(((first, header), rows)) = records.split_first() else { return Ok(()) };
-        let keys = Vec::from_iter(header.iter().map(|name| key(name)));
-        if let Some(at) = (0..keys.len()).find(|at| keys[*at].is_some() && keys[..*at].contains(&keys[*at])) {
-            return Err(format!("line {first}: column {} is given twice; remove one", shown(&header[at])));
+    /// An error continues the text "line N".
+    fn read_row(&mut self, header: &[String], columns: &Columns, cells: &[String]) -> Result<(), String> {
+        if cells.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
+            return Err(": has more cells than the header; put values with commas in quotes".to_owned());
         }
-        let ignored = header.iter().filter(|name| !name.is_empty() && key(name).is_none());
-        self.ignored_columns = ignored.map(|name| shown(name)).collect();
-        for (line, cells) in rows {
-            if cells.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
-                return Err(format!(
-                    "line {line}: has more cells than the header; put values with commas in quotes"
-                ));
-            }
-            let mut draft = Draft::default();
-            for ((name, key), cell) in
-                header.iter().zip(&keys).zip(cells).filter(|(_, cell)| !cell.is_empty())
-            {
-                key.map_or(Ok(()), |key| draft.set(key, cell))
-                    .map_err(|problem| format!("line {line}, column {}: {problem}", shown(name)))?;
-            }
-            self.add(draft).map_err(|problem| format!("line {line}: {problem}"))?;
+        if !columns.selects(cells).map_err(|problem| format!(": {problem}"))? {
+            self.other_rows += 1;
+            return Ok(());
         }
-        Ok(())
+        let mut draft = Draft::default();
+        let is_empty = |cell: &str| ["", "NA", "N/A"].contains(&cell);
+        for ((name, key), cell) in
+            header.iter().zip(&columns.keys).zip(cells).filter(|(_, cell)| !is_empty(cell))
+        {
+            key.map_or(Ok(()), |key| draft.set(key, cell))
+                .map_err(|problem| format!(", column {}: {problem}", shown(name)))?;
+        }
+        self.add(draft).map_err(|problem| format!(": {problem}"))
+    }
+
+    /// What was left out of the file, in sentences.
+    pub(super) fn omissions(&self) -> Vec<String> {
+        let Self { ignored_columns: columns, unpriced, other_rows, .. } = self;
+        let named = unpriced[..unpriced.len().min(MAX_NAMED)].join(", ");
+        let more = unpriced.len().saturating_sub(MAX_NAMED);
+        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        let all = [
+            (columns.len(), format!("These columns of the catalogue are not read: {}.", columns.join(", "))),
+            (
+                unpriced.len(),
+                format!("These types of the catalogue have no price, and are not used: {named}{more}."),
+            ),
+            (
+                *other_rows,
+                format!(
+                    "Rows of the catalogue that are not for shared on-demand Linux hosts are not used: {other_rows}."
+                ),
+            ),
+        ];
+        all.into_iter().filter(|(count, _)| *count > 0).map(|(_, text)| text).collect()
     }
 
     fn read_list(&mut self, root: Node<'_>) -> Result<(), Refused> {
@@ -169,6 +184,9 @@ impl Catalogue {
         let is_paid_for = matches!(entry.capacity_type, CapacityType::BareMetal | CapacityType::Reserved);
         let price = if is_paid_for { price.or(Some(0.0)) } else { price.filter(|price| *price > 0.0) };
         let spot_price = spot_price.filter(|price| *price > 0.0);
+        if price.or(spot_price).is_none() {
+            self.unpriced.push(shown(&entry.instance_type));
+        }
         for (capacity_type, price) in [(entry.capacity_type, price), (CapacityType::Spot, spot_price)] {
             let Some(price) = price.and_then(NanoDollars::from_dollars) else { continue };
             self.insert(Entry { capacity_type, price, ..entry.clone() })?;
@@ -294,8 +312,8 @@ impl Draft {
                     text.split([' ', ',', ';']).filter(|zone| !zone.is_empty()).map(str::to_owned).collect();
             }
             "arch" => {
-                let name = text.to_lowercase().replace("x86_64", "amd64").replace("aarch64", "arm64");
-                entry.labels.insert(labels::ARCH.to_owned(), name);
+                let name = columns::architecture(text)?;
+                entry.labels.extend(name.map(|name| (labels::ARCH.to_owned(), name.to_owned())));
             }
             "count" => entry.count = Some(text.parse().map_err(|_| wrong("a whole number of 0 or more"))?),
             "interruption_probability" => {
@@ -311,10 +329,11 @@ impl Draft {
     }
 }
 
-/// A quantity as in Kubernetes, or as in price lists: `32 GiB`, `8 vCPUs`.
+/// A quantity as in Kubernetes, or as in price lists: `32 GiB`, `2 vCPUs for a 7h 12m burst`.
 fn amount(name: &str, text: &str) -> Result<Resources, String> {
     let plain = text.split_whitespace().collect::<String>();
-    let plain = ["vCPUs", "vCPU", "B"].iter().find_map(|unit| plain.strip_suffix(unit)).unwrap_or(&plain);
+    let plain =
+        plain.split_once("vCPU").map(|(count, _)| count).or(plain.strip_suffix('B')).unwrap_or(&plain);
     let (number, unit) = plain.split_at(plain.trim_end_matches(char::is_alphabetic).len());
     let parse =
         |text: &str| Resources::parse([(name, text)], Rounding::Down).map_err(|(_, error)| error.to_string());

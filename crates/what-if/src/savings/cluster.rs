@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_input::{Limits, ParseError, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io;
-use bigfleet_operator::placement::{Labels, Observation, Volume};
+use bigfleet_operator::placement::{Budget, CapacityPool, Conversion, Labels, Observation, Volume};
 use bigfleet_types::Resources;
 use k8s_openapi::api::core::v1;
 
@@ -44,6 +44,9 @@ pub struct Cluster {
     /// The volume of each bound claim.
     claims: BTreeMap<Name, String>,
     volumes: BTreeMap<String, Volume>,
+    pub(super) budgets: BTreeMap<Name, Budget>,
+    /// CapacityPools, and NodePools as they would be converted.
+    pub(super) pools: BTreeMap<String, CapacityPool>,
     pub(super) assumptions: Vec<String>,
 }
 
@@ -74,6 +77,19 @@ impl Cluster {
                 if let Some(Observation::Volume(name, Some(volume))) = observe::volume(&node.deserialize()?) {
                     self.volumes.insert(name, volume);
                 }
+            }
+            "PodDisruptionBudget" => {
+                if let Some(Observation::Budget(name, Some(budget))) = observe::budget(&node.deserialize()?) {
+                    self.budgets.insert(name, budget);
+                }
+            }
+            "CapacityPool" => {
+                let pool = CapacityPool::new(&objects::value(node)?);
+                self.pools.insert(pool.name.clone(), pool);
+            }
+            "NodePool" => {
+                let pool = CapacityPool::new(&Conversion::of(&objects::value(node)?).object);
+                self.pools.entry(pool.name.clone()).or_insert(pool);
             }
             _ => {}
         }

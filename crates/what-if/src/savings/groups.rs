@@ -1,12 +1,12 @@
 //! Today's nodes: their prices, and the node groups that their pods stay in.
 //!
-//! Nodes are one group if they have the same taints, architecture, system and capacity type, and agree in every label
-//! that a pod selects. So a pod's tolerations and its image are known to suit each machine of its group.
+//! Nodes are one group if they have the same pool, taints, architecture, system and capacity type, and agree in every
+//! label that a pod selects. So a pod's tolerations and its image are known to suit each machine of its group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use bigfleet_operator::placement::{Labels, PodSpec};
+use bigfleet_operator::placement::{CapacityPool, Labels, PodSpec, lasting_protection};
 use bigfleet_types::{CapacityType, ResourceName, Resources};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -26,6 +26,16 @@ pub struct LeftOut {
     pub reason: String,
 }
 
+/// A node that scale-down would keep. It counts on both sides at today's price, with its pods.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Protected {
+    /// Its name.
+    pub node: String,
+    /// Why, in words.
+    pub reason: String,
+}
+
 /// The label that keeps a pod on the machines of its group.
 pub(super) const GROUP: &str = "node-group";
 /// The prefixes of taints that describe the state of one node.
@@ -36,7 +46,7 @@ const STATE_TAINTS: [&str; 5] = [
     "karpenter.sh/disrupt",
     "aws-node-termination-handler/",
 ];
-const COMMAND: &str = "kubectl get nodes,pods,pvc,pv,namespaces --all-namespaces -o yaml";
+const COMMAND: &str = "kubectl get nodes,pods,pvc,pv,pdb,namespaces --all-namespaces -o yaml";
 
 /// A node that counts on both sides.
 #[derive(Debug)]
@@ -54,6 +64,8 @@ pub(super) struct Group<'a> {
     pub(super) nodes: Vec<Rc<Priced<'a>>>,
     pub(super) labels: Labels,
     pub(super) capacity_type: CapacityType,
+    /// The valid pool of its nodes.
+    pub(super) pool: Option<&'a CapacityPool>,
     /// The largest pod of each DaemonSet, and of each static pod, that runs in the group.
     daemons: BTreeMap<&'a str, Resources>,
 }
@@ -74,6 +86,7 @@ pub(super) struct Today<'a> {
     /// The keys of the node labels that those pods depend on.
     pub(super) selected: BTreeSet<&'a str>,
     pub(super) left_out: Vec<LeftOut>,
+    pub(super) protected: Vec<Protected>,
 }
 
 impl<'a> Today<'a> {
@@ -103,14 +116,17 @@ impl<'a> Today<'a> {
                 }
             };
             let (own, taints) = (today.group_labels(node, entry), lasting_taints(node));
-            let group = *numbers.entry((own.clone(), taints, entry.capacity_type)).or_insert_with(|| {
-                today.groups.push(Group {
-                    labels: own,
-                    capacity_type: entry.capacity_type,
-                    ..Group::default()
+            let pool = labels::pool(&node.object.labels).filter(|name| cluster.pools.contains_key(*name));
+            let group =
+                *numbers.entry((own.clone(), taints, entry.capacity_type, pool)).or_insert_with(|| {
+                    today.groups.push(Group {
+                        pool: pool.map(|name| &cluster.pools[name]).filter(|pool| pool.check().is_ok()),
+                        labels: own,
+                        capacity_type: entry.capacity_type,
+                        ..Group::default()
+                    });
+                    today.groups.len() - 1
                 });
-                today.groups.len() - 1
-            });
             let (labels, allocatable) = (&node.object.labels, &node.allocatable);
             let priced =
                 Rc::new(Priced { name, labels, allocatable, zone: labels::zone(labels), entry, group });
@@ -121,8 +137,10 @@ impl<'a> Today<'a> {
             let node = objects::display("node", Some(&first.node));
             return Err(format!("no worker node has a price; for example, {node}: {}", first.reason));
         }
+        let mut by_node: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         for pod in cluster.pods.values() {
             let Some(node) = pod.node.as_ref().and_then(|name| nodes.get(name)) else { continue };
+            by_node.entry(node.name).or_default().push((&*pod.workload.name, &*pod.workload.spec));
             match &pod.daemon {
                 Some(name) => {
                     let largest = today.groups[node.group].daemons.entry(name).or_default();
@@ -131,7 +149,27 @@ impl<'a> Today<'a> {
                 None => today.pods.push((pod, node.clone())),
             }
         }
+        today.find_protected(cluster, by_node);
         Ok(today)
+    }
+
+    fn find_protected(&mut self, cluster: &Cluster, mut pods: BTreeMap<&str, Vec<(&str, &PodSpec)>>) {
+        let used = BTreeSet::from_iter(self.pods.iter().map(|(_, node)| node.name));
+        for Group { nodes, pool, .. } in &self.groups {
+            let fixed = pool.filter(|pool| pool.is_consolidated() == Ok(false));
+            for node in nodes {
+                let (object, pods) =
+                    (&cluster.nodes[node.name].object, pods.remove(node.name).unwrap_or_default());
+                let reason = lasting_protection(object, pods, &cluster.budgets).or_else(|| {
+                    let pool = fixed.filter(|_| used.contains(node.name))?;
+                    Some(format!(
+                        "its {} moves no pods to save money",
+                        objects::display("pool", Some(&pool.name))
+                    ))
+                });
+                self.protected.extend(reason.map(|reason| Protected { node: node.name.to_owned(), reason }));
+            }
+        }
     }
 
     pub(super) fn nodes(&self) -> impl Iterator<Item = &Priced<'a>> {
@@ -184,7 +222,8 @@ fn selected_keys<'a>(cluster: &'a Cluster, spec: &'a PodSpec) -> impl Iterator<I
         spec.claims.iter().filter_map(|name| cluster.volume_of(&(spec.namespace.clone(), name.clone())));
     let terms = spec.node_terms.iter().chain(volumes.flat_map(|volume| &volume.node_terms)).flatten();
     let conditions = terms.flat_map(|term| &term.labels).map(|condition| &condition.key);
-    let domains = spec.affinity.iter().chain(&spec.anti_affinity).map(|term| &term.topology_key);
-    let spread = spec.spread.iter().map(|spread| &spread.topology_key);
+    let terms = spec.affinity.iter().chain(&spec.anti_affinity).chain(&spec.preferred_anti_affinity);
+    let domains = terms.map(|term| &term.topology_key);
+    let spread = spec.spread.iter().chain(&spec.preferred_spread).map(|spread| &spread.topology_key);
     spec.node_selector.keys().chain(conditions).chain(domains).chain(spread).map(String::as_str)
 }

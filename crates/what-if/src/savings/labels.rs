@@ -101,3 +101,12 @@ pub(super) fn architecture_of_name(name: &str) -> &'static str {
     let architecture = Hardware::new(&name, &none).get(attributes::ARCH, |_| None);
     if architecture.as_deref() == Some(ARM64) { ARM64 } else { AMD64 }
 }
+
+pub(super) fn is_burstable(instance_type: &str) -> bool {
+    let (name, none) = (instance_type.to_ascii_lowercase(), Resources::EMPTY);
+    Hardware::new(&name, &none).get(attributes::BURSTABLE, |_| None).is_some_and(|value| value == "true")
+}
+
+pub(super) fn pool(labels: &Labels) -> Option<&str> {
+    first(labels, &[keys::POOL, keys::POOL_KARPENTER])
+}

@@ -1,11 +1,15 @@
 //! The machines that BigFleet may buy: for each node group, the catalogue's types in the group's zones.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ptr;
 
 use bigfleet_engine::Facts;
 use bigfleet_operator::placement::Labels;
-use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, ResourceName, Resources, is_extended};
+use bigfleet_types::attributes::{self, Hardware};
+use bigfleet_types::{
+    CapacityType, Machine, MachineId, MachineState, ResourceName, Resources, is_extended, keys,
+};
 
 use super::Options;
 use super::catalogue::{Catalogue, Entry};
@@ -59,9 +63,17 @@ pub(super) fn machines(
     {
         let zones = BTreeMap::from_iter(group.nodes.iter().map(|node| (node.zone, &**node)));
         let builder = Builder { today, group, number, demand, samples: &samples };
+        let in_pool = group.pool.and_then(|pool| pool.machine_filter().ok());
+        // A group that has burstable nodes has accepted them.
+        let burstable = options.burstable
+            || group.nodes.iter().any(|node| labels::is_burstable(&node.entry.instance_type));
         for in_zone in zones.values() {
-            let entries =
-                catalogue.entries().filter(|entry| builder.may_use(entry, in_zone.zone, catalogue, options));
+            let entries = catalogue.entries().filter(|entry| {
+                let value = |key: &str| builder.value(entry, in_zone.zone, key, options);
+                builder.may_use(entry, in_zone.zone, catalogue, options)
+                    && (burstable || !labels::is_burstable(&entry.instance_type))
+                    && in_pool.as_ref().is_none_or(|allows| allows(&value))
+            });
             offers.extend(without_dominated(
                 entries.filter_map(|entry| builder.offer(entry, in_zone)).collect(),
             ));
@@ -91,6 +103,21 @@ impl Builder<'_, '_> {
             self.samples.get(&*entry.instance_type).and_then(|node| labels::architecture(node.labels));
         let declared = labels::architecture(&entry.labels).or(sample);
         declared.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type))
+    }
+
+    /// What a pool's requirement on `key` is compared with. `None` if it is unknown, or an option lifts the requirement.
+    fn value(&self, entry: &Entry, zone: &str, key: &str, options: &Options) -> Option<String> {
+        match key {
+            keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => Some(entry.instance_type.clone()),
+            keys::ZONE | keys::ZONE_BETA => Some(zone.to_owned()),
+            keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => {
+                entry.capacity_type.label().filter(|_| !options.spot).map(str::to_owned)
+            }
+            attributes::ARCH => (!options.arm64).then(|| self.architecture(entry).to_owned()),
+            _ => Hardware::new(&entry.instance_type, &entry.resources)
+                .get(key, |key| entry.labels.get(key).map(String::as_str))
+                .map(Cow::into_owned),
+        }
     }
 
     fn may_use(&self, entry: &Entry, zone: &str, catalogue: &Catalogue, options: &Options) -> bool {

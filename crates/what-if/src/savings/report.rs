@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_types::{Machine, NanoDollars};
+use bigfleet_types::{Machine, NanoDollars, keys};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::groups::{LeftOut, Today};
+use super::groups::{LeftOut, Protected, Today};
 use super::{Catalogue, Cluster, Options, labels};
+use crate::objects;
 use crate::report::dollars;
 
 /// A twelfth of a year.
@@ -80,10 +81,50 @@ pub struct Report {
     pub kept_nodes: Vec<String>,
     /// The nodes that stay because no cheaper machines were found for their node group.
     pub unchanged_nodes: Vec<String>,
+    /// The nodes that stay because scale-down may not empty them.
+    pub protected: Vec<Protected>,
     /// Control plane nodes, and nodes without a price.
     pub left_out: Vec<LeftOut>,
+    /// Where the prices are from, if they are the built-in ones.
+    pub prices: Option<String>,
     /// What the figures rest on.
     pub assumptions: Vec<String>,
+}
+
+/// The reports of several clusters, and their sums. Each cluster is planned alone.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Fleet {
+    /// Today's nodes.
+    pub today: Side,
+    /// BigFleet's machines, and the kept nodes.
+    pub bigfleet: Side,
+    /// `today` less `bigfleet`.
+    pub saving: Side,
+    /// By name.
+    pub clusters: BTreeMap<String, Report>,
+}
+
+impl Fleet {
+    /// Adds up the reports.
+    #[must_use]
+    pub fn of(clusters: BTreeMap<String, Report>) -> Self {
+        let sum = |of: fn(&Report) -> &Side| {
+            side(clusters.values().map(of).fold((0, 0), |sum, one| (sum.0 + one.nodes, sum.1 + one.nano())))
+        };
+        Self {
+            today: sum(|one| &one.today),
+            bigfleet: sum(|one| &one.bigfleet),
+            saving: sum(|one| &one.saving),
+            clusters,
+        }
+    }
+}
+
+impl Side {
+    fn nano(&self) -> i128 {
+        NanoDollars::from_dollars(self.dollars_per_hour).map_or(0, NanoDollars::nano).into()
+    }
 }
 
 /// Nodes, and nano-dollars an hour.
@@ -123,6 +164,7 @@ impl Report {
         });
         let unplaced = unplaced.into_iter();
         let [before, after] = totals;
+        let protected = BTreeSet::from_iter(today.protected.iter().map(|one| &*one.node));
         Self {
             pods: today.pods.len(),
             today: side(before),
@@ -134,9 +176,11 @@ impl Report {
             unplaced: unplaced
                 .map(|(name, (pods, reason))| Unplaced { workload: name.to_string(), pods, reason })
                 .collect(),
-            kept_nodes: kept.iter().map(|name| (*name).to_owned()).collect(),
+            kept_nodes: kept.difference(&protected).map(|name| (*name).to_owned()).collect(),
             unchanged_nodes: unchanged.iter().map(|name| (*name).to_owned()).collect(),
+            protected: today.protected.clone(),
             left_out: today.left_out.clone(),
+            prices: None,
             assumptions,
         }
     }
@@ -144,11 +188,19 @@ impl Report {
     /// What `other` saves beyond this report. Allowing more forces nothing, so that is never negative.
     pub(super) fn further_saving(&self, other: &Self) -> Side {
         let (own, other) = (&self.bigfleet, &other.bigfleet);
-        let price =
-            |side: &Side| NanoDollars::from_dollars(side.dollars_per_hour).map_or(0, NanoDollars::nano);
-        let saved = i128::from(price(own)) - i128::from(price(other));
+        let saved = own.nano() - other.nano();
         side(if saved > 0 { (own.nodes - other.nodes, saved) } else { (0, 0) })
     }
+}
+
+/// The source of the built-in prices, and whether the cluster is in their region.
+pub(super) fn prices(catalogue: &Catalogue, today: &Today<'_>) -> Option<String> {
+    let (region, source) = catalogue.source?;
+    let other = today.nodes().find_map(|node| node.labels.get(keys::REGION).filter(|own| *own != region));
+    let other = other.map(|own| {
+        format!(". This cluster is {}; give its prices with --prices", objects::display("in", Some(own)))
+    });
+    Some(source.to_owned() + &other.unwrap_or_default())
 }
 
 /// Those about this input come first.
@@ -179,15 +231,24 @@ pub(super) fn assumptions(
         spec.claims.iter().any(|name| cluster.volume_of(&(spec.namespace.clone(), name.clone())).is_none())
     });
     count(unknown.count(), "Pods whose volume is not in the input stay in their zone");
-    if !catalogue.ignored_columns.is_empty() {
-        all.push(format!(
-            "These columns of the catalogue are not read: {}.",
-            catalogue.ignored_columns.join(", ")
-        ));
+    all.extend(catalogue.omissions());
+    for pool in cluster.pools.values() {
+        let name = objects::display("pool", Some(&pool.name));
+        all.extend(
+            pool.check()
+                .err()
+                .map(|problem| format!("The {name} is ignored, because it is invalid: {problem}.")),
+        );
+    }
+    if !options.burstable && catalogue.entries().any(|entry| labels::is_burstable(&entry.instance_type)) {
+        all.push(
+            "Only a group that has a burstable node gets more of them; --burstable allows them everywhere."
+                .to_owned(),
+        );
     }
     all.push(format!(
-        "Each pod stays in its node group, of which there {}: the nodes with the same taints, architecture, capacity \
-         type and selected labels. A group keeps its zones and its DaemonSets.",
+        "Each pod stays in its node group, of which there {}: the nodes with the same pool, taints, architecture, \
+         capacity type and selected labels. A group keeps its zones and its DaemonSets.",
         if today.groups.len() == 1 { "is 1".to_owned() } else { format!("are {}", today.groups.len()) }
     ));
     all.push(
@@ -202,8 +263,8 @@ pub(super) fn assumptions(
             true => "Pods of on-demand nodes may move to spot machines. Interruptions are not priced.",
             false => "No pod moves from on-demand to spot; --spot allows that.",
         },
-        "Pods are rescheduled by their requests and required constraints, with no spare room. A running cluster gets \
-         there gradually, and only as far as disruption budgets and do-not-disrupt annotations allow.",
+        "Pods are rescheduled by their requests, their required constraints and the preferences that are met today, \
+         with no spare room. A running cluster gets there gradually. A protected node gets no further pods.",
         "A type has the allocatable resources of today's nodes. For other types, the kubelet's reservations are \
          estimated from the node that is closest in size.",
         "Both sides use the catalogue's prices, for 730 hours a month of this moment's pods. Discounts, disks and \

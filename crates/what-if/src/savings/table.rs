@@ -5,30 +5,34 @@ use bigfleet_input::shown;
 /// A row's line in the file, and its cells.
 pub(super) type Record = (u64, Vec<String>);
 
-/// The header and the rows below it that are not empty. `None` if no line near the top is a header.
-pub(super) fn read(text: &str, is_header: impl Fn(&[String]) -> bool) -> Option<Result<Vec<Record>, String>> {
+/// Calls `read` with the header and each row below it that is not empty. `None` if no line near the top is a header.
+pub(super) fn each_row(
+    text: &str,
+    is_header: impl Fn(&[String]) -> bool,
+    mut read: impl FnMut(&Record, Record) -> Result<(), String>,
+) -> Option<Result<(), String>> {
     // The reader counts lines and ends comments only at LF, and "CSV (Macintosh)" has none.
     let with_lf = (!text.contains('\n')).then(|| text.replace('\r', "\n"));
     let text = with_lf.as_deref().unwrap_or(text);
     b",;\t|".iter().find_map(|delimiter| {
         let mut builder = csv::ReaderBuilder::new();
         builder.delimiter(*delimiter).has_headers(false).flexible(true).comment(Some(b'#'));
-        let mut records = builder.from_reader(text.as_bytes()).into_records().map(|record| {
-            let record = record.map_err(|error| error.to_string())?;
-            let cells = record.iter().map(|cell| cell.trim().trim_matches('"').trim().to_owned());
-            // The reader's position is that of the line end before the record, if that is CRLF or a blank line.
-            let position = record.position().map_or((1, 0), |at| (at.line(), at.byte()));
-            let rest = text.as_bytes().iter().skip(usize::try_from(position.1).unwrap_or(0));
-            let skipped =
-                rest.take_while(|byte| b"\r\n".contains(byte)).filter(|byte| **byte == b'\n').count();
-            Ok((position.0 + skipped as u64, Vec::from_iter(cells)))
-        });
+        let mut records =
+            builder.from_reader(text.as_bytes()).into_records().map(|record| -> Result<Record, String> {
+                let record = record.map_err(|error| error.to_string())?;
+                let cells = record.iter().map(|cell| cell.trim().trim_matches('"').trim().to_owned());
+                // The reader's position is that of the line end before the record, if that is CRLF or a blank line.
+                let position = record.position().map_or((1, 0), |at| (at.line(), at.byte()));
+                let rest = text.as_bytes().iter().skip(usize::try_from(position.1).unwrap_or(0));
+                let skipped =
+                    rest.take_while(|byte| b"\r\n".contains(byte)).filter(|byte| **byte == b'\n').count();
+                Ok((position.0 + skipped as u64, Vec::from_iter(cells)))
+            });
         // A title may stand above the header.
         let header = records.by_ref().take(20).flatten().find(|(_, cells): &Record| is_header(cells))?;
         let is_blank = |(_, cells): &Record| cells.iter().all(String::is_empty) || *cells == header.1;
-        let rows: Result<Vec<Record>, String> =
-            records.filter(|row| !row.as_ref().is_ok_and(is_blank)).collect();
-        Some(rows.map(|rows| [header].into_iter().chain(rows).collect()))
+        let mut rows = records.filter(|row| !row.as_ref().is_ok_and(is_blank));
+        Some(rows.try_for_each(|row| read(&header, row?)))
     })
 }
 

@@ -59,9 +59,7 @@ spec:
 fn a_manifest_is_read_as_kubectl_reads_it() {
     let expected = add(WEB).unwrap();
     assert_eq!((expected.with.bought, expected.dollars_per_hour_change), (2, 1.0));
-    assert!(
-        expected.notes.contains(&"Service web: left out, because this kind asks for no machine".to_owned())
-    );
+    assert!(!expected.notes.concat().contains("Service"), "{:?}", expected.notes);
     let job = WEB.replace("Deployment", "Job").replace("replicas: 2", "parallelism: 5\n  completions: 2");
     for variant in [
         format!("\u{feff}{WEB}"),
@@ -92,7 +90,7 @@ fn a_manifest_that_cannot_be_used_is_refused_with_the_reason() {
         ),
         (&WEB.replace("1Gi", "1GB"), "containers[0].resources.requests.memory: \"1GB\""),
         (&with_class, "add that object to the manifest"),
-        (&"#".repeat(2 << 20), "at most 1 MiB"),
+        (&"#".repeat(257 << 20), "at most 256 MiB"),
     ] {
         let error = add(manifest).unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
@@ -195,4 +193,27 @@ fn a_policy_with_shares_needs_the_shard_and_an_invalid_one_is_refused() {
     assert_eq!(predict(&state, &changes, None).unwrap().with.bought, 1);
     let error = predict(&state, &[set_policy("fleet: {limit: 1}")], None).unwrap_err().to_string();
     assert!(error.contains("$.fleet.limit: ") && error.contains("(line 2,"), "{error}");
+}
+
+#[test]
+fn kinds_that_cannot_be_counted_are_named_first() {
+    let monitor = |number| {
+        format!("{{apiVersion: example.com/v1, kind: Monitor, metadata: {{name: m{number}}}}}\n---\n")
+    };
+    let prometheus =
+        "{apiVersion: example.com/v1, kind: Prometheus, metadata: {name: main}, spec: {replicas: 2}}";
+    let manifest = format!("{WEB}{}{prometheus}", String::from_iter((0..20).map(monitor)));
+    let notes = add(&manifest).unwrap().notes;
+    assert!(
+        notes[0].starts_with("Prometheus main: not counted") && notes[0].contains("seems to have pods"),
+        "{notes:?}"
+    );
+    assert!(notes[1].starts_with("Monitor m0, Monitor m1, Monitor m2 and 17 more: not counted"), "{notes:?}");
+    assert!(add(prometheus).unwrap_err().to_string().contains("Prometheus main: not counted"));
+}
+
+#[test]
+fn a_release_manifest_of_several_megabytes_is_read() {
+    let schema = format!("{{apiVersion: v1, kind: ConfigMap, data: {{a: {}}}}}", "x".repeat(3 << 20));
+    assert_eq!(add(&format!("{WEB}{schema}")).unwrap().with.bought, 2);
 }

@@ -5,6 +5,15 @@ use serde_json::{Value, json};
 
 const PRICES: &str = "name,cpu,memory,price,spot price\nbig,8,32Gi,0.40,0.10\nsmall,2,8Gi,0.11,\n";
 
+const AWS_PRICE_LIST: &str = r#""FormatVersion","v1.0"
+"Publication Date","2026-07-01T00:00:00Z"
+"SKU","TermType","Unit","PricePerUnit","Currency","Instance Type","vCPU","Memory","Tenancy","Operating System","GPU"
+"A","OnDemand","Hrs","0.4000000000","USD","big","8","32 GiB","Shared","Linux","NA"
+"B","OnDemand","Hrs","0.7000000000","USD","big","8","32 GiB","Shared","Windows",""
+"C","Reserved","Quantity","2000","USD","big","8","32 GiB","Shared","Linux",""
+"D","OnDemand","GB-Mo","0.08","USD","","","","","",""
+"#;
+
 /// A node of type `big` whose kubelet reserves 200m.
 fn node(name: &str, labels: Value) -> Value {
     let mut all = json!({ "node.kubernetes.io/instance-type": "big", "topology.kubernetes.io/zone": "a", "kubernetes.io/hostname": name });
@@ -146,6 +155,10 @@ fn every_form_of_a_catalogue_gives_the_same_report() {
         "Prices\r\n\r\nInstance type;vCPUs;Memory (GiB);Price\r\nbig;8;32;0,40\r\n;;;\r\n",
         "# Prices\rname,cpu,memory,price\rbig,8,32Gi,0.4\r",
         "API Name\tvCPUs\tInstance Memory\tOn Demand\nbig\t8 vCPUs\t32.0 GiB\t$0.400 hourly\nnew\t1 vCPU\t1 GiB\tunavailable\n",
+        "Name,API Name,Instance Memory,vCPUs,On Demand\nBig,big,32.0 GiB,8 vCPUs for a 7h 12m burst,$0.4 hourly\n",
+        "name,cpu,memory,arch,price\nbig,8,32Gi,x64,0.4\n",
+        "name,cpu,memory,arch,price\nbig,8,32Gi,64-bit,0.4\n",
+        AWS_PRICE_LIST,
     ] {
         assert_eq!(costs(&run_with(&items, prices, false).unwrap()), [1.6, 0.4], "{prices}");
     }
@@ -164,6 +177,12 @@ fn a_wrong_catalogue_is_refused_with_the_line_and_the_key() {
         ("- name: big\n  cpu: 8\n  memory: 32Gi\n  price: -1\n", "$[0].price: \"-1\" is no price"),
         ("- name: big\n  prise: 1\n", "(line 2, column 3)"),
         ("", "is no catalogue"),
+        (
+            "name,cpu,memory,price,cost\nbig,8,32Gi,1,2\n",
+            "the columns \"price\" and \"cost\" both give price",
+        ),
+        ("name,cpu,memory,arch,price\nbig,8,32Gi,intel,1\n", "line 2, column \"arch\": \"intel\" is not an"),
+        ("name,cpu,memory,price,currency\nbig,8,32Gi,1,CNY\n", "line 2: the currency is \"CNY\""),
     ] {
         let error = Catalogue::read(prices).unwrap_err();
         assert!(error.contains(expected), "{error}");
@@ -190,4 +209,82 @@ fn the_report_shows_what_allowing_spot_and_arm64_would_each_save() {
     assert_eq!(further(run_with(&items, &prices, true).unwrap()), [None, Some(0.0)]);
     items[1]["spec"]["nodeSelector"] = json!({ "kubernetes.io/arch": "amd64" });
     assert_eq!(further(run_with(&items, &prices, false).unwrap()), [Some(1.2), Some(0.3)]);
+}
+
+#[test]
+fn rows_that_are_not_used_are_named() {
+    let items = four_nodes(&json!({}), "1900m");
+    let assumed = |prices: &str| run_with(&items, prices, false).unwrap().assumptions.concat();
+    assert!(assumed(&format!("{PRICES}new,1,1Gi,,\n")).contains("have no price, and are not used: \"new\""));
+    assert!(assumed(AWS_PRICE_LIST).contains("on-demand Linux hosts are not used: 3."));
+}
+
+#[test]
+fn protected_nodes_stay_and_are_counted() {
+    let mut items = four_nodes(&json!({}), "1");
+    items[1]["metadata"]["annotations"] = json!({ "karpenter.sh/do-not-disrupt": "true" });
+    items[2]["metadata"]["annotations"] = json!({ "karpenter.sh/do-not-disrupt": "true" });
+    items[5]["metadata"]["labels"] = json!({ "app": "db" });
+    items.push(json!({
+        "kind": "PodDisruptionBudget", "metadata": { "name": "db", "namespace": "default" },
+        "spec": { "selector": { "matchLabels": { "app": "db" } } }, "status": { "disruptionsAllowed": 0 },
+    }));
+    let report = run(&items);
+    assert_eq!((costs(&report), report.kept_nodes.len()), ([1.6, 1.31], 0));
+    let reasons = Vec::from_iter(report.protected.iter().map(|row| format!("{}: {}", row.node, row.reason)));
+    assert_eq!(
+        reasons,
+        [
+            "n1: a pod of ReplicaSet default/web is annotated as not safe to evict",
+            "n2: the node has the annotation karpenter.sh/do-not-disrupt",
+            "n3: the PodDisruptionBudget db allows no eviction of a pod of ReplicaSet default/web",
+        ]
+    );
+    items[7]["metadata"]["ownerReferences"] = Value::Null;
+    assert_eq!(costs(&run(&items)), [1.6, 1.6]);
+}
+
+#[test]
+fn burstable_types_need_their_option() {
+    let (mut cluster, mut options) = (Cluster::default(), Options::default());
+    cluster.read(&json!({ "kind": "List", "items": four_nodes(&json!({}), "7") }).to_string()).unwrap();
+    let catalogue = Catalogue::read(&format!("{PRICES}t3a.2xlarge,8,32Gi,0.30,\n")).unwrap();
+    assert_eq!(costs(&report(&cluster, &catalogue, &options).unwrap()), [1.6, 1.6]);
+    options.burstable = true;
+    assert_eq!(costs(&report(&cluster, &catalogue, &options).unwrap()), [1.6, 1.2]);
+}
+
+#[test]
+fn a_node_pool_limits_the_types_and_the_consolidation() {
+    let with_pool = |spec: Value| {
+        let mut items = four_nodes(&json!({ "karpenter.sh/nodepool": "web" }), "7");
+        items.push(json!({ "apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": { "name": "web" }, "spec": spec }));
+        run_with(&items, &format!("{PRICES}c6a.2xlarge,8,32Gi,0.30,\nm6a.2xlarge,8,32Gi,0.35,\n"), false)
+            .unwrap()
+    };
+    let category = |value: &str| {
+        let requirement =
+            json!({ "key": "karpenter.k8s.aws/instance-category", "operator": "In", "values": [value] });
+        json!({ "template": { "spec": { "requirements": [requirement] } } })
+    };
+    assert_eq!(costs(&with_pool(category("c"))), [1.6, 1.2]);
+    assert_eq!(costs(&with_pool(category("m"))), [1.6, 1.4]);
+    let only_empty = with_pool(json!({ "disruption": { "consolidationPolicy": "WhenEmpty" } }));
+    assert_eq!((costs(&only_empty), only_empty.protected.len()), ([1.6, 1.6], 4));
+}
+
+#[test]
+fn a_preference_that_is_met_today_is_kept() {
+    let selector = json!({ "matchLabels": { "app": "web" } });
+    let term = json!({ "topologyKey": "kubernetes.io/hostname", "labelSelector": selector });
+    let preferred = json!([{ "weight": 1, "podAffinityTerm": term }]);
+    let mut items = four_nodes(&json!({}), "100m");
+    for pod in items.iter_mut().skip(1).step_by(2) {
+        pod["metadata"]["labels"] = json!({ "app": "web" });
+        pod["spec"]["affinity"] =
+            json!({ "podAntiAffinity": { "preferredDuringSchedulingIgnoredDuringExecution": preferred } });
+    }
+    assert_eq!(run(&items).bigfleet.nodes, 4);
+    items[3]["spec"]["nodeName"] = json!("n1");
+    assert_eq!(run(&items).bigfleet.nodes, 1);
 }

@@ -103,6 +103,8 @@ fn parse(text: &str) -> Help {
             continue;
         } else if let Some(usage) = line.strip_prefix("Usage: ") {
             help.usage = usage.to_owned();
+        } else if section.is_empty() && indent > 0 && content.starts_with("bigfleet ") {
+            help.usage += &format!("\n{content}");
         } else if ["Commands:", "Arguments:", "Options:"].contains(&line) {
             section = line;
         } else if indent == 0 || section.is_empty() {

@@ -1,12 +1,14 @@
 //! The rules that protect a pod or a node from scale-down.
 
-use bigfleet_types::{UnixNanos, keys};
+use std::collections::BTreeMap;
+
+use bigfleet_types::{PenaltyBucket, UnixNanos, keys};
 
 use super::rollouts;
 use crate::io::Node;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::matching::{selects, tolerates_cordon};
-use crate::placement::model::objects::{Budget, Readiness};
+use crate::placement::model::objects::{Budget, PodSpec, Readiness};
 use crate::placement::model::workloads::serves;
 use crate::placement::scheduling::device_needs::DeviceNeeds;
 
@@ -16,6 +18,7 @@ pub(super) const KEEP_UNTIL: &str = "bigfleet.lucy.sh/keep-until";
 pub(super) const REPLACE: &str = "bigfleet.lucy.sh/replace";
 const NODE_ANNOTATIONS: [&str; 2] =
     ["karpenter.sh/do-not-disrupt", "cluster-autoscaler.kubernetes.io/scale-down-disabled"];
+const PINNED: &str = "is pinned by its penalty";
 
 pub(super) fn is_requested(node: &Node) -> bool {
     node.annotations.get(REPLACE).is_some_and(|value| value == "true")
@@ -69,24 +72,64 @@ pub(super) fn of_some_pods<'a>(
 fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
     let spec = &pod.pod.spec;
     let is_young = |time| pod.pod.started.is_none_or(|at| now.since(at) < time);
-    match spec.safe_to_evict {
-        _ if spec.invalid_annotation.is_some() => Some("has an invalid annotation"),
+    of_annotations(spec).or_else(|| match spec.safe_to_evict {
         _ if spec.protected_for.is_some_and(is_young) => Some("is annotated as not to be disrupted yet"),
-        Some(false) => Some("is annotated as not safe to evict"),
         _ if pod.template.is_per_node() => None,
-        _ if cluster.requests.penalties(&pod.pod).is_pinned() => Some("is pinned by its penalty"),
+        _ if cluster.requests.penalties(&pod.pod).is_pinned() => Some(PINNED),
         _ if spec.shares_claim() => Some("uses a device claim that other pods may share"),
         _ if spec.resource_claims
             && DeviceNeeds::of(cluster, spec, &[]).is_ok_and(|needs| needs.constrained) =>
         {
             Some("has constraints between its devices, which BigFleet does not check")
         }
-        Some(true) => None,
-        None if spec.owner.is_none() => Some("has no controller that would recreate it"),
+        Some(_) => None,
         None if pod.template.owner_is("Job") => Some("belongs to a running Job"),
-        None if spec.runs_once => Some("runs to completion"),
-        None => tolerates_cordon(spec).then_some("tolerates the cordon, so its replacement could come back"),
+        None if spec.runs_once && spec.owner.is_some() => Some("runs to completion"),
+        None => of_successor(spec),
+    })
+}
+
+fn of_annotations(spec: &PodSpec) -> Option<&'static str> {
+    let invalid = spec.invalid_annotation.as_ref().map(|_| "has an invalid annotation");
+    invalid.or((spec.safe_to_evict == Some(false)).then_some("is annotated as not safe to evict"))
+}
+
+/// Why an evicted pod would have no successor on another node.
+fn of_successor(spec: &PodSpec) -> Option<&'static str> {
+    match spec.owner {
+        None => Some("has no controller that would recreate it"),
+        Some(_) => {
+            tolerates_cordon(spec).then_some("tolerates the cordon, so its replacement could come back")
+        }
     }
+}
+
+/// Why scale-down keeps a node, for tools that have a cluster's objects and no operator. `pods` has each pod's name and
+/// spec, and `budgets` the PodDisruptionBudgets by namespace and name. What ends by itself, such as a Job, is left out.
+pub fn lasting_protection<'a>(
+    node: &Node,
+    pods: impl IntoIterator<Item = (&'a str, &'a PodSpec)>,
+    budgets: &BTreeMap<(String, String), Budget>,
+) -> Option<String> {
+    let of_pod = |(name, spec): (&str, &PodSpec)| {
+        let is_per_node =
+            spec.mirror || spec.daemon || spec.owner.as_ref().is_some_and(|owner| owner.kind == "DaemonSet");
+        let why = of_annotations(spec).or_else(|| match spec.safe_to_evict {
+            _ if is_per_node || spec.runs_once => None,
+            _ if spec.interruption.max(spec.reclamation) == Some(PenaltyBucket::PINNED) => Some(PINNED),
+            Some(_) => None,
+            None => of_successor(spec),
+        });
+        why.map(|why| format!("a pod of {name} {why}")).or_else(|| {
+            let own = budgets.range((spec.namespace.clone(), String::new())..);
+            let mut own = own.take_while(|((namespace, _), _)| *namespace == spec.namespace && !is_per_node);
+            let ((_, budget), _) = own.find(|(_, budget)| {
+                budget.disruptions_allowed == 0 && selects(budget.selector.as_ref(), &spec.labels)
+            })?;
+            Some(format!("the PodDisruptionBudget {budget} allows no eviction of a pod of {name}"))
+        })
+    };
+    of_node(node).or_else(|| pods.into_iter().find_map(of_pod))
 }
 
 /// Why the state of its workload forbids the eviction of a pod now.

@@ -5,6 +5,7 @@ pub(crate) mod karpenter;
 mod parse;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_types::{UnixNanos, attributes, keys, pool, provider};
 use serde::{Deserialize, Serialize};
@@ -88,6 +89,29 @@ impl CapacityPool {
     ) -> Result<Vec<Option<String>>, String> {
         let pool = Pool::parse(self, &DisruptionPolicy::default())?;
         Ok(pods.into_iter().map(|pod| pool.admits(pod, false).err()).collect())
+    }
+
+    /// A test of machines against the pool's requirements. It is given a function that reads a machine's label or
+    /// attribute by BigFleet's key; a requirement on a key for which that returns `None` is skipped.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn machine_filter(&self) -> Result<impl Fn(&dyn Fn(&str) -> Option<String>) -> bool + use<>, String> {
+        let Pool { requirements, .. } = Pool::parse(self, &DisruptionPolicy::default())?;
+        Ok(move |value: &dyn Fn(&str) -> Option<String>| {
+            requirements.iter().all(|one| value(&one.key).is_none_or(|value| holds(one, Some(&value))))
+        })
+    }
+
+    /// Whether pods are moved to lower the cost of the pool's nodes.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn is_consolidated(&self) -> Result<bool, String> {
+        let Pool { is_static, policy, .. } = Pool::parse(self, &DisruptionPolicy::default())?;
+        Ok(!is_static
+            && !policy.consolidation.only_empty
+            && policy.consolidation.after != Some(Duration::MAX))
     }
 
     /// Whether nothing but the status differs.
