@@ -54,6 +54,11 @@ pub(super) const RELEASE: &[Check] = &[
         &[GO, Need::Hosts, Need::Program("python3")],
         &["xtask e2e-nodes --script providers/cluster-api/e2e/story.py"],
     ),
+    check(
+        "ec2",
+        &[GO, Need::Hosts, Need::Program("python3")],
+        &["xtask e2e-nodes --script providers/ec2/e2e/story.py"],
+    ),
     check("kill9", &[], &["xtask kill9 --points 50", "xtask kill9 --provider --points 200"]),
     check("conformance", &[Need::Program("python3")], &["xtask certify", "xtask certify --tls"]),
     check("engine-seeds", &[], &["xtask properties --cases 10000", "xtask sim --first SEED --seeds 1000"]),

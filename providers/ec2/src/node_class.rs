@@ -1,0 +1,148 @@
+//! Turns a configured node class into the offerings that shards choose from.
+
+use bigfleet_provider_kit::single_use::{NodeClass, Offering};
+use sha2::{Digest as _, Sha256};
+
+use crate::config::{Class, Purchase};
+use crate::instance_type::{InstanceType, matches};
+use crate::market::Market;
+use crate::prices::Prices;
+use crate::subnets::Subnets;
+use crate::template::{Template, USUAL_DISK_GIB};
+
+/// What is known about a node class. Without its template or subnets it still has offerings, of any architecture
+/// or zone, so that the pods that would fit are told why they wait.
+pub(crate) struct Sources<'a> {
+    pub(crate) class: &'a Class,
+    pub(crate) template: Option<&'a Template>,
+    pub(crate) subnets: Option<&'a Subnets>,
+    pub(crate) market: &'a Market,
+    pub(crate) prices: &'a Prices,
+}
+
+impl Sources<'_> {
+    pub(crate) fn node_class(&self, region: &str) -> NodeClass {
+        let mut class = self.class.declared();
+        class.labels.insert("kubernetes.io/os".to_owned(), "linux".to_owned());
+        class.labels.insert("topology.kubernetes.io/region".to_owned(), region.to_owned());
+        class.offerings = self.types().into_iter().flat_map(|it| self.offerings(it)).collect();
+        class
+    }
+
+    /// The matching types, in the order of the patterns and then by size.
+    pub(crate) fn types(&self) -> Vec<&InstanceType> {
+        let place = |it: &InstanceType| {
+            self.class.instance_types.iter().position(|pattern| matches(pattern, &it.name))
+        };
+        let fits = |it: &&InstanceType| self.template.is_none_or(|template| template.arch == it.arch);
+        let mut types =
+            Vec::from_iter(self.market.types.values().filter(fits).filter(|it| place(it).is_some()));
+        types.sort_by_cached_key(|it| (place(it), it.vcpus));
+        types
+    }
+
+    fn offerings(&self, of: &InstanceType) -> Vec<Offering> {
+        let (mut offerings, mut offering) = (Vec::new(), Offering::default());
+        offering.instance_type.clone_from(&of.name);
+        (offering.resources, offering.allocatable) =
+            of.resources(self.template.map_or(USUAL_DISK_GIB, |it| it.disk_gib), self.class.max_pods);
+        for zone in self.market.zones.get(&of.name).into_iter().flatten() {
+            let subnet = self.subnets.map(|subnets| subnets.get(zone));
+            if matches!(subnet, Some(None)) {
+                continue;
+            }
+            offering.zone.clone_from(zone);
+            offering.labels.clone_from(&of.labels);
+            let zone_id = subnet.flatten().and_then(|it| it.zone_id.clone());
+            offering.labels.extend(zone_id.map(|id| ("topology.k8s.aws/zone-id".to_owned(), id)));
+            for purchase in of.purchases.iter().filter(|it| self.class.capacity_types.contains(it)) {
+                let Some(price) = self.price(&of.name, zone, *purchase) else { continue };
+                offering.capacity_type = (*purchase).into();
+                offering.price_per_hour = price;
+                offering.interruption_probability =
+                    if *purchase == Purchase::Spot { self.prices.interruption(&of.name) } else { 0.0 };
+                offerings.push(offering.clone());
+            }
+        }
+        offerings
+    }
+
+    fn price(&self, name: &str, zone: &str, purchase: Purchase) -> Option<f64> {
+        // Without any spot prices those slots are unavailable, and exist only to say so.
+        if purchase == Purchase::OnDemand || self.market.spot_failure.is_some() {
+            return self.prices.on_demand(name);
+        }
+        self.market.spot_prices.get(&(name.to_owned(), zone.to_owned())).copied()
+    }
+}
+
+/// Changes when a new node would differ from the old ones. Other subnets or types leave the nodes as they are.
+pub(crate) fn revision(class: &Class, template: &Template) -> String {
+    let taints = Vec::from_iter(class.taints.iter().map(|it| [&it.key, &it.value, &it.effect]));
+    let declared = Sha256::digest(serde_json::json!([class.labels, taints]).to_string());
+    format!("{}:{}:{}:{}", template.id, template.version, template.image, hex::encode(&declared[..6]))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::config::tests::class;
+    use crate::instance_type::tests::sized;
+    use crate::subnets::Subnet;
+
+    fn offered(template: Option<&Template>, subnets: Option<&Subnets>) -> Vec<String> {
+        let mut class = class("capacityTypes: [spot, on-demand]");
+        class.instance_types = vec!["m*large".to_owned(), "c5.large".to_owned()];
+        let types = [("m5.2xlarge", 8), ("m5.large", 2), ("m99.large", 2), ("c5.large", 2), ("r5.large", 2)];
+        let types = types.map(|(name, vcpus)| sized(name, "x86_64", vcpus));
+        let types = types.into_iter().chain([sized("m6g.large", "arm64", 2)]);
+        let mut market = Market::default();
+        market.types = Arc::new(types.map(|it| (it.name.clone(), it)).collect());
+        let zones = || ["a".to_owned(), "b".to_owned()].into();
+        market.zones = Arc::new(market.types.keys().map(|name| (name.clone(), zones())).collect());
+        market.spot_prices = Arc::new([(("m99.large".to_owned(), "a".to_owned()), 0.03)].into());
+        let prices = Prices::new(&BTreeMap::new());
+        let class =
+            Sources { class: &class, template, subnets, market: &market, prices: &prices }.node_class("r");
+        assert_eq!(class.slots().unwrap().len(), class.offerings.len());
+        let describe = |it: &Offering| {
+            format!("{} {} {:?} {}", it.instance_type, it.zone, it.capacity_type, it.price_per_hour)
+        };
+        class.offerings.iter().map(describe).collect()
+    }
+
+    #[test]
+    fn an_offering_needs_the_images_architecture_a_subnet_and_a_price() {
+        let template = Template { arch: "amd64", disk_gib: 20, ..Template::default() };
+        let subnets =
+            [("a".to_owned(), Subnet { id: String::new(), zone_id: None, free_addresses: 1 })].into();
+        assert_eq!(
+            offered(Some(&template), Some(&subnets)),
+            [
+                "m5.large a OnDemand 0.096",
+                "m99.large a Spot 0.03",
+                "m5.2xlarge a OnDemand 0.384",
+                "c5.large a OnDemand 0.085"
+            ]
+        );
+    }
+
+    #[test]
+    fn a_broken_node_class_keeps_offerings() {
+        assert!(offered(None, None).contains(&"m6g.large b OnDemand 0.077".to_owned()));
+    }
+
+    #[test]
+    fn the_revision_follows_what_a_node_is_made_of() {
+        let (plain, template) = (class(""), Template::default());
+        let first = revision(&plain, &template);
+        assert_eq!(first, revision(&class("capacityTypes: [spot], freeSlots: 9"), &template));
+        assert_ne!(first, revision(&class("labels: {a: b}"), &template));
+        assert_ne!(first, revision(&class("taints: [{key: a, effect: NoSchedule}]"), &template));
+        assert_ne!(first, revision(&plain, &Template { version: 2, ..template.clone() }));
+        assert_ne!(first, revision(&plain, &Template { image: "ami-2".to_owned(), ..template }));
+    }
+}
