@@ -9,6 +9,9 @@ use crate::objects;
 
 /// Objects that are named for each kind; the others are counted.
 const MAX_NAMED: usize = 3;
+/// Kubernetes' own API groups under `k8s.io`. Others there, such as `sparkoperator`, are custom resources.
+const BUILT_IN: &str = "admissionregistration apiextensions apiregistration apiserver authorization certificates \
+                        coordination discovery events networking node resource scheduling storage";
 /// Fields that suggest pods.
 const OF_WORKLOADS: [&str; 3] = ["\"replicas\"", "\"requests\"", "\"containers\""];
 
@@ -22,7 +25,8 @@ impl Unknown {
         let mut object = node.object()?;
         let version = object.take("apiVersion", Node::text).unwrap_or_default();
         let group = version.rsplit_once('/').map_or("", |(group, _)| group);
-        if !group.contains('.') || group.ends_with(".k8s.io") {
+        let area = group.strip_suffix(".k8s.io").and_then(|name| name.rsplit('.').next());
+        if !group.contains('.') || area.is_some_and(|area| BUILT_IN.split(' ').any(|one| one == area)) {
             return Ok(());
         }
         let name = object.take("metadata", Node::object).and_then(|mut meta| meta.take("name", Node::text));

@@ -201,7 +201,7 @@ fn kinds_that_cannot_be_counted_are_named_first() {
         format!("{{apiVersion: example.com/v1, kind: Monitor, metadata: {{name: m{number}}}}}\n---\n")
     };
     let prometheus =
-        "{apiVersion: example.com/v1, kind: Prometheus, metadata: {name: main}, spec: {replicas: 2}}";
+        "{apiVersion: example.k8s.io/v1, kind: Prometheus, metadata: {name: main}, spec: {replicas: 2}}";
     let manifest = format!("{WEB}{}{prometheus}", String::from_iter((0..20).map(monitor)));
     let notes = add(&manifest).unwrap().notes;
     assert!(
