@@ -8,6 +8,7 @@ import re
 import threading
 import time
 import traceback
+from concurrent.futures import ThreadPoolExecutor
 
 import account
 from proxy import Cloud, Instance
@@ -51,18 +52,22 @@ class Kubelets(threading.Thread):
 
     def run(self) -> None:
         try:
+            # Real kubelets do not wait for each other either.
+            pool = ThreadPoolExecutor(16)
             while True:
-                for instance in list(self.cloud.instances.values()):
-                    self.reconcile(instance)
+                list(pool.map(self.reconcile, filter(self.is_due, list(self.cloud.instances.values()))))
                 time.sleep(0.2)
         finally:
             traceback.print_exc()
             os._exit(1)
 
+    def is_due(self, instance: Instance) -> bool:
+        return instance.state() == ("terminated" if instance.id in self.joined else "running")
+
     def reconcile(self, instance: Instance) -> None:
-        if instance.state() == "running" and instance.id not in self.joined:
-            api("/api/v1/nodes", "POST", node(instance))
-            self.joined.add(instance.id)
-        elif instance.state() == "terminated" and instance.id in self.joined:
+        if instance.id in self.joined:
             api(f"/api/v1/nodes?fieldSelector=metadata.name={instance.id}", "DELETE")
             self.joined.remove(instance.id)
+        else:
+            api("/api/v1/nodes", "POST", node(instance))
+            self.joined.add(instance.id)

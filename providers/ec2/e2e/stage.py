@@ -58,7 +58,10 @@ def demand(app: str, node_class: str, replicas: int) -> None:
     """Each pod needs a `large` node of its own."""
     container = {"name": "app", "image": "busybox:1.37", "resources": {"requests": {"cpu": "1100m"}}}
     pod = {"nodeSelector": {"bigfleet.lucy.sh/node-class": node_class}, "containers": [container]}
-    template = {"metadata": {"labels": {"app": app}}, "spec": pod | {"tolerations": [{"key": "dedicated"}]}}
+    template = {
+        "metadata": {"labels": {"app": app}},
+        "spec": pod | {"tolerations": [{"operator": "Exists", "key": "dedicated"}]},
+    }
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": app}}, "template": template}
     api(APPS, "POST", {"metadata": {"name": app}, "spec": spec})
 

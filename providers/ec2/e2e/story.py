@@ -260,25 +260,27 @@ def kills(stage: Stage) -> None:
 def burst(stage: Stage) -> None:
     """Prints the ratio without judging it, because it depends on the machine."""
     cloud, earlier = stage.cloud, len(stage.cloud.instances)
-    provider = Provider([stage.node_class("burst", "c6a.large")])
+    provider = Provider([stage.node_class("burst", "c6a.large", freeSlots=50)])
 
     def launch(app: str, count: int) -> float:
-        before = stage.launches()
+        before, instances = stage.launches(), len(cloud.instances)
         demand(app, "burst", count)
         until("the first launch is requested", lambda: stage.launches() > before)
         began = time.monotonic()
+        until(f"{count} instances exist", lambda: len(cloud.instances) >= instances + count)
         until(f"{count} pods run", lambda: len(running(app)) == count)
         return time.monotonic() - began
 
+    before = cloud.errors["RequestLimitExceeded"]
+    seconds, throttled = launch("throttled", 15), cloud.errors["RequestLimitExceeded"] - before
+    say(f"at two launches a second, 15 hosts take {seconds:.0f} s, and {throttled} requests are throttled")
+    assert throttled > 0 and len(cloud.instances) == earlier + 15
+    stage.nothing_is_left()
     cloud.boot_seconds, cloud.is_throttled = 40, False
     one, hundred = launch("one", 1), launch("hundred", 100)
-    say(
-        f"with a boot of 40 s, one host takes {one:.0f} s and 100 take {hundred:.0f} s: {hundred / one:.2f} times as long"
-    )
-    cloud.boot_seconds, cloud.is_throttled, before = 1, True, cloud.errors["RequestLimitExceeded"]
-    seconds, throttled = launch("throttled", 30), cloud.errors["RequestLimitExceeded"] - before
-    say(f"at two launches a second, 30 hosts take {seconds:.0f} s, and {throttled} requests are throttled")
-    assert throttled > 0 and len(cloud.instances) == earlier + 131
+    say(f"with a boot of 40 s, one host takes {one:.0f} s and 100 take {hundred:.0f} s: a ratio of {hundred / one:.2f}")
+    assert len(cloud.instances) == earlier + 116
+    cloud.boot_seconds, cloud.is_throttled = 1, True
     stage.nothing_is_left()
     provider.kill()
 
