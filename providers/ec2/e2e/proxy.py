@@ -103,6 +103,8 @@ class Cloud:
         # The share of launches whose first response is lost.
         self.lost_share = 0.0
         self.is_throttled = True
+        # This many further requests find the bucket emptied by others in the account.
+        self.crowded_out = 0
         self.denied: set[str] = set()
         self.sold_out: set[str] = set()
         self.spot_vcpu_quota = 10_000
@@ -184,7 +186,8 @@ class Cloud:
         """The default bucket of RunInstances holds 5 requests, and gains 2 a second."""
         (tokens, then), now = self._bucket, time.monotonic()
         tokens = min(5, tokens + 2 * (now - then))
-        if self.is_throttled and tokens < 1:
+        if self.crowded_out or (self.is_throttled and tokens < 1):
+            self.crowded_out = max(0, self.crowded_out - 1)
             raise AwsError(503, "RequestLimitExceeded", "Request limit exceeded.")
         self._bucket = (max(0, tokens - 1), now)
 

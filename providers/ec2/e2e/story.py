@@ -271,10 +271,11 @@ def burst(stage: Stage) -> None:
         until(f"{count} pods run", lambda: len(running(app)) == count)
         return time.monotonic() - began
 
-    before = cloud.errors["RequestLimitExceeded"]
+    # A slow machine would never reach the limit by itself.
+    cloud.crowded_out, before = 30, cloud.errors["RequestLimitExceeded"]
     seconds, throttled = launch("throttled", 15), cloud.errors["RequestLimitExceeded"] - before
     say(f"at two launches a second, 15 hosts take {seconds:.0f} s, and {throttled} requests are throttled")
-    assert throttled > 0 and len(cloud.instances) == earlier + 15
+    assert throttled >= 30 and len(cloud.instances) == earlier + 15
     stage.nothing_is_left()
     cloud.boot_seconds, cloud.is_throttled = 40, False
     one, hundred = launch("one", 1), launch("hundred", 100)
