@@ -78,11 +78,7 @@ pub enum Change {
 
 impl Change {
     /// The size of one manifest, or of all its files together.
-    pub const MANIFEST_LIMITS: Limits = {
-        let mut limits = Limits::SETTINGS;
-        limits.file_bytes = 256 << 20;
-        limits
-    };
+    pub const MANIFEST_LIMITS: Limits = manifest::LIMITS;
 
     /// `index` is its position among the changes. `notes` gets what the prediction leaves out of it.
     pub(crate) fn apply(

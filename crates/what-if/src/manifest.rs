@@ -10,7 +10,7 @@ mod unknown;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_input::{Node, Refused};
+use bigfleet_input::{Limits, Node, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::placement::{CapacityPool, Observation, Reservation};
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetSpec};
@@ -24,8 +24,14 @@ use self::quota::Quotas;
 use self::storage::Storage;
 use self::unknown::Unknown;
 use crate::workload::{MAX_PODS, Workload};
-use crate::{Change, objects, reservations};
+use crate::{objects, reservations};
 
+/// Release manifests with their CRDs have several megabytes.
+pub(crate) const LIMITS: Limits = {
+    let mut limits = Limits::SETTINGS;
+    limits.file_bytes = 256 << 20;
+    limits
+};
 /// The pods of a StatefulSet differ, so each is a workload of its own, up to this many. Above it they are equal.
 const MAX_DISTINCT: u64 = 500;
 
@@ -63,7 +69,7 @@ pub(crate) fn read(
     uid_prefix: &str,
     notes: &mut Vec<String>,
 ) -> Result<Manifest, String> {
-    let (bytes, limits) = (files.iter().map(|(_, text)| text.len()).sum::<usize>(), Change::MANIFEST_LIMITS);
+    let (bytes, limits) = (files.iter().map(|(_, text)| text.len()).sum::<usize>(), LIMITS);
     if bytes > limits.file_bytes {
         let most = limits.file_bytes >> 20;
         return Err(format!("the manifest has {bytes} bytes; keep only its workloads, at most {most} MiB"));

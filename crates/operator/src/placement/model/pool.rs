@@ -21,6 +21,9 @@ use crate::node_labels::KUBELET_LABELS;
 /// The label that tells which version of its pool's template a node has.
 pub(crate) const REVISION: &str = "bigfleet.lucy.sh/pool-revision";
 
+/// Reads a machine's label or attribute.
+type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
 /// A CapacityPool as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[non_exhaustive]
@@ -96,9 +99,9 @@ impl CapacityPool {
     ///
     /// # Errors
     /// As [`Self::check`].
-    pub fn machine_filter(&self) -> Result<impl Fn(&dyn Fn(&str) -> Option<String>) -> bool + use<>, String> {
+    pub fn machine_filter(&self) -> Result<impl Fn(Lookup<'_>) -> bool + use<>, String> {
         let Pool { requirements, .. } = Pool::parse(self, &DisruptionPolicy::default())?;
-        Ok(move |value: &dyn Fn(&str) -> Option<String>| {
+        Ok(move |value: Lookup<'_>| {
             requirements.iter().all(|one| value(&one.key).is_none_or(|value| holds(one, Some(&value))))
         })
     }
