@@ -57,7 +57,9 @@ struct Memory {
     evictions: Evictions,
     /// By controller uid: its evictions so far, each as a share of its replicas.
     moved: BTreeMap<String, f64>,
-    /// By [`successor_key`]: whether the workload's preference was met when the node of such a pod was last cordoned.
+    /// By pod: whether its workload's preference was met when its node was last cordoned.
+    met_at_cordon: BTreeMap<String, bool>,
+    /// By [`successor_key`]: the same for the last such pod that was evicted.
     was_met: BTreeMap<String, bool>,
     /// By controller uid: when one of its pods was last evicted from a due node.
     left_due_node: BTreeMap<String, UnixNanos>,
@@ -285,9 +287,8 @@ impl Monitor {
             }
             Event::Annotated { .. } => memory.kept = now,
             Event::Cordoned { node } => {
-                for (key, pod) in cluster.pods_on(node).filter_map(|pod| Some((successor_key(pod)?, pod))) {
-                    memory.was_met.insert(key.to_owned(), preferences::is_met(cluster, pod));
-                }
+                let is_met = |pod: &Pod| (pod.name().to_owned(), preferences::is_met(cluster, pod));
+                memory.met_at_cordon.extend(cluster.pods_on(node).map(is_met));
             }
             Event::Unschedulable { pod } => {
                 memory.unschedulable += 1;
@@ -389,6 +390,8 @@ impl Monitor {
         }
         let memory = &mut self.clusters[at];
         memory.evictions.check(cluster, pod, world.now.since(memory.changed) <= RACE)?;
+        let was_met = memory.met_at_cordon.remove(pod.name()) == Some(true);
+        memory.was_met.extend(successor_key(pod).map(|key| (key.to_owned(), was_met)));
         if let Some((owner, (_, replicas))) = pod.owner_uid().zip(cluster.scale_of(pod)) {
             if self.renewals.maybe_due.contains(node) {
                 memory.left_due_node.insert(owner.to_owned(), world.now);

@@ -8,8 +8,9 @@ use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
 /// Additional seeds, each of which once exposed a bug in BigFleet or in a check.
-const REGRESSION_SEEDS: [u64; 19] = [
-    96, 181, 276, 475, 489, 733, 1152, 1180, 1422, 1749, 1910, 3564, 3577, 3733, 4073, 4939, 5459, 6388, 6536,
+const REGRESSION_SEEDS: [u64; 21] = [
+    96, 181, 276, 475, 489, 733, 929, 1152, 1180, 1422, 1749, 1910, 2570, 3564, 3577, 3733, 4073, 4939, 5459,
+    6388, 6536,
 ];
 
 #[test]

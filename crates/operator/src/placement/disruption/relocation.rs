@@ -1,5 +1,6 @@
 //! Simulates the move of one node's pods to other nodes.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -10,6 +11,9 @@ use super::context::DisruptionContext;
 use super::obstacle::Obstacle;
 use super::rollouts::has_successor;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
+use crate::placement::model::io::CANDIDATE_TAINT;
+use crate::placement::model::matching;
+use crate::placement::model::objects::PodSpec;
 use crate::placement::provisioning::assign::{by_size, largest_first};
 use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::search::Search;
@@ -96,7 +100,20 @@ pub(super) fn move_pods<'a>(
                 if at > 0 && !kept.is_empty() {
                     (current, kept) = (search(simulation)?, rules(simulation));
                 }
-                let allowed = |other: &NodeState| usable(other) && kept.iter().all(|rule| rule.allows(other));
+                let keeps = |other: &NodeState| kept.iter().all(|rule| rule.allows(other));
+                // The scheduler weighs soft taints above preferences, so no node that breaks one may have fewer.
+                let most_taints = LazyCell::new(|| {
+                    let others =
+                        context.cluster.nodes.values().filter(|one| one.name != node.name && !keeps(one));
+                    others.filter_map(|one| soft_taints(context, &pod.pod.spec, one)).min()
+                });
+                let is_avoided = |other: &NodeState| {
+                    let own = soft_taints(context, &pod.pod.spec, other).filter(|own| *own > 0);
+                    own.is_some_and(|own| most_taints.is_some_and(|most| own > most))
+                };
+                let allowed = |other: &NodeState| {
+                    usable(other) && (kept.is_empty() || (keeps(other) && !is_avoided(other)))
+                };
                 let destination = if strategy == PlacementStrategy::Fullest {
                     current.place(simulation, &allowed)
                 } else {
@@ -127,6 +144,19 @@ pub(super) fn move_pods<'a>(
         }
     }
     result
+}
+
+/// How many `PreferNoSchedule` taints would repel a pod from a destination; `None` if the pod cannot go there. A
+/// destination loses the candidate taint unless it is due.
+fn soft_taints(context: DisruptionContext<'_>, spec: &PodSpec, node: &NodeState) -> Option<usize> {
+    let object = node
+        .object
+        .as_deref()
+        .filter(|one| node.schedulable_since.is_some() && matching::allows(spec, one))?;
+    let own =
+        object.taints.iter().filter(|taint| !matching::is_enforced(taint) && taint.0 != CANDIDATE_TAINT);
+    let own = own.filter(|taint| !matching::is_tolerated(taint, &spec.tolerations));
+    Some(own.count() + usize::from(context.due.reason(&node.name).is_some()))
 }
 
 /// Whether all pods of `nodes` fit on `targets` alone. The simulation is unchanged afterwards.

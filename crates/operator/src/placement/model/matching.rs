@@ -98,7 +98,11 @@ pub(crate) fn is_enforced((_, _, effect): &Taint) -> bool {
 
 /// Whether a taint lets a pod with these tolerations be scheduled.
 pub(crate) fn admits(taint: &Taint, tolerations: &[Toleration]) -> bool {
-    let (key, value, effect) = taint;
+    !is_enforced(taint) || is_tolerated(taint, tolerations)
+}
+
+/// Whether one of the tolerations matches a taint of any effect.
+pub(crate) fn is_tolerated((key, value, effect): &Taint, tolerations: &[Toleration]) -> bool {
     let tolerates = |toleration: &Toleration| {
         let of_value = match toleration.operator.as_str() {
             "Exists" => true,
@@ -111,7 +115,7 @@ pub(crate) fn admits(taint: &Taint, tolerations: &[Toleration]) -> bool {
         let of_key = toleration.key == *key || (toleration.key.is_empty() && toleration.operator == "Exists");
         of_key && of_value && (toleration.effect.is_empty() || toleration.effect == *effect)
     };
-    !is_enforced(taint) || tolerations.iter().any(tolerates)
+    tolerations.iter().any(tolerates)
 }
 
 /// Whether a pod tolerates all of these taints.
