@@ -308,12 +308,17 @@ impl Machines {
                 ),
                 (unchanged, None, _) => unchanged,
             };
+            // The watch of pods may show a binding before that of nodes shows the node as Ready.
+            let seemed_lost = is_new && Some(before) == machine.joined_at.map(Health::Unready);
             if before == Health::Joining && machine.health != before {
                 machine.joined_at = Some(now);
                 settled.push(id.clone());
-                if let Some(sample) = machine.sample(cluster, pools).filter(|_| ready.is_some()) {
-                    types.joined(now, cluster, &sample);
-                }
+            }
+            if (before == Health::Joining || seemed_lost)
+                && machine.health == Health::Healthy
+                && let Some(sample) = machine.sample(cluster, pools)
+            {
+                types.joined(now, cluster, &sample);
             }
             if matches!((before, machine.health), (Health::Unready(_), Health::Healthy)) {
                 machine.recovered_at = Some(now);
