@@ -10,7 +10,7 @@ use bigfleet_types::Quantity;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, EntryExpr, Expr, ListExpr, LiteralValue, MapExpr, operators,
 };
-use cel::extractors::This;
+use cel::extractors::{Arguments, This};
 use cel::objects::{Opaque, OptionalValue};
 use cel::{Context, DeclarationError, Env, ExecutionError, IdedExpr, ResolveResult, Value};
 
@@ -29,6 +29,8 @@ const MAX_SIZE: usize = 1024;
 const REGEX_COST: i64 = 1000;
 /// No expression can name it.
 const METER: &str = "@meter";
+/// The keys of a map, or the indexes of a list.
+const KEYS: &str = "@keys";
 const NANO: i128 = 1_000_000_000;
 
 static ENV: LazyLock<Result<Arc<Env>, DeclarationError>> = LazyLock::new(|| {
@@ -91,24 +93,54 @@ fn meter(expression: &mut IdedExpr, weight: i64) {
 fn binding(expr: &Expr) -> Option<Expr> {
     let Expr::Call(CallExpr { func_name, target: Some(target), args }) = expr else { return None };
     let [IdedExpr { expr: Expr::Ident(name), .. }, value, body] = &args[..] else { return None };
+    (func_name == "bind" && matches!(&target.expr, Expr::Ident(name) if name == "cel"))
+        .then(|| bind(name, value.clone(), body.clone()))
+}
+
+fn bind(name: &str, value: IdedExpr, body: IdedExpr) -> Expr {
     let never = || node(Expr::Literal(LiteralValue::Boolean(false.into())));
-    (func_name == "bind" && matches!(&target.expr, Expr::Ident(name) if name == "cel")).then(|| {
-        Expr::Comprehension(Box::new(ComprehensionExpr {
-            iter_range: node(Expr::List(ListExpr::new(Vec::new()))),
-            iter_var: "@unused".to_owned(),
-            iter_var2: None,
-            accu_var: name.clone(),
-            accu_init: value.clone(),
-            loop_cond: never(),
-            loop_step: never(),
-            result: body.clone(),
-        }))
-    })
+    Expr::Comprehension(Box::new(ComprehensionExpr {
+        iter_range: node(Expr::List(ListExpr::new(Vec::new()))),
+        iter_var: "@unused".to_owned(),
+        iter_var2: None,
+        accu_var: name.to_owned(),
+        accu_init: value,
+        loop_cond: never(),
+        loop_step: never(),
+        result: body,
+    }))
+}
+
+/// Expands `all`, `exists` or `existsOne` with a key and a value into the library's loop over the keys.
+fn loop_with_values(expr: &Expr) -> Option<Expr> {
+    let Expr::Call(CallExpr { func_name, target: Some(range), args }) = expr else { return None };
+    let [IdedExpr { expr: Expr::Ident(key), .. }, IdedExpr { expr: Expr::Ident(value), .. }, test] =
+        &args[..]
+    else {
+        return None;
+    };
+    let name = match &**func_name {
+        name @ ("all" | "exists") => name,
+        "existsOne" | "exists_one" => "exists_one",
+        _ => return None,
+    };
+    let mut pattern = ENV.as_ref().ok()?.parser().parse(&format!("range.{name}(key, test)")).ok()?;
+    let Expr::Comprehension(each) = &mut pattern.expr else { return None };
+    let Expr::Call(step) = &mut each.loop_step.expr else { return None };
+    let call =
+        |name: &str, args| node(Expr::Call(CallExpr { func_name: name.to_owned(), target: None, args }));
+    // No expression can name it, and it is metered like any variable.
+    let [whole, at] = ["#range", key].map(|name| node(Expr::Ident(name.to_owned())));
+    let placeholder =
+        step.args.iter_mut().find(|one| matches!(&one.expr, Expr::Ident(name) if name == "test"))?;
+    placeholder.expr = bind(value, call(operators::INDEX, vec![whole.clone(), at]), test.clone());
+    (each.iter_range, each.iter_var) = (call(KEYS, vec![whole]), key.clone());
+    Some(bind("#range", (**range).clone(), pattern))
 }
 
 /// Adds the meters and Kubernetes' rules. `scope` has the local variables. Returns the number of operations.
 fn rewrite(expression: &mut IdedExpr, scope: &mut Vec<String>) -> i64 {
-    if let Some(expanded) = binding(&expression.expr) {
+    if let Some(expanded) = binding(&expression.expr).or_else(|| loop_with_values(&expression.expr)) {
         expression.expr = expanded;
     }
     let (inner, weight) = match &mut expression.expr {
@@ -203,6 +235,23 @@ impl Ordered {
         Some(Self::Version(version).into_value())
     }
 
+    /// The arguments of `semver`. With `true` a version may have a `v`, leading zeros, and fewer than three numbers.
+    fn version_of(arguments: &[Value]) -> Option<Value> {
+        let text = match arguments {
+            [Value::String(text)] | [Value::String(text), Value::Bool(false)] => return Self::version(text),
+            [Value::String(text), Value::Bool(true)] => text.strip_prefix('v').unwrap_or(text),
+            _ => return None,
+        };
+        let (numbers, suffix) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
+        let numbers = numbers.split('.').map(|number| number.parse().ok()).collect::<Option<Vec<u64>>>()?;
+        match (&numbers[..], suffix) {
+            ([major], "") => Self::version(&format!("{major}.0.0")),
+            ([major, minor], "") => Self::version(&format!("{major}.{minor}.0")),
+            ([major, minor, patch], _) => Self::version(&format!("{major}.{minor}.{patch}{suffix}")),
+            _ => None,
+        }
+    }
+
     fn into_value(self) -> Value {
         Value::Opaque(Arc::new(self))
     }
@@ -262,9 +311,14 @@ fn context(cost: Arc<AtomicUsize>) -> Result<Context<'static, 'static>, Declarat
         valid(METER, (cost.fetch_add(more, Ordering::Relaxed) + more <= MAX_COST).then_some(value))
     })?;
     context.add_function("quantity", |text: Arc<String>| valid("quantity", Ordered::quantity(&text)))?;
-    context.add_function("semver", |text: Arc<String>| valid("semver", Ordered::version(&text)))?;
+    context.add_function("semver", |Arguments(all): Arguments| valid("semver", Ordered::version_of(&all)))?;
     context.add_function("isQuantity", |text: Arc<String>| Ordered::quantity(&text).is_some())?;
-    context.add_function("isSemver", |text: Arc<String>| Ordered::version(&text).is_some())?;
+    context.add_function("isSemver", |Arguments(all): Arguments| Ordered::version_of(&all).is_some())?;
+    context.add_function(KEYS, |range: Value| match range {
+        Value::Map(map) => Ok(Vec::from_iter(map.map.keys().map(Value::from)).into()),
+        Value::List(list) => Ok(Vec::from_iter((0_i64..).take(list.len())).into()),
+        _ => valid(KEYS, None),
+    })?;
     for name in ["isInteger", "asInteger", "asApproximateFloat", "sign", "major", "minor", "patch"] {
         context.add_function(name, move |This(this): This<Value>| {
             valid(name, Ordered::of(&this).and_then(|this| this.property(name)))
@@ -334,6 +388,10 @@ mod tests {
             "device.attributes['gpu'].?missing.orValue(3) == 3",
             "cel.bind(gpu, device.attributes['gpu'], ['A100', 'H100'].exists(m, gpu.model.endsWith(m)))",
             "[1, 2, 3].filter(n, n > 1).map(n, n + 1) == [3, 4] && !device.allowMultipleAllocations",
+            "device.attributes['gpu'].cuda.isGreaterThan(semver('8.0', true))",
+            "semver('v01.2.03-rc1', true) == semver('1.2.3-rc1') && isSemver('1', true) && !isSemver('1', false)",
+            "device.attributes['gpu'].exists(k, v, k == 'model' && v.endsWith('H100'))",
+            "[5, 6].all(i, v, v == i + 5) && {'a': [1], 'b': [2]}.existsOne(k, v, v.exists(i, n, n == 2))",
             &["device.driver == 'gpu'"; 200].join(" && "),
         ] {
             assert_eq!((evaluate(text), evaluate(&format!("!({text})"))), (Ok(true), Ok(false)), "{text}");
@@ -358,6 +416,7 @@ mod tests {
             ("device.attributes['gpu'].typo == 1", "typo"),
             ("quantity('lots').sign() == 1", "quantity"),
             (&nested("[0,1,2,3,4,5,6,7,8,9].all(x, ", "true", 10), "too expensive"),
+            (&nested("[0,1,2,3,4,5,6,7,8,9].all(i, x, ", "true", 10), "too expensive"),
             (
                 &format!("cel.bind(a, 'x', {})", nested("cel.bind(a, [a,a,a,a,a,a,a,a,a], ", "true", 10)),
                 "too expensive",
