@@ -21,6 +21,7 @@ INFRASTRUCTURE = "/apis/infrastructure.cluster.x-k8s.io/v1beta2/namespaces/defau
 SECRETS = "/api/v1/namespaces/default/secrets"
 PROGRAMS = Path("../programs")
 BEGAN = time.monotonic()
+CONTROLLERS: list[subprocess.Popen[bytes]] = []
 
 
 def run(*command: str | Path, stdin: str = "") -> str:
@@ -92,7 +93,7 @@ def start_controller(package: str, port: int) -> None:
     flags = f"""--webhook-port={port} --webhook-cert-dir=prod --webhook-cert-name=server.crt --webhook-key-name=server.key
         --kube-api-qps=20 --kube-api-burst=30 --health-addr=0 --feature-gates=ReconcilerRateLimiting=false
         --diagnostics-address=0 --skip-crd-migration-phases=StorageVersionMigration,CleanupManagedFields"""
-    start(name, PROGRAMS / name, *flags.split())
+    CONTROLLERS.append(start(name, PROGRAMS / name, *flags.split()))
 
 
 def define(group: str, kind: str) -> None:

@@ -1,17 +1,25 @@
-"""A Cluster API infrastructure provider. A LabMachine's `spec.host` is `real`, `simulated` or `sold-out`."""
+"""A Cluster API infrastructure provider. A LabMachine's `spec.host` is `real`, `simulated`, `slow` or `sold-out`."""
 
 import base64
 import os
 import threading
 import time
 import traceback
+from datetime import datetime
 from pathlib import Path
 
 from cluster import INFRASTRUCTURE, SECRETS, Json, api, from_yaml, items, run
 
+# How long a `slow` simulated host takes to boot, as in a cloud.
+BOOT_SECONDS = 60
+
 
 def on_host(number: int, *command: str, stdin: str = "") -> str:
     return run(os.environ["HOST_SCRIPT"], Path.cwd(), str(number), *command, stdin=stdin)
+
+
+def unix_time(text: str) -> float:
+    return datetime.fromisoformat(text).timestamp()
 
 
 def boot(number: int, provider_id: str, cloud_config: str) -> None:
@@ -63,6 +71,8 @@ class Infrastructure(threading.Thread):
             api(path, "PATCH", {"metadata": {"finalizers": None}})
             return
         if "ownerReferences" not in metadata or "status" in machine or self.is_held:
+            return
+        if kind == "slow" and time.time() < unix_time(metadata["creationTimestamp"]) + BOOT_SECONDS:
             return
         self.launched.add(name)
         cloud_config = base64.b64decode(api(f"{SECRETS}/{name}")["data"]["value"]).decode()

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import cluster
 from cluster import BOOTSTRAP, CORE, INFRASTRUCTURE, PROGRAMS, Json, api, items, run, say, start, until
-from infrastructure import Infrastructure, on_host
+from infrastructure import Infrastructure, on_host, unix_time
 
 PROVIDER = Path(__file__).resolve().parent.parent
 EXECUTABLE = "bigfleet-provider-cluster-api"
@@ -190,22 +190,37 @@ def kills(lab: Infrastructure) -> None:
     kill(provider)
 
 
+def calls() -> list[Json]:
+    """The provider's requests to the API server."""
+    lines = Path("prod/api-audit.log").read_text().split("\n")[:-1]
+    return [it for it in map(json.loads, lines) if it["user"]["username"].endswith(":cluster-api")]
+
+
 def burst(lab: Infrastructure) -> None:
-    offer("burst", "simulated", 100)
+    """Prints its times without judging them, because they depend on the machine."""
+    offer("burst", "slow", 101)
     provider = start_provider(*TLS)
-    lab.is_held = True
-    demand("burst", "burst", 100)
-    until("100 Machines are launched before any has booted", lambda: len(machines()) == 100)
-    created = sorted(it["metadata"]["creationTimestamp"] for it in machines())
-    say(f"they were created from {created[0]} to {created[-1]}")
-    lab.is_held = False
-    until("100 pods run", lambda: len(running("burst")) == 100)
+
+    def launch(app: str, count: int) -> None:
+        before, lab.is_held = len(machines()), True
+        earlier = len(calls())
+        demand(app, "burst", count)
+        until(f"{count} are launched before any has booted", lambda: len(machines()) == before + count)
+        lab.is_held = False
+        until(f"{count} pods run", lambda: len(running(app)) == count)
+        creates = [it for it in calls()[earlier:] if it["verb"] == "create"]
+        began = min(unix_time(it["requestReceivedTimestamp"]) for it in creates)
+        asked = max(unix_time(it["stageTimestamp"]) for it in creates) - began
+        say(f"{count} launches: {len(creates)} requests in {asked:.1f} s, pods run after {time.time() - began:.0f} s")
+
+    launch("one", 1)
+    launch("hundred", 100)
     nothing_is_left()
     kill(provider)
 
 
-def conformance() -> None:
-    """A second installation, beside a Machine of the first."""
+def conformance() -> Json:
+    """A second installation, beside a Machine of the first. Returns that Machine."""
     api(f"{CORE}/machinedeployments", "DELETE")
     offer("conformance", "simulated", 100)
     first = start_provider(*TLS)
@@ -218,10 +233,43 @@ def conformance() -> None:
     flags = ["--target=127.0.0.1:9001", "--profile=single-use", "--settle-timeout=5m"]
     assert start("conformance", "bigfleet", "conformance", *flags).wait() == 0, "see conformance.log"
     say("ok    it is certified")
-    assert running("bystander") == bystander and len(machines()) == 1
+    assert running("bystander") == bystander
+    (machine,) = machines()
     nothing_is_left()
     kill(first)
     kill(second)
+    return machine
+
+
+def many_hosts(machine: Json) -> None:
+    """Counts the calls of a reconciliation with copies of `machine`. Comes last, because it ends Cluster API."""
+    for controller in cluster.CONTROLLERS:
+        kill(controller)
+    run("kubectl", "delete", "mutatingwebhookconfigurations,validatingwebhookconfigurations", "--all")
+
+    def count(first: int, end: int) -> float:
+        for n in range(first, end):
+            name, tags = f"bigfleet-op-{n}", {"bigfleet-operation": f"op-{n}", "bigfleet-machine": f"copy-{n}"}
+            metadata = {"name": name, "labels": machine["metadata"]["labels"]}
+            metadata["annotations"] = machine["metadata"]["annotations"] | tags
+            cluster.create(CORE, "Machine", name, metadata=metadata, spec=machine["spec"] | {"providerID": name})
+            api(f"{CORE}/machines/{name}/status", "PATCH", {"status": machine["status"]})
+        log = Path("provider.log")
+        before, provider = log.read_text().count("adopted a host"), start_provider(*TLS)
+        until(f"{end} hosts are adopted", lambda: log.read_text().count("adopted a host") == before + end)
+        earlier = len(calls())
+
+        def starts() -> list[int]:
+            resources = (it.get("objectRef", {}).get("resource") for it in calls()[earlier:])
+            return [at for at, resource in enumerate(resources) if resource == "machinedeployments"]
+
+        until("four reconciliations begin", lambda: len(starts()) >= 4)
+        kill(provider)
+        return (starts()[3] - starts()[1]) / 2
+
+    one, many = count(0, 1), count(1, 500)
+    say(f"a reconciliation makes {one:g} requests with one host, and {many:g} with 500")
+    assert many <= one + 1, "500 hosts are two pages"
 
 
 def play() -> None:
@@ -233,7 +281,7 @@ def play() -> None:
     bad_input(lab)
     kills(lab)
     burst(lab)
-    conformance()
+    many_hosts(conformance())
 
 
 if __name__ == "__main__":

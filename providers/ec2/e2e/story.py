@@ -109,7 +109,8 @@ def preflight(stage: Stage) -> None:
 
     cloud, good = stage.cloud, stage.node_class("web", "m5.*", capacityTypes=["on-demand", "spot"])
     host, before = stage.copy_of_first_host({}, joins=False), len(cloud.instances)
-    time.sleep(cloud.lag_seconds)
+    # The check of the permission to terminate needs a host that the account already lists.
+    until("the host to be listed", lambda: host.listed <= time.monotonic())
     result = check(good)
     print(result.stdout, end="")
     assert result.returncode == 0 and result.stdout.count("ok    web: dry run") == 4, result
