@@ -17,7 +17,7 @@ const PROFILE: &str = "dist";
 /// What to measure.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Bench {
-    /// Runs the main benchmarks on the current commit, and writes their figures to `docs/benchmarks.md`.
+    /// Runs the main benchmarks on the current commit, and collects the figures for `docs/benchmarks.md`.
     Publish,
     /// CPU time and memory of a real shard and provider under load over loopback gRPC. Fails when a target is missed.
     #[command(disable_help_flag = true)]

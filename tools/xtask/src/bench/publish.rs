@@ -1,4 +1,4 @@
-//! `cargo xtask bench publish`: writes the figures of `docs/benchmarks.md` from one run of one commit.
+//! `cargo xtask bench publish`: collects the figures for `docs/benchmarks.md` from one run of one commit.
 
 use std::fs;
 use std::path::Path;
@@ -8,16 +8,15 @@ use anyhow::{Context, Result, ensure};
 
 use crate::workspace::{self, cargo};
 
-const PAGE: &str = "docs/benchmarks.md";
-/// The generated text is between these headings.
-const BOUNDS: [&str; 2] = ["## Figures\n", "## Method\n"];
+/// In the target folder.
+const REPORT: &str = "bench/figures.txt";
 
-/// One benchmark on the page.
+/// One benchmark in the report.
 struct Section {
     title: &'static str,
     /// The program and its arguments.
     command: &'static [&'static str],
-    /// The page shows the lines that contain one of these, and every missed target.
+    /// The report has the lines that contain one of these, and every missed target.
     shown: &'static [&'static str],
 }
 
@@ -79,18 +78,14 @@ const SECTIONS: [Section; 9] = [
 ];
 
 /// # Errors
-/// The checkout has changes, or a benchmark fails in another way than by missing a target. The page is then unchanged.
+/// The checkout has changes, or a benchmark fails in another way than by missing a target. Nothing is written then.
 pub(super) fn run(profile: &str) -> Result<()> {
     let git =
         |args: &[&str]| workspace::output(Command::new("git").args(args).current_dir(workspace::root()));
     let changes = git(&["status", "--short"])?;
     ensure!(changes.is_empty(), "the figures must be those of a commit; commit or stash these:\n{changes}");
-    let path = workspace::root().join(PAGE);
-    let page = fs::read_to_string(&path).with_context(|| format!("cannot read {PAGE}"))?;
-    let (before, after) = fixed_parts(&page)?;
     let commit = git(&["rev-parse", "--short", "HEAD"])?;
-    let mut figures =
-        format!("Commit `{}`, profile `{profile}`, on {}.\n\n```text\n", commit.trim(), hardware()?);
+    let mut figures = format!("Commit {}, profile {profile}, on {}.\n", commit.trim(), hardware()?);
 
     let packages = ["bigfleet", "bigfleet-bench", "bigfleet-load"].map(|name| format!("--package={name}"));
     workspace::run(cargo(["build", "--locked", "--profile", profile]).args(packages))?;
@@ -98,16 +93,11 @@ pub(super) fn run(profile: &str) -> Result<()> {
     for section in &SECTIONS {
         figures += &section.measure(&programs).with_context(|| format!("`{}`", section.command.join(" ")))?;
     }
-    let [start, end] = BOUNDS;
-    fs::write(&path, format!("{before}{start}\n{figures}```\n\n{end}{after}"))
-        .with_context(|| format!("cannot write {PAGE}"))
-}
-
-/// The text before the first of [`BOUNDS`] and after the second.
-fn fixed_parts(page: &str) -> Result<(&str, &str)> {
-    let parts =
-        page.split_once(BOUNDS[0]).and_then(|(before, rest)| Some((before, rest.split_once(BOUNDS[1])?.1)));
-    parts.with_context(|| format!("{PAGE} needs the headings {BOUNDS:?}, in this order"))
+    let path = workspace::target()?.join(REPORT);
+    fs::create_dir_all(path.parent().unwrap_or(&path))?;
+    fs::write(&path, figures).with_context(|| format!("cannot write {}", path.display()))?;
+    println!("wrote {}; update the tables of docs/benchmarks.md from it", path.display());
+    Ok(())
 }
 
 fn hardware() -> Result<String> {
@@ -121,7 +111,7 @@ fn hardware() -> Result<String> {
 }
 
 impl Section {
-    /// Runs the benchmark, prints all of its output, and returns its part of the page.
+    /// Runs the benchmark, prints all of its output, and returns its part of the report.
     fn measure(&self, programs: &Path) -> Result<String> {
         println!("== {}", self.title);
         let output = Command::new(programs.join(self.command[0])).args(&self.command[1..]).output()?;
@@ -179,12 +169,5 @@ mod tests {
     fn a_benchmark_that_breaks_or_omits_a_figure_publishes_nothing() {
         assert!(measure("echo CPU 1; exit 1").unwrap_err().to_string().contains("failed"));
         assert!(measure("echo time 1").unwrap_err().to_string().contains("no figure"));
-    }
-
-    #[test]
-    fn only_the_figures_of_the_page_are_replaced() {
-        assert_eq!(fixed_parts("a\n## Figures\nb\n## Method\nc\n").unwrap(), ("a\n", "c\n"));
-        assert!(fixed_parts("## Method\n## Figures\n").is_err());
-        fixed_parts(&fs::read_to_string(workspace::root().join(PAGE)).unwrap()).unwrap();
     }
 }
