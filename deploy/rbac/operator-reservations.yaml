@@ -9,6 +9,9 @@ rules:
     resources: [podtemplates]
     verbs: [list, watch]
   # --capacity-buffers
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list, watch]
   - apiGroups: [autoscaling.x-k8s.io]
     resources: [capacitybuffers]
     verbs: [list, watch]

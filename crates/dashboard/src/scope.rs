@@ -165,7 +165,7 @@ impl ScopedQuery for wire::ListActionsRequest {
                 (record.victim_interruption_penalty, record.victim_reclamation_penalty) = (None, None);
             }
             if scope.hide_need(&mut record.need) {
-                (record.shape, record.alternatives) = (None, Vec::new());
+                (record.shape, record.alternatives, record.purpose) = (None, Vec::new(), String::new());
                 record.chosen.iter_mut().for_each(|offer| offer.effective_cost = None);
             }
         }

@@ -45,3 +45,14 @@ pub use manifest::{each_manifest, manifests};
 pub use node::{Node, Object};
 pub use settings::{Setting, read_settings};
 pub use text::{decode, read_text, read_text_from};
+
+/// The first `most` names, and how many more there are: `a, b and 3 more`.
+pub fn some_of(
+    names: impl IntoIterator<Item = impl AsRef<str>, IntoIter: ExactSizeIterator>,
+    most: usize,
+) -> String {
+    let names = names.into_iter();
+    let more = names.len().saturating_sub(most);
+    let named = Vec::from_iter(names.take(most).map(|name| name.as_ref().to_owned())).join(", ");
+    if more == 0 { named } else { format!("{named} and {more} more") }
+}

@@ -56,8 +56,9 @@ pub fn reason_in(view: &NeedView, verdict: &UnitVerdict) -> String {
     let rule = crate::policy::holding_rule(view).filter(|_| verdict.unserved > 0 && may_be_withheld);
     let is_atomic =
         view.need.as_ref().is_some_and(|need| need.atomic) && verdict.reason() == Reason::OutOfCapacity;
-    let rule = rule.or(is_atomic
-        .then_some("too few machines are available for its whole ProvisioningRequest, so it gets none"));
+    let rule = rule.or(is_atomic.then_some(
+        "too few machines are available for its whole ProvisioningRequest or gang, so it gets none",
+    ));
     rule.map_or_else(|| reason(verdict), str::to_owned)
 }
 

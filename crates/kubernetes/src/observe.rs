@@ -4,6 +4,7 @@
 
 pub(crate) mod constraints;
 mod devices;
+mod namespace_limits;
 mod optional;
 mod protections;
 mod reservations;

@@ -159,7 +159,10 @@ impl Placement {
                 pod_demand.update(now, config, cluster, &uid);
                 changed
             }
-            Observation::DaemonSet(uid, spec) => cluster.daemon_sets.set(uid, spec),
+            Observation::DaemonSet(uid, spec) => {
+                cluster.daemon_sets.set(uid, spec)
+                    | cluster.daemon_sets.apply_defaults(&self.reservations.limits)
+            }
             Observation::Controller(uid, requests) => cluster.workloads.set_requests(uid, requests),
             Observation::Scale(uid, scale) => cluster.workloads.set_scale(&uid, Some(scale)),
             Observation::Budget((namespace, name), budget) => {
@@ -201,7 +204,7 @@ impl Placement {
 
     /// Applies a change of a kind that placement can do without. Returns whether it matters.
     fn observe_optional(&mut self, observation: Observation) -> bool {
-        let (Cluster { devices, storage, load_balancers, .. }, reservations) =
+        let (Cluster { devices, storage, load_balancers, daemon_sets, gangs, .. }, reservations) =
             (&mut self.cluster, &mut self.reservations);
         match observation {
             Observation::AttachLimits(node, limits) => return set(&mut storage.attach_limits, node, limits),
@@ -237,6 +240,16 @@ impl Placement {
                     set(&mut reservations.templates, name, template) && !reservations.objects.is_empty();
                 return reservations.changed;
             }
+            Observation::LimitRange(name, defaults) => {
+                reservations.changed |= set(&mut reservations.limits.defaults, name, defaults);
+                return daemon_sets.apply_defaults(&reservations.limits) || !reservations.objects.is_empty();
+            }
+            Observation::ResourceQuota(name, left) => {
+                reservations.changed |=
+                    set(&mut reservations.limits.quotas, name, left) && !reservations.objects.is_empty();
+                return reservations.changed;
+            }
+            Observation::PodGroup(name, least) => return set(gangs, name, least),
             _ => return false,
         }
         true

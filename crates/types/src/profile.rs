@@ -51,6 +51,8 @@ pub mod keys {
     pub const POOL: &str = "bigfleet.lucy.sh/pool";
     /// Karpenter's name for [`POOL`].
     pub const POOL_KARPENTER: &str = "karpenter.sh/nodepool";
+    /// `true` on a machine that does not exist, and that will never be a Node.
+    pub const SIMULATED: &str = "bigfleet.lucy.sh/simulated";
     /// A provider's name for the recipe, such as a launch template, by which it starts the machine.
     pub const NODE_CLASS: &str = "bigfleet.lucy.sh/node-class";
     /// The taints that a provider declares for a machine, as `KEY=VALUE:EFFECT` with commas between them. No node has it.

@@ -20,7 +20,7 @@ use bigfleet_decide::State;
 use bigfleet_operator::placement::{Claim, Observation, Volume};
 use bigfleet_types::{CapacityType, ClusterId, Machine, keys};
 
-pub use self::catalogue::Catalogue;
+pub use self::catalogue::{Catalogue, Entry};
 pub use self::cluster::Cluster;
 use self::cluster::Pod;
 use self::groups::{GROUP, Priced, Today};

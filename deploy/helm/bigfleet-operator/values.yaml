@@ -1,13 +1,51 @@
+# Start with these. docs/settings.md has an example.
+
 # The cluster's id in the fleet, for life. Required.
 clusterID: ""
 # The cluster's shard, as host:port. Several addresses, separated by commas, are tried in turn. Required.
 shardAddress: ""
-# Requires the certificate of shard/ID.
-shardID: ""
-
+image:
+  # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
+  repository: ""
+  # By default the chart's version, after a "v".
+  tag: ""
+  # Such as sha256:1f2e...; it takes precedence over the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
 # Takes demand from the pods directly, without the pod controller. Set it in every new installation. It is off by default
 # so that an upgrade changes nothing; docs/install.md says how to switch.
 podDemand: false
+# Keeps each new node for the pods that it was bought for, which lowers the bill and their wait. It lets the operator add
+# tolerations to pods. See docs/steering.md.
+steering: false
+# What new machines boot with. See docs/joining.md.
+bootstrap:
+  # kubeadm, k3s, eks or cluster-api: uses the shipped template. The first two mint tokens in that distribution's group.
+  distribution: ""
+  # Required for eks, with apiServerEndpoint. `aws eks describe-cluster` prints all three.
+  eks:
+    clusterName: ""
+    serviceCIDR: ""
+  # For kubeadm with a cloud controller: the kubelet's settings, by provider. See docs/joining.md.
+  cloud: {}
+  #   default: {external: true, providerIDCommand: 'echo hcloud://$(cloud-init query instance_id)'}
+  # Mints tokens for a bootstrapTemplate of your own, and lets them request kubelet certificates.
+  mintTokens: false
+  # A minted token leaves a machine 1.5 to 2 times this long to join. For a single-use machine that includes its boot.
+  ttl: 10m
+  # By default the address in kube-public/cluster-info.
+  apiServerEndpoint: ""
+  # KEY=VALUE:EFFECT, with @LABEL=VALUE for some machines only.
+  nodeTaints: []
+  # The shard's providers whose machines can join; default is the unnamed one, and the only one if this is empty.
+  providers: []
+  # Any text, such as the name of the node image. With disruption.drift, a change replaces the existing nodes.
+  revision: ""
+
+# Most installations need none of the values below.
+
+# Requires the certificate of shard/ID.
+shardID: ""
 # The next five values apply with podDemand, and are the same as in the pod controller's chart.
 # Penalties by PriorityClass, such as {critical: {interruptionPenalty: "100", reclamationPenalty: "10"}}. A change needs
 # no restart.
@@ -22,9 +60,6 @@ terminatingPodGrace: ""
 defaultRequests: ""
 # Sends the names of namespaces, workloads, pods and nodes to the shard, for `ctl` and the dashboard.
 reportNames: true
-# Keeps each new node for the pods that it was bought for, which lowers the bill and their wait. It lets the operator add
-# tolerations to pods. See docs/steering.md.
-steering: false
 # Serve these kinds of autoscaling.x-k8s.io. Their CustomResourceDefinitions are not part of this chart.
 capacityBuffers: false
 provisioningRequests: false
@@ -59,30 +94,6 @@ tls:
     enabled: false
     issuerRef: {name: "", kind: ClusterIssuer}
     duration: 168h
-
-# What new machines boot with. See docs/joining.md.
-bootstrap:
-  # kubeadm, k3s, eks or cluster-api: uses the shipped template. The first two mint tokens in that distribution's group.
-  distribution: ""
-  # Required for eks, with apiServerEndpoint. `aws eks describe-cluster` prints all three.
-  eks:
-    clusterName: ""
-    serviceCIDR: ""
-  # For kubeadm with a cloud controller: the kubelet's settings, by provider. See docs/joining.md.
-  cloud: {}
-  #   default: {external: true, providerIDCommand: 'echo hcloud://$(cloud-init query instance_id)'}
-  # Mints tokens for a bootstrapTemplate of your own, and lets them request kubelet certificates.
-  mintTokens: false
-  # A minted token leaves a machine 1.5 to 2 times this long to join. For a single-use machine that includes its boot.
-  ttl: 10m
-  # By default the address in kube-public/cluster-info.
-  apiServerEndpoint: ""
-  # KEY=VALUE:EFFECT, with @LABEL=VALUE for some machines only.
-  nodeTaints: []
-  # The shard's providers whose machines can join; default is the unnamed one, and the only one if this is empty.
-  providers: []
-  # Any text, such as the name of the node image. With disruption.drift, a change replaces the existing nodes.
-  revision: ""
 # Replaces the distribution's template. It is stored in a ConfigMap, so it should hold no secret.
 bootstrapTemplate: ""
 
@@ -110,15 +121,6 @@ extraEnv: []
 nodeSelector: {}
 tolerations: []
 affinity: {}
-
-image:
-  # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
-  repository: ""
-  # By default the chart's version, after a "v".
-  tag: ""
-  # Such as sha256:1f2e...; it takes precedence over the tag.
-  digest: ""
-  pullPolicy: IfNotPresent
 imagePullSecrets: []
 # By default the namespace of the release.
 namespace: ""

@@ -1,3 +1,10 @@
+# Most installations set only these, and can use the chart bigfleet-stack instead. docs/settings.md has an example.
+#   image.repository     where the image is
+#   shard.provider       where machines come from
+#   shard.dryRun         whether the shard only shows what it would do
+#   shard.policy         the most that the fleet may spend
+#   coordinator.enabled  false with one shard
+
 image:
   # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
   repository: ""
@@ -135,6 +142,8 @@ shard:
 fakecloud:
   enabled: false
   seedProfile: dev
+  # Also offers every type of a price list: built-in for EC2 in us-east-1, or the path of a file in extraVolumes.
+  prices: ""
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 512Mi}

@@ -57,6 +57,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "all-in-one",
     about: "Run a shard, a coordinator and a simulated provider in one process",
+    common: &["seed-profile", "dry-run", "policy-file", "data-dir"],
     unsupported: &[embedded_dashboard::GO_FLAG],
     run,
 };

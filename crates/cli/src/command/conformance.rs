@@ -64,6 +64,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "conformance",
     about: "Test a provider against the provider contract; exit status 0 is certified, 1 failed, 3 incomplete",
+    common: &[],
     unsupported: &[
         Unsupported { name: "tls-cert", reason: MINTED },
         Unsupported { name: "tls-key", reason: MINTED },

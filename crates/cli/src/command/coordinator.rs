@@ -68,6 +68,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "coordinator",
     about: "Run a coordinator replica, which assigns domains and quotas to shards and moves capacity between them",
+    common: &[],
     unsupported: &[],
     run,
 };

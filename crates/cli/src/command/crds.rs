@@ -30,18 +30,21 @@ settings! {
 const PRINT: Program<PrintFlags> = Program {
     name: "print",
     about: "Print the CustomResourceDefinitions as YAML",
+    common: &[],
     unsupported: &[],
     run: print_definitions,
 };
 const INSTALL: Program<ApplyFlags> = Program {
     name: "install",
     about: "Install the CustomResourceDefinitions in a cluster with server-side apply",
+    common: &[],
     unsupported: &[],
     run: |flags| apply(flags, Mode::Install),
 };
 const UPGRADE: Program<ApplyFlags> = Program {
     name: "upgrade",
     about: "Update the installed CustomResourceDefinitions; refuses to remove a stored version",
+    common: &[],
     unsupported: &[],
     run: |flags| apply(flags, Mode::Upgrade),
 };

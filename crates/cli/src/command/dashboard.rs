@@ -84,6 +84,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "dashboard",
     about: "Serve the read-only web dashboard of a running fleet",
+    common: &["listen", "shard-addr", "coordinator-addr", "auth", "auth-token-file"],
     unsupported: &[],
     run,
 };

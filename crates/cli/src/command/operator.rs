@@ -143,6 +143,17 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "operator",
     about: "Run a cluster's operator, which reports demand to the shard and bootstraps and drains nodes for it",
+    common: &[
+        "cluster-id",
+        "shard-addr",
+        "pod-demand",
+        "bootstrap-template-file",
+        "steering",
+        "kubeconfig",
+        "tls-cert",
+        "tls-key",
+        "tls-ca",
+    ],
     unsupported: &[],
     run,
 };

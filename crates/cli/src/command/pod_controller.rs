@@ -69,6 +69,7 @@ impl DemandFlags {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "pod-controller",
     about: "Create a CapacityRequest for each pod of a cluster whose operator runs without --pod-demand",
+    common: &[],
     unsupported: &[],
     run,
 };

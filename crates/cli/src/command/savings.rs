@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use bigfleet_input::some_of;
 use bigfleet_kubernetes::{connect, list};
 use bigfleet_what_if::savings::{self, Catalogue, Cluster, Error, Fleet, Options, Report, Side};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
@@ -166,19 +167,12 @@ async fn read_live(matches: &ArgMatches, context: Option<&str>, cluster: &mut Cl
     Ok(())
 }
 
-fn some_of(names: &[&str]) -> String {
-    let more =
-        names.len().checked_sub(NAMED).filter(|more| *more > 0).map(|more| format!(" and {more} more"));
-    names[..names.len().min(NAMED)].join(", ") + &more.unwrap_or_default()
-}
-
 /// A line for the nodes of each reason.
 fn by_reason<'a>(nodes: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
     let mut nodes = Vec::from_iter(nodes);
     nodes.sort_by_key(|(_, reason)| *reason);
-    let line = |rows: &[(&str, &str)]| {
-        format!("{}: {}", some_of(&Vec::from_iter(rows.iter().map(|row| row.0))), rows[0].1)
-    };
+    let line =
+        |rows: &[(&str, &str)]| format!("{}: {}", some_of(rows.iter().map(|row| row.0), NAMED), rows[0].1);
     nodes.chunk_by(|one, other| one.1 == other.1).map(line).collect()
 }
 
@@ -220,11 +214,13 @@ fn lines(report: &Report) -> Vec<String> {
     });
     lines.extend(output::fields("No fit", unplaced));
     let kept = Vec::from_iter(report.kept_nodes.iter().map(String::as_str));
-    let kept = (!kept.is_empty())
-        .then(|| format!("{}: counted at today's price, for the pods that no machine fits", some_of(&kept)));
+    let kept = (!kept.is_empty()).then(|| {
+        format!("{}: counted at today's price, for the pods that no machine fits", some_of(&kept, NAMED))
+    });
     let unchanged = Vec::from_iter(report.unchanged_nodes.iter().map(String::as_str));
-    let unchanged = (!unchanged.is_empty())
-        .then(|| format!("{}: no cheaper machines were found for their node group", some_of(&unchanged)));
+    let unchanged = (!unchanged.is_empty()).then(|| {
+        format!("{}: no cheaper machines were found for their node group", some_of(&unchanged, NAMED))
+    });
     lines.extend(output::fields("Kept", kept.into_iter().chain(unchanged)));
     let protected = by_reason(report.protected.iter().map(|row| (&*row.node, &*row.reason)));
     lines.extend(output::fields("Protected", protected));

@@ -117,6 +117,16 @@ const UNSUPPORTED: &[Unsupported] = &[
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "shard",
     about: "Run a shard, which allocates its providers' machines to the clusters that connect to it",
+    common: &[
+        "provider-addr",
+        "dry-run",
+        "policy-file",
+        "data-dir",
+        "listen",
+        "tls-cert",
+        "tls-key",
+        "tls-ca",
+    ],
     unsupported: UNSUPPORTED,
     run,
 };

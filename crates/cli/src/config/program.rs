@@ -28,6 +28,8 @@ pub(crate) struct Program<S> {
     pub(crate) name: &'static str,
     /// The summary in the help text.
     pub(crate) about: &'static str,
+    /// The flags that most users need. The help begins with them, and `-h` shows no others. Empty for all.
+    pub(crate) common: &'static [&'static str],
     pub(crate) unsupported: &'static [Unsupported],
     pub(crate) run: fn(&S) -> Outcome,
 }
@@ -43,19 +45,27 @@ impl<S: Settings> Program<S> {
     pub(crate) fn command(&self) -> Command {
         let config = Arg::new("config").long("config").value_name("FILE");
         let print_config = Arg::new("print-config").long("print-config").value_name("FORMAT");
+        let argument = |flag: &Flag| match self.common.iter().position(|name| *name == flag.name) {
+            Some(at) => flag.argument().display_order(at),
+            None if self.common.is_empty() => flag.argument(),
+            None => flag.argument().help_heading("Advanced options").hide_short_help(true),
+        };
+        let more = if self.common.is_empty() { "" } else { "--help also lists the advanced options.\n" };
         Command::new(self.name)
             .about(self.about)
-            .after_help(SYNTAX)
-            .arg(config.help("Read settings from this YAML or JSON file"))
+            .after_help(format!("{more}{SYNTAX}"))
+            .after_long_help(SYNTAX)
+            .arg(config.display_order(self.common.len()).help("Read settings from this YAML or JSON file"))
             .arg(
                 print_config
+                    .display_order(self.common.len())
                     .num_args(0..=1)
                     .require_equals(true)
                     .default_missing_value("text")
                     .value_parser(["text", "yaml"])
                     .help("Print each effective setting with its origin and exit; yaml prints a file for --config"),
             )
-            .args(Self::flags().iter().map(Flag::argument))
+            .args(Self::flags().iter().map(argument))
             .args(self.unsupported.iter().map(|flag| table::argument(flag.name, true).hide(true)))
             // As with Go's flags, the last of a repeated flag wins: charts append overrides to their defaults.
             .args_override_self(true)

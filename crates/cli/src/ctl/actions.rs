@@ -16,10 +16,12 @@ use crate::outcome::{Failure, Outcome};
 
 const WHAT: &str = "its actions";
 /// COST is the effective cost for the Need, NEXT that of the cheapest alternative.
-pub(super) const HEADERS: [&str; 12] = [
-    "TIME", "KIND", "MACHINE", "CLUSTER", "NEED", "PRIORITY", "OUTCOME", "$/H", "COST", "NEXT", "TOOK",
-    "DETAIL",
+pub(super) const HEADERS: [&str; 13] = [
+    "TIME", "KIND", "MACHINE", "TYPE", "CLUSTER", "NEED", "PRIORITY", "OUTCOME", "$/H", "COST", "NEXT",
+    "TOOK", "DETAIL",
 ];
+/// The columns that only `--wide` shows.
+pub(super) const WIDE_ONLY: [&str; 5] = ["NEED", "PRIORITY", "COST", "NEXT", "TOOK"];
 
 pub(super) fn filter(matches: &ArgMatches) -> Result<ActionFilter, Failure> {
     let kinds = RECORD_KINDS.iter().copied().map(str::to_owned);
@@ -46,10 +48,15 @@ pub(super) fn clock(line: &Line) -> String {
 }
 
 pub(super) fn cells(line: &Line) -> [String; HEADERS.len()] {
+    // The detail of an accepted action only says that it has not completed yet.
+    let detail =
+        Some(&*line.detail).filter(|detail| line.outcome != "success" || !detail.starts_with("accepted;"));
+    let details = Vec::from_iter([&*line.purpose].into_iter().chain(detail).filter(|text| !text.is_empty()));
     [
         clock(line),
         line.kind.clone(),
         or_dash(&line.machine),
+        or_dash(&line.instance_type),
         or_dash(&line.cluster),
         or_dash(&line.need.chars().take(8).collect::<String>()),
         optional(line.priority),
@@ -58,7 +65,7 @@ pub(super) fn cells(line: &Line) -> [String; HEADERS.len()] {
         optional(line.effective_cost),
         optional(line.alternatives.first().and_then(|next| next.effective_cost)),
         optional(line.duration_ms.map(|took| duration::print(Duration::from_millis(took)))),
-        or_dash(&line.detail),
+        or_dash(&details.join("; ")),
     ]
 }
 
@@ -91,7 +98,7 @@ pub(super) async fn newest(
 pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let (filter, shard) = (filter(matches)?, Shard::new(context)?);
     let (lines, last_sequence) = newest(&shard, &filter, client::limit(matches)).await?;
-    let mut list = List::new(context, HEADERS);
+    let mut list = List::new(context, HEADERS).narrow(&WIDE_ONLY);
     if !matches.get_flag("follow") {
         list.page(&lines, cells)?;
         return list.finish();

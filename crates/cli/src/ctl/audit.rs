@@ -26,7 +26,7 @@ const NAMES: usize = 10_000;
 
 pub(super) fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let filter = actions::filter(matches)?;
-    let mut list = List::new(context, HEADERS);
+    let mut list = List::new(context, HEADERS).narrow(&actions::WIDE_ONLY);
     let (mut page, mut clusters) = (Vec::new(), BTreeSet::new());
     for path in matches.get_many::<PathBuf>("files").into_iter().flatten() {
         let older = (1..=KEPT_FILES).rev().map(|generation| rotated_path(path, generation));

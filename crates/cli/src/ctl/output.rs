@@ -179,9 +179,14 @@ impl<const N: usize> List<N> {
         self
     }
 
-    /// Without `--wide`, leaves out these columns and shortens the last one to fit a terminal.
+    /// Without `--wide`, leaves out these columns.
     pub(super) fn narrow(self, wide_only: &[&'static str]) -> Self {
-        if self.wide { self } else { Self { cuts_last_column: true, ..self.without(wide_only) } }
+        if self.wide { self } else { self.without(wide_only) }
+    }
+
+    /// Without `--wide`, shortens the last column to fit a terminal.
+    pub(super) fn fitted(self) -> Self {
+        Self { cuts_last_column: !self.wide, ..self }
     }
 
     pub(super) fn page<T: Serialize>(&mut self, rows: &[T], cells: impl Fn(&T) -> [String; N]) -> Outcome {

@@ -55,7 +55,7 @@ pub(super) struct Row {
 
 pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let (shard, mut unreported_pods) = (Shard::new(context)?, 0);
-    let mut list = List::new(context, HEADERS).narrow(&["NEEDS", "UNSENT MESSAGES", "NAMES"]);
+    let mut list = List::new(context, HEADERS).narrow(&["NEEDS", "UNSENT MESSAGES", "NAMES"]).fitted();
     let mut request = ListSessionsRequest {
         page_size: client::page_size(usize::MAX),
         cluster_id: text(matches, "cluster"),

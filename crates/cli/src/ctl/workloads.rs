@@ -88,7 +88,7 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
         ..ListWorkloadsRequest::default()
     };
     let (shard, mut left) = (Shard::new(context)?, client::limit(matches));
-    let mut list = List::new(context, HEADERS).narrow(&["CPU", "MEMORY"]);
+    let mut list = List::new(context, HEADERS).narrow(&["CPU", "MEMORY"]).fitted();
     let mut outdated = std::collections::BTreeSet::new();
     let last = loop {
         request.page_size = client::page_size(left);

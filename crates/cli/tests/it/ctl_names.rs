@@ -201,7 +201,6 @@ async fn pods_workloads_and_nodes_are_explained_by_name() {
 
     for (command, parts) in [
         ("workloads", ["report  Deployment   0      1", "no machine is available"]),
-        ("nodes", ["worker-1", "75%"]),
         ("needs", ["1 x cpu 40", "too large for every matching machine"]),
         ("sessions", ["prod", "1 busy"]),
     ] {
@@ -209,6 +208,7 @@ async fn pods_workloads_and_nodes_are_explained_by_name() {
         assert_has(&table, &parts);
         assert!(table.lines().all(|line| line.chars().count() <= 120), "{table}");
     }
+    assert_has(&ctl(0, &[at, &["nodes"]]), &["worker-1", "75%", KEPT]);
     assert!(!ctl(0, &[at, &["needs", "-o", "wide"]]).contains("instance-type"));
     assert_has(&stderr(&run(&["ctl", "--shard", &shard, "needs"])), &["`bigfleet ctl workloads`"]);
     assert_has(&ctl(0, &[at, &["machines", "--search", "worker"]]), &["worker-1"]);
@@ -309,4 +309,32 @@ async fn doctor_fails_for_unreported_pods_and_for_a_provider_that_has_died() {
     let table = doctor(1, "halted: the provider does not answer");
     let check = table.lines().find(|line| line.contains("  provider  ")).unwrap();
     assert!(check.starts_with("FAIL") && check.contains(&address), "{table}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_on_a_price_list_names_the_type_and_the_workload_and_says_that_it_is_simulated() {
+    let folder = tempfile::tempdir().unwrap();
+    let prices = folder.path().join("prices.csv");
+    std::fs::write(&prices, "name,cpu,memory,price\nsmall,2,8Gi,0.1\nfits,4,16Gi,0.2\nlarge,8,32Gi,0.5\n")
+        .unwrap();
+    let args = [
+        "provider",
+        "fakecloud",
+        "--addr=127.0.0.1:0",
+        "--metrics-addr=0",
+        "--prices",
+        prices.to_str().unwrap(),
+    ];
+    let mut provider = Program::start(&args, &folder.path().join("provider.log"));
+    let (_shard, addr) = start_shard(folder.path(), &provider.ready("provider").to_string(), &["--dry-run"]);
+    let (operator, mut demand) = (RawOperator::connect(addr, "prod").await, demand(1, &["3"]));
+    demand.needs[0].purpose = format!("for Deployment shop/web{HOSTILE}");
+    operator.rollup(demand).await;
+    let shard = addr.to_string();
+    let at = &["--shard", &shard][..];
+    let actions =
+        eventually("the action", || Some(ctl(0, &[at, &["actions"]])).filter(|text| text.contains("dryrun")));
+    assert_has(&actions, &["fits", "0.2", "for Deployment shop/web"]);
+    assert_eq!(actions.lines().count(), 2, "{actions}");
+    assert_has(&ctl(0, &[at, &["doctor"]]), &["The provider is simulated"]);
 }

@@ -26,6 +26,17 @@ fn version_names_the_version_and_the_protocol() {
 }
 
 #[test]
+fn the_short_help_has_the_common_flags_and_the_long_one_all() {
+    for (program, common, advanced) in
+        [("shard", "--dry-run", "--cycle-min-gap"), ("operator", "--steering", "--qps")]
+    {
+        let [short, long] = ["-h", "--help"].map(|flag| stdout(&run(&[program, flag])));
+        assert!(short.contains(common) && !short.contains(advanced), "{short}");
+        assert!(long.find(common).unwrap() < long.find(advanced).unwrap(), "{long}");
+    }
+}
+
+#[test]
 fn completions_are_a_script_that_bash_takes() {
     let output = run(&["completions", "bash"]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
@@ -234,6 +245,7 @@ fn what_cannot_be_used_is_refused_without_side_effects() {
         (&["shard", SHARD, "--config=missing.yaml"], "--config missing.yaml: "),
         (&["provider", "fakecloud", "--seed-machines=-1"], "--seed-machines \"-1\": "),
         (&["provider", "fakecloud", "--archetypes=missing.yaml"], "--archetypes missing.yaml: "),
+        (&["provider", "fakecloud", "--prices=missing.csv"], "--prices missing.csv: "),
         (&["all-in-one", "--seed-profile=moon"], "--seed-profile \"moon\": "),
         (&["all-in-one", "--cycle-min-gap=20s"], "--cycle-min-gap is 20s: "),
     ]);

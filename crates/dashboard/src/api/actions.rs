@@ -35,6 +35,8 @@ pub(super) struct Action {
     priority: Option<i32>,
     /// That Need's largest pod.
     shape: Amounts,
+    /// The workloads that the machine is acquired for, or the nodes that it replaces.
+    purpose: Option<String>,
     pub(super) victim_priority: Option<i32>,
     victim_interruption_penalty: Option<Dollars>,
     victim_reclamation_penalty: Option<Dollars>,
@@ -87,6 +89,7 @@ impl From<&wire::ActionRecord> for Action {
             need: record.need.as_ref().map(NeedLink::from),
             priority: record.priority,
             shape: amounts(record.shape.as_ref()),
+            purpose: text(&record.purpose),
             victim_priority: record.victim_priority,
             victim_interruption_penalty: record.victim_interruption_penalty.map(Dollars::from),
             victim_reclamation_penalty: record.victim_reclamation_penalty.map(Dollars::from),

@@ -1,11 +1,11 @@
-//! The kinds that placement can do without: those of attach limits, devices, load balancers, pools and reservations.
+//! The kinds that placement can do without: those of attach limits, devices, gangs, load balancers, namespace limits, pools and reservations.
 
 use bigfleet_operator::placement::{CapacityPool, Observation};
 use kube::api::ObjectMeta;
 use serde::Deserialize;
 use serde_json::{Error, Value};
 
-use super::{devices, reservations};
+use super::{devices, namespace_limits, reservations};
 
 const TEMPLATES: [&str; 5] = ["PodTemplate", "Deployment", "StatefulSet", "ReplicaSet", "Job"];
 
@@ -23,6 +23,9 @@ pub fn optional_gone(kind: &str, meta: &ObjectMeta) -> Option<Observation> {
         "Service" => Observation::NodeService((namespace, name), false),
         "CapacityPool" => Observation::Pool(name, None),
         "NodePool" => Observation::NodePool(name, None),
+        "LimitRange" => Observation::LimitRange((namespace, name), None),
+        "ResourceQuota" => Observation::ResourceQuota((namespace, name), None),
+        "PodGroup" => Observation::PodGroup((namespace, name), None),
         "PriorityClass" => Observation::PriorityClass(name, None),
         "CapacityBuffer" | "ProvisioningRequest" => {
             Observation::Reservation(meta.uid.as_deref()?.into(), None)
@@ -35,7 +38,8 @@ pub fn optional_gone(kind: &str, meta: &ObjectMeta) -> Option<Observation> {
 }
 
 /// A CSINode, DeviceClass, ResourceSlice, ResourceClaim, ResourceClaimTemplate, DeviceTaintRule, Service, PriorityClass,
-/// CapacityPool, NodePool, CapacityBuffer or ProvisioningRequest, or the pod template of a PodTemplate, Deployment, StatefulSet, ReplicaSet or Job.
+/// LimitRange, ResourceQuota, PodGroup, CapacityPool, NodePool, CapacityBuffer or ProvisioningRequest, or the
+/// pod template of a PodTemplate, Deployment, StatefulSet, ReplicaSet or Job.
 ///
 /// # Errors
 /// The object does not have the form of its kind.
@@ -62,6 +66,15 @@ pub fn optional(kind: &str, object: &Value) -> Result<Option<Observation>, Error
             *pool = Some(Box::new(CapacityPool::new(object)))
         }
         Some(Observation::NodePool(_, pool)) => *pool = CapacityPool::of_node_pool(object).map(Box::new),
+        Some(Observation::LimitRange(_, defaults)) => {
+            *defaults = Some(namespace_limits::default_requests(read(spec)?))
+        }
+        Some(Observation::ResourceQuota(_, left)) => {
+            *left = namespace_limits::quota_left(read(spec)?, read(status)?)
+        }
+        Some(Observation::PodGroup(_, least)) => {
+            *least = read(&spec["schedulingPolicy"]["gang"]["minCount"])?
+        }
         Some(Observation::PriorityClass(_, class)) => {
             *class = Some(reservations::priority_class(&read(object)?))
         }

@@ -16,6 +16,8 @@ use serde_json::{Value, json};
 
 use super::unix_nanos;
 
+const REQUIRED_TOPOLOGY: &str = "kueue.x-k8s.io/podset-required-topology";
+
 /// The fields of both kinds.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -117,10 +119,13 @@ pub(super) fn template(
     spec.volumes.iter_mut().for_each(|volumes| volumes.retain(|volume| volume.ephemeral.is_none()));
     let [uid, name, namespace] = ["", "", namespace].map(|text| Some(text.to_owned()));
     let metadata = ObjectMeta { uid, name, namespace, ..object.metadata.unwrap_or_default() };
-    let Observation::Pod(pod) = super::pod(&Pod { metadata, spec: Some(spec), status: None })? else {
+    template.required_topology = super::annotation(&metadata, REQUIRED_TOPOLOGY).map(str::to_owned);
+    let set_resources = super::workloads::set_resources(&spec);
+    let Observation::Pod(mut pod) = super::pod(&Pod { metadata, spec: Some(spec), status: None })? else {
         return None;
     };
-    (template.spec, template.replicas) = (Arc::clone(&pod.spec), replicas);
+    Arc::make_mut(&mut pod.spec).set_resources = set_resources;
+    (template.spec, template.replicas) = (pod.spec, replicas);
     Some(template)
 }
 

@@ -112,6 +112,7 @@ fn daemon_template(uid: &str, object: &DaemonSet) -> Option<PodSpec> {
     let namespace = object.metadata.namespace.as_deref().unwrap_or_default();
     let mut spec = pod_spec(namespace, &template.metadata.clone().unwrap_or_default(), declared);
     spec.requests = template_requests(template)?;
+    spec.set_resources = set_resources(declared);
     spec.owner = Some(owner(uid, "DaemonSet", object.metadata.name.as_deref().unwrap_or_default()));
     let on_host_network = (declared.host_network == Some(true)).then_some(HOST_NETWORK_TOLERATION);
     spec.tolerations.extend(DAEMON_TOLERATIONS.into_iter().chain(on_host_network).map(|(key, effect)| {
@@ -179,7 +180,24 @@ fn template_requests(template: &v1::PodTemplateSpec) -> Option<Resources> {
     request::effective(template.spec.as_ref()?, None, request::amount).ok().map(resources)
 }
 
-fn resources(nano_units: impl IntoIterator<Item = (String, i128)>) -> Resources {
+/// For each container and sidecar, the resources for which it or its pod has a request or a limit.
+pub(super) fn set_resources(declared: &v1::PodSpec) -> Vec<Vec<String>> {
+    let sidecars = declared
+        .init_containers
+        .iter()
+        .flatten()
+        .filter(|one| one.restart_policy.as_deref() == Some("Always"));
+    let names = |container: &v1::Container| {
+        let both = container.resources.iter().chain(&declared.resources);
+        both.flat_map(|one| one.requests.iter().chain(&one.limits))
+            .flatten()
+            .map(|(name, _)| name.clone())
+            .collect()
+    };
+    declared.containers.iter().chain(sidecars).map(names).collect()
+}
+
+pub(super) fn resources(nano_units: impl IntoIterator<Item = (String, i128)>) -> Resources {
     Resources::from_amounts(nano_units.into_iter().map(|(name, nano)| {
         let amount = Resources::amount(&name, Quantity::from_nano(nano, family(&name)), Rounding::Up);
         (ResourceName::new(&name), amount)
@@ -230,6 +248,7 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
                 None => ClaimSource::Template(claim.resource_claim_template_name.clone().unwrap_or_default()),
             },
         ));
+    spec.pod_group = declared.scheduling_group.as_ref().and_then(|group| group.pod_group_name.clone());
     spec.consumes = CONSUME_REQUEST.iter().find_map(|key| annotation(meta, key)).map(str::to_owned);
     spec
 }

@@ -283,3 +283,19 @@ fn claims_and_classes_say_how_a_volume_is_bound() {
     assert!(class.waits_for_consumer && !class.provisions);
     assert_eq!(terms(class.node_terms.as_ref()), ["zone In a"]);
 }
+
+#[test]
+fn a_quota_leaves_its_limit_less_what_is_used_unless_it_has_scopes() {
+    let hard =
+        json!({"requests.cpu": "4", "cpu": "8", "count/pods": "3", "limits.memory": "1Gi", "secrets": "1"});
+    let status = json!({"used": {"requests.cpu": "1500m", "cpu": "1500m", "count/pods": "5"}});
+    let mut quota =
+        json!({"metadata": {"namespace": "ns", "name": "team"}, "spec": {"hard": hard}, "status": status});
+    let left = |quota: &_| match observe::optional("ResourceQuota", quota).unwrap() {
+        Some(Observation::ResourceQuota(_, left)) => left,
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(left(&quota), Some([("cpu".to_owned(), 2500), ("pods".to_owned(), 0)].into()));
+    quota["spec"]["scopes"] = json!(["BestEffort"]);
+    assert_eq!(left(&quota), None);
+}

@@ -10,6 +10,7 @@ pub(super) mod io;
 pub(super) mod listing;
 pub(super) mod machines;
 pub(crate) mod matching;
+pub(super) mod namespace_limits;
 pub(super) mod objects;
 pub(super) mod outages;
 pub(super) mod pod_demand;

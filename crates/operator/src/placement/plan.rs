@@ -294,6 +294,7 @@ impl Placement {
             report.version += 1;
             urgent = true;
         }
+        self.awaits_rollup |= report.set_known_taints(supply.values(keys::TAINTS).unwrap_or_default());
         self.awaits_rollup |= !pending.listing.is_same(&listed.listing);
         pending.listing = listed.listing;
         urgent

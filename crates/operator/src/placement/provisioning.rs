@@ -6,6 +6,7 @@ pub(super) mod attempts;
 mod claims;
 pub(super) mod destinations;
 pub(super) mod explanation;
+mod gangs;
 pub(super) mod losses;
 mod notices;
 pub(super) mod pending;

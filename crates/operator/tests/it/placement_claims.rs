@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use bigfleet_operator::io::{NodeCondition, NodeTerm};
 use bigfleet_operator::placement::{
     Attribute, Buffer, Claim, ClaimSource, DeviceClaim, DeviceClass, DeviceRequest, Effect, Observation,
     PodSpec, PodTemplate, Reservation, ResourceSlice, SliceDevice, Volume,
 };
 
 use crate::core_kit::Rig;
-use crate::placement_kit::spec;
+use crate::placement_kit::{pod, spec};
 
 fn key(name: &str) -> (String, String) {
     ("ns".to_owned(), name.to_owned())
@@ -64,6 +65,88 @@ fn no_device_counts_twice() {
     );
 }
 
+/// The classes `gpu`, which stands for a provider's resource, and `channel`, which stands for `channel_resource`. Each
+/// selects the devices of the driver with its name.
+fn with_classes(channel_resource: Option<&str>) -> Rig {
+    let mut rig = Rig::placing();
+    rig.observe(Observation::DevicesWatched(true));
+    for (name, resource) in [("gpu", Some("example.com/gpu")), ("channel", channel_resource)] {
+        let mut class = DeviceClass::default();
+        (class.selectors, class.declared_resource) =
+            (vec![format!("device.driver == '{name}'")], resource.map(Into::into));
+        rig.observe(Observation::DeviceClass(name.to_owned(), Some(class)));
+    }
+    rig
+}
+
+/// A pod with a claim from the template `name`.
+fn claiming(rig: &mut Rig, name: &str, requests: Vec<DeviceRequest>) -> PodSpec {
+    let (mut claim, mut pod) = (DeviceClaim::default(), spec(name, "1"));
+    claim.requests = requests.into_iter().map(|request| vec![request]).collect();
+    rig.observe(Observation::DeviceClaimTemplate(key(name), Some(claim)));
+    (pod.resource_claims, pod.device_claims) = (true, vec![ClaimSource::Template(name.to_owned())]);
+    pod
+}
+
+#[test]
+fn a_channel_beside_four_gpus_asks_for_four_gpus() {
+    for channel_resource in [None, Some("example.com/gpu")] {
+        let mut rig = with_classes(channel_resource);
+        let requests = [("gpu", 4), ("channel", 1)].map(|(class, count)| {
+            let mut request = DeviceRequest::default();
+            (request.class, request.count) = (class.to_owned(), Some(count));
+            request
+        });
+        let pod = claiming(&mut rig, "train", requests.into());
+        rig.add_pod("train", &pod, None);
+        rig.seconds(5);
+        let resources = &rig.rows_with_units()[0].units[0].resources;
+        assert_eq!(resources["example.com/gpu"], "4");
+        assert!(resources.keys().all(|name| !name.contains("channel")), "{resources:?}");
+    }
+}
+
+#[test]
+fn pods_for_a_profile_that_a_node_has_once_get_a_machine_each() {
+    let (mut rig, mut slice) = (with_classes(None), ResourceSlice::default());
+    slice.node = "n-1".to_owned();
+    for number in 0..4 {
+        let mut one = SliceDevice::default();
+        one.id = number.to_string();
+        let device = Arc::make_mut(&mut one.device);
+        device.driver = "gpu".to_owned();
+        device.attributes.insert("/n".to_owned(), Attribute::Int(number));
+        slice.devices.push(one);
+    }
+    rig.observe(Observation::ResourceSlice("slice".to_owned(), Some(slice)));
+    rig.add_machine(1);
+    for (name, test) in [("first", "== 0"), ("second", "== 1")] {
+        let pod = claiming(&mut rig, name, vec![request(Some(1), test)]);
+        (0..4).for_each(|number| rig.add_pod(&format!("{name}-{number}"), &pod, None));
+    }
+    rig.seconds(5);
+    let units = rig.rows_with_units()[0].units.iter().map(|unit| (unit.count, unit.max_per_machine));
+    assert_eq!(Vec::from_iter(units), [(3, 1), (3, 1)], "the two profiles may share their machines");
+}
+
+#[test]
+fn a_pod_that_the_scheduler_is_binding_to_its_devices_gets_no_warning() {
+    let mut rig = with_classes(None);
+    rig.add_machine(1);
+    rig.add_pod("larger", &spec("larger", "8"), None);
+    let mut binding = pod("train", &claiming(&mut rig, "train", Vec::new()), None);
+    binding.generated_claims = vec!["own".to_owned()];
+    let name =
+        NodeCondition { key: "metadata.name".into(), operator: "In".into(), values: vec!["n-1".into()] };
+    let mut claim = DeviceClaim::default();
+    (claim.allocated, claim.consumers) = (Some(Vec::new()), vec![binding.uid.clone()]);
+    claim.node_terms = Some(vec![NodeTerm { fields: vec![name], ..NodeTerm::default() }]);
+    rig.observe(Observation::DeviceClaim(key("own"), Some(claim)));
+    rig.observe(Observation::Pod(binding));
+    rig.seconds(5);
+    assert_eq!(Vec::from_iter(rig.core.planned_nodes().map(|(pod, _)| &**pod)), ["train"]);
+}
+
 #[test]
 fn a_volume_counts_once_on_its_node() {
     let mut rig = Rig::placing();
@@ -115,6 +198,27 @@ fn headroom_is_a_line_of_cost_of_its_own() {
         (&*rig.report().nodes[0].reason, rig.report().nodes[0].priority),
         ("it holds headroom", i32::MIN)
     );
+}
+
+#[test]
+fn buffers_share_what_is_left_of_their_namespace_s_quota() {
+    let mut buffer = Buffer::default();
+    (buffer.sources, buffer.replicas) = (vec![("PodTemplate".to_owned(), "t".to_owned())], Some(3));
+    let mut second = Reservation::default();
+    ((second.namespace, second.name), second.buffer) = (key("second"), Some(buffer.clone()));
+    let mut rig = reserve(true, |object| object.buffer = Some(buffer));
+    rig.observe(Observation::ResourceQuota(key("team"), Some([("cpu".to_owned(), 13_000)].into())));
+    rig.observe(Observation::Reservation("uid-2".into(), Some(Box::new(second))));
+    rig.seconds(30);
+    assert_eq!(
+        rig.rows_with_units().iter().flat_map(|row| &row.units).map(|unit| unit.count).sum::<i64>(),
+        2
+    );
+    let warnings = rig.core.drain_effects().into_iter().filter_map(|effect| match effect {
+        Effect::ReservationEvent(_, event) if event.reason == "LimitedByQuota" => Some(event.name),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(warnings), ["second"]);
 }
 
 #[test]

@@ -73,6 +73,16 @@ fn a_report_has_each_workloads_pods_cost_and_cause_and_is_sent_once() {
 }
 
 #[test]
+fn a_row_names_the_workloads_that_its_machines_are_for() {
+    let mut rig = Rig::placing();
+    for name in ["web", "api", "batch"] {
+        (0..2).for_each(|number| rig.add_pod(&format!("{name}-{number}"), &spec(name, "1"), None));
+    }
+    rig.seconds(5);
+    assert_eq!(rig.rows_with_units()[0].purpose, "for ReplicaSet ns/api, ReplicaSet ns/batch and 1 more");
+}
+
+#[test]
 fn five_thousand_workloads_are_all_named_within_256_kb() {
     let rig = large_cluster(5000, "checkout-worker");
     let report = newest(&rig);

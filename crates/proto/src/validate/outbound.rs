@@ -95,6 +95,7 @@ impl Extension {
         row.pending_pods = self.pending_pods.try_into().unwrap_or(i64::MAX);
         row.blocked_pods = self.blocked_pods.try_into().unwrap_or(i64::MAX);
         row.blocked_reason.clone_from(&self.blocked_reason);
+        row.purpose.clone_from(&self.purpose);
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) struct Started {
     pub(crate) chosen: Option<Offer>,
     /// For a Preempt: the machine's attribution.
     pub(crate) victim: Option<Box<Attribution>>,
-    /// For a Bootstrap or Provision that started.
+    /// For a Bootstrap or Provision that started, or that a pause or dry run suppressed.
     pub(crate) choice: Option<Choice>,
 }
 
@@ -50,6 +50,8 @@ pub(crate) struct Choice {
     pub(crate) pod: Resources,
     /// The cheapest machine types that hold them, shared by similar actions. The chosen one may be among them.
     pub(crate) cheapest: Arc<[Offer]>,
+    /// In the operator's words.
+    pub(crate) purpose: String,
 }
 
 /// One audit record.
@@ -144,7 +146,8 @@ impl Entry {
     pub(crate) fn to_wire(&self, shard: &ShardId, epoch: i64) -> wire::ActionRecord {
         let (record, action) = (&self.record, self.action.as_deref());
         let need = action.and_then(|action| action.need.as_ref()).map(|(_, need)| need);
-        let pod = action.and_then(|action| action.choice.as_ref()).map(|choice| &choice.pod);
+        let choice = action.and_then(|action| action.choice.as_ref());
+        let pod = choice.map(|choice| &choice.pod);
         let shape = |need: &Need| {
             pod.into_iter()
                 .chain([&need.min_unit])
@@ -172,6 +175,7 @@ impl Entry {
             operation_id: record.operation_id.clone(),
             need: self.need_key().map(need_ref),
             priority: need.map(|need| need.profile.priority()),
+            purpose: choice.map(|choice| choice.purpose.clone()).unwrap_or_default(),
             shape: need.map(|need| shape(need)),
             victim_priority: victim.and_then(|victim| victim.priority),
             victim_interruption_penalty: victim

@@ -61,6 +61,9 @@ pub struct Line {
     /// That Need's largest pod.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub shape: BTreeMap<String, String>,
+    /// The workloads that the machine is acquired for, or the nodes that it replaces.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub purpose: String,
     /// For a Preempt: the same as `priority`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preemptor_priority: Option<i32>,
@@ -195,6 +198,7 @@ impl From<wire::ActionRecord> for Line {
             group: need.group,
             priority: record.priority,
             shape: record.shape.unwrap_or_default().resources,
+            purpose: record.purpose,
             victim_priority: record.victim_priority,
             instance_type: chosen.instance_type,
             zone: chosen.zone,

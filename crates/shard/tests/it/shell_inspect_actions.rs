@@ -85,7 +85,7 @@ async fn a_record_names_the_need_the_cost_and_the_three_next_offerings() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_has_costs_and_neither_alternatives_nor_a_duration() {
+async fn a_dry_run_has_costs_and_alternatives_and_no_duration() {
     let other = Instance { instance_type: "other".into(), price_per_hour: 1.0, ..slot("s-2") };
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud([slot("s-1"), other]).await);
     let mut options = options(dir.path(), cloud.dial_addr());
@@ -97,7 +97,7 @@ async fn a_dry_run_has_costs_and_neither_alternatives_nor_a_duration() {
     let record =
         eventually("the record", async || actions(&mut client, ActionFilter::default()).await.pop()).await;
     assert_eq!((record.outcome.as_str(), record.chosen.unwrap().effective_cost), ("dryrun", Some(0.1)));
-    assert_eq!((record.alternatives.len(), record.duration_ms), (0, None));
+    assert_eq!((record.alternatives.len(), record.duration_ms), (1, None));
     stop(handle).await;
 }
 

@@ -41,11 +41,9 @@ impl Unknown {
         let mut kinds = Vec::from_iter(self.0.values());
         kinds.sort_by_key(|(has_pods, _)| Reverse(*has_pods));
         let note = |(has_pods, names): &(bool, Vec<String>)| {
-            let more = names.len().saturating_sub(MAX_NAMED);
-            let more = if more > 0 { format!(" and {more} more") } else { String::new() };
             let remedy = if *has_pods { "; it seems to have pods, so add them as a Deployment" } else { "" };
-            let named = names[..names.len().min(MAX_NAMED)].join(", ");
-            format!("{named}{more}: not counted, because BigFleet does not know this kind{remedy}")
+            let named = bigfleet_input::some_of(names, MAX_NAMED);
+            format!("{named}: not counted, because BigFleet does not know this kind{remedy}")
         };
         kinds.into_iter().map(note).collect()
     }

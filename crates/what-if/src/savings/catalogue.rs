@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_input::{Limits, Node, Refused, shown};
+use bigfleet_input::{Limits, Node, Refused, shown, some_of};
 use bigfleet_operator::placement::Labels;
 use bigfleet_types::{CapacityType, NanoDollars, Probability, Resources, Rounding};
 
@@ -19,19 +19,26 @@ const MAX_NAMED: usize = 50;
 
 /// Machines of one type, capacity type and price.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Entry {
-    pub(super) instance_type: String,
-    pub(super) capacity_type: CapacityType,
+#[non_exhaustive]
+pub struct Entry {
+    /// The instance type.
+    pub instance_type: String,
+    /// How they are paid for.
+    pub capacity_type: CapacityType,
     /// Empty for all zones.
-    pub(super) zones: Vec<String>,
-    pub(super) price: NanoDollars,
-    pub(super) interruption_probability: Probability,
-    pub(super) resources: Resources,
+    pub zones: Vec<String>,
+    /// Per hour.
+    pub price: NanoDollars,
+    /// Within an hour.
+    pub interruption_probability: Probability,
+    /// The hardware's resources.
+    pub resources: Resources,
     /// Empty if it is not stated.
-    pub(super) allocatable: Resources,
-    pub(super) labels: Labels,
+    pub allocatable: Resources,
+    /// Their labels, such as the architecture.
+    pub labels: Labels,
     /// How many there are; `None` for no limit.
-    pub(super) count: Option<u64>,
+    pub count: Option<u64>,
 }
 
 impl Entry {
@@ -134,14 +141,12 @@ impl Catalogue {
     /// What was left out of the file, in sentences.
     pub(super) fn omissions(&self) -> Vec<String> {
         let Self { ignored_columns: columns, unpriced, other_rows, .. } = self;
-        let named = unpriced[..unpriced.len().min(MAX_NAMED)].join(", ");
-        let more = unpriced.len().saturating_sub(MAX_NAMED);
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        let named = some_of(unpriced, MAX_NAMED);
         let all = [
             (columns.len(), format!("These columns of the catalogue are not read: {}.", columns.join(", "))),
             (
                 unpriced.len(),
-                format!("These types of the catalogue have no price, and are not used: {named}{more}."),
+                format!("These types of the catalogue have no price, and are not used: {named}."),
             ),
             (
                 *other_rows,
@@ -217,7 +222,8 @@ impl Catalogue {
         }
     }
 
-    pub(super) fn entries(&self) -> impl Iterator<Item = &Entry> {
+    /// All entries, by instance type.
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.types.values().flatten()
     }
 

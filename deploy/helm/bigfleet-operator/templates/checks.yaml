@@ -35,4 +35,37 @@
     {{- fail "tls.cert is set, but would not be used: set tls.enabled and unset tls.certManager.enabled" }}
   {{- end }}
 {{- end }}
+{{- with .Values.disruption }}
+  {{- if ne (lower (toString .expireAfter)) "never" }}
+    {{- include "bigfleet.checkPositiveDuration" (list "disruption.expireAfter" .expireAfter) }}
+  {{- end }}
+  {{- include "bigfleet.checkDuration" (list "disruption.deregistrationDelay" .deregistrationDelay) }}
+  {{- range $at, $rule := .unhealthy }}
+    {{- $path := printf "disruption.unhealthy[%d]" $at }}
+    {{- include "bigfleet.checkWords" (list $path (keys $rule) (list "condition" "status" "after")) }}
+    {{- include "bigfleet.checkWords" (list (print $path ".status") (list (lower (toString (dig "status" "true" $rule)))) (list "true" "false" "unknown")) }}
+    {{- include "bigfleet.checkDuration" (list (print $path ".after") .after) }}
+    {{- if eq (toString .condition) "Ready" }}
+      {{- fail (printf "%s.condition cannot be Ready: remove the rule, because --node-failure-timeout covers that" $path) }}
+    {{- end }}
+  {{- end }}
+  {{- range $at, $budget := .budgets }}
+    {{- $path := printf "disruption.budgets[%d]" $at }}
+    {{- include "bigfleet.checkWords" (list $path (keys $budget) (list "nodes" "reasons" "schedule" "duration" "timeZone")) }}
+    {{- range .reasons }}
+      {{- $known := list "unhealthy" "requested" "drifted" "expired" "cheaper" "underused" "underutilized" "empty" }}
+      {{- include "bigfleet.checkWords" (list (print $path ".reasons") (list (lower (toString .))) $known) }}
+    {{- end }}
+    {{- include "bigfleet.checkPositiveDuration" (list (print $path ".duration") .duration) }}
+    {{- if not (regexMatch "^([0-9]+|(100|[0-9]?[0-9])%)$" (toJson .nodes | trimAll `"`)) }}
+      {{- fail (printf "%s.nodes is %v: write a whole number, or a whole percentage up to 100%%" $path .nodes) }}
+    {{- end }}
+    {{- if or (ne (hasKey $budget "schedule") (hasKey $budget "duration")) (and .timeZone (not .schedule)) }}
+      {{- fail (printf "%s has only a part of a window: set both schedule and duration" $path) }}
+    {{- end }}
+    {{- if and .schedule (not (regexMatch `^\s*(@[a-z]+|(\S+\s+){4}\S+)\s*$` (toString .schedule))) }}
+      {{- fail (printf "%s.schedule is not a cron schedule: write five fields, such as 0 9 * * 1-5" $path) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- end }}

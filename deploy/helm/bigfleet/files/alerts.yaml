@@ -82,7 +82,7 @@ groups:
           runbook_url: docs/runbooks.md#bigfleetrecordsdisagree
       - alert: BigFleetShardProblem
         expr: >-
-          bigfleet_shard_problem{kind!~"cluster_disconnected|duplicate_cluster|machines_disputed|nodes_unaccounted|hosts_held|hosts_unlisted|failed_hosts"}
+          bigfleet_shard_problem{kind!~"cluster_disconnected|duplicate_cluster|machines_disputed|nodes_unaccounted|hosts_held|hosts_unlisted|failed_hosts|provider_simulated"}
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -35,4 +35,17 @@
 {{- if and (not .Values.tls.enabled) (or .Values.tls.certManager.enabled .Values.tls.deniedIdentities .Values.tls.crl $shard.tls.secretName .Values.coordinator.tls.secretName) }}
   {{- fail "tls.enabled is false, but other TLS values are set: set tls.enabled, or remove them" }}
 {{- end }}
+{{- with $shard.policy }}
+  {{- $entries := dict "fleet" .fleet "defaults" .defaults }}
+  {{- range $name, $rules := .clusters }}{{ $_ := set $entries (print "clusters." $name) $rules }}{{ end }}
+  {{- range $name, $rules := $entries }}
+    {{- with $rules }}
+      {{- $path := print "shard.policy." $name }}
+      {{- include "bigfleet.checkQuantities" (list (print $path ".limits.resources") (.limits).resources) }}
+      {{- include "bigfleet.checkQuantities" (list (print $path ".floor.resources") (.floor).resources) }}
+      {{- include "bigfleet.checkPositiveDuration" (list (print $path ".preemption.per") (.preemption).per) }}
+      {{- include "bigfleet.checkWords" (list (print $path ".capacityTypes") .capacityTypes (list "bare-metal" "reserved" "on-demand" "spot")) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- end }}

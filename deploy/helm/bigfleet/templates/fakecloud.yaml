@@ -39,6 +39,9 @@ spec:
             - --metrics-addr=:9090
             - --state=/var/lib/bigfleet/provider
             - --seed-profile={{ .Values.fakecloud.seedProfile }}
+            {{- with .Values.fakecloud.prices }}
+            - {{ print "--prices=" . | quote }}
+            {{- end }}
             {{- if $tls }}
             {{- include "bigfleet.serverTlsArgs" $it | nindent 12 }}
             {{- end }}

@@ -25,7 +25,13 @@ impl Cluster {
                 self.store(manifest, None, |cluster| &mut cluster.cron_jobs)?;
                 self.schedule_cron_job(manifest["metadata"]["name"].as_str().unwrap_or_default());
             }
-            "LimitRange" => self.store(manifest, None, |cluster| &mut cluster.limit_ranges)?,
+            "LimitRange" => {
+                self.store(manifest, None, |cluster| &mut cluster.limit_ranges)?;
+                // With this label it stands for a mutating webhook, which the operator cannot read.
+                if manifest["metadata"]["labels"]["webhook"].is_null() {
+                    self.put_other("LimitRange", manifest.clone());
+                }
+            }
             "ResourceQuota" => self.store(manifest, None, |cluster| &mut cluster.quotas)?,
             "StatefulSet" => {
                 self.store(manifest, Some(Kind::StatefulSet), |cluster| &mut cluster.stateful_sets)?

@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 
 use super::{Cluster, Kind};
 
-const KINDS: [&str; 13] = [
+const KINDS: [&str; 14] = [
+    "PodGroup",
     "CSINode",
     "DeviceClass",
     "ResourceSlice",

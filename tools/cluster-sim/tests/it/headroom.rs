@@ -203,3 +203,15 @@ fn pods_move_to_the_room_that_a_node_has_beyond_its_headroom() {
     sim.wait(900);
     sim.expect("running==1 machines==1 cents==40 creates==2 evictions==1");
 }
+
+#[test]
+fn a_buffer_has_room_for_the_requests_that_a_limit_range_gives_its_pods() {
+    let mut sim = Sim::on(&[MachineClass::default()]);
+    let limits = json!({"limits": [{"type": "Container", "defaultRequest": {"cpu": "4"}}]});
+    sim.create(&[
+        json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "defaults"}, "spec": limits}),
+    ]);
+    sim.create(&Workload::deployment("spare", 6, "0").container("resources", json!({})).buffer());
+    sim.wait(300);
+    sim.expect("creates==3 machines==3");
+}

@@ -6,6 +6,7 @@ mod awkward_pods;
 mod cases;
 mod devices;
 mod fleet;
+mod gangs;
 mod harness;
 mod headroom;
 mod health;

@@ -65,16 +65,26 @@ fn a_failed_device_on_one_node_does_not_shrink_its_type() {
     sim.expect("machines==2 joins==2");
 }
 
-#[test]
-fn a_restarted_operator_remembers_what_a_limit_range_adds_to_a_daemon_set() {
+/// A pod of 7 CPUs, machines of 8, and a DaemonSet to which admission gives 2.
+fn enlarged_daemon_set(labels: Value) -> Sim {
     let mut sim = Sim::on(&[MachineClass::default()]);
     let limits = json!({"limits": [{"type": "Container", "defaultRequest": {"cpu": "2"}}]});
-    let range =
-        json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "defaults"}, "spec": limits});
-    sim.world.apply(0, &[range]).unwrap();
+    let metadata = json!({"name": "defaults", "labels": labels});
+    sim.create(&[json!({"apiVersion": "v1", "kind": "LimitRange", "metadata": metadata, "spec": limits})]);
     sim.apply(&Workload::daemon_set("agent", "0").container("resources", json!({})));
     sim.apply(&Workload::deployment("work", 1, "7"));
     sim.wait(900);
+    sim
+}
+
+#[test]
+fn what_a_limit_range_adds_to_a_daemon_set_counts_before_its_first_pod() {
+    enlarged_daemon_set(json!({})).expect("creates==0 untold==0");
+}
+
+#[test]
+fn a_restarted_operator_remembers_what_a_webhook_adds_to_a_daemon_set() {
+    let mut sim = enlarged_daemon_set(json!({"webhook": "true"}));
     sim.expect("machines==0 joins==1");
     sim.restart(Process::Operator(0));
     sim.wait(300);

@@ -162,3 +162,15 @@ fn a_request_that_the_fleet_cannot_serve_does_not_take_the_machines_of_a_newer_o
     sim.wait(200);
     sim.expect("provisioned==1 creates==2");
 }
+
+#[test]
+fn a_pod_set_with_a_required_topology_gets_its_room_in_one_domain() {
+    let class = |zone: &str, count, price| MachineClass {
+        zones: vec![zone.to_owned()],
+        ..MachineClass::new(zone, count, "8", "32Gi", price)
+    };
+    let mut sim = Sim::on(&[class("zone-a", 2, 0.1), class("zone-b", 4, 0.4)]);
+    sim.create(&atomic(&[job("job", 4).annotation("kueue.x-k8s.io/podset-required-topology", ZONE)]));
+    sim.reach(100, "provisioned==1");
+    sim.expect("creates==4 cents==160");
+}

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bigfleet_cluster_sim::{Call, Event, MachineClass, Mode, Process, Settings, Workload};
+use bigfleet_cluster_sim::{Call, Event, Lie, MachineClass, Mode, Process, Settings, Workload};
 use bigfleet_types::{MachineState, keys};
 use serde_json::json;
 
@@ -214,6 +214,20 @@ fn a_node_class_with_declared_taints_is_bought_only_for_pods_that_tolerate_them(
     sim.run(&Workload::deployment("batch", 1, "6").spec("tolerations", json!([{"operator": "Exists"}])), 6);
     let taints = sim.world.node_objects(0).filter_map(|node| node.spec.clone()?.taints).flatten();
     assert_eq!(taints.filter(|taint| taint.key.starts_with("example.com/")).count(), 2);
+}
+
+#[test]
+fn a_tainted_node_class_that_appears_is_not_bought_for_the_pods_that_are_pending() {
+    let mut fleet = vec![node_class("tainted", 0.1), node_class("plain", 0.4)];
+    fleet[0].labels.insert(keys::TAINTS.to_owned(), "dedicated=batch:NoSchedule".to_owned());
+    let mut sim = Sim::stopped(settings(fleet));
+    sim.world.tell_lie(Some(Lie::EmptyList));
+    sim.world.start_all();
+    sim.apply(&web(2));
+    sim.wait(60);
+    sim.world.tell_lie(None);
+    sim.reach(200, "running==2");
+    sim.expect("creates==2 cents==80");
 }
 
 #[test]

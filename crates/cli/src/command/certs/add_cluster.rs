@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, Result, bail};
-use bigfleet_kubernetes::connect;
 use bigfleet_net::tls::Identity;
 use bigfleet_net::tls::issue::write_private;
 use clap::{Arg, ArgMatches, Command, value_parser};
@@ -16,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::names::{self, IDENTITY_LABEL};
 use super::secrets::{self, ISSUED_TO, api_error};
+use crate::command::savings::connect_to;
 use crate::config::kind::{Address, Kind as _};
 use crate::console::print;
 use crate::outcome::{Outcome, block_on};
@@ -51,6 +51,7 @@ pub(super) fn command() -> Command {
                 .value_parser(value_parser!(u16)),
             option("kubeconfig", "PATH", "Kubeconfig file of the shard's cluster; defaults to $KUBECONFIG")
                 .value_parser(value_parser!(PathBuf)),
+            option("context", "NAME", "The kubeconfig's context for the shard's cluster; defaults to its current one"),
             option("namespace", "NAME", "Kubernetes namespace of the shard")
                 .short('n')
                 .default_value("bigfleet-system")
@@ -67,7 +68,8 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     // Joining `.` gives a bare file name a directory.
     let out = matches.get_one::<PathBuf>("out").map_or(default, |out| PathBuf::from(".").join(out));
     block_on(async {
-        let values = tokio::time::timeout(TIMEOUT, Box::pin(values(matches, identity))).await;
+        let (client, _) = connect_to(matches).await?;
+        let values = tokio::time::timeout(TIMEOUT, Box::pin(values(client, matches, identity))).await;
         let values = values.context("the API server does not answer; check --kubeconfig")??;
         write_private(&out, &serde_saphyr::to_string(&values)?)?;
         print(&format!(
@@ -79,10 +81,9 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     })
 }
 
-async fn values(matches: &ArgMatches, identity: &Identity) -> Result<Value> {
+async fn values(client: kube::Client, matches: &ArgMatches, identity: &Identity) -> Result<Value> {
     let number = |name| matches.get_one::<u16>(name).copied().unwrap_or_default();
     let namespace = matches.get_one::<String>("namespace").map_or("", String::as_str);
-    let client = connect::client(matches.get_one::<PathBuf>("kubeconfig").map(PathBuf::as_path)).await?;
 
     let sets = Api::<StatefulSet>::namespaced(client.clone(), namespace);
     let sets = sets.list(&ListParams::default().labels(SHARDS)).await.map_err(api_error);

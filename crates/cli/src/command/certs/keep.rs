@@ -54,6 +54,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "keep",
     about: "Keep a CA and certificates in a cluster's Secrets, and renew them; the chart bigfleet-stack runs this",
+    common: &[],
     unsupported: &[],
     run,
 };

@@ -8,6 +8,8 @@ use bigfleet_provider_kit::Kind;
 use bigfleet_provider_kit::fakecloud::{
     Class, Dwell, FakeCloud, FakePlatform, Latency, Market, Options, Profile, Seeds, Shed, StockOuts,
 };
+use bigfleet_types::keys;
+use bigfleet_what_if::savings::{Catalogue, Entry};
 
 use super::flags::{CommandLine, CommonFlags};
 use super::server::Server;
@@ -17,6 +19,9 @@ use crate::config::kind::{
 };
 use crate::config::{Program, settings};
 use crate::outcome::{Failure, Outcome};
+
+/// For an entry of `--prices` without a count. The built-in list then has about 24,000 slots.
+const SLOTS_PER_ZONE: u64 = 3;
 
 impl Choice for Profile {
     const WORDS: &'static [(&'static str, Self)] =
@@ -54,6 +59,11 @@ settings! {
         "seed-density-multiplier" => seed_density_multiplier: Count<u64, 1> = "1",
         /// YAML file with a list of additional classes of initial machines
         "archetypes" => archetypes: Optional<FilePath> = "",
+        /// Offer every instance type of a price list, marked as simulated: a file as for `bigfleet savings --prices`, or
+        /// built-in for EC2 in us-east-1
+        "prices" => prices: Optional<FilePath> = "",
+        /// Zones for the entries of --prices that name none
+        "zones" => zones: List = "us-east-1a,us-east-1b,us-east-1c",
         /// Seconds after start at which some Speculative slots are removed, to simulate a loss of quota; 0 means never
         "speculative-shed-at-seconds" => shed_at_seconds: Count<u64> = "0",
         /// Fraction of the Speculative slots that remains after --speculative-shed-at-seconds
@@ -117,6 +127,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "fakecloud",
     about: "Run a simulated cloud provider with configurable machines, prices and faults",
+    common: &["addr", "prices", "seed-profile", "archetypes", "state"],
     unsupported: &[],
     run,
 };
@@ -148,6 +159,9 @@ fn options(flags: &Flags) -> Result<Options, Failure> {
         boot: flags.boot_command.clone(),
         ..Options::default()
     };
+    if let Some(path) = &flags.prices {
+        options.classes.extend(priced_classes(path, &flags.zones)?);
+    }
     let spread = flags.latency_spread;
     if !(1.0..=10_000.0).contains(&spread) {
         return Err(Failure::Usage(format!("--latency-spread: is {spread}, must be from 1 to 10000")));
@@ -184,6 +198,39 @@ fn archetypes(path: &std::path::Path) -> Result<Vec<Class>, Failure> {
         bigfleet_input::parse(&text, Limits::SETTINGS, |root| root.deserialize())
             .map_err(|error| refuse(&error))?;
     classes.ok_or_else(|| refuse(&"the file is empty; list the machine classes, or write []"))
+}
+
+fn priced_classes(path: &std::path::Path, zones: &[String]) -> Result<Vec<Class>, Failure> {
+    let catalogue = match path.to_str() {
+        Some("built-in") => Catalogue::built_in(),
+        _ => bigfleet_input::read_text(path, Catalogue::LIMITS)
+            .map_err(|error| error.to_string())
+            .and_then(|text| Catalogue::read(&text)),
+    };
+    let catalogue = catalogue.map_err(|why| Failure::Usage(format!("--prices {}: {why}", path.display())))?;
+    let class = |(number, entry): (usize, &Entry)| {
+        let zones = if entry.zones.is_empty() { zones } else { &entry.zones };
+        let count = entry.count.unwrap_or(SLOTS_PER_ZONE * zones.len().max(1) as u64);
+        Class {
+            name: format!("simulated-{number}"),
+            count: u32::try_from(count).unwrap_or(u32::MAX),
+            idle: !bigfleet_engine::fleet_policy::is_elastic(entry.capacity_type),
+            instance_type: entry.instance_type.clone(),
+            zones: zones.to_vec(),
+            capacity_type: entry.capacity_type,
+            price_per_hour: entry.price.dollars(),
+            interruption_probability: entry.interruption_probability.value(),
+            resources: entry.resources.to_strings(),
+            allocatable: entry.allocatable.to_strings(),
+            labels: entry
+                .labels
+                .clone()
+                .into_iter()
+                .chain([(keys::SIMULATED.to_owned(), "true".to_owned())])
+                .collect(),
+        }
+    };
+    Ok(catalogue.entries().enumerate().map(class).collect())
 }
 
 fn platform(flags: &Flags) -> Result<FakePlatform, Failure> {

@@ -105,7 +105,7 @@ fn parse(text: &str) -> Help {
             help.usage = usage.to_owned();
         } else if section.is_empty() && indent > 0 && content.starts_with("bigfleet ") {
             help.usage += &format!("\n{content}");
-        } else if ["Commands:", "Arguments:", "Options:"].contains(&line) {
+        } else if ["Commands:", "Arguments:", "Options:", "Advanced options:"].contains(&line) {
             section = line;
         } else if indent == 0 || section.is_empty() {
             section = "";

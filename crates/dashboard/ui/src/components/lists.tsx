@@ -83,6 +83,7 @@ function summary(action: Schema<"Action">): string {
       ? "the policy file was read, and is in force"
       : "the policy file is invalid; the last valid one stays in force";
   if (action.outcome !== "success" && action.detail) return DETAILS.get(action.detail) ?? action.detail;
+  if (action.purpose) return action.purpose;
   const size = resources(action.shape);
   if (action.kind !== "Preempt")
     return (

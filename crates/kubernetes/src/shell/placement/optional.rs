@@ -95,6 +95,9 @@ kinds! {
     DeviceTaintRule: "resource.k8s.io/v1" = "resource.k8s.io" "v1" "devicetaintrules",
     CapacityPool: "bigfleet.lucy.sh/v1alpha1" = "bigfleet.lucy.sh" "v1alpha1" "capacitypools",
     NodePool: "karpenter.sh/v1" = "karpenter.sh" "v1" "nodepools",
+    LimitRange: "v1" = "" "v1" "limitranges",
+    ResourceQuota: "v1" = "" "v1" "resourcequotas",
+    PodGroup: "scheduling.k8s.io/v1beta1" = "scheduling.k8s.io" "v1beta1" "podgroups",
     Service: "v1" = "" "v1" "services",
     ProvisioningRequest: "autoscaling.x-k8s.io/v1" = "autoscaling.x-k8s.io" "v1" "provisioningrequests",
     CapacityBuffer: "autoscaling.x-k8s.io/v1beta1" = "autoscaling.x-k8s.io" "v1beta1" "capacitybuffers",
@@ -159,6 +162,25 @@ const KARPENTER: Feature = Feature {
     is_watched: None,
     remedy: "if Karpenter runs here, both may buy for a pod until you apply deploy/rbac/operator.yaml",
 };
+/// The API is off by default, so its absence is no warning either.
+const GANGS: Feature = Feature {
+    name: "PodGroups",
+    kinds: &[follow::<PodGroup>],
+    is_watched: None,
+    remedy: "if the cluster has them, their pods get machines one by one until you apply deploy/rbac/operator.yaml",
+};
+const LIMIT_RANGES: Feature = Feature {
+    name: "the defaults of LimitRanges",
+    kinds: &[follow::<LimitRange>],
+    is_watched: None,
+    remedy: "pod templates are read as written until you apply deploy/rbac/operator.yaml",
+};
+const QUOTAS: Feature = Feature {
+    name: "ResourceQuotas for CapacityBuffers",
+    kinds: &[follow::<ResourceQuota>],
+    is_watched: None,
+    remedy: "apply deploy/rbac/operator-reservations.yaml",
+};
 const REQUESTS: Feature = Feature {
     name: "ProvisioningRequests",
     kinds: &[follow::<ProvisioningRequest>, follow::<PodTemplate>, follow::<PriorityClass>],
@@ -186,10 +208,11 @@ pub(super) fn watches(
     sink: &Sink,
     wanted: Reservations,
 ) -> Vec<Task> {
-    let features = [ATTACH_LIMITS, DEVICES, DEVICE_TAINTS, LOAD_BALANCERS, POOLS, KARPENTER]
-        .into_iter()
-        .chain(wanted.requests.then_some(REQUESTS))
-        .chain(wanted.buffers.then_some(BUFFERS));
+    let features =
+        [ATTACH_LIMITS, DEVICES, DEVICE_TAINTS, LOAD_BALANCERS, POOLS, KARPENTER, GANGS, LIMIT_RANGES]
+            .into_iter()
+            .chain(wanted.requests.then_some(REQUESTS))
+            .chain([BUFFERS, QUOTAS].into_iter().filter(|_| wanted.buffers));
     let mut tasks = Vec::new();
     for feature in features {
         let own = Progress::optional();
@@ -220,7 +243,7 @@ impl Feature {
             };
             match is_on {
                 true => tracing::info!("{} are on", self.name),
-                false if self.name == KARPENTER.name => tracing::info!("{}", off()),
+                false if [KARPENTER.name, GANGS.name].contains(&self.name) => tracing::info!("{}", off()),
                 false => tracing::warn!("{}", off()),
             }
             if let Some(is_watched) = self.is_watched {

@@ -112,8 +112,7 @@ pub fn lasting_protection<'a>(
     budgets: &BTreeMap<(String, String), Budget>,
 ) -> Option<String> {
     let of_pod = |(name, spec): (&str, &PodSpec)| {
-        let is_per_node =
-            spec.mirror || spec.daemon || spec.owner.as_ref().is_some_and(|owner| owner.kind == "DaemonSet");
+        let is_per_node = spec.is_per_node();
         let why = of_annotations(spec).or_else(|| match spec.safe_to_evict {
             _ if is_per_node || spec.runs_once => None,
             _ if spec.interruption.max(spec.reclamation) == Some(PenaltyBucket::PINNED) => Some(PINNED),

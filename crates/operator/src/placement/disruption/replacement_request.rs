@@ -73,6 +73,8 @@ pub(super) struct Load<'a> {
     pub(super) demand: Demand,
     /// The size on each machine.
     pub(super) parts: Vec<Resources>,
+    /// What the nodes cost in an hour, in dollars.
+    price: f64,
 }
 
 impl<'a> Load<'a> {
@@ -106,7 +108,9 @@ impl<'a> Load<'a> {
         let keeps_preferences = nodes.iter().all(|node| context.keeps_preferences(node));
         let penalties =
             nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
+        let prices = nodes.iter().filter_map(|node| context.machines.of_node(&node.name)?.1.price());
         Self {
+            price: prices.map(NanoDollars::dollars).sum(),
             pool: nodes.first().and_then(|node| context.pool(&node.name)),
             wants_accelerator: context.pools.were_used
                 && pods.iter().any(|(pod, _)| wants_accelerator(&pod.pod.spec)),
@@ -117,6 +121,14 @@ impl<'a> Load<'a> {
             keeps_preferences,
             demand: Demand { size, machines: parts.len(), limit },
             parts,
+        }
+    }
+
+    fn describe(&self) -> String {
+        let names = Vec::from_iter(self.nodes.iter().map(|node| &*node.name)).join(", ");
+        match self.purpose {
+            Purpose::Due(reason) => format!("replaces {names} ({})", reason.name()),
+            _ => format!("replaces {names} (${:.3} an hour) for less", self.price),
         }
     }
 
@@ -181,6 +193,7 @@ impl ReplacementRequest {
                 load.demand.limit.nano() / i64::try_from(load.parts.len()).ok()?,
             )),
             atomic: load.parts.len() > 1,
+            purpose: Some(load.describe().into()),
             ..row
         };
         let units = load.parts.iter().map(|size| Arc::new(row.unit(size, 0))).collect();

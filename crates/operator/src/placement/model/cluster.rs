@@ -167,6 +167,8 @@ pub(crate) struct Cluster {
     pub(crate) storage: Storage,
     pub(crate) devices: Devices,
     pub(crate) load_balancers: LoadBalancers,
+    /// By the namespace and name of a PodGroup: how many of its pods must start together.
+    pub(crate) gangs: BTreeMap<(String, String), u32>,
     /// The pods that name a ProvisioningRequest.
     pub(crate) consumers: BTreeSet<Uid>,
     /// The largest requests of the pods that buffers and ProvisioningRequests describe.

@@ -7,6 +7,7 @@ use bigfleet_types::{Resources, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 use super::confirmed::Confirmed;
+use super::namespace_limits::NamespaceLimits;
 use super::objects::{Pod, PodSpec};
 use super::quantities::parse;
 use super::templates::with_slot;
@@ -35,6 +36,8 @@ pub(crate) struct Raised {
 #[derive(Debug, Default)]
 pub(crate) struct DaemonSets {
     templates: BTreeMap<Uid, Arc<PodSpec>>,
+    /// The requests of the templates with the defaults of LimitRanges.
+    admitted: BTreeMap<Uid, Resources>,
     /// It outlives the pod, because a node that proves too small is soon removed.
     newest: BTreeMap<Uid, Newest>,
     /// Whether [`Self::requests`] may have changed. The reader resets it.
@@ -53,6 +56,14 @@ impl DaemonSets {
         self.changed |= changed;
         self.templates.extend(template.map(|template| (uid, template)));
         changed
+    }
+
+    /// Call it after a template or a LimitRange has changed. Returns `false` if no pod's requests change.
+    pub(crate) fn apply_defaults(&mut self, limits: &NamespaceLimits) -> bool {
+        let admitted = self.templates.iter().map(|(uid, template)| (uid.clone(), limits.requests(template)));
+        let before = std::mem::replace(&mut self.admitted, admitted.collect());
+        self.changed |= before != self.admitted;
+        before != self.admitted
     }
 
     /// Records a pod that has just appeared.
@@ -115,7 +126,7 @@ impl DaemonSets {
     /// Each set's template, and what its pod requests with its `pods` slot.
     pub(crate) fn sizes(&self) -> impl Iterator<Item = (&PodSpec, Resources)> {
         self.templates.iter().map(|(uid, template)| {
-            let size = with_slot(&template.requests);
+            let size = with_slot(self.admitted.get(uid).unwrap_or(&template.requests));
             (
                 &**template,
                 self.newest(uid, template).map_or_else(|| size.clone(), |newest| size.max(&newest.requests)),

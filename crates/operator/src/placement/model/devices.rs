@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bigfleet_input::shown;
-use bigfleet_types::{ResourceName, Resources};
+use bigfleet_types::{ResourceName, Resources, is_extended};
 use hashbrown::HashMap;
 
 use super::device_objects::{
-    Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice, SliceDevice,
+    ClaimSource, Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice, SliceDevice,
 };
 use super::matching::Taint;
+use super::objects::{Pod, PodSpec};
 use super::selector::Selector;
 
 /// Followed by a class's name: the resource by which any class can be requested.
@@ -112,6 +113,45 @@ impl Devices {
 
     pub(crate) fn claim(&self, namespace: &str, name: &str) -> Option<&DeviceClaim> {
         self.claims.get(&(namespace.to_owned(), name.to_owned()))
+    }
+
+    /// The claim, or the template of the claim, that a new pod would use.
+    pub(crate) fn of_source(&self, namespace: &str, source: &ClaimSource) -> Option<&DeviceClaim> {
+        match source {
+            ClaimSource::Shared(name) => self.claim(namespace, name),
+            ClaimSource::Template(name) => self.templates.get(&(namespace.to_owned(), name.clone())),
+        }
+    }
+
+    /// The node whose devices the scheduler has reserved for a pod, which it does just before it binds the pod.
+    pub(crate) fn reserved_node(&self, pod: &Pod) -> Option<&str> {
+        let shared = pod.spec.device_claims.iter().filter_map(|source| match source {
+            ClaimSource::Shared(name) => Some(name),
+            ClaimSource::Template(_) => None,
+        });
+        let claims = pod
+            .generated_claims
+            .iter()
+            .chain(shared)
+            .filter_map(|name| self.claim(&pod.spec.namespace, name));
+        let terms =
+            claims.filter(|claim| claim.consumers.contains(&pod.uid)).flat_map(|claim| &claim.node_terms);
+        let mut fields = terms.flatten().flat_map(|term| &term.fields);
+        fields.find(|field| field.operator == "In")?.values.first().map(String::as_str)
+    }
+
+    /// The resources of the classes that a pod claims beside another device, and that stand for no provider's resource.
+    /// Such devices, like NVLink channels, are expected to come with the other one.
+    pub(crate) fn companions(&self, spec: &PodSpec) -> Vec<&ResourceName> {
+        let claims = spec.device_claims.iter().filter_map(|source| self.of_source(&spec.namespace, source));
+        let requests =
+            claims.flat_map(|claim| &claim.requests).filter(|alternatives| alternatives.len() == 1);
+        let (own, declared): (Vec<_>, Vec<_>) = requests
+            .filter_map(|alternatives| self.resource(&alternatives[0]))
+            .partition(|name| name.as_str().starts_with(CLASS_RESOURCE));
+        let has_other =
+            !declared.is_empty() || spec.requests.iter().any(|(name, _)| is_extended(name.as_str()));
+        if has_other { own } else { Vec::new() }
     }
 
     pub(crate) fn holder(&self, device: &SliceDevice) -> Option<&DeviceClaim> {

@@ -358,7 +358,15 @@ impl InstanceTypes {
             .flat_map(|facts| facts.attach_limits.keys());
         let expected = devices.count(facts.iter().flat_map(|facts| &facts.devices)).max(sample.resources);
         let present = devices.published_resources(name).max(&sample.node.status.allocatable);
-        drivers.any(|driver| limits.is_none_or(|limits| !limits.contains_key(driver)))
+        // Otherwise a type would be ruled out because one of its two drivers starts later.
+        let lacks_companion = || {
+            let mut wanted = cluster.pending_pods().flat_map(|pod| devices.companions(&pod.pod.spec));
+            facts.is_none()
+                && sample.resources.iter().any(|(name, _)| is_extended(name.as_str()))
+                && wanted.any(|name| present.get(name.as_str()) == 0)
+        };
+        lacks_companion()
+            || drivers.any(|driver| limits.is_none_or(|limits| !limits.contains_key(driver)))
             || devices.resources().into_iter().any(|name| expected.get(name) > 0 && present.get(name) == 0)
     }
 

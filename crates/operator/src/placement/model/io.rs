@@ -90,6 +90,13 @@ pub enum Observation {
     Pool(String, Option<Box<CapacityPool>>),
     /// One of Karpenter's NodePools by name, from [`CapacityPool::of_node_pool`].
     NodePool(String, Option<Box<CapacityPool>>),
+    /// A LimitRange by namespace and name: the default requests of a container.
+    LimitRange((String, String), Option<Resources>),
+    /// A ResourceQuota without scopes, by namespace and name: what is left of each resource that it limits, in the units of
+    /// [`Resources`].
+    ResourceQuota((String, String), Option<BTreeMap<String, i64>>),
+    /// A PodGroup with the gang policy, by namespace and name: how many of its pods must start together.
+    PodGroup((String, String), Option<u32>),
 }
 
 impl From<Input> for Observation {

@@ -24,6 +24,8 @@ pub(crate) struct Row {
     pub(crate) never_preempts: bool,
     pub(crate) atomic: bool,
     pub(crate) headroom: bool,
+    /// For display: what its machines are for, unless that is pending pods.
+    pub(crate) purpose: Option<Arc<str>>,
 }
 
 /// Identifies the unit that a verdict refers to.
@@ -120,6 +122,7 @@ impl Listing {
             conditional_overhead: need.conditional_overhead.clone(),
             by_units: true,
             never_preempts: need.never_preempts,
+            purpose: need.purpose.clone(),
             ..CapacityNeed::default()
         };
         let part = |(units, number): (_, u32)| CapacityNeed {

@@ -129,9 +129,18 @@ pub struct PodSpec {
     pub preferred_anti_affinity: Vec<PodTerm>,
     /// The annotation `cluster-autoscaler.kubernetes.io/enable-ds-eviction` of a DaemonSet's pod.
     pub evicted_with_node: Option<bool>,
+    /// `spec.schedulingGroup.podGroupName`.
+    pub pod_group: Option<String>,
+    /// Only in a template: for each container and sidecar, the resources that get no default from a LimitRange.
+    pub set_resources: Vec<Vec<String>>,
 }
 
 impl PodSpec {
+    /// Whether it belongs to its node: a DaemonSet's or a mirror pod.
+    pub(crate) fn is_per_node(&self) -> bool {
+        self.mirror || self.daemon || self.owner.as_ref().is_some_and(|owner| owner.kind == "DaemonSet")
+    }
+
     pub(crate) fn has_preferences(&self) -> bool {
         !(self.preferred_spread.is_empty() && self.preferred_anti_affinity.is_empty())
     }

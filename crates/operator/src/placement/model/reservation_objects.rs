@@ -106,6 +106,8 @@ pub struct PodTemplate {
     pub priority_class: Option<String>,
     /// How many pods a workload should have; `None` for a PodTemplate.
     pub replicas: Option<u32>,
+    /// The annotation `kueue.x-k8s.io/podset-required-topology`: a node label whose value all its pods must share.
+    pub required_topology: Option<String>,
 }
 
 /// A PriorityClass.

@@ -8,12 +8,13 @@ use bigfleet_types::{Quantity, Resources, Rounding, UnixNanos, duration};
 
 use super::cluster::{ByNode, PodState};
 use super::io::Config;
-use super::objects::{Owner, PodSpec};
+use super::namespace_limits::{NamespaceLimits, take_quota};
+use super::objects::{Owner, PodSpec, PodTerm};
 use super::requests::Importance;
 use super::reservation_objects::{Buffer, PodTemplate, PriorityClass, Reservation};
 use super::templates::{Template, with_slot};
 use super::window::Window;
-use crate::io::Uid;
+use crate::io::{LabelSelector, Uid};
 
 const ACTIVE_CAPACITY: &str = "buffer.x-k8s.io/active-capacity";
 const CHECK_CAPACITY: &str = "check-capacity.autoscaling.x-k8s.io";
@@ -22,6 +23,8 @@ pub(crate) const PROVISIONED: &str = "Provisioned";
 pub(crate) const FAILED: &str = "Failed";
 pub(crate) const BOOKING_EXPIRED: &str = "BookingExpired";
 const SCALABLE_KINDS: [&str; 5] = ["PodTemplate", "Deployment", "StatefulSet", "ReplicaSet", "Job"];
+/// A label of virtual pods, by which they have affinity to their own pod set.
+const POD_SET: &str = "bigfleet.lucy.sh/pod-set";
 /// In one cluster.
 pub(crate) const MAX_PODS: usize = 100_000;
 
@@ -33,6 +36,8 @@ pub(crate) struct PodSet {
     /// their affinity or spread.
     pub(crate) unlabelled: Template,
     pub(crate) count: usize,
+    /// The ResourceQuota that admits no more of them than `count`.
+    pub(crate) quota: Option<String>,
 }
 
 /// What a reservation asks for now.
@@ -53,6 +58,7 @@ pub(crate) struct Reservations {
     /// By kind, namespace and name.
     pub(crate) templates: BTreeMap<(&'static str, String, String), PodTemplate>,
     pub(crate) priorities: BTreeMap<String, PriorityClass>,
+    pub(crate) limits: NamespaceLimits,
     /// Whether one of the above has changed since [`Self::resolve`].
     pub(crate) changed: bool,
     /// Those that have not ended: bookings, other requests, then buffers, each by age.
@@ -88,6 +94,7 @@ impl Reservations {
         // Real templates count up from 1.
         let mut id = u64::MAX;
         self.unprovisioned.clear();
+        let mut quotas = if objects.is_empty() { BTreeMap::new() } else { self.limits.quotas.clone() };
         for (uid, object) in objects {
             if let Some(why) = why_ignored(config, object) {
                 all.push((uid.clone(), Asked::Ignored(why)));
@@ -99,10 +106,13 @@ impl Reservations {
             if object.status.since(FAILED).or(object.status.since(BOOKING_EXPIRED)).is_some() {
                 continue;
             }
-            let sets = match &object.buffer {
+            let mut sets = match &object.buffer {
                 Some(buffer) => self.of_buffer(now, object, buffer),
                 None => self.of_request(object).map(Some),
             };
+            // Kueue has quotas of its own, and a part of a request is of no use.
+            let buffer = sets.iter_mut().flatten().flatten().next().filter(|_| object.buffer.is_some());
+            let quota = buffer.and_then(|(spec, count)| take_quota(&mut quotas, spec, count));
             let total: usize = sets.iter().flatten().flatten().map(|(_, count)| *count as usize).sum();
             let asked = match sets {
                 Err(why) => Asked::Invalid(why),
@@ -117,7 +127,7 @@ impl Reservations {
                         kind: object.kind().to_owned(),
                         name: object.name.clone(),
                     });
-                    pod_set(id, object, spec, count as usize)
+                    PodSet { quota: quota.clone(), ..pod_set(id, object, spec, count as usize) }
                 }))),
             };
             all.push((uid.clone(), asked));
@@ -148,6 +158,10 @@ impl Reservations {
         self.templates.get(&(kind, namespace.to_owned(), name.to_owned())).ok_or_else(missing)
     }
 
+    fn admitted(&self, template: &PodTemplate) -> PodSpec {
+        PodSpec { requests: self.limits.requests(&template.spec), ..PodSpec::clone(&template.spec) }
+    }
+
     fn of_request(&self, object: &Reservation) -> Result<Vec<(PodSpec, u32)>, String> {
         if object.pod_sets.is_empty() {
             return Err("it has no podSets; add one".to_owned());
@@ -167,7 +181,9 @@ impl Reservations {
             // Nothing checks `spec.priority` in a template, so only the class counts, as for a pod.
             let (priority, never_preempts) =
                 class.map_or((0, false), |class| (class.value, class.never_preempts));
-            Ok((PodSpec { priority, never_preempts, ..PodSpec::clone(&template.spec) }, *count))
+            let mut spec = PodSpec { priority, never_preempts, ..self.admitted(template) };
+            template.required_topology.iter().for_each(|key| keep_together(&mut spec, name, key));
+            Ok((spec, *count))
         };
         object.pod_sets.iter().map(of_set).collect()
     }
@@ -182,11 +198,9 @@ impl Reservations {
             return Err("it needs either podTemplateRef or scalableRef; set exactly one".to_owned());
         };
         let template = self.template(kind, &object.namespace, name)?;
-        let set = (
-            PodSpec { priority: i32::MIN, ..PodSpec::clone(&template.spec) },
-            buffer_size(buffer, template)?,
-        );
-        Ok(window(&object.parameters)?.is_none_or(|window| window.is_open(now)).then(|| vec![set]))
+        let spec = PodSpec { priority: i32::MIN, ..self.admitted(template) };
+        let count = buffer_size(buffer, template.replicas, &spec.requests)?;
+        Ok(window(&object.parameters)?.is_none_or(|window| window.is_open(now)).then(|| vec![(spec, count)]))
     }
 }
 
@@ -202,19 +216,33 @@ fn pod_set(id: u64, object: &Reservation, spec: PodSpec, count: usize) -> PodSet
         pod: Arc::new(PodState::planned(&format!("{}(headroom)", object.name), template(spec))),
         unlabelled,
         count,
+        quota: None,
     }
 }
 
-fn buffer_size(buffer: &Buffer, template: &PodTemplate) -> Result<u32, String> {
+/// Gives the pods of a template affinity to each other, in the domains of `key`.
+fn keep_together(spec: &mut PodSpec, template: &str, key: &str) {
+    spec.labels.insert(POD_SET.to_owned(), template.to_owned());
+    let match_labels = [(POD_SET.to_owned(), template.to_owned())].into();
+    let selector = Some(LabelSelector { match_labels, match_expressions: Vec::new() });
+    let namespaces = vec![spec.namespace.clone()];
+    spec.affinity.push(PodTerm {
+        topology_key: key.to_owned(),
+        selector,
+        namespaces,
+        namespace_selector: None,
+    });
+}
+
+fn buffer_size(buffer: &Buffer, replicas: Option<u32>, requests: &Resources) -> Result<u32, String> {
     let share = buffer
         .percentage
-        .zip(template.replicas)
+        .zip(replicas)
         .map(|(percent, all)| (u64::from(percent) * u64::from(all)).div_ceil(100));
     let mut size = buffer.replicas.map(u64::from).max(share);
     for (name, text) in &buffer.limits {
         let limit = Quantity::parse(text).map_err(|error| format!("its limit {} {error}", shown(text)))?;
-        let pods = Resources::amount(name, limit, Rounding::Down)
-            .checked_div(with_slot(&template.spec.requests).get(name));
+        let pods = Resources::amount(name, limit, Rounding::Down).checked_div(with_slot(requests).get(name));
         size = size.into_iter().chain(pods.map(|pods| u64::try_from(pods).unwrap_or(0))).min();
     }
     let size = size.ok_or(

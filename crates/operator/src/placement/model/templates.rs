@@ -26,7 +26,7 @@ pub(crate) struct Template {
 impl Template {
     /// Whether its pods belong to their node: DaemonSet and mirror pods.
     pub(crate) fn is_per_node(&self) -> bool {
-        self.spec.mirror || self.spec.daemon || self.owner_is("DaemonSet")
+        self.spec.is_per_node()
     }
 
     /// Whether its pods run to completion, so that an eviction would lose their work.

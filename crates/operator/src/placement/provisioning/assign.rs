@@ -164,6 +164,12 @@ pub(crate) fn assign_planned<'a>(
 
 /// The node that the scheduler or the DaemonSet controller has chosen for a pod.
 fn nominated<'a>(cluster: &'a Cluster, pod: &PodState, scope: Scope<'_>) -> Option<&'a NodeState> {
+    let is_rejected = || scope.attempts.get(pod.workload()).is_some_and(|one| one.rejected_at.is_some());
+    if let Some((node, _)) = cluster.devices.reserved_node(&pod.pod).and_then(|name| cluster.node(name))
+        && !is_rejected()
+    {
+        return Some(node);
+    }
     let (node, _) = cluster.node(pod.pod.nominated.as_deref()?)?;
     let victims_leave = || cluster.pods_on(node).any(|other| other.is_leaving(scope.now));
     // A new machine is faster than a victim that is stuck or has a long grace period, whose successor needs one anyway.

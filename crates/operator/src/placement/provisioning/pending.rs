@@ -14,6 +14,7 @@ use super::attempts::Attempts;
 use super::claims;
 use super::destinations::Destinations;
 use super::explanation::Explainer;
+use super::gangs;
 use super::losses::Losses;
 use super::notices::{self, Notices};
 use super::scale_up::{self, Inputs, Listed};
@@ -105,6 +106,7 @@ impl Pending {
         };
         let mut outcomes = assign::run(simulation, scope, planned, is_kept_off);
         claims::hold_back(simulation, reservations, &mut outcomes);
+        let gangs = gangs::hold_back(cluster, &self.admission, &mut outcomes);
         self.record_purchase_results(now, simulation, (builder, machines), settled, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);
         self.destinations.find_losses(cluster, machines, &outcomes);
@@ -117,6 +119,7 @@ impl Pending {
             destinations: &self.destinations,
             last_pools: &self.last_pools,
             moving,
+            gangs,
             budget: is_rationed.then(|| {
                 mass_failure_budget(cluster, machines, now.since(self.rationed_since.unwrap_or(now)))
             }),
@@ -244,8 +247,12 @@ impl Pending {
         let (mut repelled, leaving_specs) = (BTreeMap::new(), LazyCell::new(|| cluster.leaving_specs(now)));
         // By workload: whether the scheduler has a known reason to wait.
         let (mut with_room, mut expecting) = (BTreeMap::new(), HashSet::new());
+        // The scheduler binds no pod of a gang while another lacks room.
+        let unplaced = outcomes.iter().filter(|(_, outcome)| outcome.node().is_none());
+        let incomplete: HashSet<_> = unplaced.filter_map(|(pod, _)| gangs::key(&pod.pod.spec)).collect();
         for (pod, outcome) in outcomes {
             match outcome {
+                _ if gangs::key(&pod.pod.spec).is_some_and(|key| incomplete.contains(&key)) => {}
                 Outcome::Assigned(name) if pod.pod.unschedulable => {
                     let pods = || cluster.nodes.get(name).into_iter().flat_map(|node| cluster.pods_on(node));
                     let leaves =

@@ -10,6 +10,7 @@ use hashbrown::{HashMap, HashSet};
 use super::admission::Admission;
 use super::assign::{Outcome, Outcomes, Scope, share_search};
 use super::destinations::Destinations;
+use super::gangs;
 use super::losses::Losses;
 use super::shapes::Shapes;
 use crate::io::Uid;
@@ -17,7 +18,7 @@ use crate::placement::model::cluster::{INDEXED, PodState};
 use crate::placement::model::listing::{Listing, UnitKey};
 use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::zones;
-use crate::placement::scheduling::choices::{Choice, Choices, exclusion};
+use crate::placement::scheduling::choices::{Choice, Choices};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
@@ -46,6 +47,7 @@ pub(crate) struct Inputs<'a, 's> {
     pub(crate) last_pools: &'s HashMap<u64, Group>,
     /// Workloads whose pods are being moved: they get their old node back, not a new one.
     pub(crate) moving: BTreeSet<&'s Uid>,
+    pub(crate) gangs: gangs::Starting<'a>,
     /// During a mass failure, the limit on the total resources listed.
     pub(crate) budget: Option<Resources>,
 }
@@ -107,8 +109,9 @@ impl<'a> Lister<'a, '_> {
         // Request the label values before the batch closes, so that waiting for them does not split the
         // batch.
         let is_known = builder.ask(spec, &mut self.listed.label_keys);
+        let gang = gangs::key(spec).and_then(|key| self.inputs.gangs.get(&key)).cloned();
         let is_due = |(pod, outcome): &(&PodState, Outcome)| {
-            *outcome == Outcome::Waiting && admission.admits(&pod.pod.uid)
+            *outcome == Outcome::Waiting && (gang.is_some() || admission.admits(&pod.pod.uid))
         };
         let pods = replicas.iter().filter(|replica| is_due(replica)).count();
         if pods == 0 || !is_known || self.inputs.moving.contains(first.workload()) {
@@ -134,7 +137,11 @@ impl<'a> Lister<'a, '_> {
             (penalties, self.shapes.of_pod(first)),
             (pods, last_pool),
         );
-        let (usable, exclusion) = (self.inputs.scope.usable(first), exclusion(spec));
+        if let (Ok(choices), Some(group)) = (&mut choices, &gang) {
+            choices.reserve(group.clone(), None);
+        }
+        let (usable, exclusion) =
+            (self.inputs.scope.usable(first), choices.as_ref().map_or(0, |all| all.exclusion));
         // The spread limits before the first retried pod for which the shard has not confirmed a machine.
         let mut confirmed_limits = None;
         for (pod, outcome) in replicas.iter_mut().filter(|replica| is_due(replica)) {

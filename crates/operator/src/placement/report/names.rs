@@ -39,6 +39,7 @@ pub(super) fn redact(reason: &str) -> String {
             | "PersistentVolume"
             | "ResourceClaim"
             | "ResourceClaimTemplate"
+            | "PodGroup"
             | "ProvisioningRequest"
             | "CapacityBuffer" => true,
             _ => false,

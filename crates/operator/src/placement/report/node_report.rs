@@ -66,6 +66,7 @@ pub(crate) struct Report {
     pools: Vec<PoolUsage>,
     catalogue_keys: Vec<String>,
     needs_system_node: bool,
+    known_taints: Vec<u32>,
     pub(crate) version: u64,
     counts: BTreeMap<Use, u64>,
 }
@@ -124,6 +125,14 @@ impl Report {
         is_urgent
     }
 
+    /// Sets the values of the taints label that the rows were planned with; `true` when they changed.
+    pub(crate) fn set_known_taints(&mut self, values: &[String]) -> bool {
+        let hashes = Vec::from_iter(values.iter().map(|value| bigfleet_proto::names::pod_hash(value)));
+        let changed = std::mem::replace(&mut self.known_taints, hashes) != self.known_taints;
+        self.version += u64::from(changed);
+        changed
+    }
+
     pub(crate) fn set_needs_system_node(&mut self, needs: bool) {
         self.version += u64::from(std::mem::replace(&mut self.needs_system_node, needs) != needs);
     }
@@ -150,6 +159,7 @@ impl Report {
             pools: self.pools.clone(),
             catalogue_keys: self.catalogue_keys.clone(),
             needs_system_node: self.needs_system_node,
+            known_taints: self.known_taints.clone(),
         }
     }
 }

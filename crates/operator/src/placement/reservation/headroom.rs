@@ -157,7 +157,16 @@ fn admit<'a>(planner: &Planner<'a, '_>, asked: &'a Asked, entry: &mut Entry) -> 
         entry.lack = Some(Lack::blocked(1, why));
         return Vec::new();
     }
-    status.set(now, (READY, true), "Valid", "BigFleet serves this buffer.");
+    if let Asked::Pods(sets) = asked
+        && let Some(quota) = sets.iter().find_map(|set| set.quota.as_ref())
+    {
+        let message = format!(
+            "The ResourceQuota {quota} admits fewer pods than the buffer asks for, so it is smaller."
+        );
+        status.warn(now, (READY, true), "LimitedByQuota", message);
+    } else {
+        status.set(now, (READY, true), "Valid", "BigFleet serves this buffer.");
+    }
     match asked {
         Asked::Pods(sets) if !planner.is_limited || count == 0 => return planner.parts(sets, &before),
         Asked::Pods(_) => status.warn(

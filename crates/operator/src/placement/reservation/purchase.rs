@@ -12,7 +12,7 @@ use crate::placement::model::machines::Health;
 use crate::placement::provisioning::assign::Outcome;
 use crate::placement::provisioning::attempts::Attempt;
 use crate::placement::provisioning::explanation::Wait;
-use crate::placement::scheduling::choices::{Choices, exclusion};
+use crate::placement::scheduling::choices::Choices;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Site;
 
@@ -25,7 +25,7 @@ pub(super) enum Terms {
     Headroom(NanoDollars),
 }
 
-/// One pod to list: its row, its unit, and its [`exclusion`].
+/// One pod to list: its row, its unit, and its [`Choices::exclusion`].
 type Order = (Arc<Row>, Arc<UnitKey>, u64);
 
 impl<'a> Planner<'a, '_> {
@@ -145,8 +145,11 @@ impl<'a> Planner<'a, '_> {
             )),
             limit,
         );
+        let owner = spec.owner.as_ref();
+        let purpose = owner.map(|one| Arc::from(format!("for {} {}/{}", one.kind, spec.namespace, one.name)));
+        let named = |row: &Row| Arc::new(Row { purpose: purpose.clone(), ..row.clone() });
         let (mut counts, exclusion) =
-            (hashbrown::HashMap::<Arc<UnitKey>, (Arc<Row>, u64)>::new(), exclusion(spec));
+            (hashbrown::HashMap::<Arc<UnitKey>, (Arc<Row>, u64)>::new(), choices.exclusion);
         for _ in part.nodes.len()..part.count {
             // A pod that is listed in one domain can raise a spread's minimum, which makes room in another usable.
             let placed = (!spec.spread.is_empty())
@@ -170,14 +173,14 @@ impl<'a> Planner<'a, '_> {
                 if terms == Terms::Atomic {
                     orders.clear();
                 }
-                orders.push((Arc::new(choice.row.clone()), key.clone(), exclusion));
+                orders.push((named(&choice.row), key.clone(), exclusion));
                 return Err(None);
             }
             // An atomic group must be spread as its pods will be, even while it is refused.
             if servable.is_some() || terms == Terms::Atomic {
                 search.put(self.simulation, Site::Planned(choice.labels.clone()));
             }
-            let (row, count) = counts.entry(key.clone()).or_insert_with(|| (Arc::new(choice.row.clone()), 0));
+            let (row, count) = counts.entry(key.clone()).or_insert_with(|| (named(&choice.row), 0));
             *count += 1;
             orders.push((row.clone(), key.clone(), exclusion));
         }

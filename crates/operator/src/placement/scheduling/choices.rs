@@ -53,7 +53,10 @@ pub(crate) struct Choice {
 impl Choice {
     /// The same with more room on the machine, for which nothing is preempted. `None` for a gang or a trial.
     pub(crate) fn padded(&self, room: &Resources) -> Option<Self> {
-        let unit = self.units.first().filter(|_| self.row.profile.same().is_none() && !self.is_trial)?;
+        let unit = self
+            .units
+            .first()
+            .filter(|_| self.row.profile.same().is_none() && !self.row.atomic && !self.is_trial)?;
         let group =
             if self.row.never_preempts { self.row.group.clone() } else { never_preempting(&self.row.group) };
         let row = Row { group, never_preempts: true, ..self.row.clone() };
@@ -143,6 +146,8 @@ pub(crate) struct Choices<'a> {
     penalties: Penalties,
     shapes: Vec<Resources>,
     max_per_machine: u32,
+    /// Equal for pods that limit each other per machine, and 0 without such a limit.
+    pub(crate) exclusion: u64,
     alternatives: Vec<Alternative<'a>>,
     zones: ZoneCounts,
     /// The topology keys for which a domain is chosen per pod.
@@ -206,13 +211,20 @@ impl<'a> Choices<'a> {
         };
         let has_zone =
             gang.is_some() || chosen_keys.contains(keys::ZONE) || builder.domains(keys::ZONE).len() < 2;
+        let own_limit =
+            Some((max_per_machine(spec, topology), exclusion(spec))).filter(|(most, _)| *most > 0);
+        let limits =
+            own_limit.into_iter().chain(search.devices.limit(&builder.cluster.devices, builder.types));
+        let (max_per_machine, exclusion) =
+            limits.min_by_key(|(most, _)| *most).unwrap_or((0, exclusion(spec)));
         Ok(Self {
             zones: if has_zone { ZoneCounts::default() } else { ZoneCounts::new(simulation, spec) },
             builder,
             spec,
             penalties,
             shapes,
-            max_per_machine: max_per_machine(spec, topology),
+            max_per_machine,
+            exclusion,
             alternatives: avoiding(&builder.failing_zones(), alternatives),
             chosen_keys,
             same: gang.filter(|_| topology.starts_group()).map(|term| &*term.topology_key),

@@ -1,8 +1,10 @@
 //! The devices that one pod needs, and their choice among those of a node or an instance type.
 
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use bigfleet_types::{Resources, is_extended};
+use bigfleet_types::{ResourceName, Resources, is_extended};
 
 use crate::io::NodeTerm;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
@@ -30,6 +32,8 @@ pub(crate) struct DeviceNeeds<'a> {
     /// A node must meet one term of each list, because these claims are allocated.
     pub(crate) node_terms: Vec<&'a [NodeTerm]>,
     pub(crate) constrained: bool,
+    /// See [`Devices::companions`].
+    companions: Vec<&'a ResourceName>,
 }
 
 impl<'a> DeviceNeeds<'a> {
@@ -50,22 +54,15 @@ impl<'a> DeviceNeeds<'a> {
         }
         if !(spec.device_claims.is_empty() && needs.extended.is_empty()) {
             needs.variants.push(Vec::new());
+            needs.companions = devices.companions(spec);
         }
         for (at, source) in spec.device_claims.iter().enumerate() {
-            let (kind, name, claim, shared) = match source {
-                ClaimSource::Shared(name) => {
-                    ("ResourceClaim", name, devices.claim(&spec.namespace, name), Some(&**name))
-                }
-                ClaimSource::Template(name) => {
-                    let own = generated.get(at).and_then(|own| devices.claim(&spec.namespace, own));
-                    (
-                        "ResourceClaimTemplate",
-                        name,
-                        own.or_else(|| devices.templates.get(&(spec.namespace.clone(), name.clone()))),
-                        None,
-                    )
-                }
+            let (kind, name, own, shared) = match source {
+                ClaimSource::Shared(name) => ("ResourceClaim", name, None, Some(&**name)),
+                ClaimSource::Template(name) => ("ResourceClaimTemplate", name, generated.get(at), None),
             };
+            let own = own.and_then(|own| devices.claim(&spec.namespace, own));
+            let claim = own.or_else(|| devices.of_source(&spec.namespace, source));
             let claim = claim.ok_or_else(|| format!("its {kind} {name} does not exist; create it"))?;
             if claim.allocated.is_some() {
                 needs.node_terms.extend(claim.node_terms.as_deref());
@@ -142,13 +139,33 @@ impl<'a> DeviceNeeds<'a> {
         })
     }
 
-    /// Whether a claim narrows its class, so that a provider's resources do not tell which machines serve it.
+    /// Whether a provider's resources do not tell which machines serve the claims: one narrows its class, or is a companion.
     pub(crate) fn is_selective(&self) -> bool {
-        !self.is_empty()
-            && self
-                .variants
-                .iter()
-                .all(|variant| variant.iter().any(|(request, _)| !request.selectors.is_empty()))
+        let narrows =
+            |variant: &Vec<(&DeviceRequest, _)>| variant.iter().any(|(one, _)| !one.selectors.is_empty());
+        !self.is_empty() && (!self.companions.is_empty() || self.variants.iter().all(narrows))
+    }
+
+    /// How many such pods the devices of the best known type serve, if the resources would suggest more; and a hash of the
+    /// requests.
+    pub(crate) fn limit(&self, devices: &Devices, types: &InstanceTypes) -> Option<(u32, u64)> {
+        let [variant] = &self.variants[..] else { return None };
+        let fits = |facts: &Facts| {
+            let of_request = |(request, _): &(&DeviceRequest, _)| {
+                let matching =
+                    facts.devices.iter().filter(|one| devices.matches(request, one) == Ok(true)).count();
+                let resource = devices.resource(request).filter(|name| !self.companions.contains(name));
+                let counted = resource.map(|name| devices.count(facts.devices.iter()).get(name.as_str()));
+                let is_fewer = counted.is_none_or(|counted| usize::try_from(counted) != Ok(matching));
+                Some((matching.checked_div(request.count? as usize)?, is_fewer))
+            };
+            variant.iter().filter_map(of_request).min().filter(|(pods, _)| *pods > 0)
+        };
+        let known = Vec::from_iter(types.types.values().filter(|_| self.is_selective()).filter_map(fits));
+        let (most, _) = known.iter().max().filter(|_| known.iter().any(|(_, is_fewer)| *is_fewer))?;
+        let mut hasher = DefaultHasher::new();
+        variant.iter().for_each(|(request, _)| (&request.class, &request.selectors).hash(&mut hasher));
+        Some((u32::try_from(*most).ok()?, hasher.finish()))
     }
 
     /// Whether the devices that a type has shown satisfy the claims.
@@ -181,7 +198,10 @@ impl<'a> DeviceNeeds<'a> {
             };
             let fewest = || types.types.values().map(of_type).filter(|count| *count > 0).min().unwrap_or(1);
             Resources::from_amounts(
-                devices.resource(request).map(|name| (name.clone(), count.map_or_else(fewest, i64::from))),
+                devices
+                    .resource(request)
+                    .filter(|name| !self.companions.contains(name))
+                    .map(|name| (name.clone(), count.map_or_else(fewest, i64::from))),
             )
         };
         let others =
@@ -192,7 +212,13 @@ impl<'a> DeviceNeeds<'a> {
             return vec![base];
         }
         let shapes = self.variants.iter().map(|variant| {
-            variant.iter().fold(base.clone(), |sum, (request, _)| sum.add(&amount((request, request.count))))
+            let mut by_class = BTreeMap::<&str, Resources>::new();
+            for (request, _) in variant {
+                let sum = by_class.entry(&request.class).or_default();
+                *sum = sum.add(&amount((request, request.count)));
+            }
+            // Classes with one resource have devices of their own, and a type counts its largest.
+            base.add(&by_class.values().fold(Resources::EMPTY, |most, sum| most.max(sum)))
         });
         shapes.collect()
     }

@@ -121,6 +121,7 @@ impl RequirementBuilder<'_> {
             never_preempts: false,
             atomic: false,
             headroom: false,
+            purpose: None,
         };
         Ok((row, labels))
     }

@@ -35,6 +35,8 @@ pub struct Extension {
     pub blocked_pods: u64,
     /// The reason that one of those pods is blocked.
     pub blocked_reason: String,
+    /// For display: what machines for the units are for.
+    pub purpose: String,
 }
 
 impl From<Arc<Need>> for Row {
@@ -82,6 +84,7 @@ impl Row {
                 pending_pods: first.pending_pods + second.pending_pods,
                 blocked_pods: first.blocked_pods + second.blocked_pods,
                 blocked_reason: first.blocked_reason.as_str().max(&second.blocked_reason).to_owned(),
+                purpose: String::new(),
             })),
             (first, second) => first.as_ref().or(second.as_ref()).cloned(),
         };
@@ -97,6 +100,7 @@ pub(super) fn accept(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Opti
         blocked_pods: pods("blocked_pods", row.blocked_pods, 0)?,
         blocked_reason: length("blocked_reason", &row.blocked_reason, MAX_REASON_BYTES)
             .map(|()| row.blocked_reason.clone())?,
+        purpose: length("purpose", &row.purpose, MAX_REASON_BYTES).map(|()| row.purpose.clone())?,
     };
     Ok((extension != Extension::default()).then(|| Arc::new(extension)))
 }

@@ -306,6 +306,7 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         pending_pods: _,
         blocked_pods: _,
         blocked_reason: _,
+        purpose: _,
         never_preempts: _,
         atomic: _,
         headroom: _,

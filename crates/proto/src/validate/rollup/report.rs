@@ -17,6 +17,7 @@ pub const MAX_TYPES: usize = 10_000;
 pub const MAX_LABEL_KEYS: usize = 64;
 /// The maximum number of label keys in a catalogue.
 pub const MAX_CATALOGUE_KEYS: usize = 256;
+const MAX_KNOWN_TAINTS: usize = 4096;
 /// The maximum number of pools in one report.
 pub const MAX_POOLS: usize = 1024;
 /// The maximum number of limits of one pool.
@@ -44,6 +45,8 @@ pub struct Report {
     pub pool_of: BTreeMap<MachineId, Arc<str>>,
     /// Whether BigFleet's own pods have no node to run on once Karpenter's are gone.
     pub needs_system_node: bool,
+    /// The hash of each value of the machines' taints label that the rows take into account.
+    pub known_taints: BTreeSet<u32>,
     /// Why pools are not Ready, by name.
     pub pool_problems: BTreeMap<Arc<str>, Arc<str>>,
 }
@@ -59,6 +62,7 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
     limit("label_keys", report.label_keys.len(), MAX_LABEL_KEYS)?;
     limit("catalogue_keys", report.catalogue_keys.len(), MAX_CATALOGUE_KEYS)?;
     limit("pools", report.pools.len(), MAX_POOLS)?;
+    limit("known_taints", report.known_taints.len(), MAX_KNOWN_TAINTS)?;
     let (mut usage, mut checked) = (NodeReport::default(), Report::default());
     for (i, node) in report.nodes.iter().enumerate() {
         let at = |error: Error| error.within(format_args!("nodes[{i}]"));
@@ -100,6 +104,7 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
         catalogue_keys: accept_keys("catalogue_keys", &report.catalogue_keys, texts)?,
         wants_prices: report.want_prices,
         needs_system_node: report.needs_system_node,
+        known_taints: report.known_taints.iter().copied().collect(),
         ..checked
     })
 }

@@ -1,8 +1,9 @@
 //! Checks whether a decided action may start. A safety limit that blocks single actions belongs here.
 
 use bigfleet_engine::{Action, ActionKind};
+use bigfleet_proto::names::pod_hash;
 use bigfleet_types::placement::NodeUse;
-use bigfleet_types::{MachineState, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineState, NeedKey, UnixNanos, keys};
 
 use crate::control::actions::host_guard::HostGuard;
 use crate::control::actions::policy_guard::PolicyGuard;
@@ -92,6 +93,7 @@ impl Admission<'_> {
             // Machines that are being looked up, or that may have joined, may already meet this demand.
             ActionKind::Provision | ActionKind::Bootstrap
                 if self.ownership.evidence.may_have_grown.contains(cluster)
+                    || self.has_unseen_taints(cluster, &record.machine)
                     || self.ownership.unverified_claims().any(|claimant| claimant == cluster) =>
             {
                 true
@@ -119,6 +121,18 @@ impl Admission<'_> {
                     })
             }
         }
+    }
+
+    /// Rows exclude only the taints that their operator knows of, so a machine with new ones waits for the next roll-up.
+    fn has_unseen_taints(&self, cluster: &ClusterId, machine: &Machine) -> bool {
+        let known = machine.labels.get(keys::TAINTS).zip(self.placement.reports.get(cluster));
+        known.is_some_and(|(taints, known)| {
+            let offered =
+                || self.placement.labels.values(keys::TAINTS, cluster, self.sessions.providers_of(cluster));
+            !known.report.known_taints.contains(&pod_hash(taints))
+                && known.report.label_keys.iter().any(|key| &**key == keys::TAINTS)
+                && offered().values.iter().any(|value| **value == **taints)
+        })
     }
 
     /// A dead node serves no pod, so nothing is lost if its Drain fails too.

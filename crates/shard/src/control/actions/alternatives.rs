@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use bigfleet_engine::Action;
+use bigfleet_engine::{Action, ActionKind};
 use bigfleet_types::placement::NodeReport;
 use bigfleet_types::{ClusterId, Machine, MachineId, Need, Resources, is_extended, provider};
 use itertools::Itertools as _;
@@ -25,9 +25,11 @@ handler! {
 }
 
 impl AlternativeFinder<'_> {
-    /// Call it for a Bootstrap or Provision of the last cycle.
+    /// Call it for an action of the last cycle. `None` unless it acquires a machine and is audited.
     pub(crate) fn choice(&mut self, action: &Action) -> Option<Choice> {
-        let (key, need) = action.need_key.as_ref().zip(action.need.as_ref())?;
+        let acquires = matches!(action.kind, ActionKind::Bootstrap | ActionKind::Provision);
+        let is_audited = acquires && self.effects.audit_trail.enabled;
+        let (key, need) = action.need_key.as_ref().zip(action.need.as_ref()).filter(|_| is_audited)?;
         if std::mem::replace(&mut self.effects.audit_trail.cached_cycle, self.ctx.cycle) != self.ctx.cycle {
             self.effects.audit_trail.cheapest = HashMap::new();
             self.effects.audit_trail.planned_pods = self.planned_pods();
@@ -48,7 +50,8 @@ impl AlternativeFinder<'_> {
         let cheapest = cached
             .unwrap_or_else(|| self.cheapest(need, &key.cluster, &cache_key.2, report.map(|one| &**one)));
         self.effects.audit_trail.cheapest.insert(cache_key, cheapest.clone());
-        Some(Choice { pod, cheapest })
+        let purpose = self.demand.pending().get(key).map(|row| row.purpose.clone()).unwrap_or_default();
+        Some(Choice { pod, cheapest, purpose })
     }
 
     /// For each machine, the largest requests among the pods that the last decision planned for it.

@@ -142,9 +142,8 @@ impl Executor<'_> {
         if acquires && work.action.need_key.as_ref().is_some_and(|key| !self.demand.is_replacement(key)) {
             self.placement.last_growth = Some(now);
         }
-        let is_audited = acquires && self.effects.audit_trail.enabled;
-        let choice = is_audited.then(|| AlternativeFinder!(self).choice(&work.action)).flatten();
-        let work = ActionRecorder!(self).mark_started(now, work, choice);
+        let choice = AlternativeFinder!(self).choice(&work.action);
+        let work = ActionRecorder!(self).mark_started(Some(now), work, choice);
         match work.kind() {
             ActionKind::Reclaim | ActionKind::Delete if is_unusable => {
                 ReleaseHandler!(self).start_release(now, work)

@@ -7,6 +7,7 @@ use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::info;
 
 use crate::control::actions::admission::Admission;
+use crate::control::actions::alternatives::AlternativeFinder;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::inputs::lending::victim_rank;
@@ -17,8 +18,8 @@ use crate::control::state::inventory::operation::Work;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::placement::proposals::ReclaimStep;
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
-    Restrictions, Sessions,
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
+    Providers, Restrictions, Sessions,
 };
 use crate::ownership::Stage;
 
@@ -39,6 +40,7 @@ handler! {
             placement: Placement,
             operators: Operators,
             providers: Providers,
+            demand: Demand,
         }
         writes { effects: Effects, dispatch: Dispatch }
     }
@@ -142,7 +144,9 @@ impl Dispatcher<'_> {
         self.dispatch.suppressed = (paused, decisions.actions.iter().map(work_key).collect());
         for action in decisions.actions.iter().filter(|action| !recorded.contains(&work_key(action))) {
             let labels = [("kind", action.kind.name())];
-            let work = Work::new(action.clone(), self.ctx.cycle);
+            let (work, choice) =
+                (Work::new(action.clone(), self.ctx.cycle), AlternativeFinder!(self).choice(action));
+            let work = ActionRecorder!(self).mark_started(None, work, choice);
             if paused {
                 self.ctx.metrics.actions_suppressed.get_or_create(&labels).inc();
                 ActionRecorder!(self).write_audit_record(&work, "suppressed", "", "");

@@ -24,12 +24,18 @@ handler! {
 }
 
 impl ActionRecorder<'_> {
-    /// Records the id, time and costs of an action that starts. Call it before the machine changes.
-    pub(crate) fn mark_started(&mut self, now: UnixNanos, work: Work, choice: Option<Choice>) -> Work {
+    /// Records the id, time and costs of an action that starts. Call it before the machine changes. `now` is
+    /// `None` for an action that is only recorded.
+    pub(crate) fn mark_started(
+        &mut self,
+        now: Option<UnixNanos>,
+        work: Work,
+        choice: Option<Choice>,
+    ) -> Work {
         if !self.effects.audit_trail.enabled || work.started.is_some() {
             return work;
         }
-        let started = Started { at: Some(now), choice, ..self.describe_action(&work) };
+        let started = Started { at: now, choice, ..self.describe_action(&work) };
         Work { started: Some(Arc::new(started)), ..work }
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::ShardProblem;
-use bigfleet_types::{ClusterId, MachineId, ResourceName, UnixNanos};
+use bigfleet_types::{ClusterId, MachineId, ResourceName, UnixNanos, keys};
 
 use crate::control::handler::handler;
 use crate::control::state::sessions::ABSENT_AFTER;
@@ -45,6 +45,7 @@ impl HealthView<'_> {
         found.extend(self.of_pools());
         found.extend(self.of_system_nodes());
         found.extend(self.of_policy());
+        found.extend(self.of_simulation());
         found.sort_by_key(|problem| !problem.is_failure);
         found.truncate(MAX_PROBLEMS);
         found
@@ -232,6 +233,17 @@ impl HealthView<'_> {
             let title = format!("The fleet policy names {}, which no machine has", unknown.join(", "));
             let remedy = "check the spelling against the resources in `bigfleet ctl machines -o json`";
             problem(Kind::UnknownResource, title, "such a limit has no effect", remedy)
+        })
+    }
+
+    /// A simulated provider labels all its machines, so one is enough to tell.
+    fn of_simulation(&self) -> Option<ShardProblem> {
+        let (_, record) = self.inventory.iter().next()?;
+        record.machine.labels.get(keys::SIMULATED).map(|_| {
+            let cause =
+                "its machines and prices come from a price list; nothing is billed, and no Node joins";
+            let remedy = "for real machines, set --provider-addr or the chart value shard.provider.addr";
+            problem(Kind::ProviderSimulated, "The provider is simulated", cause, remedy)
         })
     }
 

@@ -80,12 +80,8 @@ impl Monitor {
         let lacks_slots = is_replacement
             && cluster.nodes.keys().any(|other| cluster.pods_on(other).count() > pod_limit)
             && class.is_some_and(|class| is_first_of(class));
-        // Only a pod shows what admission adds to its template, and a DaemonSet has none before the first node.
-        let is_before_daemons =
-            !cluster.limit_ranges.is_empty() && memory.joined.values().all(|(at, _)| bought < *at);
         let excuses = [
             (lacks_slots, "the first machines of a type whose pod limit is not declared"),
-            (is_before_daemons, "a LimitRange enlarges a DaemonSet that had no pod yet"),
             (is_first_size, "the first machines of a type that is smaller than declared"),
             (is_first_taint, "the cluster's first tainted machines"),
             (is_due, "the user made it due"),
