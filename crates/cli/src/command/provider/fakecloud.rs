@@ -8,7 +8,7 @@ use bigfleet_provider_kit::Kind;
 use bigfleet_provider_kit::fakecloud::{
     Class, Dwell, FakeCloud, FakePlatform, Latency, Market, Options, Profile, Seeds, Shed, StockOuts,
 };
-use bigfleet_types::keys;
+use bigfleet_types::{CapacityType, Probability, keys};
 use bigfleet_what_if::savings::{Catalogue, Entry};
 
 use super::flags::{CommandLine, CommonFlags};
@@ -22,6 +22,8 @@ use crate::outcome::{Failure, Outcome};
 
 /// For an entry of `--prices` without a count. The built-in list then has about 24,000 slots.
 const SLOTS_PER_ZONE: u64 = 3;
+/// Per hour, for a spot entry that states none, which a provider must: about 10 % a month.
+const SPOT_INTERRUPTIONS: f64 = 0.1 / 730.0;
 
 impl Choice for Profile {
     const WORDS: &'static [(&'static str, Self)] =
@@ -219,7 +221,10 @@ fn priced_classes(path: &std::path::Path, zones: &[String]) -> Result<Vec<Class>
             zones: zones.to_vec(),
             capacity_type: entry.capacity_type,
             price_per_hour: entry.price.dollars(),
-            interruption_probability: entry.interruption_probability.value(),
+            interruption_probability: match (entry.capacity_type, entry.interruption_probability) {
+                (CapacityType::Spot, Probability::ZERO) => SPOT_INTERRUPTIONS,
+                (_, stated) => stated.value(),
+            },
             resources: entry.resources.to_strings(),
             allocatable: entry.allocatable.to_strings(),
             labels: entry
