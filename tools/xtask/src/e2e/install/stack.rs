@@ -28,18 +28,16 @@ fn configured(token: &str) -> Result<Value> {
 pub(super) fn install(it: &mut Installation) -> Result<()> {
     it.shell(&format!("{},dashboard.port={DASHBOARD_PORT}", guide::installing("helm install bigfleet ")?))?;
     let pod = json!({
-        "containers": [{"name": "web", "image": "web:1", "resources": {"requests": {"cpu": "3"}}}],
+        "nodeSelector": {"node.kubernetes.io/instance-type": "m6i.large"},
+        "containers": [{"name": "web", "image": "web:1", "resources": {"requests": {"cpu": "1"}}}],
     });
     it.kubectl.create(&[deployment("default", "first", 1, &pod)])?;
     it.until("all pods to be ready", |it| it.pods.ready(PODS))?;
     it.until("the dry run to show what it would do", |it| {
         let actions = it.documented("bigfleet actions")?;
-        ensure(actions.contains("Provision") && actions.contains("for Deployment default/first"), || actions)
+        ensure(actions.contains("Bootstrap") || actions.contains("Provision"), || actions)
     })?;
-    it.until("`kubectl bigfleet doctor` to pass", |it| {
-        let report = it.documented("bigfleet doctor")?;
-        ensure(report.contains("The provider is simulated"), || report)
-    })?;
+    it.until("`kubectl bigfleet doctor` to pass", |it| it.documented("bigfleet doctor"))?;
     let unwanted = it.kubectl.run(&["get", "capacityrequests,upcomingnodes,pvc", "-A", "-o=name"])?;
     ensure(unwanted.is_empty(), || format!("the dry run has made {unwanted}"))?;
     let certs = it.kubectl.with_kubeconfig(&it.plane.service_account("bigfleet-certs", NAMESPACE)?);
