@@ -7,6 +7,7 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
+from http import HTTPStatus
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -41,6 +42,10 @@ def api(path: str, method: str = "GET", body: Json | None = None) -> Any:
         with urllib.request.urlopen(request, timeout=120) as response:
             return json.load(response)
     except urllib.error.HTTPError as error:
+        # The API server answers so while it fills the cache of a new resource, and client-go retries.
+        if error.code == HTTPStatus.TOO_MANY_REQUESTS:
+            time.sleep(int(error.headers.get("retry-after", 1)))
+            return api(path, method, body)
         raise OSError(f"{method} {path}: {error.read().decode()}") from None
 
 
