@@ -138,3 +138,36 @@ fn a_pod_that_the_scheduler_keeps_rejecting_is_listed_after_thirty_seconds() {
     rig.seconds(1);
     assert!(rig.rows_with_units().is_empty());
 }
+
+#[test]
+fn a_pod_that_the_scheduler_refuses_gets_a_machine_although_another_of_its_pod_group_cannot_run() {
+    // The basic policy, and a gang that one pod can start.
+    for least in [None, Some(1)] {
+        let mut rig = Rig::placing();
+        rig.add_machine(1);
+        rig.observe(Observation::PodGroup(("ns".to_owned(), "train".to_owned()), least));
+        let (mut refused, mut blocked) = (spec("worker", "2"), spec("db", "1"));
+        (refused.pod_group, blocked.pod_group) = (Some("train".to_owned()), Some("train".to_owned()));
+        blocked.claims = vec!["missing".to_owned()];
+        rig.add_pod("worker-0", &refused, None);
+        rig.add_pod("db-0", &blocked, None);
+        rig.seconds(5);
+        assert!(rig.rows_with_units().is_empty(), "the node seems to have room");
+        (0..30).for_each(|_| rig.seconds(10));
+        assert_eq!(rig.rows_with_units().len(), 1, "{least:?}");
+    }
+}
+
+#[test]
+fn a_member_with_room_is_not_taken_for_refused_while_its_gang_lacks_a_machine() {
+    let mut rig = Rig::placing();
+    rig.add_machine(1);
+    rig.observe(Observation::PodGroup(("ns".to_owned(), "train".to_owned()), Some(2)));
+    for name in ["launcher", "worker"] {
+        let mut member = spec(name, "7");
+        member.pod_group = Some("train".to_owned());
+        rig.add_pod(name, &member, None);
+    }
+    (0..30).for_each(|_| rig.seconds(10));
+    assert_eq!(Vec::from_iter(rig.rows_with_units().into_iter().flat_map(units)), [("7", 1, 0)]);
+}

@@ -118,6 +118,10 @@ impl Templates {
         }
     }
 
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.values()
+    }
+
     pub(crate) fn all(&self) -> impl Iterator<Item = &Template> {
         self.entries.values().map(|entry| &*entry.template)
     }

@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 
 use bigfleet_types::Group;
+use hashbrown::HashSet;
 
 use super::admission::Admission;
 use super::assign::{Outcome, Outcomes};
+use crate::io::Uid;
 use crate::node_labels::short_hash;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::objects::PodSpec;
@@ -21,12 +23,13 @@ pub(super) fn key(spec: &PodSpec) -> Option<Key<'_>> {
 /// The gangs that cannot start without more machines, each with the group of its rows.
 pub(super) type Starting<'a> = BTreeMap<Key<'a>, Group>;
 
-/// Blocks the pods of gangs that have too few, and those that a gang does not need to start.
+/// Blocks the pods of gangs that have too few, and those that a gang does not need to start. Also returns the pods
+/// that the scheduler will not bind until their gang has more machines.
 pub(super) fn hold_back<'a>(
     cluster: &'a Cluster,
     admission: &Admission,
     outcomes: &mut Outcomes<'a>,
-) -> Starting<'a> {
+) -> (Starting<'a>, HashSet<Uid>) {
     let mut gangs: BTreeMap<Key<'a>, (usize, Vec<_>)> = BTreeMap::new();
     for member in outcomes.iter_mut() {
         if let Some(key) = key(&member.0.pod.spec) {
@@ -34,14 +37,14 @@ pub(super) fn hold_back<'a>(
         }
     }
     if gangs.is_empty() {
-        return Starting::new();
+        return Default::default();
     }
-    for entry in cluster.templates.selected_by(Some(&Default::default())) {
+    for entry in cluster.templates.entries() {
         if let Some((bound, _)) = key(&entry.template.spec).and_then(|key| gangs.get_mut(&key)) {
             *bound += entry.nodes.values().map(|count| count.live as usize).sum::<usize>();
         }
     }
-    let mut starting = Starting::new();
+    let (mut starting, mut waiting) = (Starting::new(), HashSet::new());
     for ((namespace, name), (bound, mut members)) in gangs {
         let Some(least) = cluster.gangs.get(&(namespace.to_owned(), name.to_owned())) else { continue };
         members.retain(|(_, outcome)| !matches!(outcome, Outcome::Blocked(_)));
@@ -50,6 +53,7 @@ pub(super) fn hold_back<'a>(
         let (first_blocked, why) = match members.get(..needed) {
             Some(first) if first.iter().all(|(_, outcome)| outcome.node().is_some()) => continue,
             Some(first) => {
+                waiting.extend(first.iter().map(|(pod, _)| pod.pod.uid.clone()));
                 if first.iter().any(|(pod, _)| admission.admits(&pod.pod.uid)) {
                     let group = format!("gang/{}", short_hash(namespace, name));
                     starting.insert((namespace, name), Group::new(&group));
@@ -72,5 +76,5 @@ pub(super) fn hold_back<'a>(
             .iter_mut()
             .for_each(|(_, outcome)| *outcome = Outcome::Blocked(why.as_str().into()));
     }
-    starting
+    (starting, waiting)
 }

@@ -63,6 +63,8 @@ pub(crate) struct Pending {
     notices: Notices,
     last_pools: HashMap<u64, Group>,
     // The results of the last plan:
+    /// The pods that the scheduler does not bind, even with room, because others of their gang have none.
+    awaiting_gang: HashSet<Uid>,
     pub(crate) listing: Listing,
     pub(crate) requests: Vec<PendingPod>,
     /// By the pod's uid, with replicas next to each other.
@@ -106,7 +108,8 @@ impl Pending {
         };
         let mut outcomes = assign::run(simulation, scope, planned, is_kept_off);
         claims::hold_back(simulation, reservations, &mut outcomes);
-        let gangs = gangs::hold_back(cluster, &self.admission, &mut outcomes);
+        let (gangs, awaiting_gang) = gangs::hold_back(cluster, &self.admission, &mut outcomes);
+        self.awaiting_gang = awaiting_gang;
         self.record_purchase_results(now, simulation, (builder, machines), settled, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);
         self.destinations.find_losses(cluster, machines, &outcomes);
@@ -247,12 +250,9 @@ impl Pending {
         let (mut repelled, leaving_specs) = (BTreeMap::new(), LazyCell::new(|| cluster.leaving_specs(now)));
         // By workload: whether the scheduler has a known reason to wait.
         let (mut with_room, mut expecting) = (BTreeMap::new(), HashSet::new());
-        // The scheduler binds no pod of a gang while another lacks room.
-        let unplaced = outcomes.iter().filter(|(_, outcome)| outcome.node().is_none());
-        let incomplete: HashSet<_> = unplaced.filter_map(|(pod, _)| gangs::key(&pod.pod.spec)).collect();
         for (pod, outcome) in outcomes {
             match outcome {
-                _ if gangs::key(&pod.pod.spec).is_some_and(|key| incomplete.contains(&key)) => {}
+                _ if self.awaiting_gang.contains(&pod.pod.uid) => {}
                 Outcome::Assigned(name) if pod.pod.unschedulable => {
                     let pods = || cluster.nodes.get(name).into_iter().flat_map(|node| cluster.pods_on(node));
                     let leaves =

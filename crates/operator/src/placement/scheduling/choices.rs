@@ -211,12 +211,11 @@ impl<'a> Choices<'a> {
         };
         let has_zone =
             gang.is_some() || chosen_keys.contains(keys::ZONE) || builder.domains(keys::ZONE).len() < 2;
-        let own_limit =
-            Some((max_per_machine(spec, topology), exclusion(spec))).filter(|(most, _)| *most > 0);
+        let exclusion = exclusion(spec);
+        let own_limit = Some((max_per_machine(spec, topology), exclusion)).filter(|(most, _)| *most > 0);
         let limits =
             own_limit.into_iter().chain(search.devices.limit(&builder.cluster.devices, builder.types));
-        let (max_per_machine, exclusion) =
-            limits.min_by_key(|(most, _)| *most).unwrap_or((0, exclusion(spec)));
+        let (max_per_machine, exclusion) = limits.min_by_key(|(most, _)| *most).unwrap_or((0, exclusion));
         Ok(Self {
             zones: if has_zone { ZoneCounts::default() } else { ZoneCounts::new(simulation, spec) },
             builder,

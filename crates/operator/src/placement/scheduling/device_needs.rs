@@ -151,11 +151,12 @@ impl<'a> DeviceNeeds<'a> {
     pub(crate) fn limit(&self, devices: &Devices, types: &InstanceTypes) -> Option<(u32, u64)> {
         let [variant] = &self.variants[..] else { return None };
         let fits = |facts: &Facts| {
+            let counts = devices.count(facts.devices.iter());
             let of_request = |(request, _): &(&DeviceRequest, _)| {
                 let matching =
                     facts.devices.iter().filter(|one| devices.matches(request, one) == Ok(true)).count();
                 let resource = devices.resource(request).filter(|name| !self.companions.contains(name));
-                let counted = resource.map(|name| devices.count(facts.devices.iter()).get(name.as_str()));
+                let counted = resource.map(|name| counts.get(name.as_str()));
                 let is_fewer = counted.is_none_or(|counted| usize::try_from(counted) != Ok(matching));
                 Some((matching.checked_div(request.count? as usize)?, is_fewer))
             };
