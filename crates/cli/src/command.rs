@@ -9,6 +9,7 @@ mod crds;
 mod dashboard;
 mod decide;
 mod demo;
+mod kubeconfig;
 mod migrate;
 mod operator;
 mod pod_controller;

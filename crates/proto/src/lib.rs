@@ -37,5 +37,8 @@ pub mod v1alpha1 {
 /// The key, in the status metadata of a refused session, of the address of the shard that owns the cluster.
 pub const REDIRECT_KEY: &str = "bigfleet-shard-addr";
 
+/// The detail of an audit record whose operation the provider has accepted but not completed.
+pub const ACCEPTED_DETAIL: &str = "accepted; a record with outcome failed follows if it does not complete";
+
 /// The schema as an encoded `google.protobuf.FileDescriptorSet`, imports included.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.binpb"));

@@ -9,7 +9,7 @@ use bigfleet_what_if::migration::{Converted, Input, Migration};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::decide::content;
-use super::savings::{cluster_args, connect_to};
+use super::kubeconfig::{cluster_args, connect_to};
 use super::{Failure, Outcome, block_on, print};
 use crate::ctl::output::{self, Format, printable};
 use crate::outcome::say;

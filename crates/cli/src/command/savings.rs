@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use bigfleet_input::some_of;
-use bigfleet_kubernetes::{connect, list};
+use bigfleet_kubernetes::list;
 use bigfleet_what_if::savings::{self, Catalogue, Cluster, Error, Fleet, Options, Report, Side};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::decide::content;
+use super::kubeconfig::{cluster_args, connect_in};
 use super::{Failure, Outcome, block_on};
 use crate::ctl::output::{self, Format, printable};
 
@@ -51,12 +52,9 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     let read = |path: &Path, limits| {
         content(path, limits).map_err(|error| refuse(path, format!("cannot be read: {error}")))
     };
-    let catalogue = match matches.get_one::<PathBuf>("prices") {
-        Some(path) => {
-            Catalogue::read(&read(path, Catalogue::LIMITS)?).map_err(|problem| refuse(path, problem))?
-        }
-        None => Catalogue::built_in().map_err(|problem| anyhow!("the built-in price list: {problem}"))?,
-    };
+    let prices = matches.get_one::<PathBuf>("prices").map(PathBuf::as_path);
+    let catalogue =
+        catalogue(prices).map_err(|problem| refuse(prices.unwrap_or("built-in".as_ref()), problem))?;
     let mut options = Options::default();
     (options.spot, options.burstable) = (matches.get_flag("spot"), matches.get_flag("burstable"));
     let report = |context: Option<&str>| -> Result<Report, Failure> {
@@ -99,33 +97,10 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     })
 }
 
-/// The flags that [`connect_to`] reads.
-pub(super) fn cluster_args() -> [Arg; 2] {
-    let kubeconfig =
-        Arg::new("kubeconfig").long("kubeconfig").value_name("FILE").value_parser(value_parser!(PathBuf));
-    [
-        kubeconfig.help("The kubeconfig; by default $KUBECONFIG or ~/.kube/config"),
-        Arg::new("context")
-            .long("context")
-            .value_name("NAME")
-            .help("The kubeconfig's context; by default its current one"),
-    ]
-}
-
-/// A client, and the address of its API server.
-pub(super) async fn connect_to(matches: &ArgMatches) -> Result<(kube::Client, String), Failure> {
-    connect_in(matches, matches.get_one::<String>("context").map(String::as_str)).await
-}
-
-async fn connect_in(matches: &ArgMatches, context: Option<&str>) -> Result<(kube::Client, String), Failure> {
-    let kubeconfig = matches.get_one::<PathBuf>("kubeconfig").map(PathBuf::as_path);
-    let config = match context {
-        Some(context) => connect::config_of_context(kubeconfig, context).await,
-        None => connect::config(kubeconfig).await,
-    };
-    let config = config.map_err(|error| Failure::Usage(printable(&error.to_string())))?;
-    let server = config.cluster_url.to_string();
-    Ok((connect::client_of(config)?, server))
+/// The price list in a file, or the built-in one.
+pub(super) fn catalogue(path: Option<&Path>) -> Result<Catalogue, String> {
+    let Some(path) = path else { return Catalogue::built_in() };
+    Catalogue::read(&content(path, Catalogue::LIMITS).map_err(|error| format!("cannot be read: {error}"))?)
 }
 
 async fn read_live(matches: &ArgMatches, context: Option<&str>, cluster: &mut Cluster) -> Outcome {

@@ -49,8 +49,7 @@ pub(super) fn clock(line: &Line) -> String {
 
 pub(super) fn cells(line: &Line) -> [String; HEADERS.len()] {
     // The detail of an accepted action only says that it has not completed yet.
-    let detail =
-        Some(&*line.detail).filter(|detail| line.outcome != "success" || !detail.starts_with("accepted;"));
+    let detail = Some(&*line.detail).filter(|detail| *detail != bigfleet_proto::ACCEPTED_DETAIL);
     let details = Vec::from_iter([&*line.purpose].into_iter().chain(detail).filter(|text| !text.is_empty()));
     [
         clock(line),

@@ -105,11 +105,10 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     };
     list.finish()?;
     last.notes.iter().for_each(|note| notice(note));
-    if let Some(first) = outdated.first() {
-        let others =
-            if outdated.len() > 1 { format!(" and {} more", outdated.len() - 1) } else { String::new() };
+    if !outdated.is_empty() {
+        let clusters = bigfleet_input::some_of(&outdated, 1);
         notice(&format!(
-            "the operator of cluster {first}{others} is not connected, so its workloads may be out of date"
+            "the operator of cluster {clusters} is not connected, so its workloads may be out of date"
         ));
     }
     if last.total_pending_pods > 0 {

@@ -27,10 +27,12 @@ const HOSTILE: &str = "=cmd()\u{1b}[2J\u{202e}\nFAKE";
 fn start_provider(folder: &Path) -> (Program, String) {
     let catalogue = folder.join("catalogue.yaml");
     std::fs::write(&catalogue, CATALOGUE).unwrap();
-    let args =
-        ["provider", "fakecloud", "--addr=127.0.0.1:0", "--metrics-addr=0", "--instant", "--archetypes"];
-    let mut provider =
-        Program::start(&[&args[..], &[catalogue.to_str().unwrap()]].concat(), &folder.join("provider.log"));
+    start_fakecloud(folder, &["--instant", "--archetypes", catalogue.to_str().unwrap()])
+}
+
+fn start_fakecloud(folder: &Path, flags: &[&str]) -> (Program, String) {
+    let args = ["provider", "fakecloud", "--addr=127.0.0.1:0", "--metrics-addr=0"];
+    let mut provider = Program::start(&[&args[..], flags].concat(), &folder.join("provider.log"));
     let address = provider.ready("provider").to_string();
     (provider, address)
 }
@@ -314,19 +316,8 @@ async fn doctor_fails_for_unreported_pods_and_for_a_provider_that_has_died() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dry_run_on_a_price_list_names_the_type_and_the_workload_and_says_that_it_is_simulated() {
     let folder = tempfile::tempdir().unwrap();
-    let prices = folder.path().join("prices.csv");
-    std::fs::write(&prices, "name,cpu,memory,price\nsmall,2,8Gi,0.1\nfits,4,16Gi,0.2\nlarge,8,32Gi,0.5\n")
-        .unwrap();
-    let args = [
-        "provider",
-        "fakecloud",
-        "--addr=127.0.0.1:0",
-        "--metrics-addr=0",
-        "--prices",
-        prices.to_str().unwrap(),
-    ];
-    let mut provider = Program::start(&args, &folder.path().join("provider.log"));
-    let (_shard, addr) = start_shard(folder.path(), &provider.ready("provider").to_string(), &["--dry-run"]);
+    let (_provider, address) = start_fakecloud(folder.path(), &["--prices=built-in"]);
+    let (_shard, addr) = start_shard(folder.path(), &address, &["--dry-run"]);
     let (operator, mut demand) = (RawOperator::connect(addr, "prod").await, demand(1, &["3"]));
     demand.needs[0].purpose = format!("for Deployment shop/web{HOSTILE}");
     operator.rollup(demand).await;
@@ -334,7 +325,7 @@ async fn a_dry_run_on_a_price_list_names_the_type_and_the_workload_and_says_that
     let at = &["--shard", &shard][..];
     let actions =
         eventually("the action", || Some(ctl(0, &[at, &["actions"]])).filter(|text| text.contains("dryrun")));
-    assert_has(&actions, &["fits", "0.2", "for Deployment shop/web"]);
+    assert_has(&actions, &[".xlarge", "for Deployment shop/web"]);
     assert_eq!(actions.lines().count(), 2, "{actions}");
     assert_has(&ctl(0, &[at, &["doctor"]]), &["The provider is simulated"]);
 }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::names::{self, IDENTITY_LABEL};
 use super::secrets::{self, ISSUED_TO, api_error};
-use crate::command::savings::connect_to;
+use crate::command::kubeconfig::connect_to;
 use crate::config::kind::{Address, Kind as _};
 use crate::console::print;
 use crate::outcome::{Outcome, block_on};

@@ -9,10 +9,11 @@ use bigfleet_provider_kit::fakecloud::{
     Class, Dwell, FakeCloud, FakePlatform, Latency, Market, Options, Profile, Seeds, Shed, StockOuts,
 };
 use bigfleet_types::{CapacityType, Probability, keys};
-use bigfleet_what_if::savings::{Catalogue, Entry};
+use bigfleet_what_if::savings::Entry;
 
 use super::flags::{CommandLine, CommonFlags};
 use super::server::Server;
+use crate::command::savings;
 use crate::config::kind::{
     AnyDuration, Choice, Count, FilePath, Fraction, List, Listen, Machines, Number, OneOf, Optional,
     PositiveDuration, Switch, Text,
@@ -20,7 +21,7 @@ use crate::config::kind::{
 use crate::config::{Program, settings};
 use crate::outcome::{Failure, Outcome};
 
-/// For an entry of `--prices` without a count. The built-in list then has about 24,000 slots.
+/// For an entry of `--prices` without a count. The built-in list then has about 20,000 slots.
 const SLOTS_PER_ZONE: u64 = 3;
 /// Per hour, for a spot entry that states none, which a provider must: about 10 % a month.
 const SPOT_INTERRUPTIONS: f64 = 0.1 / 730.0;
@@ -203,12 +204,7 @@ fn archetypes(path: &std::path::Path) -> Result<Vec<Class>, Failure> {
 }
 
 fn priced_classes(path: &std::path::Path, zones: &[String]) -> Result<Vec<Class>, Failure> {
-    let catalogue = match path.to_str() {
-        Some("built-in") => Catalogue::built_in(),
-        _ => bigfleet_input::read_text(path, Catalogue::LIMITS)
-            .map_err(|error| error.to_string())
-            .and_then(|text| Catalogue::read(&text)),
-    };
+    let catalogue = savings::catalogue(Some(path).filter(|path| *path != "built-in"));
     let catalogue = catalogue.map_err(|why| Failure::Usage(format!("--prices {}: {why}", path.display())))?;
     let class = |(number, entry): (usize, &Entry)| {
         let zones = if entry.zones.is_empty() { zones } else { &entry.zones };

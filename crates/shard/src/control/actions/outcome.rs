@@ -24,9 +24,6 @@ use crate::control::state::{
 };
 use crate::io::{Acknowledged, CallError, CallId, Output, Refused};
 
-/// The audit detail of an operation that the provider has accepted but not completed.
-const ACCEPTED: &str = "accepted; a record with outcome failed follows if it does not complete";
-
 handler! {
     /// Applies the provider's responses to lifecycle calls.
     struct OutcomeHandler {
@@ -183,7 +180,7 @@ impl OutcomeHandler<'_> {
             return BootstrapHandler!(self).start_bootstrap(now, work.clone(), &idle);
         }
         if !reissued {
-            let detail = if machine.state.is_transitional() { ACCEPTED } else { "" };
+            let detail = if machine.state.is_transitional() { bigfleet_proto::ACCEPTED_DETAIL } else { "" };
             self.record_outcome(work.as_deref(), "success", detail, ack);
         }
     }
