@@ -23,6 +23,11 @@ shard:
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 2Gi}
+# The simulated provider, which runs unless the shard has an address of another.
+fakecloud:
+  seedProfile: none
+  # The list of `bigfleet savings`: EC2 in us-east-1.
+  prices: built-in
 coordinator:
   # One shard does not need it.
   enabled: false

@@ -27,17 +27,20 @@ fn configured(token: &str) -> Result<Value> {
 /// The cluster has no StorageClass, no cert-manager and no Secret.
 pub(super) fn install(it: &mut Installation) -> Result<()> {
     it.shell(&format!("{},dashboard.port={DASHBOARD_PORT}", guide::installing("helm install bigfleet ")?))?;
+    // More than the cluster's node has.
     let pod = json!({
-        "nodeSelector": {"node.kubernetes.io/instance-type": "m6i.large"},
-        "containers": [{"name": "web", "image": "web:1", "resources": {"requests": {"cpu": "1"}}}],
+        "containers": [{"name": "web", "image": "web:1", "resources": {"requests": {"cpu": "20"}}}],
     });
     it.kubectl.create(&[deployment("default", "first", 1, &pod)])?;
     it.until("all pods to be ready", |it| it.pods.ready(PODS))?;
     it.until("the dry run to show what it would do", |it| {
         let actions = it.documented("bigfleet actions")?;
-        ensure(actions.contains("Bootstrap") || actions.contains("Provision"), || actions)
+        ensure(actions.contains("Provision") && actions.contains("for Deployment default/first"), || actions)
     })?;
-    it.until("`kubectl bigfleet doctor` to pass", |it| it.documented("bigfleet doctor"))?;
+    it.until("`kubectl bigfleet doctor` to pass", |it| {
+        let report = it.documented("bigfleet doctor")?;
+        ensure(report.contains("The provider is simulated"), || report)
+    })?;
     let unwanted = it.kubectl.run(&["get", "capacityrequests,upcomingnodes,pvc", "-A", "-o=name"])?;
     ensure(unwanted.is_empty(), || format!("the dry run has made {unwanted}"))?;
     let certs = it.kubectl.with_kubeconfig(&it.plane.service_account("bigfleet-certs", NAMESPACE)?);
@@ -66,6 +69,7 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
     };
     refused(it, &guide::installing("add-cluster")?, "shard.service.type=LoadBalancer")?;
     refused(it, "bigfleet certs add-cluster local --shard-addr=a:1", "the shard's own cluster")?;
+    refused(it, "bigfleet certs add-cluster east --context=elsewhere", "elsewhere")?;
 
     // The upgrade restarts the certificates' pod, which then finds this one due.
     let (ca, old) = (secret(it, "bigfleet-ca")?, secret(it, SHARD_SECRET)?);
