@@ -316,7 +316,16 @@ async fn doctor_fails_for_unreported_pods_and_for_a_provider_that_has_died() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dry_run_on_a_price_list_names_the_type_and_the_workload_and_says_that_it_is_simulated() {
     let folder = tempfile::tempdir().unwrap();
-    let (_provider, address) = start_fakecloud(folder.path(), &["--prices=built-in"]);
+    let prices = folder.path().join("prices.csv");
+    std::fs::write(&prices, "name,cpu,memory,price\nsmall,2,8Gi,0.1\nfits,4,16Gi,0.2\nlarge,8,32Gi,0.5\n")
+        .unwrap();
+    assert_dry_run_buys(prices.to_str().unwrap(), "fits").await;
+    assert_dry_run_buys("built-in", ".xlarge").await;
+}
+
+async fn assert_dry_run_buys(prices: &str, instance_type: &str) {
+    let folder = tempfile::tempdir().unwrap();
+    let (_provider, address) = start_fakecloud(folder.path(), &["--prices", prices]);
     let (_shard, addr) = start_shard(folder.path(), &address, &["--dry-run"]);
     let (operator, mut demand) = (RawOperator::connect(addr, "prod").await, demand(1, &["3"]));
     demand.needs[0].purpose = format!("for Deployment shop/web{HOSTILE}");
@@ -325,7 +334,7 @@ async fn a_dry_run_on_a_price_list_names_the_type_and_the_workload_and_says_that
     let at = &["--shard", &shard][..];
     let actions =
         eventually("the action", || Some(ctl(0, &[at, &["actions"]])).filter(|text| text.contains("dryrun")));
-    assert_has(&actions, &[".xlarge", "for Deployment shop/web"]);
+    assert_has(&actions, &[instance_type, "for Deployment shop/web"]);
     assert_eq!(actions.lines().count(), 2, "{actions}");
     assert_has(&ctl(0, &[at, &["doctor"]]), &["The provider is simulated"]);
 }
