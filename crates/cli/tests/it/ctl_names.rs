@@ -319,11 +319,11 @@ async fn a_dry_run_on_a_price_list_names_the_type_and_the_workload_and_says_that
     let prices = folder.path().join("prices.csv");
     std::fs::write(&prices, "name,cpu,memory,price\nsmall,2,8Gi,0.1\nfits,4,16Gi,0.2\nlarge,8,32Gi,0.5\n")
         .unwrap();
-    assert_dry_run_buys(prices.to_str().unwrap(), "fits").await;
-    assert_dry_run_buys("built-in", ".xlarge").await;
+    assert_dry_run_buys(prices.to_str().unwrap(), &["fits", "0.2"]).await;
+    assert_dry_run_buys("built-in", &[".xlarge"]).await;
 }
 
-async fn assert_dry_run_buys(prices: &str, instance_type: &str) {
+async fn assert_dry_run_buys(prices: &str, machine: &[&str]) {
     let folder = tempfile::tempdir().unwrap();
     let (_provider, address) = start_fakecloud(folder.path(), &["--prices", prices]);
     let (_shard, addr) = start_shard(folder.path(), &address, &["--dry-run"]);
@@ -334,7 +334,8 @@ async fn assert_dry_run_buys(prices: &str, instance_type: &str) {
     let at = &["--shard", &shard][..];
     let actions =
         eventually("the action", || Some(ctl(0, &[at, &["actions"]])).filter(|text| text.contains("dryrun")));
-    assert_has(&actions, &[instance_type, "for Deployment shop/web"]);
+    assert_has(&actions, machine);
+    assert_has(&actions, &["for Deployment shop/web"]);
     assert_eq!(actions.lines().count(), 2, "{actions}");
     assert_has(&ctl(0, &[at, &["doctor"]]), &["The provider is simulated"]);
 }
