@@ -15,23 +15,22 @@ pub(crate) const TESTS: [&str; 6] = [
     "a_bucket_is_the_least_bound",
 ];
 
-/// The crates with property tests, fastest first. Linking the other crates' tests would take longer than
+/// The crates with property tests. Linking the other crates' tests would take longer than
 /// running these.
 const CRATES: [&str; 5] =
     ["bigfleet-types", "bigfleet-engine", "bigfleet-oracle", "bigfleet-operator", "bigfleet-shard"];
 
 /// Runs every property with `cases` cases, in the crates named by `only`, or in all if it is empty.
 pub(crate) fn run(cases: u32, only: &[String]) -> Result<()> {
-    let all: Vec<String> = CRATES.iter().map(ToString::to_string).collect();
-    for name in if only.is_empty() { &all } else { only } {
-        let mut test = test_selection::command(&["--package", name, "--release"], &TESTS, Match::Any)?;
-        test.env("PROPTEST_CASES", cases.to_string());
-        // Some strategies reject inputs that lack what the property is about, so the limit must scale with
-        // `cases`.
-        test.env("PROPTEST_MAX_LOCAL_REJECTS", cases.saturating_mul(16).max(65_536).to_string());
-        workspace::run(&mut test)?;
-    }
-    Ok(())
+    let names = if only.is_empty() { CRATES.to_vec() } else { only.iter().map(String::as_str).collect() };
+    // One command, because cargo would compile the dependencies again for the features of each crate.
+    let mut arguments = Vec::from_iter(names.into_iter().flat_map(|name| ["--package", name]));
+    arguments.extend(["--release", "--no-fail-fast"]);
+    let mut test = test_selection::command(&arguments, &TESTS, Match::Any)?;
+    test.env("PROPTEST_CASES", cases.to_string());
+    // Some strategies reject inputs that lack what the property is about, so the limit must scale with `cases`.
+    test.env("PROPTEST_MAX_LOCAL_REJECTS", cases.saturating_mul(16).max(65_536).to_string());
+    workspace::run(&mut test)
 }
 
 #[cfg(test)]

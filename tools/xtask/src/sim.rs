@@ -82,12 +82,12 @@ impl Other {
         let mut command;
         match self {
             Self::Pods { seeds, first, seed, shrink, pools } => {
-                command = cargo(["run", "-p", "bigfleet-cluster-sim", "--locked", "--release", "--", "pods"]);
-                command.args(select(seeds, first, *seed)).args(shrink.then_some("--shrink"));
+                command = build("cluster-sim")?;
+                command.arg("pods").args(select(seeds, first, *seed)).args(shrink.then_some("--shrink"));
                 command.args(pools.then_some("--pools"));
             }
             Self::Fleet { seeds, first, seed, bug } => {
-                command = cargo(["run", "-p", "bigfleet-fleet-sim", "--locked", "--release", "--"]);
+                command = build("fleet-sim")?;
                 command.args(select(seeds, first, *seed)).args(bug.iter().map(|bug| format!("--bug={bug}")));
             }
             Self::Rebalance => {
@@ -101,6 +101,16 @@ impl Other {
         }
         Ok(command)
     }
+}
+
+/// Builds a simulator, and returns the command that runs it.
+fn build(program: &str) -> Result<Command> {
+    // With `bigfleet` selected, the dependencies have the features of `cargo install`, so they are compiled once.
+    let packages = ["-p", "bigfleet", "-p", "bigfleet-cluster-sim", "-p", "bigfleet-fleet-sim"];
+    workspace::run(cargo(["build", "--locked", "--release", "--bin", program]).args(packages))?;
+    let mut command = Command::new(workspace::target()?.join("release").join(program));
+    command.current_dir(workspace::root());
+    Ok(command)
 }
 
 /// Runs the tests with these sizes.
