@@ -32,6 +32,8 @@ pub(crate) struct Cluster {
     pub(crate) operator: Option<Box<Operator>>,
     /// Whether machines of one instance type may differ, so that the size of one says nothing about the next.
     pub(crate) has_mixed_types: bool,
+    /// As [`Operator::binds_like_scheduler`].
+    pub(crate) binds_like_scheduler: bool,
     /// The rows that the engine has.
     sent: BTreeSet<RowKey>,
     /// Whether the engine has yet to learn of a change.
@@ -49,6 +51,7 @@ impl Cluster {
             boot_steps,
             operator: None,
             has_mixed_types: false,
+            binds_like_scheduler: false,
             sent,
             is_changed: true,
         }
@@ -177,6 +180,7 @@ impl Cluster {
         let Self { id, saved, added, joined, operator, .. } = self;
         let Manifest { workloads, objects, pools } = std::mem::take(added);
         let operator = operator.get_or_insert_with(|| Box::new(start_operator(id, saved, pools)));
+        operator.binds_like_scheduler = self.binds_like_scheduler;
         // Even a full node is a domain for the spread of an added pod.
         let needs_all_nodes = !workloads.is_empty() || has_reservation(&objects);
         if needs_all_nodes {

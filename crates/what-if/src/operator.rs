@@ -57,6 +57,8 @@ pub(crate) struct Operator {
     /// The rows of its last roll-up.
     pub(crate) rows: BTreeMap<RowKey, Row>,
     pub(crate) report: Arc<Report>,
+    /// Whether pods take the emptiest node, and not the one that the plan has for them.
+    pub(crate) binds_like_scheduler: bool,
 }
 
 impl Operator {
@@ -81,6 +83,7 @@ impl Operator {
             catalogue_keys: Vec::new(),
             rows: BTreeMap::new(),
             report: Arc::default(),
+            binds_like_scheduler: false,
         };
         pools.into_iter().flatten().for_each(|pool| this.observe(pool));
         for observation in [Input::Synced.into(), Observation::Synced, Input::Connected.into()] {
@@ -199,7 +202,7 @@ impl Operator {
             return true;
         }
         self.edit_node(name, |node| node.unschedulable = true);
-        let mut choices = BTreeMap::from_iter(self.core.choose_nodes());
+        let mut choices = BTreeMap::from_iter(self.choose_nodes());
         let fit = evicted.iter().all(|uid| choices.contains_key(uid));
         if !fit {
             choices = evicted.into_iter().map(|uid| (uid, name.into())).collect();
@@ -210,6 +213,14 @@ impl Operator {
         }
         self.bind(choices.into_iter().collect());
         fit
+    }
+
+    fn choose_nodes(&mut self) -> Vec<(io::Uid, Arc<str>)> {
+        if self.binds_like_scheduler {
+            self.core.choose_nodes_like_scheduler()
+        } else {
+            self.core.choose_nodes()
+        }
     }
 
     fn bind(&mut self, choices: Vec<(io::Uid, Arc<str>)>) {
@@ -238,7 +249,7 @@ impl Operator {
         let mut has_new_pods = false;
         while self.pods.take_retry() {
             has_new_pods |= self.pods.create(&mut self.core, self.now);
-            let choices = self.core.choose_nodes();
+            let choices = self.choose_nodes();
             self.bind(choices);
         }
         if has_new_pods {

@@ -148,6 +148,8 @@ fn simulate(
     let mut world = World::new(&state);
     let simulated = world.cluster(&id);
     simulated.has_mixed_types = true;
+    // A real cluster does not reach the plan's packing, so the plan's cost would promise too much.
+    simulated.binds_like_scheduler = true;
     simulated.add(manifest).map_err(crate::Error::TooLarge)?;
     Ok(world.run_to_rest(None)?)
 }

@@ -15,6 +15,13 @@ impl Core {
         self.placement.as_mut().map(|placement| placement.model.choose_nodes()).unwrap_or_default()
     }
 
+    /// Like [`Self::choose_nodes`], but each pod takes the emptiest node, as with kube-scheduler's default scoring. That
+    /// can leave pods pending for which the plan had room. Above a million pairs of a pending pod and a node, it is
+    /// the same as [`Self::choose_nodes`].
+    pub fn choose_nodes_like_scheduler(&mut self) -> Vec<(Uid, Arc<str>)> {
+        self.placement.as_mut().map(|it| it.model.choose_nodes_like_scheduler()).unwrap_or_default()
+    }
+
     /// The CapacityBuffers and ProvisioningRequests that lacked room in the last plan.
     #[must_use]
     pub fn shortages(&self) -> Vec<Shortage> {

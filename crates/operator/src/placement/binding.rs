@@ -26,14 +26,9 @@ impl Placement {
     /// The machines were chosen for one way to pack the pods, and a single order can miss it. So up to three orders
     /// and the shard's plan are tried, and the one that places the most wins.
     pub(crate) fn choose_nodes(&mut self) -> Vec<(Uid, Arc<str>)> {
-        // The next plan must still see these nodes as changed.
-        self.cluster.settle().iter().for_each(|node| self.cluster.touch_node(node));
+        self.settle_nodes();
         let cluster = &self.cluster;
-        if cluster.room[0].is_empty() {
-            return Vec::new();
-        }
-        let mut pods = Vec::from_iter(cluster.pending_pods());
-        pods.sort_by_cached_key(|pod| (Reverse(pod.pod.spec.priority), by_size(pod)));
+        let mut pods = pods_to_bind(cluster);
         let unplanned = |_: &PodState| None;
         let mut best = place(cluster, &pods, unplanned, |_| false);
         if (1..pods.len()).contains(&best.len()) {
@@ -44,16 +39,8 @@ impl Placement {
                 destinations.node(&pod.uid, cluster, &self.machines).or_else(named)
             };
             let planned = place(cluster, &pods, node, |_| false);
-            let specs = pods.chunk_by(|a, b| are_alike(a, b)).map(|replicas| &*replicas[0].pod.spec);
-            let followers = Vec::from_iter(specs.filter(|spec| follows_by_host(cluster, spec)));
-            let is_followed = |spec: &PodSpec| followers.iter().any(|other| is_anchor(cluster, other, spec));
-            pods.sort_by_cached_key(|pod| {
-                let spec = &*pod.pod.spec;
-                let is_limited = is_exclusive(spec) || !spec.spread.is_empty();
-                let rank = (is_followed(spec), !spec.affinity.is_empty(), is_limited, selects_nodes(spec));
-                Reverse((spec.priority, rank))
-            });
-            let is_small = pods.len().saturating_mul(cluster.nodes.len()) <= MAX_PAIRS;
+            let is_followed = sort_constrained_first(cluster, &mut pods);
+            let is_small = is_small(cluster, &pods);
             let packed = place(cluster, &pods, unplanned, |spec| is_small && is_followed(spec));
             let spread = if is_small { place(cluster, &pods, unplanned, |_| true) } else { Vec::new() };
             for other in [planned, packed, spread] {
@@ -62,7 +49,22 @@ impl Placement {
                 }
             }
         }
-        best.into_iter().map(|(pod, node)| (pod.pod.uid.clone(), node)).collect()
+        with_uids(best)
+    }
+
+    pub(crate) fn choose_nodes_like_scheduler(&mut self) -> Vec<(Uid, Arc<str>)> {
+        self.settle_nodes();
+        let mut pods = pods_to_bind(&self.cluster);
+        if !is_small(&self.cluster, &pods) {
+            return self.choose_nodes();
+        }
+        _ = sort_constrained_first(&self.cluster, &mut pods);
+        with_uids(place(&self.cluster, &pods, |_| None, |_| true))
+    }
+
+    fn settle_nodes(&mut self) {
+        // The next plan must still see these nodes as changed.
+        self.cluster.settle().iter().for_each(|node| self.cluster.touch_node(node));
     }
 
     pub(crate) fn complete_node(&self, labels: &mut Labels) -> Vec<Taint> {
@@ -96,6 +98,42 @@ impl Placement {
         let unlisted = self.pending.requests.iter().filter(|pod| pod.row.is_none());
         unlisted.map(|pod| (pod.uid.clone(), pod.blocked.clone())).collect()
     }
+}
+
+/// The pending pods by priority and then size, or none if there is no node.
+fn pods_to_bind(cluster: &Cluster) -> Vec<&PodState> {
+    if cluster.room[0].is_empty() {
+        return Vec::new();
+    }
+    let mut pods = Vec::from_iter(cluster.pending_pods());
+    pods.sort_by_cached_key(|pod| (Reverse(pod.pod.spec.priority), by_size(pod)));
+    pods
+}
+
+fn is_small(cluster: &Cluster, pods: &[&PodState]) -> bool {
+    pods.len().saturating_mul(cluster.nodes.len()) <= MAX_PAIRS
+}
+
+/// Within each priority, moves the pods with the fewest choices to the front. Returns a test for whether others must
+/// share a pod's node.
+fn sort_constrained_first<'a>(
+    cluster: &'a Cluster,
+    pods: &mut [&'a PodState],
+) -> impl Fn(&PodSpec) -> bool + use<'a> {
+    let specs = pods.chunk_by(|a, b| are_alike(a, b)).map(|replicas| &*replicas[0].pod.spec);
+    let followers = Vec::from_iter(specs.filter(|spec| follows_by_host(cluster, spec)));
+    let is_followed = move |spec: &PodSpec| followers.iter().any(|other| is_anchor(cluster, other, spec));
+    pods.sort_by_cached_key(|pod| {
+        let spec = &*pod.pod.spec;
+        let is_limited = is_exclusive(spec) || !spec.spread.is_empty();
+        let rank = (is_followed(spec), !spec.affinity.is_empty(), is_limited, selects_nodes(spec));
+        Reverse((spec.priority, rank))
+    });
+    is_followed
+}
+
+fn with_uids(choices: Choices<'_>) -> Vec<(Uid, Arc<str>)> {
+    choices.into_iter().map(|(pod, node)| (pod.pod.uid.clone(), node)).collect()
 }
 
 /// Pods go to their `planned` node if they fit there. Of the others, those for which `spreads` is true go to the emptiest

@@ -21,6 +21,7 @@ use super::labels::{self, Scope};
 const MAX_MACHINES: u64 = 500_000;
 const PODS: &str = "pods";
 const DEFAULT_PODS: i64 = 110;
+const MIB: i64 = 1 << 20;
 
 /// Equal machines.
 struct Offer<'a> {
@@ -214,13 +215,17 @@ impl Builder<'_, '_> {
                 i128::from(amount) * i128::from(size.get(name)) / i128::from(known.get(name).max(1));
             i64::try_from(product).unwrap_or(i64::MAX)
         };
-        // A smaller machine reserves as much, and a larger one the same share. Real kubelets reserve less in both cases.
-        let reserved = ["cpu", "memory"].map(|name| {
-            let reserved = known.get(name) - allocatable.get(name);
-            (ResourceName::new(name), reserved.max(scaled(reserved, name)))
-        });
-        // A limit below the default depends on the machine's size, as on EKS.
         let pods = allocatable.get(PODS);
+        // A larger machine reserves the same share. A smaller one reserves as much for the kubelet, and the same share
+        // of the rest, which is mostly the memory that the hypervisor and the kernel keep.
+        let reserved =
+            [("cpu", i64::MAX), ("memory", kubelet_memory(pods.max(DEFAULT_PODS)))].map(|(name, most)| {
+                let reserved = known.get(name) - allocatable.get(name);
+                let fixed = reserved.min(most);
+                let smaller = fixed.saturating_add(scaled(reserved - fixed, name));
+                (ResourceName::new(name), smaller.max(scaled(reserved, name)))
+            });
+        // A limit below the default depends on the machine's size, as on EKS.
         let pods = if pods < DEFAULT_PODS { pods.min(scaled(pods, "cpu")) } else { DEFAULT_PODS };
         let inherited = [(PODS, pods), ("ephemeral-storage", allocatable.get("ephemeral-storage"))];
         let inherited = inherited.into_iter().filter(|(name, _)| size.get(name) == 0);
@@ -228,6 +233,11 @@ impl Builder<'_, '_> {
             Resources::from_amounts(inherited.map(|(name, amount)| (ResourceName::new(name), amount)));
         size.saturating_sub(&Resources::from_amounts(reserved)).add(&inherited)
     }
+}
+
+/// The bytes that a kubelet for this many pods reserves on EKS, with its eviction threshold.
+fn kubelet_memory(pods: i64) -> i64 {
+    pods.saturating_mul(11).saturating_add(255 + 100).saturating_mul(MIB)
 }
 
 fn amount(name: &str, amount: i64) -> Resources {

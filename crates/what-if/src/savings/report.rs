@@ -264,8 +264,7 @@ pub(super) fn assumptions(
             false => "No pod moves from on-demand to spot; --spot allows that.",
         },
         "Pods are rescheduled by their requests, their required constraints and the preferences that are met today, \
-         with no spare room. A running cluster gets there gradually, and with large pods it may settle at a higher \
-         cost, because the scheduler packs them less tightly. A protected node gets no further pods.",
+         with no spare room. A running cluster gets there gradually. A protected node gets no further pods.",
         "A type has the allocatable resources of today's nodes. For other types, the kubelet's reservations are \
          estimated from the node that is closest in size.",
         "Both sides use the catalogue's prices, for 730 hours a month of this moment's pods. Discounts, disks and \

@@ -73,6 +73,28 @@ fn reservations_and_daemon_sets_take_room_on_every_machine() {
 }
 
 #[test]
+fn a_packing_that_the_scheduler_does_not_reach_is_not_promised() {
+    // Two machines hold these exactly, but only if both large pods share one. The scheduler separates them.
+    let mut items = four_nodes(&json!({}), "2600m");
+    items[1] = pod("ReplicaSet", "large", "n1", "3900m");
+    items.push(pod("ReplicaSet", "large", "n2", "3900m"));
+    assert_eq!(costs(&run(&items)), [1.6, 1.2]);
+}
+
+#[test]
+fn a_small_type_does_not_reserve_as_much_memory_as_a_huge_node() {
+    let cost = |memory: &str| {
+        let mut items = [node("n1", json!({})), pod("ReplicaSet", "web", "n1", "1")];
+        items[0]["status"]["allocatable"] = json!({ "cpu": "127", "memory": "939Gi", "pods": "737" });
+        items[1]["spec"]["containers"][0]["resources"]["requests"]["memory"] = json!(memory);
+        costs(
+            &run_with(&items, "name,cpu,memory,price\nbig,128,1024Gi,8\nsmall,16,128Gi,1\n", false).unwrap(),
+        )[1]
+    };
+    assert_eq!(["109Gi", "111Gi"].map(cost), [1.0, 8.0]);
+}
+
+#[test]
 fn on_demand_pods_move_to_spot_only_when_asked() {
     let items = four_nodes(&json!({}), "7");
     assert_eq!(costs(&run(&items)), [1.6, 1.6]);
