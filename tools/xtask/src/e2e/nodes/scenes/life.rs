@@ -129,8 +129,8 @@ pub(super) fn small(lab: &mut Lab) -> Result<()> {
     lab.start(&Catalogue { slots: 2, declared_memory: "8Gi", memory_kb: 7_000_000, ..Catalogue::default() })?;
     lab.a().create(&App::new("web").memory("7Gi"))?;
     lab.until("a host is bought for a pod that fits its declared size", |lab| lab.machine_in("Configured"))?;
-    lab.until("it is given back, because the pod does not fit", |lab| lab.machine_in("Idle"))?;
+    lab.until("it is deleted, because the pod does not fit", Lab::no_host)?;
     lab.during(45, "no host of that type is bought or joined again", |lab| {
-        lab.operations(&[("create", 1), ("configure", 1)])
+        lab.operations(&[("create", 1), ("configure", 1), ("delete", 1)])
     })
 }
