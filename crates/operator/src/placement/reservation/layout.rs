@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bigfleet_types::{MachineId, NanoDollars};
 
-use crate::placement::model::cluster::{ByNode, NodeState};
+use crate::placement::model::cluster::{ByNode, NodeState, PodState};
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::Machines;
 use crate::placement::model::requests::Importance;
@@ -78,24 +78,7 @@ impl<'a, 'p> Planner<'a, 'p> {
         inputs: Inputs<'a, 'p>,
         listed: &'p mut Listed,
     ) -> Self {
-        let (cluster, start) = (simulation.cluster, simulation.checkpoint());
-        // The pods that are about to be evicted are real, so they get their room first.
-        let emptied = simulation.vacated.iter().filter_map(|name| cluster.nodes.get(*name));
-        let mut moving =
-            Vec::from_iter(emptied.flat_map(|node| cluster.workload_pods(node).map(move |pod| (pod, node))));
-        moving.retain(|(pod, _)| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet"));
-        moving.sort_by_cached_key(|(pod, _)| by_size(pod));
-        for (pod, source) in moving {
-            // Room that breaks a preference is of no use to an evacuation that keeps them.
-            let rules = preferences::rules(simulation, &pod.pod.spec, source);
-            [&rules[..], &[]].into_iter().find_map(|rules| {
-                let mut search =
-                    Search::new(simulation, &pod.template, cluster.replacement_size(pod)).ok()?;
-                search.place(simulation, &|node| {
-                    !inputs.machines.is_joining(&node.name) && rules.iter().all(|rule| rule.allows(node))
-                })
-            });
-        }
+        let start = simulation.checkpoint();
         let is_limited = inputs.outcomes.iter().any(|(_, outcome)| matches!(outcome, Outcome::Listed { key, short: true, .. } if inputs.builder.supply.is_limited(key)));
         Self {
             simulation,
@@ -106,6 +89,52 @@ impl<'a, 'p> Planner<'a, 'p> {
             ordered: BTreeSet::new(),
             kept: Vec::new(),
             start,
+        }
+    }
+
+    /// Places the pods that are about to be evicted. They are real, so they get their room before the virtual pods.
+    ///
+    /// Their nodes were offered because the pods fit around the `earlier` layout, so they are placed around it if possible.
+    /// Any other placement could leave a virtual pod without room, and a machine would be bought to replace the removed one.
+    pub(super) fn place_evicted(&mut self, earlier: &[Part<'a>]) {
+        let (simulation, machines) = (&mut *self.simulation, self.inputs.machines);
+        let (cluster, checkpoint) = (simulation.cluster, simulation.checkpoint());
+        let emptied = simulation.vacated.iter().filter_map(|name| cluster.nodes.get(*name));
+        let mut moving =
+            Vec::from_iter(emptied.flat_map(|node| cluster.workload_pods(node).map(move |pod| (pod, node))));
+        moving.retain(|(pod, _)| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet"));
+        if moving.is_empty() {
+            return;
+        }
+        moving.sort_by_cached_key(|(pod, _)| by_size(pod));
+        let search = |simulation: &Simulation<'a>, pod: &'a PodState| {
+            Search::new(simulation, &pod.template, cluster.replacement_size(pod)).ok()
+        };
+        // Room that breaks a preference is of no use to an evacuation that keeps them.
+        let place = |simulation: &mut Simulation<'a>, pod: &'a PodState, home: Option<&'a NodeState>| {
+            let rules =
+                home.map(|node| preferences::rules(simulation, &pod.pod.spec, node)).unwrap_or_default();
+            search(simulation, pod)?.place(simulation, &|node| {
+                !machines.is_joining(&node.name) && rules.iter().all(|rule| rule.allows(node))
+            })
+        };
+        for Part { set, nodes, .. } in earlier {
+            let Ok(mut search) = Search::new(simulation, &set.unlabelled, set.unlabelled.size.clone()) else {
+                continue;
+            };
+            for node in nodes {
+                search.place_on(simulation, node);
+            }
+        }
+        let around = Vec::from_iter(moving.iter().map(|&(pod, source)| place(simulation, pod, Some(source))));
+        simulation.roll_back(checkpoint);
+        let mut around = around.into_iter();
+        moving.retain(|&(pod, _)| {
+            let found = around.next().flatten().zip(search(simulation, pod));
+            !found.is_some_and(|(node, mut search)| search.place_on(simulation, node))
+        });
+        for (pod, source) in moving {
+            [Some(source), None].into_iter().find_map(|home| place(simulation, pod, home));
         }
     }
 
