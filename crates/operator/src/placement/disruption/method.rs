@@ -15,6 +15,7 @@ use crate::placement::model::machines::Machine;
 use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
+use crate::placement::scheduling::topology::repel_across_nodes;
 
 /// What the shard may do with a machine that has joined.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,8 +123,24 @@ impl<'a> Planner<'a, '_> {
             }
             return false;
         };
+        if self.competes_for_domain(load) {
+            return false;
+        }
         self.lifecycle.request(self.context.now, nodes, request);
         true
+    }
+
+    /// Whether anti-affinity keeps a pod of the load out of the zone, or other domain, of a pod whose node is being
+    /// replaced. Neither request knows where the other's machine will be, so both could get the same zone.
+    fn competes_for_domain(&self, load: &Load<'a>) -> bool {
+        let cluster = self.context.cluster;
+        let replacements = self.lifecycle.offers.disruptions.all().filter(|record| record.is_replacement());
+        let sources = replacements.flat_map(|record| &record.sources);
+        let mut others = sources
+            .filter_map(|(name, _)| cluster.nodes.get(name))
+            .flat_map(|node| cluster.workload_pods(node));
+        let own = Vec::from_iter(load.nodes.iter().flat_map(|node| cluster.workload_pods(node)));
+        others.any(|other| own.iter().any(|pod| repel_across_nodes(cluster, &pod.pod.spec, &other.pod.spec)))
     }
 
     fn build_request(&mut self, load: &Load<'a>) -> Option<ReplacementRequest> {
