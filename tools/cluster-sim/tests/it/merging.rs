@@ -106,6 +106,24 @@ fn nodes_stay_for_an_hour_when_the_new_machine_cannot_take_their_pods() {
 }
 
 #[test]
+fn a_cheaper_machine_is_released_when_the_pods_fit_without_it() {
+    let mut sim = Sim::on(&classes(0.8));
+    let kept = Workload::deployment("kept", 1, "1").annotation("karpenter.sh/do-not-disrupt", "true");
+    let slow = separate(1).spec("terminationGracePeriodSeconds", 900.into());
+    let workloads =
+        [Workload::deployment("first", 1, "6"), slow, Workload::deployment("second", 1, "6500m"), kept];
+    (1..).zip(&workloads).for_each(|(running, workload)| sim.run(workload, running));
+    sim.expect("cents==160");
+    sim.kubectl("delete deployment first");
+    sim.next(600, |event| matches!(event, Event::Joined { .. }));
+    sim.kubectl("delete deployment second");
+    sim.wait(400);
+    sim.expect("cents==160 cordoned==1 joins==3");
+    sim.wait(900);
+    sim.expect("running==2 cents==80 joins==3 evictions==1");
+}
+
+#[test]
 fn the_day_benchmark_bills_at_least_the_lower_bound_and_accepts_an_equal_baseline() {
     let day = env!("CARGO_BIN_EXE_day");
     let flags = ["--pods=30", "--hours=2", "--seeds=1", "--baseline", day];

@@ -171,7 +171,11 @@ pub(super) fn judge_progress(
     sources.retain(|(node, step)| must_move(node) || !matches!(step, Move::Waiting));
     let remaining = || sources.iter().filter(|(node, _)| must_move(node));
     let lacks_room = remaining().any(|(node, _)| offers.lacks_room(node));
-    if remaining().next().is_none() {
+    // An underused node is offered because its pods fit without an unused node, and its drain may take long.
+    let needs_no_target = |step: &Move| {
+        !is_used && goal.must_save && step.cause().is_some_and(|cause| cause.reason == Reason::Underused)
+    };
+    if remaining().all(|(_, step)| needs_no_target(step)) {
         Judgement::Served
     } else if remaining().any(|(_, step)| step.is_active()) {
         *progress = context.now;
