@@ -406,6 +406,7 @@ impl Run {
                     .unwrap_or(now)
                     .max(self.monitor.down_until)
                     .max(self.outage_ends);
+                let has_awaited_trial = self.monitor.has_awaited_trial(at, &pod);
                 self.waits.insert((at, pod), since);
                 let waited = now.since(since);
                 // Only its timeout tells a machine that never joins from a slow one, and a back-off follows the second.
@@ -418,6 +419,8 @@ impl Run {
                         waited <= WAIT_LIMIT * 3 / 2 && self.monitor.has_learned_taint(at, since),
                         "a round showed a taint",
                     ),
+                    // Each of the fleet's two GPU types may be tried before the other machines are bought.
+                    (waited <= WAIT_LIMIT * 3 / 2 && has_awaited_trial, "a round showed the devices"),
                 ];
                 Rule::PodsRun.require(
                     "a Pending pod gets its machine in time",

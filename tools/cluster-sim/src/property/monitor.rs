@@ -50,6 +50,8 @@ struct Memory {
     configured: BTreeMap<String, UnixNanos>,
     /// The nodes that were cordoned to give way to a cheaper one.
     merged: BTreeSet<String>,
+    /// When the drain of such a node was last cancelled.
+    merge_cancelled: Option<UnixNanos>,
     /// By pod: when it was bound.
     bound: BTreeMap<String, UnixNanos>,
     /// By [`successor_key`]: when scale-down last evicted such a pod.
@@ -83,6 +85,8 @@ struct Memory {
     learned_taint: BTreeMap<String, UnixNanos>,
     /// The same for each instance type that is smaller than declared.
     learned_sizes: BTreeMap<String, UnixNanos>,
+    /// The pods that were told to wait until one machine has shown its devices.
+    awaited_trial: BTreeSet<String>,
     /// When a node was last kept after a failure.
     kept: UnixNanos,
     /// The machines that were bought for a replacement.
@@ -141,6 +145,11 @@ impl Monitor {
     /// Whether a machine was released after this time because of a taint that nothing had declared.
     pub(super) fn has_learned_taint(&self, cluster: usize, since: UnixNanos) -> bool {
         self.clusters[cluster].learned_taint.values().any(|at| *at > since)
+    }
+
+    /// Whether a pod had to wait until one machine had shown which devices its type has.
+    pub(super) fn has_awaited_trial(&self, cluster: usize, pod: &str) -> bool {
+        self.clusters[cluster].awaited_trial.contains(pod)
     }
 
     /// Records a fault that may leave pods of every cluster without room.
@@ -285,6 +294,14 @@ impl Monitor {
             Event::Told { object, message, .. } if message.contains("being replaced (cheaper") => {
                 memory.merged.insert(object.trim_start_matches("Node/").to_owned());
             }
+            Event::Told { object, reason: "BigFleetScaleDownCancelled", .. }
+                if memory.merged.contains(object.trim_start_matches("Node/")) =>
+            {
+                memory.merge_cancelled = Some(now);
+            }
+            Event::Told { object, message, .. } if message.contains("tries one machine first") => {
+                memory.awaited_trial.insert(object.clone());
+            }
             Event::Annotated { .. } => memory.kept = now,
             Event::Cordoned { node } => {
                 let is_met = |pod: &Pod| (pod.name().to_owned(), preferences::is_met(cluster, pod));
@@ -411,7 +428,8 @@ impl Monitor {
             world.now.since((**since).max(self.down_until)) > EMPTY_LIMIT && 2.0 * price(empty) > price(node)
         });
         let is_merging =
-            memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned));
+            memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned))
+                || memory.merge_cancelled.is_some_and(|at| world.now.since(at) <= RACE);
         let excuses = [
             (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
             (is_merging, "a merge is under way"),

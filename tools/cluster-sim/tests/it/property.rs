@@ -287,3 +287,23 @@ fn a_pod_that_is_nominated_for_the_room_of_a_stuck_victim_gets_a_machine() {
 fn headroom_is_not_bought_on_machines_that_are_too_small_for_the_daemon_sets() {
     property::check(785, Mode::Placement).unwrap();
 }
+
+#[test]
+fn evicted_pods_do_not_take_the_room_of_headroom_that_their_scale_down_kept() {
+    property::check(1_798_785_437, Mode::Placement).unwrap();
+}
+
+#[test]
+fn pods_that_exclude_each_other_by_zone_do_not_get_replacements_in_one_zone() {
+    property::check(1_798_785_017, Mode::Placement).unwrap();
+}
+
+#[test]
+fn an_eviction_may_pass_over_the_machine_of_a_merge_that_has_just_been_cancelled() {
+    property::check(1_798_785_285, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_pod_may_wait_until_both_gpu_types_have_shown_their_devices() {
+    property::check(1_798_785_453, Mode::Placement).unwrap();
+}
