@@ -1,6 +1,6 @@
 //! `cargo xtask properties`: runs the property tests with many more cases than `cargo xtask test` does.
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 
 use crate::test_selection::{self, Match};
 use crate::workspace;
@@ -22,6 +22,9 @@ const CRATES: [&str; 5] =
 
 /// Runs every property with `cases` cases, in the crates named by `only`, or in all if it is empty.
 pub(crate) fn run(cases: u32, only: &[String]) -> Result<()> {
+    if let Some(name) = only.iter().find(|name| !CRATES.contains(&name.as_str())) {
+        bail!("{name} has no property tests; name one of {}", CRATES.join(", "));
+    }
     let names = if only.is_empty() { CRATES.to_vec() } else { only.iter().map(String::as_str).collect() };
     // One command, because cargo would compile the dependencies again for the features of each crate.
     let mut arguments = Vec::from_iter(names.into_iter().flat_map(|name| ["--package", name]));
@@ -36,6 +39,12 @@ pub(crate) fn run(cases: u32, only: &[String]) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_crate_without_properties_is_refused_beside_one_that_has_some() {
+        let error = run(1, &["bigfleet-types".to_owned(), "bigfleet-net".to_owned()]).unwrap_err();
+        assert!(error.to_string().starts_with("bigfleet-net has no property tests"), "{error}");
+    }
 
     /// `CRATES` lists exactly the crates that have a property test matching `TESTS`.
     #[test]
