@@ -217,6 +217,8 @@ impl Placement {
             Observation::Pool(name, pool) => {
                 let known = self.pools.objects.get(&name);
                 let is_same = known.zip(pool.as_deref()).is_some_and(|(known, pool)| known.has_spec_of(pool));
+                // A pool counts even if it is deleted before the next plan.
+                self.pools.were_used |= pool.is_none() && self.pools.are_in_use(&self.config);
                 self.dirty |= set(&mut self.pools.objects, name, pool.map(|pool| *pool));
                 self.pools.changed |= !is_same;
                 return !is_same;

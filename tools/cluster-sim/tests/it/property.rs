@@ -307,3 +307,13 @@ fn an_eviction_may_pass_over_the_machine_of_a_merge_that_has_just_been_cancelled
 fn a_pod_may_wait_until_both_gpu_types_have_shown_their_devices() {
     property::check(1_798_785_453, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_merge_whose_pods_did_not_divide_as_planned_is_not_bought_again() {
+    property::check_with_pools(1_798_785_323).unwrap();
+}
+
+#[test]
+fn a_pool_that_is_deleted_before_the_next_plan_still_turns_pools_on() {
+    property::check_with_pools(1_798_785_358).unwrap();
+}
