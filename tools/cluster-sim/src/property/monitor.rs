@@ -1,5 +1,6 @@
 //! Checks each of BigFleet's actions when it happens.
 
+mod evictions;
 mod purchases;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,9 +17,8 @@ use super::{Rule, Violation, violated};
 use super::{pools, preferences};
 use crate::coverage;
 use crate::history::{Call, Event};
-use crate::kube::Cluster;
 use crate::kube::filter::View;
-use crate::kube::objects::{Node, Pod, annotation};
+use crate::kube::objects::{Pod, annotation};
 use crate::provider::Slot;
 use crate::time::{START, seconds};
 use crate::world::World;
@@ -318,7 +318,7 @@ impl Monitor {
                 memory.bound.insert(pod.clone(), now);
                 let evicted = eviction_behind(memory, pod).or(memory.displaced.get(pod).copied());
                 match evicted.zip(cluster.pods.get(pod)) {
-                    Some((evicted, pod)) => judge_preference(cluster, memory, pod, evicted)?,
+                    Some((evicted, pod)) => evictions::judge_preference(cluster, memory, pod, evicted)?,
                     None => {
                         memory.disturbed = now;
                         memory.newcomers.insert(pod.clone());
@@ -397,85 +397,6 @@ impl Monitor {
             format!("{machine} is preempted, but no pod above priority {highest} waits")
         })
     }
-
-    fn judge_eviction(&mut self, world: &World, at: usize, name: &str, node: &str) -> Result<(), Violation> {
-        let cluster = &world.sites[at].cluster;
-        let is_alive = cluster.nodes.get(node).is_some_and(|node| node.kubelet_runs);
-        let Some(pod) = cluster.pods.get(name).filter(|_| is_alive) else { return Ok(()) };
-        if let Some(why) = protection(pod) {
-            return violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted although {why}"));
-        }
-        let memory = &mut self.clusters[at];
-        memory.evictions.check(cluster, pod, world.now.since(memory.changed) <= RACE)?;
-        let was_met = memory.met_at_cordon.remove(pod.name()) == Some(true);
-        memory.was_met.extend(successor_key(pod).map(|key| (key.to_owned(), was_met)));
-        if let Some((owner, (_, replicas))) = pod.owner_uid().zip(cluster.scale_of(pod)) {
-            if self.renewals.maybe_due.contains(node) {
-                memory.left_due_node.insert(owner.to_owned(), world.now);
-            }
-            let moved = memory.moved.entry(owner.to_owned()).or_default();
-            *moved += 1.0 / f64::from(replicas.max(1));
-            // A workload that has been moved three times is left alone for an hour.
-            if *moved > 2.99 {
-                self.busy_until = world.now.after(HOLD);
-            }
-        }
-        memory.evicted.extend(successor_key(pod).map(|owner| (owner.to_owned(), world.now)));
-        let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
-        // An empty node at half the price or less may be the replacement that this eviction makes use of. One for a due
-        // node or a merge may cost more, and have to wait.
-        let skipped = memory.empty_since.iter().find(|(empty, since)| {
-            world.now.since((**since).max(self.down_until)) > EMPTY_LIMIT && 2.0 * price(empty) > price(node)
-        });
-        let is_merging =
-            memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned))
-                || memory.merge_cancelled.is_some_and(|at| world.now.since(at) <= RACE);
-        let excuses = [
-            (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
-            (is_merging, "a merge is under way"),
-            (
-                memory.pending.values().any(|seen| world.now.since(*seen) <= EMPTY_LIMIT),
-                "it may be kept for a Pending pod",
-            ),
-        ];
-        Rule::ScaleDownIsHarmless.require("empty nodes go first", skipped.is_none(), &excuses, || {
-            format!("{name} is evicted while {} is empty", skipped.map_or("", |(empty, _)| empty))
-        })
-    }
-}
-
-/// Checks the successor of an evicted pod when it is bound.
-fn judge_preference(
-    cluster: &Cluster,
-    memory: &Memory,
-    pod: &Pod,
-    evicted: UnixNanos,
-) -> Result<(), Violation> {
-    if successor_key(pod).and_then(|key| memory.was_met.get(key)) != Some(&true) {
-        return Ok(());
-    }
-    let mut replicas = cluster.pods.values().filter(|other| other.owner_uid() == pod.owner_uid());
-    // The spread is complete only once all replicas have been recreated.
-    if replicas
-        .any(|other| other.node().is_none() || (other.is_owned_by("StatefulSet") && !other.is_active()))
-    {
-        return Ok(());
-    }
-    let left_due_node = pod.owner_uid().and_then(|owner| memory.left_due_node.get(owner));
-    let excuses = [
-        (memory.disturbed.after(RACE) >= evicted, "another pod changed meanwhile"),
-        // A due node has to go even if that breaks a preference.
-        (
-            left_due_node.is_some_and(|at| at.after(pod.grace()) >= evicted),
-            "a replica has just left a due node",
-        ),
-    ];
-    Rule::ScaleDownIsHarmless.require(
-        "a preference stays met",
-        preferences::is_met(cluster, pod),
-        &excuses,
-        || format!("{} breaks a preference that was met before the eviction", pod.name()),
-    )
 }
 
 /// What a pod shares with its replacement: the name in a StatefulSet, otherwise only the controller.
