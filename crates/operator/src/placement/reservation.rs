@@ -47,10 +47,10 @@ impl Reserver {
         let mut planner = Planner::new(simulation, inputs, listed);
         let (mut before, mut buffers) = (std::mem::take(&mut self.entries), Vec::new());
         let earlier = reservations.asked.iter().filter_map(|(uid, asked)| match asked {
-            Asked::Pods(sets) => Some(planner.parts(sets, &before.get(uid)?.nodes)),
+            Asked::Pods(sets) => Some(sets.iter().zip(&before.get(uid)?.nodes)),
             _ => None,
         });
-        planner.place_evicted(&Vec::from_iter(earlier.flatten()));
+        planner.place_evicted(earlier.flatten());
         let consumers = requests::consumers(&planner);
         for (uid, asked) in &reservations.asked {
             let object = &reservations.objects[uid];

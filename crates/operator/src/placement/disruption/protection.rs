@@ -54,6 +54,11 @@ pub(super) fn kept_until(node: &Node) -> Option<UnixNanos> {
     crate::node_annotations::parse_time(node.annotations.get(KEEP_UNTIL)?)
 }
 
+/// Whether a scale-down of the node has ever failed. The annotation stays after its time has passed.
+pub(super) fn has_failed_before(node: &NodeState) -> bool {
+    node.object.as_deref().and_then(kept_until).is_some()
+}
+
 /// Why one of a node's pods must not be evicted.
 pub(super) fn of_pods(now: UnixNanos, cluster: &Cluster, node: &NodeState) -> Option<String> {
     of_some_pods(now, cluster, cluster.pods_on(node))

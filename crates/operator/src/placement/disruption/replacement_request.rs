@@ -7,7 +7,7 @@ use bigfleet_types::{Group, NanoDollars, Resources, keys};
 
 use super::context::DisruptionContext;
 use super::holds::Demand;
-use super::protection::kept_until;
+use super::protection::has_failed_before;
 use super::relocation::pods_to_move;
 use super::split::{largest, split};
 use crate::io::NodeTerm;
@@ -236,7 +236,7 @@ fn pod_conditions<'a>(
     let mut earlier = neighbours().take_while(|other| other.template.id != pod.template.id);
     // An anchor that moves first meets the affinity wherever the new machine is. Several nodes are emptied in any order,
     // and after a failure the anchor may go to any node that fits it. Only a due node is then worth another purchase.
-    let has_failed = node.object.as_deref().and_then(kept_until).is_some();
+    let has_failed = has_failed_before(node);
     let is_on_new_machine =
         |anchor| !has_failed || (load.purpose.reason().is_due() && fits_nowhere(simulation, anchor));
     if search.topology.self_affine

@@ -96,7 +96,10 @@ impl<'a, 'p> Planner<'a, 'p> {
     ///
     /// Their nodes were offered because the pods fit around the `earlier` layout, so they are placed around it if possible.
     /// Any other placement could leave a virtual pod without room, and a machine would be bought to replace the removed one.
-    pub(super) fn place_evicted(&mut self, earlier: &[Part<'a>]) {
+    pub(super) fn place_evicted<'e>(
+        &mut self,
+        earlier: impl Iterator<Item = (&'a PodSet, &'e Vec<Arc<str>>)>,
+    ) {
         let (simulation, machines) = (&mut *self.simulation, self.inputs.machines);
         let (cluster, checkpoint) = (simulation.cluster, simulation.checkpoint());
         let emptied = simulation.vacated.iter().filter_map(|name| cluster.nodes.get(*name));
@@ -118,11 +121,11 @@ impl<'a, 'p> Planner<'a, 'p> {
                 !machines.is_joining(&node.name) && rules.iter().all(|rule| rule.allows(node))
             })
         };
-        for Part { set, nodes, .. } in earlier {
+        for (set, nodes) in earlier {
             let Ok(mut search) = Search::new(simulation, &set.unlabelled, set.unlabelled.size.clone()) else {
                 continue;
             };
-            for node in nodes {
+            for node in nodes.iter().filter_map(|name| cluster.nodes.get(name)) {
                 search.place_on(simulation, node);
             }
         }

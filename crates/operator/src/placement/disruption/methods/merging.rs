@@ -9,7 +9,7 @@ use crate::io::Uid;
 use crate::placement::disruption::budgets::backoff;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
-use crate::placement::disruption::protection::kept_until;
+use crate::placement::disruption::protection::has_failed_before;
 use crate::placement::disruption::relocation::{fit_on, pods_to_move, runs_anywhere};
 use crate::placement::disruption::replacement_request::{Load, Purpose};
 use crate::placement::disruption::split::{largest, split};
@@ -261,8 +261,7 @@ impl<'a, 'p> Set<'a, 'p> {
         // A pod with affinity could be parted from its anchor. How the scheduler divides pods depends on the new machines, so
         // the parts are an estimate. After a failure, the same estimate would buy the same useless machines every hour.
         let is_divisible = self.members.iter().all(|one| {
-            one.node.object.as_deref().and_then(kept_until).is_none()
-                && one.pods.iter().all(|pod| pod.pod.spec.affinity.is_empty())
+            !has_failed_before(one.node) && one.pods.iter().all(|pod| pod.pod.spec.affinity.is_empty())
         });
         for machines in (2..=MAX_MACHINES).filter(|_| is_divisible) {
             let parts = split(self.members.iter().flat_map(|one| &one.sizes), &self.load, machines);
