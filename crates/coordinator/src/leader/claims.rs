@@ -77,9 +77,9 @@ pub(super) struct Moves {
     /// By cluster, where an administrator asked this leader to move it. A binding alone may be out of date, so it
     /// never takes a cluster from a shard that has its session.
     pub(super) ordered: BTreeMap<String, ShardId>,
-    /// The clusters whose order was changed, with the shard that is to have them now. Its last report may predate an
-    /// answer that took the cluster from it.
-    pub(super) redirected: BTreeMap<String, ShardId>,
+    /// The orders whose target has not reported all of its records since. An answer of this leader or of an earlier one
+    /// may have taken the cluster from it.
+    pub(super) unconfirmed: BTreeMap<String, ShardId>,
 }
 
 impl Moves {

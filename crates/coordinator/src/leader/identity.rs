@@ -159,9 +159,16 @@ impl Leader {
     ) -> Result<Vec<OpenTransfer>, ShardId> {
         let has_lent_to =
             |other: &ShardId| state.shard(id.as_str()).is_some_and(|own| own.borrowers.contains(other));
+        // A restored backup may be older than the first loan.
+        let lists_loan = |other: &ShardId| {
+            let mut transfers =
+                self.peer(state, other.as_str()).into_iter().flat_map(|peer| peer.transfers.values());
+            transfers.any(|(transfer, _)| transfer.peer_shard_id == id.as_str())
+        };
         let mut restored = Vec::new();
-        for (partner, _) in
-            state.shards().filter(|(other, shard)| shard.borrowers.contains(id) || has_lent_to(other))
+        for (partner, _) in state
+            .shards()
+            .filter(|(other, shard)| shard.borrowers.contains(id) || has_lent_to(other) || lists_loan(other))
         {
             let peer = self
                 .peer(state, partner.as_str())

@@ -80,13 +80,8 @@ impl Leader {
             }
         }
         let target = ShardId::trusted(to);
-        if self
-            .moves
-            .ordered
-            .insert(cluster.to_owned(), target.clone())
-            .is_some_and(|before| before != target)
-        {
-            self.moves.redirected.insert(cluster.to_owned(), target);
+        if self.moves.ordered.insert(cluster.to_owned(), target.clone()).as_ref() != Some(&target) {
+            self.moves.unconfirmed.insert(cluster.to_owned(), target);
         }
         Ok(rebind(state, cluster, to))
     }
@@ -108,7 +103,7 @@ impl Leader {
         if let Some(other) = others.map(|(id, _)| id.as_str()).or(holder) {
             return Some(("release", other.to_owned()));
         }
-        if self.moves.redirected.contains_key(cluster) {
+        if self.moves.unconfirmed.contains_key(cluster) {
             return Some(("adoption", bound.to_string()));
         }
         let own = self.peer(state, bound.as_str()).map(|peer| &peer.clusters);

@@ -185,6 +185,14 @@ impl Leader {
                 all.entry((slice.provider, slice.region)).or_default().insert(id.to_string(), slice.limit);
             }
         }
+        // A shard without a slice has no limit. If others have theirs, it has only missed the set with its own.
+        for old in state.quotas() {
+            let held = all.get_mut(&(old.provider, old.region)).filter(|held| !held.is_empty());
+            let Some(held) = held else { continue };
+            for (id, limit) in old.per_shard {
+                held.entry(id).or_insert(limit);
+            }
+        }
         all.into_iter().map(|((provider, region), per_shard)| QuotaAllocation { provider, region, per_shard })
     }
 }
