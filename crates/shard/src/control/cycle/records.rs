@@ -71,7 +71,8 @@ impl RecordKeeper<'_> {
         };
         let (listed, _) = self.inventory.gauges().of_cluster(cluster);
         if stored.has_evidence && !self.is_without_evidence(cluster) {
-            return listed < stored.machines;
+            // A machine that was bound after the last write could make up for a forgotten one.
+            return listed < stored.machines || stored.is_disputed;
         }
         // Its operator cannot end the hold, so that needs the signs of a lost store.
         let has_no_pods =
@@ -117,8 +118,12 @@ impl RecordKeeper<'_> {
     fn clusters(&self) -> BTreeMap<String, ClusterRecord> {
         let (ownership, evidence) = (&*self.ownership, &self.ownership.evidence);
         let mut records = BTreeMap::new();
-        for (cluster, machines) in self.inventory.gauges().clusters().filter(|(one, _)| ownership.serves(one))
-        {
+        let mut counts = BTreeMap::from_iter(self.inventory.gauges().clusters());
+        // The next process then finds a machine missing, and holds the host until the cluster has reported its nodes.
+        for cluster in self.inventory.possibly_joined_clusters().filter(|one| ownership.has_evidence(one)) {
+            *counts.entry(cluster).or_default() += 1;
+        }
+        for (cluster, machines) in counts.into_iter().filter(|(one, _)| ownership.serves(one)) {
             let proven =
                 evidence.operators.get(cluster).filter(|one| one.is_proven && !one.identity.is_empty());
             let stored = ownership.record_of(cluster).map(|record| &record.identity);

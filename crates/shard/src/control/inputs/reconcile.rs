@@ -206,6 +206,9 @@ impl ListHandler<'_> {
             let stale = record.changed > generation;
             // A Get is fresher than a List, so it decides about a host, and about a machine that has just changed.
             let is_foreign = theirs.is_ok_and(|theirs| other_owner(theirs).is_some());
+            // A lagging List may show a host that was lent and has come back as still the borrower's.
+            let is_foreign = is_foreign
+                && !(record.state() == MachineState::Idle && self.ownership.owns_unbound(&record.machine));
             let needs_get = now.since(record.settled) < SETTLED_FOR || (record.is_billed() && !is_foreign);
             let contradicts = theirs.is_ok_and(|theirs| contradicts(record, theirs));
             if stale || (contradicts && needs_get) {
@@ -241,7 +244,8 @@ impl ListHandler<'_> {
 
     /// Whether a record would return a machine to the cluster that it has left for another shard. A stale List does so.
     fn restores_binding(&self, theirs: &Machine) -> bool {
-        // Loans are stored, and tombstones end with the process.
+        // Tombstones end with the process. After a start, the stored loans show the machines that were lent, and one that
+        // was borrowed and returned is missing from the first List.
         let is_lent = || {
             let mut all = self.ownership.state.transfers.lendings().values();
             all.any(|one| {
@@ -253,7 +257,7 @@ impl ListHandler<'_> {
                 && !self.ownership.arriving.contains(cluster)
                 && self.ownership.owns(theirs)
                 && !self.ownership.owns_unbound(theirs)
-                && (self.tombstones.contains(cluster, &theirs.id) || is_lent())
+                && (self.ctx.cycle > 0 || self.tombstones.contains(cluster, &theirs.id) || is_lent())
         })
     }
 

@@ -1,6 +1,6 @@
 //! Summarises the shard's supply and shortfalls, from which the coordinator plans transfers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_engine::Unserved;
 use bigfleet_engine::fleet_policy::{Bounds, Measure, Restraint, Tally, is_elastic};
@@ -68,17 +68,18 @@ impl SummaryView<'_> {
                 continue;
             }
             let region = quota_region(sample).unwrap_or("");
-            let (pool, allocatable) = pools.entry((offering_of(sample), region)).or_insert_with(|| {
-                let pool = PoolCount {
-                    instance_type: sample.instance_type.to_string(),
-                    zone: sample.zone.to_string(),
-                    capacity_type: wire::CapacityType::from(sample.capacity_type).into(),
-                    region: region.to_owned(),
-                    provider: provider_of(sample).as_deref().unwrap_or_default().to_owned(),
-                    ..PoolCount::default()
-                };
-                (pool, sample.capacity())
-            });
+            let (pool, allocatable, priorities) =
+                pools.entry((offering_of(sample), region)).or_insert_with(|| {
+                    let pool = PoolCount {
+                        instance_type: sample.instance_type.to_string(),
+                        zone: sample.zone.to_string(),
+                        capacity_type: wire::CapacityType::from(sample.capacity_type).into(),
+                        region: region.to_owned(),
+                        provider: provider_of(sample).as_deref().unwrap_or_default().to_owned(),
+                        ..PoolCount::default()
+                    };
+                    (pool, sample.capacity(), BTreeMap::<i32, i64>::new())
+                });
             if allocatable.covers(sample.capacity()) {
                 *allocatable = sample.capacity();
             }
@@ -87,24 +88,29 @@ impl SummaryView<'_> {
                 pool.idle += saturating_count(class.idle.values().sum::<u32>());
                 pool.speculative += saturating_count(class.speculative.values().sum::<u32>());
             }
-            if let Some((lowest, _)) = class.configured.first_key_value() {
-                pool.lowest_priority =
-                    if pool.preemptible == 0 { *lowest } else { pool.lowest_priority.min(*lowest) };
-                pool.preemptible += saturating_count(class.configured.values().sum::<u32>());
+            for (priority, count) in &class.configured {
+                *priorities.entry(*priority).or_default() += i64::from(*count);
+                pool.preemptible += saturating_count(*count);
             }
         }
-        let highest = pools.values().map(|(pool, _)| pool.lowest_priority).max().unwrap_or(0);
-        for (machine, priority) in self.demoted_machines(highest) {
-            if let Some((pool, _)) =
+        let stamped =
+            BTreeSet::from_iter(pools.values().flat_map(|(.., priorities)| priorities.keys().copied()));
+        for (machine, before, now) in self.changed_priorities(&stamped) {
+            if let Some((.., priorities)) =
                 pools.get_mut(&(offering_of(machine), quota_region(machine).unwrap_or("")))
             {
-                pool.lowest_priority = pool.lowest_priority.min(priority);
+                *priorities.entry(before).or_default() -= 1;
+                *priorities.entry(now).or_default() += 1;
             }
         }
         let pools =
-            pools.into_values().filter(|(pool, _)| pool.idle + pool.speculative + pool.preemptible > 0);
-        let pool = |(pool, allocatable): (_, &Resources)| PoolCount {
+            pools.into_values().filter(|(pool, ..)| pool.idle + pool.speculative + pool.preemptible > 0);
+        let pool = |(pool, allocatable, priorities): (_, &Resources, BTreeMap<i32, i64>)| PoolCount {
             allocatable: Some(allocatable.into()),
+            lowest_priority: priorities
+                .into_iter()
+                .find(|(_, count)| *count > 0)
+                .map_or(0, |(lowest, _)| lowest),
             ..pool
         };
         let named = self.providers.all.iter().filter(|one| &*one.name != provider::DEFAULT);
@@ -127,15 +133,22 @@ impl SummaryView<'_> {
         }
     }
 
-    /// The machines whose pods now have a priority below both `limit` and the one that the machine was bound for.
-    fn demoted_machines(&self, limit: i32) -> impl Iterator<Item = (&Machine, i32)> {
+    /// The machines that may be lent and whose pods have another priority than the machine was bound for, with both.
+    /// `stamped` has every priority that a machine was bound for.
+    fn changed_priorities<'s>(
+        &'s self,
+        stamped: &'s BTreeSet<i32>,
+    ) -> impl Iterator<Item = (&'s Machine, i32, i32)> {
         self.placement.reports.applied.iter().flat_map(move |(cluster, report)| {
             let rules = self.ctx.fleet_policy.rules(cluster);
             let in_use = report.nodes.iter().filter(|(_, usage)| usage.priority > i32::MIN);
             in_use.filter_map(move |(id, usage)| {
-                let priority = rules.map_or(usage.priority, |rules| rules.capped(usage.priority));
-                let machine = (priority < limit).then(|| self.inventory.machine(id))??;
-                (priority < machine.attribution.priority.unwrap_or(0)).then_some((machine, priority))
+                let now = rules.map_or(usage.priority, |rules| rules.capped(usage.priority));
+                // A fleet with one priority needs no lookups.
+                let machine = stamped.iter().any(|one| *one != now).then(|| self.inventory.machine(id))??;
+                let before = machine.attribution.priority.unwrap_or(0);
+                (before != now && machine.state == MachineState::Configured && machine.can_join(None))
+                    .then_some((machine, before, now))
             })
         })
     }

@@ -66,6 +66,11 @@ impl Observer<'_> {
             if lacks_cluster {
                 return self.reject_record(now, Some(id), &no_cluster());
             }
+            // The cluster had a machine after all, so its operator must show a node of it.
+            let first_of = reported.cluster.as_ref().filter(|of| self.inventory.of(of).next().is_none());
+            if let Some(operator) = first_of.and_then(|of| self.ownership.evidence.operators.get_mut(of)) {
+                operator.is_proven = false;
+            }
             MachineUpdater!(self).insert(now, reported.clone());
             self.effects.needs_cycle = true;
             return self.sync_operation(now, id, reported, false);

@@ -41,6 +41,7 @@ struct Indexes {
     configured: BTreeMap<ClusterId, usize>,
     unusable: BTreeSet<MachineId>,
     disputed: BTreeSet<MachineId>,
+    may_have_joined: BTreeSet<MachineId>,
     capacity_counts: CapacityCounts,
     gauges: InventoryGauges,
     /// Kept only while there is a fleet policy.
@@ -145,6 +146,11 @@ impl Inventory {
     /// The machines whose provider's record is being overruled.
     pub(crate) fn disputed(&self) -> &BTreeSet<MachineId> {
         &self.indexes.disputed
+    }
+
+    /// For each Idle host whose Configure the provider has undone, the cluster that it may have joined.
+    pub(crate) fn possibly_joined_clusters(&self) -> impl Iterator<Item = &ClusterId> {
+        self.indexes.may_have_joined.iter().filter_map(|id| self.get(id)?.extra().may_have_joined.as_ref())
     }
 
     /// Records that the provider has begun to configure the machine, so that it may have pods whatever follows.
@@ -315,9 +321,11 @@ impl Indexes {
         if let Some(usage) = &mut self.usage {
             record.count_usage(usage, sign);
         }
-        for (is_member, set) in
-            [(record.is_unusable(), &mut self.unusable), (record.is_disputed(), &mut self.disputed)]
-        {
+        for (is_member, set) in [
+            (record.is_unusable(), &mut self.unusable),
+            (record.is_disputed(), &mut self.disputed),
+            (record.extra().may_have_joined.is_some(), &mut self.may_have_joined),
+        ] {
             if is_member && sign > 0 {
                 set.insert(id.clone());
             } else if is_member {

@@ -217,7 +217,9 @@ impl Ownership {
     /// The region whose slices count a machine of the inventory.
     pub(crate) fn charge_of<'a>(&self, machine: &'a Machine) -> Option<&'a str> {
         let (id, transfers) = (machine.id.as_str(), &self.state.transfers);
-        let counts = (machine.host.is_some() || machine.state == MachineState::Creating)
+        // A machine that was returned to its cluster has a host, although the provider may name none.
+        let counts = (machine.host.is_some()
+            || matches!(machine.state, MachineState::Creating | MachineState::Configured))
             && machine.cluster.as_ref().is_none_or(|cluster| self.serves(cluster))
             && !transfers.lent().contains(id)
             && !transfers.borrowed().contains_key(id);

@@ -211,7 +211,14 @@ impl Record {
 
     /// Adds it to (`sign` 1) or takes it from (`sign` -1) the usage of a fleet policy.
     pub(crate) fn count_usage(&self, usage: &mut Usage, sign: i64) {
-        usage.count(&self.machine, &self.extra().created_for, &self.extra().purpose, sign);
+        let extra = self.extra();
+        // A host that may have joined counts against that cluster's limits.
+        let joined = extra.may_have_joined.clone().map(|cluster| {
+            let mut machine = Machine::clone(&self.machine);
+            machine.cluster = Some(cluster);
+            machine
+        });
+        usage.count(joined.as_ref().unwrap_or(&self.machine), &extra.created_for, &extra.purpose, sign);
     }
 
     pub(crate) fn offering(&self) -> Offering {
