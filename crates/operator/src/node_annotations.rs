@@ -61,6 +61,11 @@ pub(crate) fn proposal(instruction: &str) -> String {
     format!("{PROPOSAL}{instruction}")
 }
 
+/// The inverse of [`proposal`].
+pub(crate) fn proposal_id(instruction: &str) -> Option<&str> {
+    instruction.strip_prefix(PROPOSAL)
+}
+
 /// Whether a node was cordoned for a proposal.
 pub(crate) fn is_proposal(node: &Node) -> bool {
     node.annotations.get(INSTRUCTION).is_some_and(|instruction| instruction.starts_with(PROPOSAL))
@@ -68,6 +73,12 @@ pub(crate) fn is_proposal(node: &Node) -> bool {
 
 /// The `INSTRUCTION` value for the drain of a machine that its provider is about to take back.
 pub(crate) const INTERRUPTION: &str = "interruption";
+
+/// Whether an `INSTRUCTION` value is the ID of a shard's order.
+pub(crate) fn is_order(instruction: &str) -> bool {
+    !["", INTERRUPTION].contains(&instruction)
+        && ![PROPOSAL, RELEASED, UNASKED].iter().any(|prefix| instruction.starts_with(prefix))
+}
 
 /// When a node that was cordoned for an interruption must be empty.
 pub(crate) fn interruption_deadline(node: &Node) -> Option<UnixNanos> {

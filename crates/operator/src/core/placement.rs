@@ -316,6 +316,7 @@ impl Core {
                 let kept = if is_kept { " and the node is kept for an hour" } else { "" };
                 let message = format!("the scale-down is cancelled{kept}: {reason}");
                 self.event(("Node", &node), true, "BigFleetScaleDownCancelled", message);
+                self.withdraw_acceptance(now, &node);
                 self.cancel_proposal(machine.clone());
                 self.settle(now, &machine);
             }

@@ -48,6 +48,14 @@ pub(super) struct PendingAck {
     due: UnixNanos,
     /// Whether the shard waits for a second acknowledgement at the end of the evictions.
     is_awaited: bool,
+    /// Whether it is not sent before it is due.
+    is_deferred: bool,
+}
+
+impl PendingAck {
+    fn new(now: UnixNanos, instruction: String, nodes: Vec<String>, is_awaited: bool) -> Self {
+        Self { instruction, nodes, due: now.after(ACK_WITHIN), is_awaited, is_deferred: false }
+    }
 }
 
 impl Core {
@@ -87,12 +95,7 @@ impl Core {
                 }
             }
         }
-        self.pending_acks.push(PendingAck {
-            instruction: id,
-            nodes,
-            due: now.after(ACK_WITHIN),
-            is_awaited: instruction.awaits_evictions,
-        });
+        self.pending_acks.push(PendingAck::new(now, id, nodes, instruction.awaits_evictions));
     }
 
     /// Cordons the accepted nodes of a proposal. Placement decides which of their pods are evicted, and when.
@@ -103,12 +106,13 @@ impl Core {
         accepted: Vec<(Arc<str>, MachineId, String)>,
     ) {
         for (node, machine, cause) in &accepted {
-            if self.drains.get(&**node).is_some_and(Drain::is_proposal) {
+            let order = node_annotations::proposal(&instruction);
+            if let Some(drain) = self.drains.get_mut(&**node).filter(|drain| drain.is_proposal()) {
+                drain.instruction = order;
                 continue;
             }
             let message = format!("{cause}; evicting its pods with their full grace period");
             let notice = Notice { reason: "BigFleetReclaim", message };
-            let order = node_annotations::proposal(&instruction);
             self.begin_drain(
                 now,
                 node,
@@ -117,12 +121,16 @@ impl Core {
             );
         }
         let nodes = accepted.iter().map(|(node, ..)| node.to_string()).collect();
-        self.pending_acks.push(PendingAck {
-            instruction,
-            nodes,
-            due: now.after(ACK_WITHIN),
-            is_awaited: false,
-        });
+        self.pending_acks.push(PendingAck::new(now, instruction, nodes, false));
+    }
+
+    /// Refuses the proposal that a node's cancelled drain had accepted. The node report normally does that first, with the
+    /// reason, but the node may be movable again before the next report is sent.
+    pub(super) fn withdraw_acceptance(&mut self, now: UnixNanos, node: &str) {
+        let proposal =
+            self.drains.get(node).and_then(|drain| node_annotations::proposal_id(&drain.instruction));
+        let ack = proposal.map(|id| PendingAck::new(now, id.to_owned(), Vec::new(), false));
+        self.pending_acks.extend(ack.map(|ack| PendingAck { is_deferred: true, ..ack }));
     }
 
     /// Drains a node whose machine the provider is about to take back, or that `is_overdue` for replacement.
@@ -241,6 +249,9 @@ impl Core {
                     cordoned,
                 );
                 self.drains.insert(drain.node.clone(), drain);
+                // Without the second acknowledgement, the shard would wait until the deadline.
+                let ack = PendingAck::new(now, instruction.to_owned(), vec![node.name.clone()], true);
+                self.evicting_acks.extend(node_annotations::is_order(instruction).then_some(ack));
             }
             None => {
                 let message = format!(
@@ -398,7 +409,9 @@ impl Core {
         };
         let connected = self.session.is_some();
         let ended = self.evicting_acks.extract_if(.., |ack| connected && !any(ack, &Drain::is_active));
-        let begun = self.pending_acks.extract_if(.., |ack| now >= ack.due || !any(ack, &is_cordoning));
+        let begun = self
+            .pending_acks
+            .extract_if(.., |ack| now >= ack.due || !(ack.is_deferred || any(ack, &is_cordoning)));
         for ack in begun.chain(ended).collect::<Vec<_>>() {
             let drains = ack.nodes.iter().filter_map(|node| self.drains.get(node));
             let started = drains.filter(|drain| drain.cordon == Cordon::Done).count();

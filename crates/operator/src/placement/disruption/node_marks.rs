@@ -93,8 +93,9 @@ impl NodeMarks {
         // An evicted pod would prefer a node with nothing but reserved room, and would then be moved again.
         let held = context.held.spare.iter().chain(context.held.booked.keys().filter(|_| evicting));
         let spare = BTreeSet::from_iter(held.filter(|node| !offers.is_reserved(node)).cloned());
-        let (movable, empty, awaiting) =
-            (offers.disruptions.offered(), &offers.empty, offers.awaiting().cloned().collect());
+        // At other times an unused destination must accept a recurring Job, or the Job would keep the offered node.
+        let awaiting = offers.awaiting().filter(|_| evicting).cloned().collect();
+        let (movable, empty) = (offers.disruptions.offered(), &offers.empty);
         let to_avoid = [movable, empty, &offers.finishing, &awaiting, &spare];
         let keep = offers.holds.unannotated(now, cluster);
         let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));

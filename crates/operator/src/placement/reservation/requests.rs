@@ -10,13 +10,16 @@ use bigfleet_types::UnixNanos;
 use super::entry::{COMING, Entry, Lack, NOT_FOUND};
 use super::layout::{Part, Planner, missing};
 use super::purchase::Terms;
-use crate::placement::model::cluster::PodState;
+use crate::placement::model::cluster::{Cluster, NodeState, PodState};
+use crate::placement::model::matching;
 use crate::placement::model::requests::Importance;
 use crate::placement::model::reservation_objects::Reservation;
 use crate::placement::model::reservations::{ATOMIC, Asked, BOOKING_EXPIRED, FAILED, PROVISIONED};
 use crate::placement::scheduling::search::Search;
 
 const ACCEPTED: &str = "Accepted";
+/// A DaemonSet without a pod on a new node after this time is not waited for, because the pod may never fit.
+const DAEMONS_ARRIVE_WITHIN: Duration = Duration::from_secs(30);
 
 /// A pod that names a request, and whether it has a node or is expected on one.
 pub(super) type Consumer<'a> = (&'a PodState, bool);
@@ -75,11 +78,11 @@ pub(super) fn plan<'a>(
     let is_atomic = object.class == ATOMIC;
     match missing(&parts) {
         _ if booked.is_some() => {}
-        // Its pods could not use a steered node yet.
-        0 if parts
-            .iter()
-            .flat_map(|part| &part.nodes)
-            .any(|node| planner.inputs.steering.is_closed(&node.name)) => {}
+        // Its pods could not use a steered node yet, and DaemonSets may take the room on a new one.
+        0 if parts.iter().flat_map(|part| &part.nodes).any(|node| {
+            planner.inputs.steering.is_closed(&node.name)
+                || awaits_daemons(now, planner.simulation.cluster, node)
+        }) => {}
         0 => {
             let reason = if is_atomic { "CapacityIsProvisioned" } else { "CapacityIsFound" };
             let message = format!(
@@ -121,6 +124,15 @@ pub(super) fn plan<'a>(
         }
     }
     entry.nodes = planner.keep(parts);
+}
+
+/// Whether a node has just become schedulable, and lacks the pod of a DaemonSet that selects it.
+fn awaits_daemons(now: UnixNanos, cluster: &Cluster, node: &NodeState) -> bool {
+    let is_new = node.schedulable_since.is_some_and(|at| now.since(at) < DAEMONS_ARRIVE_WITHIN);
+    node.object.as_deref().filter(|_| is_new).is_some_and(|object| {
+        let expected = cluster.daemon_sets.templates().filter(|set| matching::allows(set, object)).count();
+        cluster.pods_on(node).filter(|pod| pod.template.owner_is("DaemonSet")).count() < expected
+    })
 }
 
 /// The reason and message with which a request fails because of `ValidUntilSeconds`.
