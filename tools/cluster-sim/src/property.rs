@@ -301,9 +301,18 @@ impl Run {
                 self.outage_ends = self.world.now.after(seconds((*time).into()));
                 self.wait(seconds((*time).into()))?;
                 for (at, limit) in limits.into_iter().enumerate() {
-                    settled::needless_waits(&self.world, at, Some(zone), limit)
-                        .pop()
-                        .map_or(Ok(()), |(_, wait)| Err(wait))?;
+                    let mut waits = settled::needless_waits(&self.world, at, Some(zone), limit);
+                    // A machine may have become available a moment ago.
+                    waits.retain(|(pod, _)| self.waits.contains_key(&(at, pod.clone())));
+                    // The first machine of each GPU type may be bought in that zone, one after the other.
+                    let is_trial = |(pod, _): &(String, _)| self.monitor.has_awaited_trial(at, pod);
+                    let excuses = [(waits.iter().any(is_trial), "two GPU types were tried there")];
+                    Rule::PodsRun.require(
+                        "no pod waits for a failed zone",
+                        waits.is_empty(),
+                        &excuses,
+                        || waits.pop().map(|(_, wait)| wait.message).unwrap_or_default(),
+                    )?;
                 }
                 self.world.recover_zone(zone);
                 self.monitor.disturb_all(self.world.now);
@@ -365,6 +374,8 @@ impl Run {
             }
             (_, None) => {}
             (Fault::KubeletDies, Some(node)) => {
+                let object = self.world.sites[cluster].cluster.nodes.get(node);
+                self.failed_joins += u32::from(object.is_some_and(|object| !object.is_ready()));
                 self.world.kubectl(cluster, &format!("annotate node {node} bigfleet-e2e/kubelet-off=yes"))?;
             }
             (Fault::NodeDeleted, Some(node)) => {
@@ -445,7 +456,7 @@ impl Run {
             }
         }
         coverage::judges(Rule::SteadyDemandIsQuiet, "the clusters settle", &[]);
-        self.monitor.end_phase()
+        self.monitor.end_phase(&self.world)
     }
 
     /// `start` is when settling began.

@@ -45,7 +45,11 @@ impl World {
                     nodes.all(|(name, spec)| {
                         self.machine_of(name).is_none_or(|machine| machine.id != **id)
                             || (spec.is_some_and(|spec| spec.unschedulable == Some(true))
-                                && !self.has_pods(at, name))
+                                && !self.sites[at]
+                                    .cluster
+                                    .pods
+                                    .values()
+                                    .any(|pod| pod.is_workload() && pod.node() == Some(name)))
                     })
                 })
                 && self.provider.has_joined(id)

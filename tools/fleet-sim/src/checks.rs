@@ -28,7 +28,8 @@ const POLICY_LAG: Duration = Duration::from_secs(35);
 /// From a Configure until other shards have listed it and their earlier calls have arrived.
 const LIST_LAG: Duration = Duration::from_secs(8);
 
-const SEEMS_NEW: &str = "the cluster was repointed at its first binding";
+const SEEMS_NEW: &str = "the cluster changed its shard at its first binding";
+const LOAN_IS_LOST: &str = "two records of a loan may be lost";
 pub(crate) const HAS_MOVED: &str = "a hand-over, abort or restore has moved machines";
 
 /// A guarantee of the fleet.
@@ -116,12 +117,15 @@ pub(crate) struct Checks {
     buyers: BTreeMap<MachineId, usize>,
     /// The hosts that are or will be interrupted, by the name of their Node.
     interrupted: BTreeMap<String, Option<Host>>,
-    /// Until when operators may take their nodes for far more expensive than they are.
+    /// Until when operators may take their nodes for far more expensive than they are, or a restarted shard other
+    /// machines for free.
     pub(crate) prices_are_wrong_until: UnixNanos,
     /// The shards that have lost a disk.
     pub(crate) lost_disks: BTreeSet<usize>,
     /// Whether Lists have omitted machines.
     pub(crate) has_wrong_lists: bool,
+    /// Whether a blank shard has trusted an empty coordinator, or a twin was given the record of a move.
+    pub(crate) may_lack_a_move: bool,
     /// How much of the history has been checked.
     checked: usize,
 }
@@ -153,6 +157,7 @@ impl Checks {
             prices_are_wrong_until: UnixNanos(0),
             lost_disks: BTreeSet::new(),
             has_wrong_lists: false,
+            may_lack_a_move: false,
             checked: 0,
         }
     }
@@ -232,7 +237,14 @@ impl Checks {
         let may_seem_new = |cluster: &Option<usize>| cluster.is_some_and(|at| self.clusters[at].may_seem_new);
         let shared = held.array_windows().filter(|[one, other]| one == other).map(|[one, _]| one);
         let shared = shared.min_by_key(|(_, cluster)| may_seem_new(cluster));
-        let excuses = [(shared.is_some_and(|(_, cluster)| may_seem_new(cluster)), SEEMS_NEW)];
+        let is_move_lost = |at: usize| self.clusters[at].has_moved && self.may_lack_a_move;
+        let excuses = [
+            (shared.is_some_and(|(_, cluster)| may_seem_new(cluster)), SEEMS_NEW),
+            (
+                shared.is_some_and(|(_, cluster)| cluster.is_some_and(is_move_lost)),
+                "the earlier owner lacks the record of a move",
+            ),
+        ];
         Rule::SingleOwner.require_unless("inventories are disjoint", shared.is_none(), &excuses, || {
             let holders = shared.map(|(id, cluster)| (self.holders(world, id, cluster.is_none()), id));
             holders.map(|(holders, id)| format!("{holders:?} all have {id}")).unwrap_or_default()

@@ -187,6 +187,10 @@ impl Link {
         self.disk.coordinator_group == EMPTY_GROUP
     }
 
+    pub(crate) fn is_twin_with_a_move(&self) -> bool {
+        self.index != self.shard && !self.status.moved_clusters.is_empty()
+    }
+
     /// What an administrator does for a shard that has pinned the wrong group.
     pub(crate) fn unpin_group(&mut self) {
         self.disk.coordinator_group.clear();

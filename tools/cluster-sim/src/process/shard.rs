@@ -9,7 +9,7 @@ use bigfleet_shard::io::{Blob, Ingest, Input, Output, SessionId};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_shard::ownership;
 use bigfleet_types::chance::Seeded;
-use bigfleet_types::{ClusterId, MachineState, UnixNanos};
+use bigfleet_types::{ClusterId, UnixNanos};
 use prometheus_client::registry::Registry;
 use prost::Message as _;
 
@@ -257,10 +257,6 @@ impl Shard {
                 Some(Input::listed(call, known, listed))
             }
             Output::Get { call, machine } => {
-                // No Drain is sent for a machine that the provider has in no cluster.
-                if self.control.machine(&machine).is_some_and(|one| one.state == MachineState::Draining) {
-                    provider.unbind_forgotten(&machine);
-                }
                 let reached = provider.lies.reach(self.control.provider_of(call));
                 Some(Input::Got {
                     call,

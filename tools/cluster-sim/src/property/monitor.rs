@@ -59,10 +59,10 @@ struct Memory {
     evictions: Evictions,
     /// By controller uid: its evictions so far, each as a share of its replicas.
     moved: BTreeMap<String, f64>,
-    /// By pod: whether its workload's preference was met when its node was last cordoned.
-    met_at_cordon: BTreeMap<String, bool>,
+    /// By pod: when its node was last cordoned, if its workload's preference was met then.
+    met_at_cordon: BTreeMap<String, Option<UnixNanos>>,
     /// By [`successor_key`]: the same for the last such pod that was evicted.
-    was_met: BTreeMap<String, bool>,
+    was_met: BTreeMap<String, Option<UnixNanos>>,
     /// By controller uid: when one of its pods was last evicted from a due node.
     left_due_node: BTreeMap<String, UnixNanos>,
     /// The pods that were bound without replacing an evicted one.
@@ -304,7 +304,8 @@ impl Monitor {
             }
             Event::Annotated { .. } => memory.kept = now,
             Event::Cordoned { node } => {
-                let is_met = |pod: &Pod| (pod.name().to_owned(), preferences::is_met(cluster, pod));
+                let is_met =
+                    |pod: &Pod| (pod.name().to_owned(), preferences::is_met(cluster, pod).then_some(now));
                 memory.met_at_cordon.extend(cluster.pods_on(node).map(is_met));
             }
             Event::Unschedulable { pod } => {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use crate::kube::Cluster;
+use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{preferred_anti_affinity, soft_spread};
 use crate::kube::objects::{HOSTNAME, Pod, ZONE};
 use crate::workload::Workload;
@@ -35,11 +36,25 @@ pub(super) fn has_preference(pod: &Pod) -> bool {
 
 /// Whether the preference of a pod's workload is met. The pod itself counts even if it is terminating.
 pub(super) fn is_met(cluster: &Cluster, pod: &Pod) -> bool {
+    is_met_on(cluster, pod, pod.node())
+}
+
+/// Whether a bound pod breaks its soft spread, although it fits on an untainted node where it would not.
+pub(super) fn could_be_met(cluster: &Cluster, pod: &Pod) -> bool {
+    let view = View::of(cluster);
+    let keeps = |(at, one): (usize, &NodeView<'_>)| {
+        one.node.taints().is_empty() && view.fits(pod, at) && is_met_on(cluster, pod, Some(one.node.name()))
+    };
+    soft_spread(pod).next().is_some() && !is_met(cluster, pod) && view.nodes.iter().enumerate().any(keeps)
+}
+
+fn is_met_on(cluster: &Cluster, pod: &Pod, node: Option<&str>) -> bool {
     let key = if soft_spread(pod).next().is_some() { ZONE } else { HOSTNAME };
     let mut counts: BTreeMap<_, u32> = cluster.nodes.values().map(|node| (node.label(key), 0)).collect();
     let replicas = cluster.pods.values().filter(|other| other.labels().get("app") == pod.labels().get("app"));
     let replicas = replicas.filter(|other| other.is_active() || other.name() == pod.name());
-    for node in replicas.filter_map(|other| cluster.nodes.get(other.node()?)) {
+    let nodes = replicas.filter_map(|other| if other.name() == pod.name() { node } else { other.node() });
+    for node in nodes.filter_map(|name| cluster.nodes.get(name)) {
         *counts.entry(node.label(key)).or_default() += 1;
     }
     let least = if key == ZONE { counts.values().copied().min().unwrap_or(0) } else { 0 };

@@ -317,3 +317,18 @@ fn a_merge_whose_pods_did_not_divide_as_planned_is_not_bought_again() {
 fn a_pool_that_is_deleted_before_the_next_plan_still_turns_pools_on() {
     property::check_with_pools(1_798_785_358).unwrap();
 }
+
+#[test]
+fn an_unused_replacement_takes_a_recurring_job_from_the_node_that_it_replaces() {
+    property::check(1_798_804_266, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_node_that_is_movable_again_right_after_a_cancellation_is_proposed_again() {
+    property::check(1_798_821_157, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_request_is_not_provisioned_before_the_daemon_sets_of_its_new_node_have_their_room() {
+    property::check(1_798_820_509, Mode::Placement).unwrap();
+}

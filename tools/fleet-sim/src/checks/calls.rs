@@ -7,7 +7,8 @@ use bigfleet_cluster_sim::{Attempt, Call, World};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
 use super::{
-    Checks, HAS_MOVED, LIST_LAG, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host, machines_of,
+    Checks, HAS_MOVED, LOAN_IS_LOST, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host,
+    machines_of,
 };
 use crate::admin::Admin;
 use crate::link::Link;
@@ -16,6 +17,10 @@ use crate::scenario::{index_of, shard_id};
 /// From an uncordon until the shard has the roll-up that counts the node's room again.
 const UNCORDON_LAG: Duration = Duration::from_secs(3);
 
+/// The most machines of one replacement.
+const MAX_REPLACEMENT: usize = 4;
+
+const VANISHED: &str = "a List may have omitted a vanished host";
 const WRONG_PRICE: &str = "a wrong price made a replacement seem cheaper";
 const UNSEEN: &str = "the provider forgot a host before it joined";
 
@@ -57,7 +62,7 @@ impl Checks {
                 self.check_fleet_size(world, admin, index_of(shard), machine)?;
                 self.check_purchase(world, index_of(shard), machine)
             }
-            (Call::Configure, Some(cluster)) => self.check_binding(world, cluster, machine),
+            (Call::Configure, Some(cluster)) => self.check_binding(world, index_of(shard), cluster, machine),
             (Call::Drain, Some(cluster)) => self.check_drain(world, cluster, machine),
             _ => Ok(()),
         }
@@ -108,23 +113,41 @@ impl Checks {
         let highest =
             self.policy.within(UnixNanos(0), Duration::ZERO).map(|one| one.share.unwrap_or(u32::MAX)).max();
         let highest = highest.filter(|_| is_bought).map_or(usize::MAX, |share| share as usize);
-        let moved = [(admin.has_moved_domains, HAS_MOVED)];
-        require("the fleet's limit", self.buyers.len(), highest.saturating_mul(self.shards), &moved)?;
-        require("the sum of the slices", self.buyers.len(), admin.most_hosts(), &moved)
+        let hosts = self.buyers.len();
+        let has_vanished = |one: &&Machine| self.buyers.contains_key(&one.id) && self.is_interrupted(one);
+        let vanished = world.provider_machines().filter(has_vanished).count();
+        let limits = [
+            ("the fleet's limit", highest.saturating_mul(self.shards)),
+            ("the sum of the slices", admin.most_hosts()),
+        ];
+        limits.into_iter().try_for_each(|(check, bound)| {
+            let excuses = [
+                (admin.has_moved_domains, HAS_MOVED),
+                (self.has_wrong_lists && self.lost_disks.contains(&shard), LOAN_IS_LOST),
+                (self.has_wrong_lists && hosts - vanished <= bound, VANISHED),
+            ];
+            require(check, hosts, bound, &excuses)
+        })
     }
 
     /// A machine that arrives while a Create is under way may be used first; only a new Create is one too many.
     fn check_purchase(&self, world: &mut World, shard: usize, machine: &MachineId) -> Result<(), Violation> {
         let creating = world.shard(shard).map_or(0, |control| control.machines_in(MachineState::Creating));
         let (mut missing, mut allowed, mut unlisted, mut unseen) = (0, 0, 0, 0);
-        for (at, cluster) in self.clusters.iter().enumerate().filter(|(_, one)| one.shards.contains(&shard)) {
+        for (at, cluster) in self.clusters.iter().enumerate() {
             let (pods, limit) =
                 (cluster.most_pods(world.now()), self.loosest(world.now(), |p| p.rules(at).limit));
+            let seems_new = cluster.seems_new_to(shard, world.now());
+            if !cluster.shards.contains(&shard) {
+                // The call may have been under way when the cluster left.
+                unlisted += if seems_new { pods } else { 0 };
+                continue;
+            }
             let staying = self.staying(world, at);
             missing += pods.saturating_sub(staying);
             allowed += pods.min(limit).saturating_sub(staying);
             unseen += forgotten_before_joining(world, at);
-            if cluster.may_seem_new && world.now().since(cluster.first_bound) < LIST_LAG {
+            if seems_new {
                 unlisted += staying.min(pods);
             }
         }
@@ -135,7 +158,7 @@ impl Checks {
                 &[
                     (creating <= count + unlisted, SEEMS_NEW),
                     (creating <= count + unseen, UNSEEN),
-                    (self.may_seem_cheaper(world) && creating == count + 1, WRONG_PRICE),
+                    (self.may_seem_cheaper(world) && creating <= count + MAX_REPLACEMENT, WRONG_PRICE),
                 ],
                 || format!("with {machine}, s{shard} creates {creating} machines for {count} {check}"),
             )
@@ -144,7 +167,13 @@ impl Checks {
         require(Rule::QuotaIsConserved, "pods within the limits", allowed)
     }
 
-    fn check_binding(&mut self, world: &World, cluster: usize, machine: &MachineId) -> Result<(), Violation> {
+    fn check_binding(
+        &mut self,
+        world: &World,
+        shard: usize,
+        cluster: usize,
+        machine: &MachineId,
+    ) -> Result<(), Violation> {
         self.leaving.remove(machine.as_str());
         self.preempted.remove(machine);
         self.review_buyers(world);
@@ -152,8 +181,8 @@ impl Checks {
         let own = &self.clusters[cluster];
         let excuses = [
             (staying <= pods + forgotten_before_joining(world, cluster), UNSEEN),
-            (own.may_seem_new && world.now().since(own.first_bound) < LIST_LAG, SEEMS_NEW),
-            (self.may_seem_cheaper(world) && staying == pods + 1, WRONG_PRICE),
+            (own.seems_new_to(shard, world.now()), SEEMS_NEW),
+            (self.may_seem_cheaper(world) && staying <= pods + MAX_REPLACEMENT, WRONG_PRICE),
         ];
         Rule::NoDoublePurchase.require_unless(
             "a cluster has a pod for each machine",
@@ -165,10 +194,14 @@ impl Checks {
         let has_left = |one: &&Machine| world.is_forgotten(&one.id) && self.preempted.contains(&one.id);
         let all = machines_of(world, cluster).filter(|one| !has_left(one)).count();
         if machines_of(world, cluster).all(|one| one.state == MachineState::Configuring) {
-            self.clusters[cluster].first_bound = world.now();
+            let own = &mut self.clusters[cluster];
+            (own.first_bound, own.first_bound_by) = (world.now(), shard);
         }
         let limit = self.loosest(world.now(), |policy| policy.rules(cluster).limit);
-        Rule::QuotaIsConserved.require("the cluster's limit", all <= limit, || {
+        let vanished =
+            machines_of(world, cluster).filter(|one| !has_left(one) && self.is_interrupted(one)).count();
+        let excuses = [(self.has_wrong_lists && all - vanished <= limit, VANISHED)];
+        Rule::QuotaIsConserved.require_unless("the cluster's limit", all <= limit, &excuses, || {
             format!("with {machine}, c{cluster} has {all} machines and a limit of {limit}")
         })
     }
@@ -182,7 +215,13 @@ impl Checks {
             || is_interrupted
             || self.preempted.contains(machine)
             || self.may_preempt(world, cluster);
-        Rule::NoHarmfulEviction.require("a drain has a reason", is_justified, || {
+        // Such a pod is no demand until Kubernetes has replaced it.
+        let (in_use, nodes) = (world.nodes(cluster), world.node_objects(cluster));
+        let names = nodes.filter_map(|node| node.metadata.name.as_ref());
+        let stranded =
+            names.filter(|name| self.interrupted.contains_key(*name) && !in_use.contains(name)).count();
+        let excuses = [(left + stranded >= pods, "a pod is still bound to the Node of a vanished host")];
+        Rule::NoHarmfulEviction.require_unless("a drain has a reason", is_justified, &excuses, || {
             format!("the drain of {machine} leaves c{cluster} {left} machines for {pods} pods, and nobody may preempt")
         })
     }

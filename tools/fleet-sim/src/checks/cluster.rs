@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-use super::DEMAND_LAG;
+use super::{DEMAND_LAG, LIST_LAG};
 use crate::drill::Drill;
 
 pub(crate) const RUNAWAY_PRIORITY: i32 = 1_000_000;
@@ -65,6 +65,8 @@ pub(super) struct Cluster {
     pub(super) may_seem_new: bool,
     /// When it last got a machine while none had joined.
     pub(super) first_bound: UnixNanos,
+    /// The shard that bound that machine.
+    pub(super) first_bound_by: usize,
 }
 
 impl Cluster {
@@ -79,7 +81,15 @@ impl Cluster {
             has_moved: false,
             may_seem_new: false,
             first_bound: UnixNanos(0),
+            first_bound_by: shard,
         }
+    }
+
+    /// Whether it has changed its shard, and `shard` may not have listed its first machines yet.
+    pub(super) fn seems_new_to(&self, shard: usize, now: UnixNanos) -> bool {
+        (self.may_seem_new || self.first_bound_by != shard)
+            && self.has_moved
+            && now.since(self.first_bound) < LIST_LAG
     }
 
     pub(super) fn most_pods(&self, now: UnixNanos) -> usize {

@@ -56,7 +56,9 @@ impl Checks {
             let limit = self.loosest(now, |policy| policy.rules(at).limit);
             let floor = self.loosest(now, |policy| Some(policy.rules(at).floor));
             let (cluster, is_served) = (&mut self.clusters[at], served == Some(at));
-            let (pods, running) = (cluster.pods.latest.total(), world.running(at));
+            // The Node of a vanished host stays Ready for a while.
+            let hosts = machines_of(world, at).filter(|one| one.state != MachineState::Failed).count();
+            let (pods, running) = (cluster.pods.latest.total(), world.running(at).min(hosts));
             if is_served || running < pods.min(limit) {
                 cluster.waited = now;
                 if running < floor || (is_served && running == floor && floor > 0) {

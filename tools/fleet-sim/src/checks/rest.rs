@@ -3,7 +3,7 @@
 use bigfleet_cluster_sim::{World, coverage};
 use bigfleet_types::Machine;
 
-use super::{Checks, HAS_MOVED, Rule, Violation, cluster_of, has_host, machines_of};
+use super::{Checks, HAS_MOVED, LOAN_IS_LOST, Rule, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::link::Link;
 use crate::scenario::{index_of, shard_id};
@@ -44,10 +44,7 @@ impl Checks {
             // Either can leave a machine outside its shard's domains without a loan, and such a machine cannot be drained.
             let excuses = [
                 (admin.has_moved_domains || self.clusters.iter().any(|one| one.has_moved), HAS_MOVED),
-                (
-                    self.lost_disks.len() + usize::from(self.has_wrong_lists) > 1,
-                    "two records of a loan may be lost",
-                ),
+                (self.lost_disks.len() + usize::from(self.has_wrong_lists) > 1, LOAN_IS_LOST),
             ];
             let is_judged = is_below_share && excuses.iter().all(|(applies, _)| !applies);
             let victim = || self.victim(world, at).filter(|_| is_judged);

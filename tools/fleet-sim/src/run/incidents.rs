@@ -62,7 +62,7 @@ impl Run<'_> {
                 self.world.tell_lie(Some(lie));
                 self.checks.has_wrong_lists |=
                     matches!(lie, Lie::EmptyList | Lie::PartialList | Lie::StaleList);
-                if matches!(lie, Lie::Prices(2..)) {
+                if matches!(lie, Lie::Prices(_)) {
                     self.checks.prices_are_wrong_until = now.after(seconds(time));
                 }
                 self.tasks.set(now.after(seconds(time)), Task::EndLie);

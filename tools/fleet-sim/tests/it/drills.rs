@@ -53,6 +53,28 @@ fn a_shard_that_lost_its_disk_does_not_take_back_a_cluster_that_it_gave_up() {
 }
 
 #[test]
+fn a_new_leader_does_not_end_a_move_on_a_report_that_lacks_an_unwritten_record() {
+    passes(&Drill::random(1_798_804_435));
+}
+
+#[test]
+fn a_restore_keeps_the_quota_of_a_shard_that_had_not_received_it() {
+    passes(&Drill::random(1_798_806_141));
+}
+
+#[test]
+fn a_shard_that_lost_its_disk_gets_the_loans_that_a_restored_backup_lacks() {
+    for seed in [1_798_813_018, 1_798_815_371] {
+        passes(&Drill::random(seed));
+    }
+}
+
+#[test]
+fn a_preemption_ends_with_its_evictions_although_the_operator_has_restarted() {
+    passes(&Drill::random(1_798_810_802));
+}
+
+#[test]
 fn a_redirect_follows_the_new_address_of_a_shard() {
     passes(&Drill::truthful(233));
 }

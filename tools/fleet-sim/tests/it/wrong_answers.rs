@@ -27,6 +27,11 @@ fn a_host_that_joins_after_the_provider_has_forgotten_it_is_not_configured_again
 }
 
 #[test]
+fn a_host_that_may_have_joined_is_not_configured_again_after_a_restart_of_the_shard() {
+    pass([1_798_804_814]);
+}
+
+#[test]
 fn a_shard_that_starts_with_an_empty_list_keeps_its_quota_and_its_loans() {
     pass([257, 392, 873, 2288]);
 }
@@ -59,4 +64,44 @@ fn a_cluster_with_the_id_of_another_does_not_confirm_a_twin_shard() {
 #[test]
 fn a_shard_that_has_lost_its_disk_gives_up_no_quota_before_it_has_listed_its_hosts() {
     pass([1998]);
+}
+
+#[test]
+fn machines_that_have_lost_their_priority_do_not_hide_a_victim_from_the_rebalancer() {
+    pass([1_798_806_344, 1_798_809_259]);
+}
+
+#[test]
+fn a_host_that_may_have_joined_counts_against_the_limit_of_its_cluster() {
+    pass([1_798_809_100]);
+}
+
+#[test]
+fn a_forgotten_host_with_a_terminating_pod_stays_in_its_cluster() {
+    pass([1_798_809_048]);
+}
+
+#[test]
+fn a_second_cluster_does_not_take_over_an_id_while_the_list_is_empty() {
+    pass([1_798_813_644]);
+}
+
+#[test]
+fn a_stale_list_does_not_bring_back_a_borrowed_machine_after_a_restart() {
+    pass([1_798_814_404]);
+}
+
+#[test]
+fn a_stale_list_does_not_free_the_quota_of_a_host_that_was_returned() {
+    pass([1_798_811_832]);
+}
+
+#[test]
+fn a_machine_that_was_bound_just_before_a_restart_does_not_hide_a_forgotten_one() {
+    pass([1_798_831_605]);
+}
+
+#[test]
+fn a_machine_that_was_returned_to_its_cluster_counts_against_the_quota() {
+    pass([1_798_834_504]);
 }

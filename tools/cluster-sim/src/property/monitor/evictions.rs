@@ -24,7 +24,7 @@ impl Monitor {
         }
         let memory = &mut self.clusters[at];
         memory.evictions.check(cluster, pod, world.now.since(memory.changed) <= RACE)?;
-        let was_met = memory.met_at_cordon.remove(pod.name()) == Some(true);
+        let was_met = memory.met_at_cordon.remove(pod.name()).flatten();
         memory.was_met.extend(successor_key(pod).map(|key| (key.to_owned(), was_met)));
         if let Some((owner, (_, replicas))) = pod.owner_uid().zip(cluster.scale_of(pod)) {
             if self.renewals.maybe_due.contains(node) {
@@ -68,9 +68,7 @@ pub(super) fn judge_preference(
     pod: &Pod,
     evicted: UnixNanos,
 ) -> Result<(), Violation> {
-    if successor_key(pod).and_then(|key| memory.was_met.get(key)) != Some(&true) {
-        return Ok(());
-    }
+    let Some(cordoned) = successor_key(pod).and_then(|key| *memory.was_met.get(key)?) else { return Ok(()) };
     let mut replicas = cluster.pods.values().filter(|other| other.owner_uid() == pod.owner_uid());
     // The spread is complete only once all replicas have been recreated.
     if replicas
@@ -79,13 +77,20 @@ pub(super) fn judge_preference(
         return Ok(());
     }
     let left_due_node = pod.owner_uid().and_then(|owner| memory.left_due_node.get(owner));
+    let is_misplaced = |other: &Pod| {
+        other.owner_uid() == pod.owner_uid()
+            && other.created >= cordoned
+            && preferences::could_be_met(cluster, other)
+    };
     let excuses = [
         (memory.disturbed.after(RACE) >= evicted, "another pod changed meanwhile"),
         // A due node has to go even if that breaks a preference.
         (
-            left_due_node.is_some_and(|at| at.after(pod.grace()) >= evicted),
+            left_due_node.is_some_and(|at| at.after(pod.grace()) >= cordoned),
             "a replica has just left a due node",
         ),
+        // The scheduler weighs a preference against free resources, and a spread counts less the more replicas there are.
+        (cluster.pods.values().any(is_misplaced), "the scheduler passed over a node that keeps it"),
     ];
     Rule::ScaleDownIsHarmless.require(
         "a preference stays met",

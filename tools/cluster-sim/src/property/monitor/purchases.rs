@@ -3,6 +3,7 @@
 use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
 use crate::class::MachineClass;
 use crate::coverage::{self, Excuse};
+use crate::property::scenario::HOPELESS;
 use crate::property::{Rule, Violation, pools};
 use crate::provider::Slot;
 use crate::world::World;
@@ -104,13 +105,21 @@ impl Monitor {
     }
 
     /// Limits the unused machines of a phase to one per Unschedulable or reserved pod.
-    pub(crate) fn end_phase(&mut self) -> Result<(), Violation> {
+    pub(crate) fn end_phase(&mut self, world: &World) -> Result<(), Violation> {
         for (cluster, memory) in self.clusters.iter_mut().enumerate() {
-            let (unused, pods) =
-                (std::mem::take(&mut memory.unused_machines), std::mem::take(&mut memory.unschedulable));
-            let pods = pods + std::mem::replace(&mut memory.reserved_pods, memory.reserved.0);
+            // A pod that still waits may get another trial of a type that was unsuitable.
+            let waiting = world.pending_pods(cluster).filter(|pod| !pod.name().starts_with(HOPELESS)).count();
+            let (unused, pods) = (
+                std::mem::take(&mut memory.unused_machines),
+                std::mem::replace(&mut memory.unschedulable, waiting),
+            );
+            let reserved = std::mem::replace(&mut memory.reserved_pods, memory.reserved.0);
+            let pods = pods + reserved;
             // The scheduler may bind a pod to another node while its machine boots.
-            let excuses = [(unused <= pods, "one for each Pending pod")];
+            let excuses = [
+                (unused <= pods, "one for each Pending pod"),
+                (unused <= pods + reserved, "headroom may have moved to a cheaper machine"),
+            ];
             Rule::PurchasesAreBounded.require(
                 "a phase has no unused machine",
                 unused == 0,
