@@ -249,9 +249,11 @@ impl Core {
                     cordoned,
                 );
                 self.drains.insert(drain.node.clone(), drain);
-                // Without the second acknowledgement, the shard would wait until the deadline.
+                // Without the second acknowledgement, the shard would wait until the deadline. The Go shard expects none.
+                let is_awaited = self.session.as_ref().is_some_and(|session| session.placement)
+                    && node_annotations::is_order(instruction);
                 let ack = PendingAck::new(now, instruction.to_owned(), vec![node.name.clone()], true);
-                self.evicting_acks.extend(node_annotations::is_order(instruction).then_some(ack));
+                self.evicting_acks.extend(is_awaited.then_some(ack));
             }
             None => {
                 let message = format!(
