@@ -68,7 +68,7 @@ pub(crate) fn proposal_id(instruction: &str) -> Option<&str> {
 
 /// Whether a node was cordoned for a proposal.
 pub(crate) fn is_proposal(node: &Node) -> bool {
-    node.annotations.get(INSTRUCTION).is_some_and(|instruction| instruction.starts_with(PROPOSAL))
+    node.annotations.get(INSTRUCTION).is_some_and(|instruction| proposal_id(instruction).is_some())
 }
 
 /// The `INSTRUCTION` value for the drain of a machine that its provider is about to take back.

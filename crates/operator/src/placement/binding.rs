@@ -14,7 +14,7 @@ use super::provisioning::assign::{Outcome, are_alike, assign_planned, by_size};
 use super::scheduling::search::Search;
 use super::scheduling::simulation::Simulation;
 use super::scheduling::topology::{is_anchor, is_follower};
-use super::{Placement, PodSpec, Shortage, matching};
+use super::{Placement, PodSpec, Shortage};
 use crate::io::Uid;
 
 /// Finding the emptiest node visits every node for every pod, so it is skipped above this many pairs.
@@ -79,7 +79,7 @@ impl Placement {
 
     pub(crate) fn daemon_sets_on(&self, node: &str) -> Vec<PodSpec> {
         let Some((_, node)) = self.cluster.node(node) else { return Vec::new() };
-        self.cluster.daemon_sets.templates().filter(|set| matching::allows(set, node)).cloned().collect()
+        self.cluster.daemon_sets.templates_on(node).cloned().collect()
     }
 
     pub(crate) fn shortages(&self) -> Vec<Shortage> {

@@ -7,11 +7,12 @@ use bigfleet_types::{Resources, UnixNanos};
 use serde::{Deserialize, Serialize};
 
 use super::confirmed::Confirmed;
+use super::matching;
 use super::namespace_limits::NamespaceLimits;
 use super::objects::{Pod, PodSpec};
 use super::quantities::parse;
 use super::templates::with_slot;
-use crate::io::Uid;
+use crate::io::{Node, Uid};
 
 /// The newest pod of a DaemonSet.
 #[derive(Debug, Default)]
@@ -121,6 +122,11 @@ impl DaemonSets {
 
     pub(crate) fn templates(&self) -> impl Iterator<Item = &PodSpec> {
         self.templates.values().map(|template| &**template)
+    }
+
+    /// The templates of the sets that run a pod on a node.
+    pub(crate) fn templates_on<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a PodSpec> {
+        self.templates().filter(move |set| matching::allows(set, node))
     }
 
     /// Each set's template, and what its pod requests with its `pods` slot.

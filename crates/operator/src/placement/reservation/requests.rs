@@ -11,7 +11,6 @@ use super::entry::{COMING, Entry, Lack, NOT_FOUND};
 use super::layout::{Part, Planner, missing};
 use super::purchase::Terms;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
-use crate::placement::model::matching;
 use crate::placement::model::requests::Importance;
 use crate::placement::model::reservation_objects::Reservation;
 use crate::placement::model::reservations::{ATOMIC, Asked, BOOKING_EXPIRED, FAILED, PROVISIONED};
@@ -130,7 +129,7 @@ pub(super) fn plan<'a>(
 fn awaits_daemons(now: UnixNanos, cluster: &Cluster, node: &NodeState) -> bool {
     let is_new = node.schedulable_since.is_some_and(|at| now.since(at) < DAEMONS_ARRIVE_WITHIN);
     node.object.as_deref().filter(|_| is_new).is_some_and(|object| {
-        let expected = cluster.daemon_sets.templates().filter(|set| matching::allows(set, object)).count();
+        let expected = cluster.daemon_sets.templates_on(object).count();
         cluster.pods_on(node).filter(|pod| pod.template.owner_is("DaemonSet")).count() < expected
     })
 }
