@@ -306,7 +306,8 @@ impl Run {
                     waits.retain(|(pod, _)| self.waits.contains_key(&(at, pod.clone())));
                     // The first machine of each GPU type may be bought in that zone, one after the other.
                     let is_trial = |(pod, _): &(String, _)| self.monitor.has_awaited_trial(at, pod);
-                    let excuses = [(waits.iter().any(is_trial), "two GPU types were tried there")];
+                    waits.sort_by_key(|wait| !is_trial(wait));
+                    let excuses = [(waits.last().is_some_and(is_trial), "two GPU types were tried there")];
                     Rule::PodsRun.require(
                         "no pod waits for a failed zone",
                         waits.is_empty(),

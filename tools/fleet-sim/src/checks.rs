@@ -124,8 +124,6 @@ pub(crate) struct Checks {
     pub(crate) lost_disks: BTreeSet<usize>,
     /// Whether Lists have omitted machines.
     pub(crate) has_wrong_lists: bool,
-    /// Whether a blank shard has trusted an empty coordinator, or a twin was given the record of a move.
-    pub(crate) may_lack_a_move: bool,
     /// How much of the history has been checked.
     checked: usize,
 }
@@ -157,7 +155,6 @@ impl Checks {
             prices_are_wrong_until: UnixNanos(0),
             lost_disks: BTreeSet::new(),
             has_wrong_lists: false,
-            may_lack_a_move: false,
             checked: 0,
         }
     }
@@ -179,6 +176,11 @@ impl Checks {
     pub(crate) fn expect_move(&mut self, cluster: usize, shard: usize) {
         self.clusters[cluster].shards.push(shard);
         self.clusters[cluster].has_moved = true;
+    }
+
+    /// A blank shard trusts an empty coordinator, or a twin holds the record of a move. Later moves are not affected.
+    pub(crate) fn expect_lost_moves(&mut self) {
+        self.clusters.iter_mut().for_each(|cluster| cluster.may_lack_its_move |= cluster.has_moved);
     }
 
     /// An operator is given another shard's address. Without machines, that shard takes its cluster for a new one.
@@ -237,7 +239,7 @@ impl Checks {
         let may_seem_new = |cluster: &Option<usize>| cluster.is_some_and(|at| self.clusters[at].may_seem_new);
         let shared = held.array_windows().filter(|[one, other]| one == other).map(|[one, _]| one);
         let shared = shared.min_by_key(|(_, cluster)| may_seem_new(cluster));
-        let is_move_lost = |at: usize| self.clusters[at].has_moved && self.may_lack_a_move;
+        let is_move_lost = |at: usize| self.clusters[at].may_lack_its_move;
         let excuses = [
             (shared.is_some_and(|(_, cluster)| may_seem_new(cluster)), SEEMS_NEW),
             (

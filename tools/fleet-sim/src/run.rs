@@ -365,7 +365,9 @@ impl<'a> Run<'a> {
         }
         for link in &mut self.links {
             link.step(&mut self.world, &mut self.coordinator)?;
-            self.checks.may_lack_a_move |= link.trusts_empty_group() || link.is_twin_with_a_move();
+            if link.trusts_empty_group() || link.is_twin_with_a_move() {
+                self.checks.expect_lost_moves();
+            }
             if link.trusts_empty_group() {
                 // Its slice and its loans are lost, and accepting the shards' assignments makes that final.
                 self.admin.has_moved_domains = true;

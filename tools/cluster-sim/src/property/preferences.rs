@@ -41,11 +41,14 @@ pub(super) fn is_met(cluster: &Cluster, pod: &Pod) -> bool {
 
 /// Whether a bound pod breaks its soft spread, although it fits on an untainted node where it would not.
 pub(super) fn could_be_met(cluster: &Cluster, pod: &Pod) -> bool {
+    if soft_spread(pod).next().is_none() || is_met(cluster, pod) {
+        return false;
+    }
     let view = View::of(cluster);
     let keeps = |(at, one): (usize, &NodeView<'_>)| {
         one.node.taints().is_empty() && view.fits(pod, at) && is_met_on(cluster, pod, Some(one.node.name()))
     };
-    soft_spread(pod).next().is_some() && !is_met(cluster, pod) && view.nodes.iter().enumerate().any(keeps)
+    view.nodes.iter().enumerate().any(keeps)
 }
 
 fn is_met_on(cluster: &Cluster, pod: &Pod, node: Option<&str>) -> bool {

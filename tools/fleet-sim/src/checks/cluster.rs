@@ -61,6 +61,8 @@ pub(super) struct Cluster {
     /// The shard that last acted for it, and then those to which it was told to move since.
     pub(super) shards: Vec<usize>,
     pub(super) has_moved: bool,
+    /// Whether its earlier owner may lack the record of a move.
+    pub(super) may_lack_its_move: bool,
     /// Its operator was pointed at another shard while it had no machine which that shard had listed.
     pub(super) may_seem_new: bool,
     /// When it last got a machine while none had joined.
@@ -79,6 +81,7 @@ impl Cluster {
             losses: Vec::new(),
             shards: vec![shard],
             has_moved: false,
+            may_lack_its_move: false,
             may_seem_new: false,
             first_bound: UnixNanos(0),
             first_bound_by: shard,
