@@ -34,6 +34,16 @@ impl<'a> Offer<'a> {
         Self { slot, pool: pool.map(|pool| pool.name), count, daemons: cluster.daemon_pods_for(&node), node }
     }
 
+    /// Whether all of its DaemonSet pods fit. A node on which one stays Pending is of no use.
+    fn holds_daemons(&self) -> bool {
+        let mut node = NodeView::empty(&self.node);
+        self.daemons.iter().all(|pod| {
+            let fits = node.free.holds(&pod.requests);
+            node.add(pod);
+            fits
+        })
+    }
+
     /// The view with this machine as its last node.
     pub(super) fn added_to(&'a self, view: &View<'a>) -> (View<'a>, usize) {
         let (mut view, mut new) = (view.clone(), NodeView::empty(&self.node));
@@ -55,7 +65,9 @@ pub(super) fn offers<'a>(world: &'a World, at: usize, available: &[&'a Slot]) ->
         for pool in Pool::all(cluster).into_iter().filter(|pool| pool.is_none_or(|pool| pool.allows(slot))) {
             let room = pool.map_or(usize::MAX, |pool| pool.room(world, at, slot).try_into().unwrap_or(0));
             let count = available.iter().filter(is_alike).count().min(room);
-            offers.extend((count > 0).then(|| Offer::new(slot, cluster, pool, count)));
+            offers.extend(
+                (count > 0).then(|| Offer::new(slot, cluster, pool, count)).filter(Offer::holds_daemons),
+            );
         }
     }
     offers

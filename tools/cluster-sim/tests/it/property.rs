@@ -332,3 +332,13 @@ fn a_node_that_is_movable_again_right_after_a_cancellation_is_proposed_again() {
 fn a_request_is_not_provisioned_before_the_daemon_sets_of_its_new_node_have_their_room() {
     property::check(1_798_820_509, Mode::Placement).unwrap();
 }
+
+#[test]
+fn an_evicted_pod_does_not_take_a_new_node_whose_volume_driver_is_still_starting() {
+    property::check(1_798_815_749, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_machine_that_is_too_small_for_the_daemon_sets_is_no_cheaper_replacement() {
+    property::check(1_798_815_835, Mode::Placement).unwrap();
+}

@@ -266,8 +266,12 @@ impl Evacuation {
         }
         // The scheduler retries an Unschedulable pod only after a back-off, and prefers empty nodes: evicted pods would take
         // the node that was just added for it. The wait is bounded, because a busy cluster always has such pods.
+        // A joining node may already take evicted pods, while its own pods stay listed until its drivers have registered.
+        let mut joining = context.machines.joining_nodes().filter_map(|name| cluster.nodes.get(name));
+        let is_open_early = joining.any(|node| node.schedulable_since.is_some());
         let awaits_retry = |(pod, outcome): &(&PodState, Outcome)| {
-            pod.pod.unschedulable && matches!(outcome, Outcome::Assigned(_))
+            let is_expected = is_open_early && matches!(outcome, Outcome::Listed { short: false, .. });
+            pod.pod.unschedulable && (is_expected || matches!(outcome, Outcome::Assigned(_)))
         };
         if now.since(self.progress) < stall_timeout / 2 && outcomes.iter().any(awaits_retry) {
             return Step::Wait;
