@@ -114,8 +114,9 @@ enum Why {
     Backoff(u32),
     /// The shard had no machines for this.
     Refused(Demand),
-    /// The node was part of a merge of this many nodes that got no machines. Smaller sets are tried meanwhile.
-    Unmerged(usize),
+    /// The node was part of a merge that got no machines. Prices do not show the stock, so fewer machines and then fewer
+    /// nodes are tried meanwhile.
+    Unmerged { nodes: usize, machines: usize },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -159,7 +160,7 @@ impl Holds {
         let DisruptionContext { now, cluster, .. } = context;
         // All at once: nodes that were refused at different times would otherwise never be tried together.
         let retries_merges =
-            self.all().any(|(_, hold)| matches!(hold.why, Why::Unmerged(_)) && now >= hold.until);
+            self.all().any(|(_, hold)| matches!(hold.why, Why::Unmerged { .. }) && now >= hold.until);
         self.retain(|scope, Hold { why, until }| match (scope, why) {
             (Scope::Node(node), Why::Failed) => now < *until && lacks_annotation(cluster, node, *until),
             (Scope::Node(node), Why::Unused(_)) => context.machines.of_node(node).is_some(),
@@ -169,7 +170,7 @@ impl Holds {
                     && (now < *until || harm.is_observable(cluster, workload))
             }
             (_, Why::Backoff(_)) => true,
-            (_, Why::Unmerged(_)) => !retries_merges,
+            (_, Why::Unmerged { .. }) => !retries_merges,
             _ => now < *until,
         });
     }
@@ -283,21 +284,24 @@ impl Holds {
         }
     }
 
-    pub(super) fn refuse_merge(&mut self, now: UnixNanos, nodes: &[Arc<str>]) {
+    pub(super) fn refuse_merge(&mut self, now: UnixNanos, nodes: &[Arc<str>], machines: usize) {
         for node in nodes {
-            self.put(Scope::Node(node.clone()), Why::Unmerged(nodes.len()), now.after(LONGEST_REFUSAL));
+            let why = Why::Unmerged { nodes: nodes.len(), machines };
+            self.put(Scope::Node(node.clone()), why, now.after(LONGEST_REFUSAL));
         }
     }
 
-    /// Whether a node may be part of a merge of this many nodes.
-    pub(super) fn may_merge(&self, node: &Arc<str>, nodes: usize) -> bool {
-        let is_refused = |why: &Why| matches!(why, Why::Unmerged(refused) if nodes >= *refused).then_some(());
+    /// Whether a node may be part of a merge of this many nodes onto this many machines.
+    pub(super) fn may_merge(&self, node: &Arc<str>, size: (usize, usize)) -> bool {
+        let is_refused = |why: &Why| {
+            matches!(why, Why::Unmerged { nodes, machines } if size >= (*nodes, *machines)).then_some(())
+        };
         self.find(&Scope::Node(node.clone()), is_refused).is_none()
     }
 
     /// Ends all refusals, because the shard's stock or prices have changed.
     pub(crate) fn end_refusals(&mut self) {
-        self.retain(|_, hold| !matches!(hold.why, Why::Refused(_) | Why::Unmerged(_)));
+        self.retain(|_, hold| !matches!(hold.why, Why::Refused(_) | Why::Unmerged { .. }));
     }
 
     /// The holds that survive a restart in the operator's ConfigMap.

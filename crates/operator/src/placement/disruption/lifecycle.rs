@@ -418,7 +418,7 @@ impl Lifecycle {
         }
         let (kept, why): (Vec<&Arc<str>>, String) = match failure {
             Failure::Refused(request) if request.purpose == Purpose::Merge => {
-                return holds.refuse_merge(now, nodes);
+                return holds.refuse_merge(now, nodes, request.units.len());
             }
             Failure::Refused(request) => {
                 let scopes = nodes.iter().cloned().map(Scope::Node);

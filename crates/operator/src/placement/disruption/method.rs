@@ -119,7 +119,7 @@ impl<'a> Planner<'a, '_> {
         }
         let Some(request) = self.build_request(load) else {
             if load.purpose == Purpose::Merge {
-                self.lifecycle.offers.holds.refuse_merge(self.context.now, &nodes);
+                self.lifecycle.offers.holds.refuse_merge(self.context.now, &nodes, load.parts.len());
             }
             return false;
         };

@@ -58,7 +58,7 @@ impl Method for Merging {
         }
         let (unused, stable) = (unused_nodes(planner), planner.stable(&candidates));
         let stable =
-            stable.into_iter().filter(|node| planner.lifecycle.offers.holds.may_merge(&node.name, 1));
+            stable.into_iter().filter(|node| planner.lifecycle.offers.holds.may_merge(&node.name, (1, 1)));
         let stable = BTreeSet::from_iter(stable.map(|node| &*node.name));
         // Pods that still change are no reason to leave a machine unused that has been bought already.
         let is_wanted = |node: &&NodeState| {
@@ -74,8 +74,13 @@ impl Method for Merging {
         shortlist.truncate(SHORTLIST);
         let holds = &planner.lifecycle.offers.holds;
         let price = |set: &Set<'_, '_>| {
-            let may_merge = set.members.iter().all(|one| holds.may_merge(&one.node.name, set.members.len()));
-            may_merge.then(|| set.cheapest(builder.prices(set.members[0].pool))).flatten()
+            let may_merge = |machines: &usize| {
+                set.members.iter().all(|one| holds.may_merge(&one.node.name, (set.members.len(), *machines)))
+            };
+            set.cheapest(
+                builder.prices(set.members[0].pool),
+                (1..=MAX_MACHINES).take_while(may_merge).last()?,
+            )
         };
         let Some((nodes, limit, machines)) = best_set(context, &shortlist, price) else { return };
         planner.request(&Load::of(context, nodes, Purpose::Merge, limit, machines));
@@ -250,8 +255,8 @@ impl<'a, 'p> Set<'a, 'p> {
         self.members.iter().any(|one| one.node.free.get(PODS) + one.load.get(PODS) >= part.get(PODS))
     }
 
-    /// The lowest hourly effective cost of machines for the pods, and their number. Each must hold any of the parts.
-    fn cheapest(&self, prices: &Prices) -> Option<(NanoDollars, usize)> {
+    /// The lowest hourly effective cost of up to `most` machines for the pods, and their number. Each must hold any of the parts.
+    fn cheapest(&self, prices: &Prices, most: usize) -> Option<(NanoDollars, usize)> {
         let price = |part: &Resources| {
             prices
                 .cheapest(&part.add(&self.overhead), self.penalty, self.capacity_type)
@@ -263,7 +268,7 @@ impl<'a, 'p> Set<'a, 'p> {
         let is_divisible = self.members.iter().all(|one| {
             !has_failed_before(one.node) && one.pods.iter().all(|pod| pod.pod.spec.affinity.is_empty())
         });
-        for machines in (2..=MAX_MACHINES).filter(|_| is_divisible) {
+        for machines in (2..=most).filter(|_| is_divisible) {
             let parts = split(self.members.iter().flat_map(|one| &one.sizes), &self.load, machines);
             let cost = price(&largest(&parts))
                 .and_then(|price| price.nano().checked_mul(i64::try_from(parts.len()).ok()?));
