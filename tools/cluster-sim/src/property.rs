@@ -376,7 +376,10 @@ impl Run {
             (_, None) => {}
             (Fault::KubeletDies, Some(node)) => {
                 let object = self.world.sites[cluster].cluster.nodes.get(node);
-                self.failed_joins += u32::from(object.is_some_and(|object| !object.is_ready()));
+                // A node may reboot while it starts, so only the timeout tells that it has died.
+                let is_starting = self.monitor.is_starting(self.world.now, cluster, node);
+                self.failed_joins +=
+                    u32::from(is_starting || object.is_some_and(|object| !object.is_ready()));
                 self.world.kubectl(cluster, &format!("annotate node {node} bigfleet-e2e/kubelet-off=yes"))?;
             }
             (Fault::NodeDeleted, Some(node)) => {

@@ -208,6 +208,14 @@ impl Monitor {
         Ok(())
     }
 
+    /// Whether a node is so new that its taints may still be temporary, and has not had a pod.
+    pub(super) fn is_starting(&self, now: UnixNanos, cluster: usize, node: &str) -> bool {
+        self.clusters[cluster]
+            .joined
+            .get(node)
+            .is_some_and(|(at, used)| !used && now.since(*at) <= seconds(60))
+    }
+
     /// The user has asked for new nodes, so every pod may move again, and taints are learned again.
     pub(super) fn reset_evictions(&mut self, now: UnixNanos, cluster: usize) {
         let memory = &mut self.clusters[cluster];

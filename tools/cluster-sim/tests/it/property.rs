@@ -342,3 +342,15 @@ fn an_evicted_pod_does_not_take_a_new_node_whose_volume_driver_is_still_starting
 fn a_machine_that_is_too_small_for_the_daemon_sets_is_no_cheaper_replacement() {
     property::check(1_798_815_835, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_merge_whose_small_machines_are_out_of_stock_gets_one_large_machine() {
+    property::check(1_798_817_818, Mode::Placement).unwrap();
+}
+
+#[test]
+fn the_known_limits_of_starting_nodes_and_open_replacements_are_excused() {
+    for seed in [1_798_817_687, 1_798_817_978, 1_798_818_194] {
+        property::check(seed, Mode::Placement).unwrap();
+    }
+}

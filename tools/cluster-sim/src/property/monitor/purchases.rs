@@ -1,6 +1,8 @@
 //! Checks that every purchase has a cause, and that its machine is used.
 
-use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
+use bigfleet_types::UnixNanos;
+
+use super::{Monitor, PROCESS_WAS_DOWN, RACE, STALENESS};
 use crate::class::MachineClass;
 use crate::coverage::{self, Excuse};
 use crate::property::scenario::HOPELESS;
@@ -63,13 +65,19 @@ impl Monitor {
             .configured
             .get(machine)
             .is_some_and(|at| *at < memory.changed.max(memory.disturbed).after(STALENESS));
-        let is_tainted = world.provider.slots.get(machine).is_some_and(|slot| slot.class.name == "dedicated");
+        let is_tainted =
+            |id: &str| world.provider.slots.get(id).is_some_and(|slot| slot.class.name == "dedicated");
         // Providers do not declare taints, so the cluster learns them from a node.
         let bought = memory.configured.get(machine).copied().unwrap_or_default();
         let is_due = self.renewals.maybe_due.contains(&node);
         let pool = memory.pools.get(machine).cloned().unwrap_or_default();
-        let is_first_taint =
-            is_tainted && !is_due && bought < *memory.learned_taint.entry(pool.clone()).or_insert(now);
+        let is_first_taint = is_tainted(machine)
+            && !is_due
+            && bought < *memory.learned_taint.entry(pool.clone()).or_insert(now);
+        // A replacement by several machines needs all of them.
+        let is_partner = |at: UnixNanos| at <= bought.after(RACE) && bought <= at.after(RACE);
+        let has_tainted_partner = memory.learned_taint.get(&pool).is_none_or(|at| bought < *at)
+            && memory.configured.iter().any(|(id, at)| is_tainted(id) && is_partner(*at));
         let class = world.provider.slots.get(machine).map(|slot| &slot.class);
         let mut is_first_of = |class: &MachineClass| {
             bought < *memory.learned_sizes.entry(format!("{pool}/{}", class.name)).or_insert(now)
@@ -85,10 +93,12 @@ impl Monitor {
             (lacks_slots, "the first machines of a type whose pod limit is not declared"),
             (is_first_size, "the first machines of a type that is smaller than declared"),
             (is_first_taint, "the cluster's first tainted machines"),
+            (is_replacement && has_tainted_partner, "it was bought with the first tainted machine"),
             (is_due, "the user made it due"),
             (is_replacement && is_overtaken, "the pods that it was to take have changed"),
-            // Open replacements are not saved, and a rollout starts again with one node.
-            (is_replacement && self.down_until > bought, "a process restarted meanwhile"),
+            // Open replacements are not saved, and a rollout starts again with one node. A machine that was created meanwhile is
+            // configured as soon as the operator is back.
+            (is_replacement && self.down_until.after(RACE) > bought, "a process restarted meanwhile"),
             // Room may have become free elsewhere, and the scheduler may prefer it.
             (
                 is_replacement && memory.evicted.values().any(|at| at.after(STALENESS) > bought),
