@@ -354,3 +354,8 @@ fn the_known_limits_of_starting_nodes_and_open_replacements_are_excused() {
         property::check(seed, Mode::Placement).unwrap();
     }
 }
+
+#[test]
+fn a_cheaper_machine_waits_for_a_job_that_started_while_it_joined() {
+    property::check(1_798_819_189, Mode::Placement).unwrap();
+}

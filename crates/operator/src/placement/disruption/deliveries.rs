@@ -6,6 +6,7 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, NanoDollars};
 
 use super::context::DisruptionContext;
+use super::obstacle::Obstacle;
 use super::offers::Offers;
 use super::record::{Disruption, Move, Stage};
 use super::relocation::fit_on;
@@ -139,7 +140,9 @@ pub(super) fn judge_delivery<'a>(
     let is_affordable = cost(context, record, &record.targets).is_some_and(|cost| cost <= limit);
     // A merge pays only if all of its nodes go.
     let is_whole = purchase.request.purpose != Purpose::Merge
-        || (sources.iter().all(|source| offers.screen(context, source).is_ok())
+        || (sources
+            .iter()
+            .all(|source| matches!(offers.screen(context, source), Ok(()) | Err(Obstacle::Unfinished(_))))
             && fit_on(simulation, context, &sources, &record.targets));
     let has_changed = sources.iter().any(|source| source.pods_changed > purchase.since);
     match (is_affordable, is_whole) {
@@ -189,8 +192,13 @@ pub(super) fn judge_progress(
     } else if remaining().all(|(node, _)| offers.is_queued(node)) {
         Judgement::Continue
     } else {
+        // A recurring Job would also be running when the machines of the next attempt arrive.
+        let awaits_jobs = remaining().all(|(node, _)| {
+            offers.is_queued(node) || matches!(offers.obstacles.get(node), Some(Obstacle::Unfinished(_)))
+        });
         // A merge that is given up halfway would be undone, and then tried again.
-        let may_wait = (goal.awaits_source || is_used) && context.now.since(*progress) < WAIT_FOR_SOURCE;
+        let may_wait =
+            (goal.awaits_source || is_used || awaits_jobs) && context.now.since(*progress) < WAIT_FOR_SOURCE;
         if may_wait { Judgement::Continue } else { Judgement::Unused }
     }
 }
