@@ -33,8 +33,10 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
         pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
     pods.sort_by_cached_key(|pod| {
         let follows = is_follower(cluster, &pod.pod.spec);
-        // A volume usually leaves a pod the fewest destinations.
-        let freedom = (runs_anywhere(pod), pod.pod.spec.claims.is_empty());
+        // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread.
+        let spec = &pod.pod.spec;
+        let selects_nothing = spec.node_selector.is_empty() && spec.node_terms.is_none();
+        let freedom = (runs_anywhere(pod), spec.claims.is_empty(), selects_nothing);
         (pod.pod.operator_itself, follows, largest_first(pod), freedom, by_size(pod))
     });
     pods
