@@ -305,7 +305,12 @@ impl Run {
                     // A machine may have become available a moment ago.
                     waits.retain(|(pod, _)| self.waits.contains_key(&(at, pod.clone())));
                     // The first machine of each GPU type may be bought in that zone, one after the other.
-                    let is_trial = |(pod, _): &(String, _)| self.monitor.has_awaited_trial(at, pod);
+                    let workload = |pod: &str| {
+                        self.world.sites[at].cluster.pods.get(pod).and_then(|pod| pod.owner_uid())
+                    };
+                    let tried = waits.iter().filter(|(pod, _)| self.monitor.has_awaited_trial(at, pod));
+                    let tried = Vec::from_iter(tried.map(|(pod, _)| workload(pod)));
+                    let is_trial = |(pod, _): &(String, _)| tried.contains(&workload(pod));
                     waits.sort_by_key(|wait| !is_trial(wait));
                     let excuses = [(waits.last().is_some_and(is_trial), "two GPU types were tried there")];
                     Rule::PodsRun.require(

@@ -350,7 +350,7 @@ fn a_merge_whose_small_machines_are_out_of_stock_gets_one_large_machine() {
 
 #[test]
 fn the_known_limits_of_starting_nodes_and_open_replacements_are_excused() {
-    for seed in [1_798_817_687, 1_798_817_978, 1_798_818_194] {
+    for seed in [1_798_817_687, 1_798_817_978, 1_798_818_194, 1_798_820_045] {
         property::check(seed, Mode::Placement).unwrap();
     }
 }
@@ -358,4 +358,9 @@ fn the_known_limits_of_starting_nodes_and_open_replacements_are_excused() {
 #[test]
 fn a_cheaper_machine_waits_for_a_job_that_started_while_it_joined() {
     property::check(1_798_819_189, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_pod_with_a_spread_does_not_take_the_only_destination_of_one_with_a_node_selector() {
+    property::check(1_798_819_752, Mode::Placement).unwrap();
 }
