@@ -364,3 +364,8 @@ fn a_cheaper_machine_waits_for_a_job_that_started_while_it_joined() {
 fn a_pod_with_a_spread_does_not_take_the_only_destination_of_one_with_a_node_selector() {
     property::check(1_798_819_752, Mode::Placement).unwrap();
 }
+
+#[test]
+fn machines_that_were_bought_before_their_pool_existed_do_not_stop_purchases() {
+    property::check_with_pools(1_798_820_817).unwrap();
+}

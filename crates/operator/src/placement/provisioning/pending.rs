@@ -179,9 +179,8 @@ impl Pending {
                 if let Some(spec) = without_room.get(workload).filter(|_| !used) {
                     // Each pool learns the taints of a type for itself.
                     let before = std::mem::replace(&mut attempt.failed_pool, pool.clone());
-                    if node.is_some_and(|node| is_too_small((node, spec)))
-                        || before.is_some_and(|before| Some(before) != pool)
-                    {
+                    let has_failed = before.is_some() || attempt.failures.rounds > 0;
+                    if node.is_some_and(|node| is_too_small((node, spec))) || (has_failed && before != pool) {
                         attempt.forgive(id);
                     }
                 }
