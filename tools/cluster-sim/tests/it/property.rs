@@ -369,3 +369,8 @@ fn a_pod_with_a_spread_does_not_take_the_only_destination_of_one_with_a_node_sel
 fn machines_that_were_bought_before_their_pool_existed_do_not_stop_purchases() {
     property::check_with_pools(1_798_820_817).unwrap();
 }
+
+#[test]
+fn a_node_with_a_pod_and_its_affinity_target_gets_a_cheaper_machine_after_one_has_not_joined() {
+    property::check(1_798_822_722, Mode::Placement).unwrap();
+}

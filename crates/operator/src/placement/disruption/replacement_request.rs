@@ -235,10 +235,9 @@ fn pod_conditions<'a>(
     let neighbours = || load.pods.iter().map(|(pod, _)| *pod);
     let mut earlier = neighbours().take_while(|other| other.template.id != pod.template.id);
     // An anchor that moves first meets the affinity wherever the new machine is. Several nodes are emptied in any order,
-    // and after a failure the anchor may go to any node that fits it. Only a due node is then worth another purchase.
+    // and after a failure the anchor may go to any node that fits it.
     let has_failed = has_failed_before(node);
-    let is_on_new_machine =
-        |anchor| !has_failed || (load.purpose.reason().is_due() && fits_nowhere(simulation, anchor));
+    let is_on_new_machine = |anchor| !has_failed || fits_nowhere(simulation, anchor);
     if search.topology.self_affine
         || load.nodes.len() > 1
         || load.parts.len() > 1
