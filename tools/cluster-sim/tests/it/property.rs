@@ -374,3 +374,8 @@ fn machines_that_were_bought_before_their_pool_existed_do_not_stop_purchases() {
 fn a_node_with_a_pod_and_its_affinity_target_gets_a_cheaper_machine_after_one_has_not_joined() {
     property::check(1_798_822_722, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_gang_that_terminates_on_a_dead_node_gets_no_machine_in_another_zone() {
+    property::check(1_798_823_396, Mode::Placement).unwrap();
+}

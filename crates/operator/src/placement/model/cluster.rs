@@ -84,8 +84,13 @@ impl PodState {
         !self.template.is_per_node() && !self.is_stuck
     }
 
-    fn should_occupy(&self, now: UnixNanos) -> bool {
+    fn should_occupy(&self, now: UnixNanos, cluster: &Cluster) -> bool {
+        // Without a kubelet it does not end, and the scheduler keeps counting it for affinity.
+        let is_on_dead_node = || {
+            self.pod.node.as_ref().and_then(|name| cluster.node(name)).is_some_and(|(_, node)| !node.ready)
+        };
         !(self.is_leaving(now) && self.pod.deletion.is_some_and(|end| end <= now.after(ENDS_SOON)))
+            || is_on_dead_node()
     }
 }
 
@@ -259,7 +264,7 @@ impl Cluster {
                 if state.pod.deletion.is_some() {
                     self.terminating.insert(uid.clone());
                 }
-                let occupies = state.should_occupy(now);
+                let occupies = state.should_occupy(now, self);
                 self.occupy(&mut state, occupies);
             }
             None if state.pod.gated || state.pod.deletion.is_some() => {}
@@ -293,12 +298,12 @@ impl Cluster {
         let differs = |uid: &&Uid| {
             let pod = self.pods.get(*uid);
             pod.is_some_and(|pod| {
-                pod.occupies != pod.should_occupy(now) || pod.is_stuck == pod.is_leaving(now)
+                pod.occupies != pod.should_occupy(now, self) || pod.is_stuck == pod.is_leaving(now)
             })
         };
         for uid in self.terminating.iter().filter(differs).cloned().collect::<Vec<_>>() {
             if let Some(mut state) = self.pods.swap_remove(&uid) {
-                let occupies = state.should_occupy(now);
+                let occupies = state.should_occupy(now, self);
                 self.occupy(&mut state, occupies);
                 state.is_stuck = !state.is_leaving(now);
                 state.pod.node.iter().for_each(|node| self.touch_node(node));
