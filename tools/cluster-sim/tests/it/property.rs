@@ -379,3 +379,8 @@ fn a_node_with_a_pod_and_its_affinity_target_gets_a_cheaper_machine_after_one_ha
 fn a_gang_that_terminates_on_a_dead_node_gets_no_machine_in_another_zone() {
     property::check(1_798_823_396, Mode::Placement).unwrap();
 }
+
+#[test]
+fn headroom_does_not_follow_a_job_onto_the_new_node_of_a_replacement() {
+    property::check(1_798_823_673, Mode::Placement).unwrap();
+}

@@ -200,9 +200,11 @@ impl<'a, 'p> Planner<'a, 'p> {
         let may_change =
             self.inputs.movable.is_empty() && self.simulation.vacated.is_empty() && !self.inputs.is_replacing;
         let spare = |parts| Vec::from_iter(self.spare_nodes(parts).into_iter().map(|node| &node.name));
-        if self.score(&fresh) < score
-            || (may_change && missing(&fresh) == score.0 && spare(&fresh) == spare(parts))
-        {
+        // A saving waits for the replacement too: one Job on its new node would make that node seem free for headroom.
+        let urgent = |(missing, due, ..): Score| (missing, due);
+        let new = self.score(&fresh);
+        let is_better = if self.inputs.is_replacing { urgent(new) < urgent(score) } else { new < score };
+        if is_better || (may_change && missing(&fresh) == score.0 && spare(&fresh) == spare(parts)) {
             *parts = fresh;
         } else {
             self.simulation.roll_back(checkpoint);
