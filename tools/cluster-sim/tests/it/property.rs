@@ -349,10 +349,23 @@ fn a_merge_whose_small_machines_are_out_of_stock_gets_one_large_machine() {
 }
 
 #[test]
-fn the_known_limits_of_starting_nodes_and_open_replacements_are_excused() {
-    for seed in [1_798_817_687, 1_798_817_978, 1_798_818_194, 1_798_820_045] {
-        property::check(seed, Mode::Placement).unwrap();
-    }
+fn the_unused_partner_of_a_first_tainted_machine_is_excused() {
+    property::check(1_798_817_687, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_replacement_that_is_configured_as_its_operator_returns_is_excused() {
+    property::check(1_798_817_978, Mode::Placement).unwrap();
+}
+
+#[test]
+fn the_wait_for_a_node_that_dies_while_it_starts_is_excused() {
+    property::check(1_798_818_194, Mode::Placement).unwrap();
+}
+
+#[test]
+fn the_wait_for_a_gpu_trial_in_a_failed_zone_is_excused() {
+    property::check(1_798_820_045, Mode::Placement).unwrap();
 }
 
 #[test]

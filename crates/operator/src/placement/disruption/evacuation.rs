@@ -118,6 +118,18 @@ pub(super) fn is_spread(pod: &PodState) -> bool {
     !pod.pod.spec.spread.is_empty()
 }
 
+/// Whether evicted pods could take a node that was just added for a Pending pod. The scheduler retries an Unschedulable
+/// pod only after a back-off, and prefers empty nodes.
+fn may_take_new_node(context: DisruptionContext<'_>, outcomes: &Outcomes<'_>) -> bool {
+    // A joining node may already take evicted pods, while its own pods stay listed until its drivers have registered.
+    let mut joining = context.machines.joining_nodes().filter_map(|name| context.cluster.nodes.get(name));
+    let is_open_early = joining.any(|node| node.schedulable_since.is_some());
+    outcomes.iter().any(|(pod, outcome)| {
+        let is_expected = is_open_early && matches!(outcome, Outcome::Listed { short: false, .. });
+        pod.pod.unschedulable && (is_expected || matches!(outcome, Outcome::Assigned(_)))
+    })
+}
+
 impl Evacuation {
     pub(super) fn new(context: DisruptionContext<'_>, machine: MachineId, cause: Cause) -> Self {
         let (now, (workloads, permitted)) = (context.now, Default::default());
@@ -264,16 +276,8 @@ impl Evacuation {
         {
             return Step::Wait;
         }
-        // The scheduler retries an Unschedulable pod only after a back-off, and prefers empty nodes: evicted pods would take
-        // the node that was just added for it. The wait is bounded, because a busy cluster always has such pods.
-        // A joining node may already take evicted pods, while its own pods stay listed until its drivers have registered.
-        let mut joining = context.machines.joining_nodes().filter_map(|name| cluster.nodes.get(name));
-        let is_open_early = joining.any(|node| node.schedulable_since.is_some());
-        let awaits_retry = |(pod, outcome): &(&PodState, Outcome)| {
-            let is_expected = is_open_early && matches!(outcome, Outcome::Listed { short: false, .. });
-            pod.pod.unschedulable && (is_expected || matches!(outcome, Outcome::Assigned(_)))
-        };
-        if now.since(self.progress) < stall_timeout / 2 && outcomes.iter().any(awaits_retry) {
+        // The wait is bounded, because a busy cluster always has such pods.
+        if now.since(self.progress) < stall_timeout / 2 && may_take_new_node(context, outcomes) {
             return Step::Wait;
         }
         // The replacement would be Pending meanwhile, or for good if the pod that holds its room is stuck. This wait is

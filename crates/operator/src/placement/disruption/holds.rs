@@ -291,12 +291,14 @@ impl Holds {
         }
     }
 
-    /// Whether a node may be part of a merge of this many nodes onto this many machines.
-    pub(super) fn may_merge(&self, node: &Arc<str>, size: (usize, usize)) -> bool {
-        let is_refused = |why: &Why| {
-            matches!(why, Why::Unmerged { nodes, machines } if size >= (*nodes, *machines)).then_some(())
+    /// The most machines onto which a node may be merged, as one of `members` nodes.
+    pub(super) fn most_machines(&self, node: &Arc<str>, members: usize) -> usize {
+        let limit = |why: &Why| match why {
+            Why::Unmerged { nodes, machines } if members == *nodes => Some(machines.saturating_sub(1)),
+            Why::Unmerged { nodes, .. } if members > *nodes => Some(0),
+            _ => None,
         };
-        self.find(&Scope::Node(node.clone()), is_refused).is_none()
+        self.find(&Scope::Node(node.clone()), limit).map_or(usize::MAX, |(most, _)| most)
     }
 
     /// Ends all refusals, because the shard's stock or prices have changed.

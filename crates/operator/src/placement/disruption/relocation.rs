@@ -35,19 +35,21 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
         let follows = is_follower(cluster, &pod.pod.spec);
         // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread.
         let spec = &pod.pod.spec;
-        let selects_nothing = spec.node_selector.is_empty() && spec.node_terms.is_none();
-        let freedom = (runs_anywhere(pod), spec.claims.is_empty(), selects_nothing);
+        let freedom = (runs_anywhere(pod), spec.claims.is_empty(), !selects_nodes(spec));
         (pod.pod.operator_itself, follows, largest_first(pod), freedom, by_size(pod))
     });
     pods
+}
+
+fn selects_nodes(spec: &PodSpec) -> bool {
+    !spec.node_selector.is_empty() || spec.node_terms.is_some()
 }
 
 /// Whether a pod has no placement constraints. It moves after constrained pods of the same size, so that it
 /// does not take their only destination.
 pub(super) fn runs_anywhere(pod: &PodState) -> bool {
     let spec = &pod.pod.spec;
-    spec.node_selector.is_empty()
-        && spec.node_terms.is_none()
+    !selects_nodes(spec)
         && spec.claims.is_empty()
         && !spec.resource_claims
         && spec.host_ports.is_empty()

@@ -66,8 +66,8 @@ pub(crate) struct Attempt {
     counted: BTreeSet<MachineId>,
     /// Whether a machine of the current round has joined.
     delivered: bool,
-    /// The pool of the last machine that did not help.
-    pub(crate) failed_pool: Option<Arc<str>>,
+    /// The pool of the last machine that did not help. The name is empty if it had no pool.
+    failed_pool: Option<Arc<str>>,
     /// How many rounds have been forgiven.
     forgiven: u32,
     last_pending: Option<UnixNanos>,
@@ -88,6 +88,12 @@ impl Attempt {
                 self.fail_round(now);
             }
         }
+    }
+
+    /// Records the pool of a machine that did not help. Returns whether the previous such machine was in another pool.
+    pub(crate) fn fails_in_new_pool(&mut self, pool: Option<&str>) -> bool {
+        let pool = pool.unwrap_or_default();
+        self.failed_pool.replace(pool.into()).is_some_and(|before| &*before != pool)
     }
 
     /// Ends the round without a failure, because a machine of it has shown something that the next purchase

@@ -168,7 +168,7 @@ impl Pending {
         for id in settled {
             let node =
                 machines.all.get(id).and_then(|machine| simulation.cluster.nodes.get(machine.node.as_ref()?));
-            let pool = machines.all.get(id).and_then(|machine| machine.pool.clone());
+            let pool = machines.all.get(id).and_then(|machine| machine.pool.as_deref());
             let used = node
                 .is_some_and(|node| assigned.contains(&*node.name) || simulation.cluster.has_workload(node));
             for (workload, attempt) in self.attempts.iter_mut() {
@@ -178,9 +178,7 @@ impl Pending {
                 };
                 if let Some(spec) = without_room.get(workload).filter(|_| !used) {
                     // Each pool learns the taints of a type for itself.
-                    let before = std::mem::replace(&mut attempt.failed_pool, pool.clone());
-                    let has_failed = before.is_some() || attempt.failures.rounds > 0;
-                    if node.is_some_and(|node| is_too_small((node, spec))) || (has_failed && before != pool) {
+                    if attempt.fails_in_new_pool(pool) || node.is_some_and(|node| is_too_small((node, spec))) {
                         attempt.forgive(id);
                     }
                 }

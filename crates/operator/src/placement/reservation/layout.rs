@@ -55,9 +55,22 @@ pub(super) fn missing(parts: &[Part<'_>]) -> usize {
     parts.iter().map(|part| part.count - part.nodes.len()).sum()
 }
 
-/// Lower is better: the pods without room, then of the nodes that stay only for these pods the due ones, the price in
-/// billionths of a dollar, and the number.
-pub(super) type Score = (usize, usize, i128, usize);
+/// Lower is better, field by field. All but the first describe the nodes that stay only for these pods.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Score {
+    /// The pods without room.
+    missing: usize,
+    due: usize,
+    /// In billionths of a dollar an hour.
+    price: i128,
+    nodes: usize,
+}
+
+impl Score {
+    fn without_cost(self) -> Self {
+        Self { price: 0, nodes: 0, ..self }
+    }
+}
 
 pub(super) struct Planner<'a, 'p> {
     pub(super) simulation: &'p mut Simulation<'a>,
@@ -181,7 +194,8 @@ impl<'a, 'p> Planner<'a, 'p> {
     pub(super) fn score(&self, parts: &[Part<'a>]) -> Score {
         let spare = self.spare_nodes(parts);
         let due = spare.iter().filter(|node| (self.inputs.is_due)(&node.name)).count();
-        (missing(parts), due, spare.iter().map(|node| i128::from(self.price(node))).sum(), spare.len())
+        let price = spare.iter().map(|node| i128::from(self.price(node))).sum();
+        Score { missing: missing(parts), due, price, nodes: spare.len() }
     }
 
     /// Places the pods on their earlier nodes, or from scratch if that is no worse.
@@ -189,7 +203,7 @@ impl<'a, 'p> Planner<'a, 'p> {
         let checkpoint = self.simulation.checkpoint();
         self.fill(parts);
         let score = self.score(parts);
-        if score.0 == 0 && !self.inputs.tick {
+        if score.missing == 0 && !self.inputs.tick {
             return;
         }
         let mut fresh = Vec::from_iter(parts.iter().map(|part| Part { nodes: Vec::new(), ..*part }));
@@ -201,10 +215,9 @@ impl<'a, 'p> Planner<'a, 'p> {
             self.inputs.movable.is_empty() && self.simulation.vacated.is_empty() && !self.inputs.is_replacing;
         let spare = |parts| Vec::from_iter(self.spare_nodes(parts).into_iter().map(|node| &node.name));
         // A saving waits for the replacement too: one Job on its new node would make that node seem free for headroom.
-        let urgent = |(missing, due, ..): Score| (missing, due);
         let new = self.score(&fresh);
-        let is_better = if self.inputs.is_replacing { urgent(new) < urgent(score) } else { new < score };
-        if is_better || (may_change && missing(&fresh) == score.0 && spare(&fresh) == spare(parts)) {
+        let is_better = if self.inputs.is_replacing { new.without_cost() < score.without_cost() } else { new < score };
+        if is_better || (may_change && missing(&fresh) == score.missing && spare(&fresh) == spare(parts)) {
             *parts = fresh;
         } else {
             self.simulation.roll_back(checkpoint);

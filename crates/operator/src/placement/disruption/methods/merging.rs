@@ -58,7 +58,7 @@ impl Method for Merging {
         }
         let (unused, stable) = (unused_nodes(planner), planner.stable(&candidates));
         let stable =
-            stable.into_iter().filter(|node| planner.lifecycle.offers.holds.may_merge(&node.name, (1, 1)));
+            stable.into_iter().filter(|node| planner.lifecycle.offers.holds.most_machines(&node.name, 1) > 0);
         let stable = BTreeSet::from_iter(stable.map(|node| &*node.name));
         // Pods that still change are no reason to leave a machine unused that has been bought already.
         let is_wanted = |node: &&NodeState| {
@@ -74,13 +74,9 @@ impl Method for Merging {
         shortlist.truncate(SHORTLIST);
         let holds = &planner.lifecycle.offers.holds;
         let price = |set: &Set<'_, '_>| {
-            let may_merge = |machines: &usize| {
-                set.members.iter().all(|one| holds.may_merge(&one.node.name, (set.members.len(), *machines)))
-            };
-            set.cheapest(
-                builder.prices(set.members[0].pool),
-                (1..=MAX_MACHINES).take_while(may_merge).last()?,
-            )
+            let limits = set.members.iter().map(|one| holds.most_machines(&one.node.name, set.members.len()));
+            let most = Some(limits.fold(MAX_MACHINES, Ord::min)).filter(|most| *most > 0)?;
+            set.cheapest(builder.prices(set.members[0].pool), most)
         };
         let Some((nodes, limit, machines)) = best_set(context, &shortlist, price) else { return };
         planner.request(&Load::of(context, nodes, Purpose::Merge, limit, machines));
