@@ -198,7 +198,7 @@ impl DisruptionController {
         let scan = progress.tick && context.now >= self.next_scan();
         let recheck = scan || is_delivered || !self.proposals.is_empty();
         if recheck {
-            self.lifecycle.offers.clear_reservations();
+            self.lifecycle.offers.clear_reservations(context.cluster);
         }
         // Evacuations have already evicted pods, so they choose their destinations before the offers do.
         for command in self.lifecycle.advance(simulation, context, progress.outcomes) {

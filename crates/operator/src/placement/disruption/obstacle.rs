@@ -1,6 +1,7 @@
 //! Why a node stays. Events, metrics and the node report all render this one type.
 
 use std::fmt;
+use std::sync::Arc;
 
 use bigfleet_types::UnixNanos;
 
@@ -18,6 +19,8 @@ pub(super) enum Obstacle {
     Interrupted,
     /// The cluster's requests keep rising.
     Growing,
+    /// The pods of this deleted node are about to be recreated, and may need the same room.
+    DeletedNode(Arc<str>),
     /// It costs nothing, and a paid node needs the same room.
     PaidFirst,
     /// A protection, described.
@@ -61,7 +64,7 @@ impl Obstacle {
 
     /// Whether the node only waits for other nodes to be done.
     pub(super) fn is_queue(&self) -> bool {
-        matches!(self, Self::Budget(_, 1..) | Self::Unproven | Self::TooManyRequests)
+        matches!(self, Self::Budget(_, 1..) | Self::Unproven | Self::TooManyRequests | Self::DeletedNode(_))
     }
 
     /// Whether a new machine could remove it.
@@ -84,6 +87,9 @@ impl fmt::Display for Obstacle {
                 f.write_str("its provider is about to take it back, and its pods are being evicted")
             }
             Self::Growing => f.write_str("the cluster is growing, and would soon need it again"),
+            Self::DeletedNode(node) => {
+                write!(f, "the pods of the deleted node {node} have not been recreated yet")
+            }
             Self::PaidFirst => f.write_str("nodes that cost money are removed first"),
             Self::Protected(why) | Self::Unfinished(why) | Self::FleetLimit(why) | Self::Held(why, None) => {
                 f.write_str(why)

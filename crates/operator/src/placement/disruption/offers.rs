@@ -17,7 +17,7 @@ use super::obstacle::Obstacle;
 use super::protection;
 use super::record::{Disruptions, Move};
 use super::relocation::PlacementStrategy;
-use crate::placement::model::cluster::{ByNode, NodeState, PodState};
+use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
 use crate::placement::model::machines::Health;
 use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::scheduling::simulation::Simulation;
@@ -38,6 +38,8 @@ pub(super) struct Offers {
     reserved: ByNode<bool>,
     /// The destinations in the simulation before that.
     were_reserved: BTreeSet<Arc<str>>,
+    /// A deleted node that still had pods in the last simulation.
+    deleted_node: Option<Arc<str>>,
     /// Why each node that was checked stays.
     pub(super) obstacles: ByNode<Obstacle>,
     /// Nodes whose disposition may have changed.
@@ -123,7 +125,12 @@ impl Offers {
     }
 
     /// Cancels all reservations, so that they are made from scratch.
-    pub(super) fn clear_reservations(&mut self) {
+    pub(super) fn clear_reservations(&mut self, cluster: &Cluster) {
+        // Kubernetes removes such pods after about a minute. One that never ran may name a node that never existed.
+        let has_run = |pod: &PodState| pod.pod.started.is_some() && pod.pod.deletion.is_none();
+        let mut deleted = cluster.nodes.values().filter(|node| node.object.is_none());
+        self.deleted_node =
+            deleted.find(|node| cluster.workload_pods(node).any(has_run)).map(|node| node.name.clone());
         self.were_reserved = std::mem::take(&mut self.reserved).into_keys().collect();
         self.changed.extend(self.were_reserved.iter().cloned());
     }
@@ -221,7 +228,8 @@ impl Offers {
                 Cause { reason: Reason::Cheaper, saving }
             }
         };
-        if let Err(obstacle) = self.admit(context, &node.name, cause.reason) {
+        let deleted_node = self.deleted_node.clone().map(Obstacle::DeletedNode);
+        if let Some(obstacle) = self.admit(context, &node.name, cause.reason).err().or(deleted_node) {
             simulation.roll_back(checkpoint);
             simulation.vacated.remove(&*node.name);
             return Err(obstacle);

@@ -178,7 +178,8 @@ impl Pending {
                 };
                 if let Some(spec) = without_room.get(workload).filter(|_| !used) {
                     // Each pool learns the taints of a type for itself.
-                    if attempt.fails_in_new_pool(pool) || node.is_some_and(|node| is_too_small((node, spec))) {
+                    if attempt.fails_in_new_pool(pool) || node.is_some_and(|node| is_too_small((node, spec)))
+                    {
                         attempt.forgive(id);
                     }
                 }

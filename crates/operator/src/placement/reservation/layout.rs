@@ -216,7 +216,8 @@ impl<'a, 'p> Planner<'a, 'p> {
         let spare = |parts| Vec::from_iter(self.spare_nodes(parts).into_iter().map(|node| &node.name));
         // A saving waits for the replacement too: one Job on its new node would make that node seem free for headroom.
         let new = self.score(&fresh);
-        let is_better = if self.inputs.is_replacing { new.without_cost() < score.without_cost() } else { new < score };
+        let is_better =
+            if self.inputs.is_replacing { new.without_cost() < score.without_cost() } else { new < score };
         if is_better || (may_change && missing(&fresh) == score.missing && spare(&fresh) == spare(parts)) {
             *parts = fresh;
         } else {
