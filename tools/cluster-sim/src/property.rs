@@ -233,6 +233,10 @@ impl Run {
         self.world.start_all();
         steps.iter().try_for_each(|step| self.step(step))?;
         self.settle()?;
+        // A node that is kept for growth goes when the trend ends, with or without a restart.
+        while (0..self.world.sites.len()).any(|at| settled::may_be_growing(&self.world, at)) {
+            self.settle()?;
+        }
         let (settled, restarted) = (self.world.history().len(), self.world.now);
         for process in self.world.processes() {
             self.step(&Step::Restart(process, 5))?;

@@ -192,7 +192,7 @@ fn is_constrained(pod: &Pod) -> bool {
 }
 
 /// Whether the operator may still keep underused nodes for the cluster's growth.
-fn may_be_growing(world: &World, at: usize) -> bool {
+pub(super) fn may_be_growing(world: &World, at: usize) -> bool {
     let mut recent =
         world.history().iter().rev().take_while(|entry| entry.at + GROWTH_ENDS > world.elapsed());
     recent.any(|entry| {

@@ -397,3 +397,13 @@ fn a_gang_that_terminates_on_a_dead_node_gets_no_machine_in_another_zone() {
 fn headroom_does_not_follow_a_job_onto_the_new_node_of_a_replacement() {
     property::check(1_798_823_673, Mode::Placement).unwrap();
 }
+
+#[test]
+fn evicted_pods_do_not_take_the_room_that_the_pods_of_a_deleted_node_need() {
+    property::check(1_798_824_654, Mode::Placement).unwrap();
+}
+
+#[test]
+fn the_end_of_a_growth_trend_is_not_blamed_on_a_restart() {
+    property::check(1_798_824_072, Mode::Placement).unwrap();
+}
