@@ -407,3 +407,8 @@ fn evicted_pods_do_not_take_the_room_that_the_pods_of_a_deleted_node_need() {
 fn the_end_of_a_growth_trend_is_not_blamed_on_a_restart() {
     property::check(1_798_824_072, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_pod_gets_a_machine_while_its_slow_victim_still_repels_it() {
+    property::check(1_798_829_049, Mode::Placement).unwrap();
+}

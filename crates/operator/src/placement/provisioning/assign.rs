@@ -113,7 +113,7 @@ pub(crate) fn run<'a>(
     let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();
     outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
     for (pod, outcome) in &mut outcomes {
-        if let Some(node) = nominated(cluster, pod, scope) {
+        if let Some(node) = nominated(simulation, pod, scope) {
             let has_claims = pod.pod.spec.resource_claims || !pod.pod.spec.claims.is_empty();
             match has_claims.then(|| Search::of_pod(simulation, pod)) {
                 Some(Ok(mut search)) => search.put(simulation, Site::Node(node)),
@@ -163,7 +163,12 @@ pub(crate) fn assign_planned<'a>(
 }
 
 /// The node that the scheduler or the DaemonSet controller has chosen for a pod.
-fn nominated<'a>(cluster: &'a Cluster, pod: &PodState, scope: Scope<'_>) -> Option<&'a NodeState> {
+fn nominated<'a>(
+    simulation: &mut Simulation<'a>,
+    pod: &'a PodState,
+    scope: Scope<'_>,
+) -> Option<&'a NodeState> {
+    let cluster = simulation.cluster;
     let is_rejected = || scope.attempts.get(pod.workload()).is_some_and(|one| one.rejected_at.is_some());
     if let Some((node, _)) = cluster.devices.reserved_node(&pod.pod).and_then(|name| cluster.node(name))
         && !is_rejected()
@@ -173,9 +178,15 @@ fn nominated<'a>(cluster: &'a Cluster, pod: &PodState, scope: Scope<'_>) -> Opti
     let (node, _) = cluster.node(pod.pod.nominated.as_deref()?)?;
     let victims_leave = || cluster.pods_on(node).any(|other| other.is_leaving(scope.now));
     // A new machine is faster than a victim that is stuck or has a long grace period, whose successor needs one anyway.
-    let is_slow = || {
-        !node.free.covers(&pod.template.size)
-            && cluster.pods_on(node).any(|other| other.pod.deletion.is_some() && other.occupies)
+    // The victim may hold resources, a port or a volume slot, or repel the pod.
+    let mut is_slow = || {
+        cluster.pods_on(node).any(|other| other.pod.deletion.is_some() && other.occupies) && {
+            let checkpoint = simulation.checkpoint();
+            let fits =
+                Search::of_pod(simulation, pod).is_ok_and(|mut search| search.place_on(simulation, node));
+            simulation.roll_back(checkpoint);
+            !fits
+        }
     };
     (pod.template.is_per_node() || ((scope.usable(pod)(node) || victims_leave()) && !is_slow()))
         .then_some(node)
