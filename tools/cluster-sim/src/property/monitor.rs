@@ -312,8 +312,11 @@ impl Monitor {
             }
             Event::Annotated { .. } => memory.kept = now,
             Event::Cordoned { node } => {
-                let is_met =
-                    |pod: &Pod| (pod.name().to_owned(), preferences::is_met(cluster, pod).then_some(now));
+                let is_met = |pod: &Pod| {
+                    let is_met =
+                        preferences::is_met(cluster, pod) && !preferences::awaits_replica(cluster, pod);
+                    (pod.name().to_owned(), is_met.then_some(now))
+                };
                 memory.met_at_cordon.extend(cluster.pods_on(node).map(is_met));
             }
             Event::Unschedulable { pod } => {

@@ -39,6 +39,12 @@ pub(super) fn is_met(cluster: &Cluster, pod: &Pod) -> bool {
     is_met_on(cluster, pod, pod.node())
 }
 
+/// Whether a replica of a pod's StatefulSet is terminating. Until it has been recreated, the spread is incomplete.
+pub(super) fn awaits_replica(cluster: &Cluster, pod: &Pod) -> bool {
+    pod.is_owned_by("StatefulSet")
+        && cluster.pods.values().any(|other| other.owner_uid() == pod.owner_uid() && !other.is_active())
+}
+
 /// Whether a bound pod breaks its soft spread, although it fits on an untainted node where it would not.
 pub(super) fn could_be_met(cluster: &Cluster, pod: &Pod) -> bool {
     if soft_spread(pod).next().is_none() || is_met(cluster, pod) {

@@ -412,3 +412,8 @@ fn the_end_of_a_growth_trend_is_not_blamed_on_a_restart() {
 fn a_pod_gets_a_machine_while_its_slow_victim_still_repels_it() {
     property::check(1_798_829_049, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_spread_is_not_judged_while_a_replica_of_its_stateful_set_terminates() {
+    property::check(1_798_829_885, Mode::Placement).unwrap();
+}

@@ -71,9 +71,7 @@ pub(super) fn judge_preference(
     let Some(cordoned) = successor_key(pod).and_then(|key| *memory.was_met.get(key)?) else { return Ok(()) };
     let mut replicas = cluster.pods.values().filter(|other| other.owner_uid() == pod.owner_uid());
     // The spread is complete only once all replicas have been recreated.
-    if replicas
-        .any(|other| other.node().is_none() || (other.is_owned_by("StatefulSet") && !other.is_active()))
-    {
+    if replicas.any(|other| other.node().is_none()) || preferences::awaits_replica(cluster, pod) {
         return Ok(());
     }
     let left_due_node = pod.owner_uid().and_then(|owner| memory.left_due_node.get(owner));
