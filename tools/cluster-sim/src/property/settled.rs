@@ -371,12 +371,22 @@ fn check_needed<'a>(
         let (mut view, new) = offer.added_to(view);
         view.nodes[new].free.take(own_cpu, own_slots);
         if view.nodes[new].free.cpu >= 0 && certainly_fit(&view, at, &pods, |other| other == new) {
-            return Ok(Some(offer.slot));
+            let may_part =
+                pods.iter().any(|pod| follows(pod)) && !certainly_fit(&view, at, &pods, |other| other != at);
+            let excuses = [(may_part, "an affinity target may go to another node")];
+            if coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &excuses) {
+                return Ok(Some(offer.slot));
+            }
         }
     }
     coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &[]);
     movable.extend(buffer.is_none().then_some((at, slot.class.price_per_hour, pods, pool)));
     Ok(None)
+}
+
+/// Whether a pod has affinity to another workload.
+fn follows(pod: &Pod) -> bool {
+    affinity_terms(pod).iter().any(|term| !term_matches(term, pod, pod))
 }
 
 /// Whether the pods of node `from` fit on the `allowed` nodes under every placement that is tried.
@@ -391,7 +401,6 @@ fn certainly_fit<'a>(
 ) -> bool {
     let mut pods = pods.to_vec();
     // In the documented order of eviction: pods with affinity to another workload go last.
-    let follows = |pod: &Pod| affinity_terms(pod).iter().any(|term| !term_matches(term, pod, pod));
     pods.sort_by_key(|pod| (follows(pod), Reverse((pod.requests.cpu, pod.requests.memory))));
     let mut chance = Seeded::new(0);
     let directions = [Some(1), Some(-1)].into_iter().chain([None; RANDOM_PLACEMENTS]);

@@ -417,3 +417,8 @@ fn a_pod_gets_a_machine_while_its_slow_victim_still_repels_it() {
 fn a_spread_is_not_judged_while_a_replica_of_its_stateful_set_terminates() {
     property::check(1_798_829_885, Mode::Placement).unwrap();
 }
+
+#[test]
+fn no_cheaper_machine_is_required_if_an_affinity_target_may_go_elsewhere() {
+    property::check(1_798_829_953, Mode::Placement).unwrap();
+}
