@@ -92,17 +92,13 @@ impl ClosedLoop {
             let ahead = UnixNanos(self.now.0.saturating_sub(UnixNanos(0).after(LOOK_AHEAD).0));
             self.shard.settle(ahead, &mut self.provider);
             self.roll_up()?;
-            let audit = self.knobs.audit_every;
-            let expected = (audit > 0 && self.cycle.is_multiple_of(audit))
-                .then(|| self.shard.decide_from_scratch(self.now));
+            let is_audited = self.knobs.audit_every > 0 && self.cycle.is_multiple_of(self.knobs.audit_every);
+            if is_audited {
+                self.shard.core.capture_next_input();
+            }
             self.shard.settle(self.now, &mut self.provider);
-            if expected
-                .is_some_and(|expected| self.published().is_none_or(|found| found.decisions != expected))
-            {
-                return Err(format!(
-                    "cycle {}: the incremental decision differs from that of a freshly loaded engine",
-                    self.cycle
-                ));
+            if is_audited {
+                self.shard.audit(self.now).map_err(|why| format!("cycle {}: {why}", self.cycle))?;
             }
             self.look();
             self.record();

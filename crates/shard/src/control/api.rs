@@ -298,6 +298,17 @@ impl Control {
         EngineStateView!(self).engine_events(now)
     }
 
+    /// Makes the next cycle save [`Self::engine_events`] just before it decides. Events that are read between
+    /// cycles lack what a cycle updates first, such as the offerings to avoid.
+    pub fn capture_next_input(&mut self) {
+        (self.audits.captures_input, self.audits.captured_input) = (true, None);
+    }
+
+    /// Removes and returns the events that [`Self::capture_next_input`] asked for; `None` until a cycle has run.
+    pub fn take_captured_input(&mut self) -> Option<Vec<Event>> {
+        self.audits.captured_input.take()
+    }
+
     /// Adds the units and node reports of the last cycle, and the fleet policy, to an engine that has received
     /// [`Self::engine_events`].
     pub fn copy_placement_to(&self, engine: &mut Engine) {

@@ -383,6 +383,9 @@ impl Control {
         UsageSync!(self).apply_usage();
 
         self.effects.needs_cycle = false;
+        if std::mem::take(&mut self.audits.captures_input) {
+            self.audits.captured_input = Some(self.engine_events(now));
+        }
         #[cfg(feature = "faults")]
         DecisionAuditor!(self).plant_fault();
     }

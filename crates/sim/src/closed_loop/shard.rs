@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_engine::{Decisions, Engine};
+use bigfleet_engine::Engine;
 use bigfleet_shard::control::Control;
 use bigfleet_shard::io::{Input, Output, Published, SessionId};
 use bigfleet_shard::metrics::Metrics;
@@ -65,13 +65,17 @@ impl Shard {
         }
     }
 
-    /// Returns the decision of a new engine that is loaded with only the current state.
-    pub(super) fn decide_from_scratch(&mut self, now: UnixNanos) -> Decisions {
+    /// Compares the published decision with that of a new engine that is loaded with only the captured input.
+    pub(super) fn audit(&mut self, now: UnixNanos) -> Result<(), &'static str> {
+        let mut events = self.core.take_captured_input().ok_or("the shard ran no cycle")?;
         let mut engine = Engine::new(self.core.config().policy.clone());
-        let mut events = self.core.engine_events(now);
         shuffle(&mut events, &mut self.order);
         events.into_iter().for_each(|event| engine.apply(event));
-        engine.decide(now)
+        let expected = engine.decide(now);
+        if self.published.as_ref().is_none_or(|found| found.decisions != expected) {
+            return Err("the incremental decision differs from that of a freshly loaded engine");
+        }
+        Ok(())
     }
 
     fn answer(&mut self, output: Output, provider: &mut Provider) -> Option<Input> {

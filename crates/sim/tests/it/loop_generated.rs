@@ -272,3 +272,10 @@ fn a_lagging_list_does_not_restore_removed_machines() {
 fn a_gang_at_its_siblings_machines_comes_to_rest() {
     [2324, 4689, 5843, 6678, 7951, 8248].into_iter().for_each(comes_to_rest);
 }
+
+/// Regression test: the new engine was loaded before the cycle had marked the offerings to avoid, so it chose
+/// another machine than the shard.
+#[test]
+fn the_audit_sees_the_offerings_that_its_cycle_begins_to_avoid() {
+    comes_to_rest(1_798_841_014);
+}

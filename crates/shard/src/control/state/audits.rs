@@ -31,6 +31,10 @@ pub(crate) struct Audits {
     /// The number of audits that found a divergence.
     #[cfg(feature = "faults")]
     pub(crate) noticed: u64,
+    /// Whether the next cycle saves its input in `captured_input`.
+    pub(crate) captures_input: bool,
+    /// Set by that cycle, and cleared when it is read.
+    pub(crate) captured_input: Option<Vec<bigfleet_engine::Event>>,
 }
 
 #[derive(Debug)]
