@@ -198,7 +198,8 @@ impl DisruptionController {
         let scan = progress.tick && context.now >= self.next_scan();
         let recheck = scan || is_delivered || !self.proposals.is_empty();
         if recheck {
-            self.lifecycle.offers.clear_reservations(context.cluster);
+            self.lifecycle.offers.find_deleted_node(context.cluster);
+            self.lifecycle.offers.clear_reservations();
         }
         // Evacuations have already evicted pods, so they choose their destinations before the offers do.
         for command in self.lifecycle.advance(simulation, context, progress.outcomes) {

@@ -124,13 +124,17 @@ impl Offers {
         self.holds.expire(context);
     }
 
-    /// Cancels all reservations, so that they are made from scratch.
-    pub(super) fn clear_reservations(&mut self, cluster: &Cluster) {
+    /// Looks for a deleted node whose pods still exist. No node is offered meanwhile, because their replacements need room.
+    pub(super) fn find_deleted_node(&mut self, cluster: &Cluster) {
         // Kubernetes removes such pods after about a minute. One that never ran may name a node that never existed.
         let has_run = |pod: &PodState| pod.pod.started.is_some() && pod.pod.deletion.is_none();
         let mut deleted = cluster.nodes.values().filter(|node| node.object.is_none());
         self.deleted_node =
             deleted.find(|node| cluster.workload_pods(node).any(has_run)).map(|node| node.name.clone());
+    }
+
+    /// Cancels all reservations, so that they are made from scratch.
+    pub(super) fn clear_reservations(&mut self) {
         self.were_reserved = std::mem::take(&mut self.reserved).into_keys().collect();
         self.changed.extend(self.were_reserved.iter().cloned());
     }
@@ -228,6 +232,7 @@ impl Offers {
                 Cause { reason: Reason::Cheaper, saving }
             }
         };
+        // This obstacle is checked last, so that the user is told of any that outlasts it.
         let deleted_node = self.deleted_node.clone().map(Obstacle::DeletedNode);
         if let Some(obstacle) = self.admit(context, &node.name, cause.reason).err().or(deleted_node) {
             simulation.roll_back(checkpoint);

@@ -218,7 +218,7 @@ impl<'a, 'p> Planner<'a, 'p> {
         let new = self.score(&fresh);
         let is_better =
             if self.inputs.is_replacing { new.without_cost() < score.without_cost() } else { new < score };
-        if is_better || (may_change && missing(&fresh) == score.missing && spare(&fresh) == spare(parts)) {
+        if is_better || (may_change && new.missing == score.missing && spare(&fresh) == spare(parts)) {
             *parts = fresh;
         } else {
             self.simulation.roll_back(checkpoint);
