@@ -367,19 +367,21 @@ fn check_needed<'a>(
     costs.excused += if fits { slot.cents() } else { 0 };
     let is_half = |offer: &Offer<'_>| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour;
     let own = offers.iter().filter(|offer| offer.pool == pool);
+    let mut is_excused = false;
     for offer in own.filter(|offer| renewals.due.contains(name) || is_half(offer)) {
         let (mut view, new) = offer.added_to(view);
         view.nodes[new].free.take(own_cpu, own_slots);
         if view.nodes[new].free.cpu >= 0 && certainly_fit(&view, at, &pods, |other| other == new) {
             let may_part =
                 pods.iter().any(|pod| follows(pod)) && !certainly_fit(&view, at, &pods, |other| other != at);
-            let excuses = [(may_part, "an affinity target may go to another node")];
-            if coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &excuses) {
+            if !may_part {
                 return Ok(Some(offer.slot));
             }
+            is_excused = true;
         }
     }
-    coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &[]);
+    let excuses = [(is_excused, "an affinity target may go to another node")];
+    coverage::judges(Rule::WasteIsReleased, NO_CHEAPER, &excuses);
     movable.extend(buffer.is_none().then_some((at, slot.class.price_per_hour, pods, pool)));
     Ok(None)
 }
