@@ -81,6 +81,8 @@ struct Memory {
     /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
     unschedulable: usize,
     unused_machines: usize,
+    /// For each earlier phase: its end, and how many more of its machines may be released unused.
+    past_phases: Vec<(UnixNanos, usize)>,
     /// By pool: when the first machine with a taint was released. The cluster cannot know the taint before it has had one.
     learned_taint: BTreeMap<String, UnixNanos>,
     /// The same for each instance type that is smaller than declared.

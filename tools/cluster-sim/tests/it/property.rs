@@ -422,3 +422,8 @@ fn a_spread_is_not_judged_while_a_replica_of_its_stateful_set_terminates() {
 fn no_cheaper_machine_is_required_if_an_affinity_target_may_go_elsewhere() {
     property::check(1_798_829_953, Mode::Placement).unwrap();
 }
+
+#[test]
+fn an_unused_machine_that_the_user_cordoned_counts_against_the_phase_that_bought_it() {
+    property::check(1_798_854_883, Mode::Placement).unwrap();
+}

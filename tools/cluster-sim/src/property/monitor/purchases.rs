@@ -56,7 +56,7 @@ impl Monitor {
         })
     }
 
-    /// Counts a machine that is released without ever having held a pod.
+    /// Counts a machine that is released without ever having held a pod against the phase that bought it.
     pub(super) fn judge_release(&mut self, world: &World, at: usize, machine: &str) {
         let (now, memory) = (world.now, &mut self.clusters[at]);
         let node = world.provider.slots.get(machine).and_then(Slot::node).unwrap_or_default();
@@ -110,8 +110,13 @@ impl Monitor {
         let is_used = memory.joined.get(&node).is_none_or(|(_, used)| *used);
         let check = "a machine was used, or counts against its phase";
         let excuses = if is_used { &[][..] } else { &excuses };
-        memory.unused_machines +=
-            usize::from(coverage::judges(Rule::PurchasesAreBounded, check, excuses) && !is_used);
+        if coverage::judges(Rule::PurchasesAreBounded, check, excuses) && !is_used {
+            // A cordon by the user keeps an unused machine beyond the phase that bought it.
+            match memory.past_phases.iter_mut().find(|(end, _)| bought <= *end) {
+                Some((_, allowed @ 1..)) => *allowed -= 1,
+                _ => memory.unused_machines += 1,
+            }
+        }
     }
 
     /// Limits the unused machines of a phase to one per Unschedulable or reserved pod.
@@ -125,6 +130,7 @@ impl Monitor {
             );
             let reserved = std::mem::replace(&mut memory.reserved_pods, memory.reserved.0);
             let pods = pods + reserved;
+            memory.past_phases.push((world.now, pods.saturating_sub(unused)));
             // The scheduler may bind a pod to another node while its machine boots.
             let excuses = [
                 (unused <= pods, "one for each Pending pod"),
