@@ -439,8 +439,9 @@ impl Run {
                         waited <= WAIT_LIMIT + (FAILURE_TIMEOUT + WAIT_LIMIT) * self.failed_joins,
                         "a machine never joins",
                     ),
+                    // The bootstrap data may differ by pool, so each pool learns a type's taints from its own node.
                     (
-                        waited <= WAIT_LIMIT * 3 / 2 && self.monitor.has_learned_taint(at, since),
+                        waited <= WAIT_LIMIT + WAIT_LIMIT / 2 * self.monitor.taints_learned(at, since),
                         "a round showed a taint",
                     ),
                     // Each of the fleet's two GPU types may be tried before the other machines are bought.

@@ -144,9 +144,9 @@ impl Monitor {
         self.clusters[cluster].unschedulable += world.pending_pods(cluster).count();
     }
 
-    /// Whether a machine was released after this time because of a taint that nothing had declared.
-    pub(super) fn has_learned_taint(&self, cluster: usize, since: UnixNanos) -> bool {
-        self.clusters[cluster].learned_taint.values().any(|at| *at > since)
+    /// The number of pools that released their first machine with an undeclared taint after this time.
+    pub(super) fn taints_learned(&self, cluster: usize, since: UnixNanos) -> u32 {
+        self.clusters[cluster].learned_taint.values().map(|at| u32::from(*at > since)).sum()
     }
 
     /// Whether a pod had to wait until one machine had shown which devices its type has.

@@ -427,3 +427,8 @@ fn no_cheaper_machine_is_required_if_an_affinity_target_may_go_elsewhere() {
 fn an_unused_machine_that_the_user_cordoned_counts_against_the_phase_that_bought_it() {
     property::check(1_798_854_883, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_pod_waits_one_round_for_each_pool_that_learns_a_taint() {
+    property::check_with_pools(1_798_854_398).unwrap();
+}
