@@ -238,6 +238,11 @@ impl Symbols {
         NeedAttribution::split(self.attributions().get(attribution.at())).map_or("", |(_, group)| group)
     }
 
+    /// Whether the Need is unknown, as when a provider has lost a machine's metadata.
+    pub(crate) fn is_unattributed(&self, attribution: AttributionIx) -> bool {
+        self.attributions().get(attribution.at()).is_empty()
+    }
+
     /// Translates an owner from the tables of `old` to these.
     pub(crate) fn renumbered(&mut self, Owner { cluster, attribution }: Owner, old: &Self) -> Owner {
         Owner {

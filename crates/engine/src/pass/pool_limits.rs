@@ -27,7 +27,10 @@ impl Pass<'_> {
         let membership = &self.fleet.membership;
         for member in membership.of(row.cluster).iter().filter(|one| membership.info(one).node_use.is_none())
         {
-            if pool::name(self.symbols.group(member.attribution)) == Some(name) {
+            // A machine without attribution may belong to any pool until its Node shows which.
+            if self.symbols.is_unattributed(member.attribution)
+                || pool::name(self.symbols.group(member.attribution)) == Some(name)
+            {
                 charge(&mut limits, self.fleet.classes.get(member.class), 1);
             }
         }

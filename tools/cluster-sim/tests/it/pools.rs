@@ -158,6 +158,19 @@ fn a_limit_holds_across_restarts_while_machines_are_coming_and_the_pod_is_told()
 }
 
 #[test]
+fn a_limit_holds_if_the_provider_loses_the_metadata_of_machines_that_are_coming() {
+    let mut sim =
+        Sim::with(Settings { boot_time: std::time::Duration::from_secs(90), ..Settings::default() });
+    sim.pool("main", "limits: {cpu: 16}");
+    sim.apply(&large("web", 4));
+    sim.wait(15);
+    sim.world.lose_provider_metadata();
+    sim.restart(Process::Shard);
+    sim.wait(300);
+    sim.expect("running==2 joins==2");
+}
+
+#[test]
 fn lowering_a_limit_or_deleting_the_last_pool_evicts_nothing_and_lifts_no_restriction() {
     let mut sim = Sim::with_pool(&of_type("m7i.2xlarge", ""));
     sim.run(&large("web", 2), 2);
