@@ -379,7 +379,8 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         recovered_at: None,
         was_used: is_old,
         is_outdated: false,
-        had_node: false,
+        // Its Node may have been deleted while the operator was down.
+        had_node: view.object.node.is_some() && view.node.is_none(),
         configured_at: None,
         joined_at: None,
         labels: Labels::new(),
