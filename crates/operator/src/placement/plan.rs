@@ -12,7 +12,7 @@ use super::disruption::context::DisruptionContext;
 use super::disruption::controller::{DisruptionController, Progress};
 use super::model::outages::MassFailure;
 use super::model::reason::Reason;
-use super::provisioning::pending;
+use super::provisioning::{assign, pending};
 use super::report::node_report::usage;
 use super::report::saved::Saved;
 use super::scheduling::requirements::RequirementBuilder;
@@ -223,6 +223,7 @@ impl Placement {
             );
         }
         self.stats.unreported_pods = unreported;
+        assign::hold_nominations(&mut simulation, &outcomes);
 
         let inputs = reservation::Inputs {
             builder,

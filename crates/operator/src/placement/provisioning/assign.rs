@@ -162,6 +162,17 @@ pub(crate) fn assign_planned<'a>(
     }
 }
 
+/// Occupies the room that the scheduler keeps for nominated pods that the plan expects on no node, because their victims
+/// are slow. No pod of the same or a lower priority gets it.
+pub(crate) fn hold_nominations<'a>(simulation: &mut Simulation<'a>, outcomes: &Outcomes<'a>) {
+    let cluster = simulation.cluster;
+    for (pod, _) in outcomes.iter().filter(|(_, outcome)| outcome.node().is_none()) {
+        if let Some((node, _)) = pod.pod.nominated.as_deref().and_then(|name| cluster.node(name)) {
+            simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node));
+        }
+    }
+}
+
 /// The node that the scheduler or the DaemonSet controller has chosen for a pod.
 fn nominated<'a>(
     simulation: &mut Simulation<'a>,
