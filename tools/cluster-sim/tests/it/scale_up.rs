@@ -295,6 +295,25 @@ fn a_pod_does_not_wait_for_a_machine_whose_node_was_deleted_before_it_was_ready(
 }
 
 #[test]
+fn a_pod_that_may_choose_its_zone_preempts_only_if_no_zone_has_a_free_machine() {
+    let web = || Workload::deployment("web", 1, "6").priority(100);
+    for web in [web().spread(ZONE), web().anti_affinity(ZONE, "web")] {
+        let fleet = vec![MachineClass { count: 3, ..in_three_zones() }];
+        let mut sim = Sim::with(Settings { clusters: 2, fleet, ..Settings::default() });
+        sim.run(&Workload::deployment("first", 1, "6").select(ZONE, "zone-a"), 1);
+        sim.apply_in(1, &web);
+        sim.wait(300);
+        sim.expect_in(1, "running==1");
+        sim.expect_in(0, "running==1 evictions==0");
+
+        sim.run(&Workload::deployment("second", 1, "6"), 2);
+        sim.world.kubectl(1, "scale deployment web --replicas=2").unwrap();
+        sim.wait(300);
+        sim.expect_in(1, "running==2");
+    }
+}
+
+#[test]
 fn a_pod_without_a_memory_request_gets_a_machine_that_holds_the_daemon_sets() {
     let mut sim = Sim::on(&[
         MachineClass::new("nano", 3, "2", "100Mi", 0.01),

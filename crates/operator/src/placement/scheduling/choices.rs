@@ -32,8 +32,25 @@ const MAX_PREFERENCES: usize = 4;
 
 /// One domain for each chosen topology key.
 type Domains<'a> = Vec<&'a str>;
-/// The position of an alternative, the chosen domains and the preferred zone.
-type Variant<'a> = (usize, Domains<'a>, Option<&'a str>);
+/// The position of an alternative, the chosen domains and the round.
+type Variant<'a> = (usize, Domains<'a>, Round<'a>);
+
+/// One pass over the alternatives of a level.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Round<'a> {
+    /// In a zone that the pod prefers.
+    Zone(&'a str),
+    /// In any allowed domain, without preemption.
+    Free,
+    /// In any allowed domain.
+    Last,
+}
+
+impl<'a> Round<'a> {
+    fn zone(self) -> Option<&'a str> {
+        if let Self::Zone(zone) = self { Some(zone) } else { None }
+    }
+}
 
 /// One way to list a pod.
 #[derive(Debug)]
@@ -43,8 +60,8 @@ pub(crate) struct Choice {
     pub(crate) units: Vec<Arc<UnitKey>>,
     /// The labels that its machine will have.
     pub(crate) labels: Rc<Labels>,
-    /// Whether it only meets a preference, avoids failing zones or adds room. It does not preempt, and a later choice is
-    /// the same without that.
+    /// Whether it only meets a preference, avoids failing zones or preemption, or adds room. It does not preempt, and a later
+    /// choice is the same without that.
     pub(crate) is_preference: bool,
     /// Whether its types have not shown the devices that the pod selects. Only one pod may try them at a time.
     pub(crate) is_trial: bool,
@@ -255,17 +272,15 @@ impl<'a> Choices<'a> {
     ) -> Result<Vec<Rc<Choice>>, String> {
         let (mut choices, mut problem, mut start) = (Vec::new(), String::new(), 0);
         let zones = self.zones.preferred(|| self.builder.domains(keys::ZONE));
+        // A free machine in the next domain is better than one that another cluster has to give up.
+        let has_choice = !self.chosen_keys.is_empty() && self.same.is_none() && self.reserved.is_none();
+        let rounds = zones.into_iter().map(Round::Zone).chain(has_choice.then_some(Round::Free));
+        let rounds = rounds.chain([Round::Last]);
         while let Some(Alternative { level, .. }) = self.alternatives.get(start) {
             let end = start + self.alternatives[start..].iter().take_while(|one| one.level == *level).count();
-            for (zone, at) in zones
-                .iter()
-                .copied()
-                .map(Some)
-                .chain([None])
-                .flat_map(|zone| (start..end).map(move |at| (zone, at)))
-            {
+            for (round, at) in rounds.clone().flat_map(|round| (start..end).map(move |at| (round, at))) {
                 let alternative = &self.alternatives[at];
-                if zone.is_some_and(|zone| {
+                if round.zone().is_some_and(|zone| {
                     !alternative.keeps_preferences() || !accept(&alternative.conditions, keys::ZONE, zone)
                 }) {
                     continue;
@@ -275,9 +290,9 @@ impl<'a> Choices<'a> {
                     Vec::new()
                 });
                 for domains in combinations {
-                    let key = (at, domains, zone);
+                    let key = (at, domains, round);
                     if !self.cache.contains_key(&key) {
-                        self.cache.insert(key.clone(), self.choice(at, &key.1, zone).map(Rc::new));
+                        self.cache.insert(key.clone(), self.choice(at, &key.1, round).map(Rc::new));
                     }
                     match &self.cache[&key] {
                         Ok(choice) => choices.push(choice.clone()),
@@ -321,15 +336,15 @@ impl<'a> Choices<'a> {
         Ok(combinations)
     }
 
-    fn choice(&self, at: usize, domains: &[&str], zone: Option<&str>) -> Result<Choice, String> {
+    fn choice(&self, at: usize, domains: &[&str], round: Round<'_>) -> Result<Choice, String> {
         let Alternative { builder, conditions, is_preference, .. } = &self.alternatives[at];
-        let (mut conditions, is_preference) = (conditions.clone(), *is_preference || zone.is_some());
+        let (mut conditions, is_preference) = (conditions.clone(), *is_preference || round != Round::Last);
         let chosen = || {
             self.chosen_keys
                 .iter()
                 .copied()
                 .zip(domains.iter().copied())
-                .chain(zone.map(|zone| (keys::ZONE, zone)))
+                .chain(round.zone().map(|zone| (keys::ZONE, zone)))
         };
         conditions.extend(chosen().flat_map(|(key, domain)| builder.in_domain(key, domain)));
         let is_trial = self.proven_types.as_ref().is_some_and(|proven| !conditions.contains(proven));
