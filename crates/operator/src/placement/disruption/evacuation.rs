@@ -19,6 +19,8 @@ use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::DeploymentRestart;
 use crate::placement::model::reason::Cause;
 use crate::placement::provisioning::assign::{Outcome, Outcomes};
+use crate::placement::scheduling::preferences;
+use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::is_follower;
 
 /// The time that a controller gets to create the replacement of an evicted pod.
@@ -95,6 +97,8 @@ pub(super) struct Evacuation {
     pub(super) has_harmed: bool,
     /// When the first eviction of each workload was permitted.
     pub(super) workloads: BTreeMap<Uid, UnixNanos>,
+    /// Those whose soft spread over zones, or other domains than hosts, was met then.
+    met_spreads: BTreeSet<Uid>,
     pub(super) permitted: BTreeSet<Uid>,
     /// The last pod whose Deployment was restarted, and when.
     restarted: Option<(Uid, UnixNanos)>,
@@ -142,6 +146,7 @@ impl Evacuation {
             follows_interruption: false,
             has_harmed: false,
             workloads,
+            met_spreads: BTreeSet::new(),
             permitted,
             counts: (0, 0),
             progress: now,
@@ -149,6 +154,17 @@ impl Evacuation {
             started: now,
             demand: demand(context.cluster),
         }
+    }
+
+    /// Whether a pod's preferences say nothing any more, because its replicas have begun to move. One that shared this
+    /// node seems to meet its anti-affinity once the other has left. A spread that was met counts between the moves.
+    pub(super) fn may_ignore_preferences(&self, cluster: &Cluster, pod: &PodState) -> bool {
+        let workload = pod.workload();
+        let is_moving = || {
+            let replicas = cluster.workloads.replicas(workload);
+            replicas.ready < cluster.workloads.scale(workload).map_or(replicas.live, |scale| scale.replicas)
+        };
+        self.workloads.contains_key(workload) && (!self.met_spreads.contains(workload) || is_moving())
     }
 
     /// Whether the cluster has more pods than at the start.
@@ -288,7 +304,7 @@ impl Evacuation {
         let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {
             return Step::Wait;
         };
-        self.move_replicas(context, replicas, rounds)
+        self.move_replicas(context, node, replicas, rounds)
     }
 
     /// Whether a pod may go while the replacements of earlier ones are still starting. A faulty destination then costs
@@ -301,6 +317,7 @@ impl Evacuation {
     fn move_replicas(
         &mut self,
         context: DisruptionContext<'_>,
+        node: &NodeState,
         replicas: &[&PodState],
         rounds: &mut Rounds,
     ) -> Step {
@@ -323,7 +340,11 @@ impl Evacuation {
         if wave.is_empty() {
             return Step::Wait;
         }
-        self.workloads.entry(workload.clone()).or_insert(now);
+        if !self.workloads.contains_key(workload) {
+            let rules = preferences::rules(&Simulation::new(cluster), &replicas[0].pod.spec, node);
+            self.met_spreads.extend(rules.iter().any(|rule| rule.home.is_some()).then(|| workload.clone()));
+            self.workloads.insert(workload.clone(), now);
+        }
         self.permitted.extend(wave.iter().cloned());
         self.progress = now;
         Step::Evict(wave)

@@ -36,13 +36,12 @@ impl Offers {
         reason: Reason,
     ) -> Result<BTreeSet<Arc<str>>, Obstacle> {
         use PlacementStrategy::{Emptiest, Fullest};
-        // A replica that shared this node seems to meet its preference once the other has left. For any other pod, an
-        // evacuation is rather cancelled than a preference broken.
+        // An evacuation is rather cancelled than a preference broken.
         let evacuation = self.disruptions.evacuation(&node.name);
-        let has_begun =
-            |pod: &PodState| evacuation.is_some_and(|one| one.workloads.contains_key(pod.workload()));
+        let may_ignore =
+            |pod: &PodState| evacuation.is_some_and(|one| one.may_ignore_preferences(context.cluster, pod));
         let mut preferring = context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
-        let ignores_preferences = context.ignores_preferences || preferring.all(has_begun);
+        let ignores_preferences = context.ignores_preferences || preferring.all(may_ignore);
         let lenient = DisruptionContext { ignores_preferences, ..context };
         let destinations = self
             .place(simulation, context, node, Fullest, reason.is_due())
