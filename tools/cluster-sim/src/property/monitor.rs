@@ -71,6 +71,8 @@ struct Memory {
     asked: Vec<(f64, UnixNanos)>,
     /// When the user last acted.
     changed: UnixNanos,
+    /// When a machine was last configured while a rollout stopped the last of its old pods.
+    rolled_out: UnixNanos,
     pools_changed: UnixNanos,
     /// By machine: the pool that it was bought for.
     pools: BTreeMap<String, String>,
@@ -349,6 +351,10 @@ impl Monitor {
             Event::Called { call: Call::Drain, machine } => self.judge_release(world, at, machine),
             Event::Called { call: Call::Configure, machine } => {
                 memory.configured.insert(machine.clone(), now);
+                // The last step of a rollout can come minutes after the user has started it.
+                if cluster.pods.values().any(|pod| cluster.is_retiring(pod)) {
+                    memory.rolled_out = now;
+                }
             }
             _ => {}
         }

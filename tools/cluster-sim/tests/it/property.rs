@@ -432,3 +432,28 @@ fn an_unused_machine_that_the_user_cordoned_counts_against_the_phase_that_bought
 fn a_pod_waits_one_round_for_each_pool_that_learns_a_taint() {
     property::check_with_pools(1_798_854_398).unwrap();
 }
+
+#[test]
+fn a_replacement_may_stay_unused_if_a_rollout_stops_its_pod_at_that_moment() {
+    property::check(1_798_856_567, Mode::Placement).unwrap();
+}
+
+#[test]
+fn no_pod_is_evicted_to_room_that_the_scheduler_keeps_for_a_nominated_pod() {
+    property::check(1_798_856_572, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_pod_takes_a_free_machine_in_another_allowed_zone_before_it_preempts() {
+    property::check(1_798_856_790, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_pod_does_not_wait_for_a_machine_whose_node_was_deleted_while_the_operator_was_down() {
+    property::check(1_798_856_807, Mode::Placement).unwrap();
+}
+
+#[test]
+fn an_evacuation_stops_before_a_later_replica_breaks_a_met_spread() {
+    property::check(1_798_856_882, Mode::Placement).unwrap();
+}

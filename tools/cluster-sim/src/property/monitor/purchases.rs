@@ -95,6 +95,7 @@ impl Monitor {
             (is_first_taint, "the cluster's first tainted machines"),
             (is_replacement && has_tainted_partner, "it was bought with the first tainted machine"),
             (is_due, "the user made it due"),
+            (is_replacement && memory.rolled_out == bought, "a rollout stopped its pod at that moment"),
             (is_replacement && is_overtaken, "the pods that it was to take have changed"),
             // Open replacements are not saved, and a rollout starts again with one node. A machine that was created meanwhile is
             // configured as soon as the operator is back.
