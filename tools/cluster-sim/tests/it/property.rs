@@ -457,3 +457,8 @@ fn a_pod_does_not_wait_for_a_machine_whose_node_was_deleted_while_the_operator_w
 fn an_evacuation_stops_before_a_later_replica_breaks_a_met_spread() {
     property::check(1_798_856_882, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_met_spread_is_kept_while_a_replica_of_its_stateful_set_terminates() {
+    property::check(1_798_858_288, Mode::Placement).unwrap();
+}

@@ -71,6 +71,15 @@ pub(super) enum Room {
     Lacking(String),
 }
 
+/// What the preferences of a remaining pod mean for the choice of its destination.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Preferences {
+    Ignored,
+    IfPossible,
+    /// The evacuation is rather cancelled than a preference broken.
+    Required,
+}
+
 /// The next action of an evacuation.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
@@ -156,15 +165,18 @@ impl Evacuation {
         }
     }
 
-    /// Whether a pod's preferences say nothing any more, because its replicas have begun to move. One that shared this
-    /// node seems to meet its anti-affinity once the other has left. A spread that was met counts between the moves.
-    pub(super) fn may_ignore_preferences(&self, cluster: &Cluster, pod: &PodState) -> bool {
+    /// How far a pod's preferences still count.
+    pub(super) fn preferences(&self, cluster: &Cluster, pod: &PodState) -> Preferences {
         let workload = pod.workload();
-        let is_moving = || {
-            let replicas = cluster.workloads.replicas(workload);
-            replicas.ready < cluster.workloads.scale(workload).map_or(replicas.live, |scale| scale.replicas)
-        };
-        self.workloads.contains_key(workload) && (!self.met_spreads.contains(workload) || is_moving())
+        let replicas = cluster.workloads.replicas(workload);
+        let wanted = cluster.workloads.scale(workload).map_or(replicas.live, |scale| scale.replicas);
+        match (self.workloads.contains_key(workload), self.met_spreads.contains(workload)) {
+            // A replica that shared this node seems to meet its anti-affinity once the other has left.
+            (true, false) => Preferences::Ignored,
+            // A spread is incomplete while a replica is moving.
+            (true, true) if replicas.ready < wanted => Preferences::IfPossible,
+            _ => Preferences::Required,
+        }
     }
 
     /// Whether the cluster has more pods than at the start.

@@ -464,8 +464,12 @@ impl Cluster {
 
     /// The specs of the pods that are terminating and not stuck, by template ID.
     pub(crate) fn leaving_specs(&self, now: UnixNanos) -> BTreeMap<u64, &PodSpec> {
-        let pods = self.terminating.iter().filter_map(|uid| self.pods.get(uid));
-        pods.filter(|pod| pod.is_leaving(now)).map(|pod| (pod.template.id, &*pod.template.spec)).collect()
+        let pods = self.terminating_pods().filter(|pod| pod.is_leaving(now));
+        pods.map(|pod| (pod.template.id, &*pod.template.spec)).collect()
+    }
+
+    pub(crate) fn terminating_pods(&self) -> impl Iterator<Item = &PodState> {
+        self.terminating.iter().filter_map(|uid| self.pods.get(uid))
     }
 
     pub(crate) fn pending_pods(&self) -> impl Iterator<Item = &PodState> {

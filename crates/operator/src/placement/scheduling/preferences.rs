@@ -6,7 +6,7 @@ use bigfleet_types::keys;
 
 use super::simulation::{Occupant, Simulation, Site};
 use super::topology::{matches, spread_counts, term_occupants};
-use crate::placement::model::cluster::{Cluster, NodeState};
+use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::matching::selects;
 use crate::placement::model::objects::{PodSpec, PodTerm, Spread};
 
@@ -74,8 +74,12 @@ fn of_spread<'a>(
 ) -> Option<Rule<'a>> {
     let (key, home) = (&*spread.topology_key, source.label(&spread.topology_key)?);
     let (before, after) = (spread_counts(present, spec, spread), spread_counts(simulation, spec, spread));
-    let counts = || before.all().map(|(_, count)| count);
-    let most = counts().max().filter(|most| Some(most.saturating_sub(spread.max_skew)) <= counts().min())?;
+    let most_if_met = |absent: &[&str]| {
+        let absent = |domain: &str| absent.iter().map(|one| u32::from(*one == domain)).sum::<u32>();
+        let counts = || before.all().map(|(domain, count)| count + absent(domain));
+        counts().max().filter(|most| Some(most.saturating_sub(spread.max_skew)) <= counts().min())
+    };
+    let most = most_if_met(&[]).or_else(|| most_if_met(&awaited_domains(present.cluster, spec, spread)))?;
     // The domains stay those of today. Otherwise removing a zone's last node would always meet the spread.
     let counts = || before.all().map(|(domain, _)| (domain, after.count(domain)));
     let is_by_host = key == keys::HOSTNAME;
@@ -91,6 +95,18 @@ fn of_spread<'a>(
         most: is_by_host.then_some(limit),
         counted: Counted::Spread(&spec.namespace, spread),
     })
+}
+
+/// The domain of each terminating StatefulSet replica that a spread counts. Its successor does not exist yet, and a spread
+/// that was met must not seem broken meanwhile.
+fn awaited_domains<'a>(cluster: &'a Cluster, spec: &PodSpec, spread: &Spread) -> Vec<&'a str> {
+    let is_awaited = |pod: &&PodState| {
+        pod.template.owner_is("StatefulSet")
+            && pod.pod.spec.namespace == spec.namespace
+            && selects(spread.selector.as_ref(), &pod.pod.spec.labels)
+    };
+    let domain = |pod: &'a PodState| cluster.nodes.get(pod.pod.node.as_deref()?)?.label(&spread.topology_key);
+    cluster.terminating_pods().filter(is_awaited).filter_map(domain).collect()
 }
 
 fn by_domain<'a>(term: &PodTerm, occupants: impl Iterator<Item = Occupant<'a>>) -> BTreeMap<String, u32> {

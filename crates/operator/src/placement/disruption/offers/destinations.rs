@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::Offers;
 use crate::placement::disruption::context::DisruptionContext;
+use crate::placement::disruption::evacuation::Preferences;
 use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::relocation::{PlacementStrategy, move_pods};
 use crate::placement::model::cluster::{NodeState, PodState};
@@ -36,18 +37,26 @@ impl Offers {
         reason: Reason,
     ) -> Result<BTreeSet<Arc<str>>, Obstacle> {
         use PlacementStrategy::{Emptiest, Fullest};
-        // An evacuation is rather cancelled than a preference broken.
         let evacuation = self.disruptions.evacuation(&node.name);
-        let may_ignore =
-            |pod: &PodState| evacuation.is_some_and(|one| one.may_ignore_preferences(context.cluster, pod));
-        let mut preferring = context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
-        let ignores_preferences = context.ignores_preferences || preferring.all(may_ignore);
-        let lenient = DisruptionContext { ignores_preferences, ..context };
-        let destinations = self
+        let of_pod = |pod: &PodState| {
+            evacuation.map_or(Preferences::Required, |one| one.preferences(context.cluster, pod))
+        };
+        let preferring = context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
+        let preferences = preferring.map(of_pod).max().unwrap_or(Preferences::Ignored);
+        let anywhere = |simulation: &mut Simulation<'a>, ignores: bool| {
+            let context =
+                DisruptionContext { ignores_preferences: context.ignores_preferences || ignores, ..context };
+            self.place(simulation, context, node, Fullest, reason.is_due())
+                .or_else(|_| move_pods(simulation, context, node, Fullest, |_| true))
+                .or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true))
+        };
+        let mut result = self
             .place(simulation, context, node, Fullest, reason.is_due())
-            .or_else(|_| self.place(simulation, lenient, node, Fullest, reason.is_due()))
-            .or_else(|_| move_pods(simulation, lenient, node, Fullest, |_| true))
-            .or_else(|_| move_pods(simulation, lenient, node, Emptiest, |_| true))?;
+            .or_else(|_| anywhere(simulation, preferences == Preferences::Ignored));
+        if preferences == Preferences::IfPossible {
+            result = result.or_else(|_| anywhere(simulation, true));
+        }
+        let destinations = result?;
         self.changed.extend(destinations.iter().cloned());
         self.reserved.extend(destinations.iter().map(|node| (node.clone(), false)));
         Ok(destinations)
