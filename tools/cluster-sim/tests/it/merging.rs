@@ -22,6 +22,19 @@ fn separate(number: u32) -> Workload {
 }
 
 #[test]
+fn no_machine_is_bought_for_a_terminating_pod_that_its_stateful_set_will_not_recreate() {
+    for command in ["scale statefulset db --replicas=0", "delete statefulset db"] {
+        let mut sim = Sim::on(&classes(0.8));
+        sim.run(&Workload::deployment("first", 1, "6"), 1);
+        sim.run(&Workload::stateful_set("db", 1, "1").spec("terminationGracePeriodSeconds", 900.into()), 2);
+        sim.kubectl("delete deployment first");
+        sim.kubectl(command);
+        sim.wait(1200);
+        sim.expect("creates==1 machines==0");
+    }
+}
+
+#[test]
 fn four_nodes_merge_and_the_event_names_the_saving() {
     let mut sim = small_nodes(0.28, "{}", separate);
     let told = sim.next(300, |event| matches!(event, Event::Told { reason: "BigFleetReclaim", .. }));

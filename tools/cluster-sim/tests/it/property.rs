@@ -462,3 +462,13 @@ fn an_evacuation_stops_before_a_later_replica_breaks_a_met_spread() {
 fn a_met_spread_is_kept_while_a_replica_of_its_stateful_set_terminates() {
     property::check(1_798_858_288, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_pod_that_is_stuck_in_termination_is_no_overhead_of_a_merge() {
+    property::check(1_798_859_479, Mode::Placement).unwrap();
+}
+
+#[test]
+fn no_machine_is_bought_for_the_terminating_pod_of_a_stateful_set_that_was_scaled_down() {
+    property::check(1_798_859_701, Mode::Placement).unwrap();
+}

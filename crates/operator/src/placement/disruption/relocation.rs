@@ -25,12 +25,12 @@ const RANDOM_PLACEMENTS: u64 = 32;
 
 /// The pods of a node that need capacity elsewhere, in eviction order. Followers come after their anchors.
 ///
-/// Terminating `StatefulSet` pods are included, because they are recreated only once they are gone. Other
+/// Terminating pods that their `StatefulSet` will recreate are included, because that happens only once they are gone. Other
 /// controllers have already created the replacement.
 pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
     let pods = cluster.workload_pods(node).filter(|pod| !has_successor(cluster, pod));
     let mut pods: Vec<_> =
-        pods.filter(|pod| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet")).collect();
+        pods.filter(|pod| pod.pod.deletion.is_none() || cluster.awaits_successor(pod)).collect();
     pods.sort_by_cached_key(|pod| {
         let follows = is_follower(cluster, &pod.pod.spec);
         // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread.

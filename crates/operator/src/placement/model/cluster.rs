@@ -437,6 +437,12 @@ impl Cluster {
         self.pods_on(node).filter(|pod| pod.must_leave())
     }
 
+    /// The requests of a node's DaemonSet and static pods, which a machine that replaces it would have too.
+    pub(crate) fn per_node_requests(&self, node: &NodeState) -> Resources {
+        let pods = self.pods_on(node).filter(|pod| pod.occupies && pod.template.is_per_node());
+        pods.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size))
+    }
+
     /// The resources of a node that count as free although terminating pods still hold them.
     pub(crate) fn releasing(&self, node: &NodeState) -> Resources {
         let pods = self.pods_on(node).filter(|pod| !pod.occupies);
@@ -466,6 +472,13 @@ impl Cluster {
     pub(crate) fn leaving_specs(&self, now: UnixNanos) -> BTreeMap<u64, &PodSpec> {
         let pods = self.terminating_pods().filter(|pod| pod.is_leaving(now));
         pods.map(|pod| (pod.template.id, &*pod.template.spec)).collect()
+    }
+
+    /// Whether a pod is terminating, and gets its successor only once it is gone, as in a StatefulSet that keeps its size.
+    pub(crate) fn awaits_successor(&self, pod: &PodState) -> bool {
+        pod.pod.deletion.is_some()
+            && pod.template.owner_is("StatefulSet")
+            && self.workloads.lacks_pods(pod.workload())
     }
 
     pub(crate) fn terminating_pods(&self) -> impl Iterator<Item = &PodState> {

@@ -27,6 +27,8 @@ pub(crate) struct Workloads {
     requests: HashMap<Uid, Resources>,
     /// The ReplicaSets of each Deployment that should have pods.
     children: HashMap<Uid, BTreeSet<Uid>>,
+    /// The controllers that were deleted, and still had pods at the last deletion of any.
+    deleted: BTreeSet<Uid>,
 }
 
 /// Whether a pod is bound, Ready and not terminating.
@@ -52,7 +54,11 @@ impl Workloads {
     pub(crate) fn set_requests(&mut self, uid: Uid, requests: Option<Resources>) -> bool {
         match requests {
             Some(requests) => self.requests.insert(uid, requests.clone()) != Some(requests),
-            None => self.set_scale(&uid, None) | self.requests.remove(&uid).is_some(),
+            None => {
+                self.deleted.insert(uid.clone());
+                self.deleted.retain(|uid| self.replicas.contains_key(uid));
+                self.set_scale(&uid, None) | self.requests.remove(&uid).is_some()
+            }
         }
     }
 
@@ -86,6 +92,14 @@ impl Workloads {
     /// `None` for kinds of controller that are not watched.
     pub(crate) fn scale(&self, workload: &str) -> Option<&Scale> {
         self.scales.get(workload)
+    }
+
+    /// Whether a controller will create another pod. One that is not watched is assumed to.
+    pub(crate) fn lacks_pods(&self, workload: &Uid) -> bool {
+        match self.scale(workload) {
+            Some(scale) => self.replicas(workload).live < scale.replicas,
+            None => !self.deleted.contains(workload),
+        }
     }
 
     /// The workload, and during a rollout the other ReplicaSets of its Deployment.

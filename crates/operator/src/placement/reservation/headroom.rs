@@ -139,8 +139,8 @@ fn cost_limit(planner: &Planner<'_, '_>, node: &NodeState, parts: &[Part<'_>]) -
     });
     let half = Some(NanoDollars::from_nano(planner.price(node) / 2)).filter(|half| half.nano() > 0)?;
     let pool = planner.inputs.machines.of_node(&node.name).and_then(|(_, machine)| machine.pool.as_deref());
-    let cheapest =
-        planner.inputs.builder.prices(pool).cheapest(&load.add(&node.used), PenaltyBucket::ZERO, None)?;
+    let size = load.add(&planner.simulation.cluster.per_node_requests(node));
+    let cheapest = planner.inputs.builder.prices(pool).cheapest(&size, PenaltyBucket::ZERO, None)?;
     (cheapest <= half).then_some(half)
 }
 

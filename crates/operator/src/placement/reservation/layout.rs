@@ -118,7 +118,7 @@ impl<'a, 'p> Planner<'a, 'p> {
         let emptied = simulation.vacated.iter().filter_map(|name| cluster.nodes.get(*name));
         let mut moving =
             Vec::from_iter(emptied.flat_map(|node| cluster.workload_pods(node).map(move |pod| (pod, node))));
-        moving.retain(|(pod, _)| pod.pod.deletion.is_none() || pod.template.owner_is("StatefulSet"));
+        moving.retain(|(pod, _)| pod.pod.deletion.is_none() || cluster.awaits_successor(pod));
         if moving.is_empty() {
             return;
         }

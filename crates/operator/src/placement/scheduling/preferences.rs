@@ -101,7 +101,7 @@ fn of_spread<'a>(
 /// that was met must not seem broken meanwhile.
 fn awaited_domains<'a>(cluster: &'a Cluster, spec: &PodSpec, spread: &Spread) -> Vec<&'a str> {
     let is_awaited = |pod: &&PodState| {
-        pod.template.owner_is("StatefulSet")
+        cluster.awaits_successor(pod)
             && pod.pod.spec.namespace == spec.namespace
             && selects(spread.selector.as_ref(), &pod.pod.spec.labels)
     };

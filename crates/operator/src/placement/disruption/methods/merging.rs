@@ -145,6 +145,10 @@ struct Member<'a> {
 impl<'a> Member<'a> {
     fn of(context: DisruptionContext<'a>, node: &'a NodeState) -> Option<Self> {
         let (cluster, (_, machine)) = (context.cluster, context.machines.of_node(&node.name)?);
+        // The node would be paid beside the new machine until such a pod has ended, and its room may then suffice.
+        if cluster.workload_pods(node).any(|pod| pod.pod.deletion.is_some() && pod.occupies) {
+            return None;
+        }
         let pods = pods_to_move(cluster, node);
         let sizes = Vec::from_iter(pods.iter().map(|pod| cluster.replacement_size(pod)));
         let load = sizes.iter().fold(Resources::EMPTY, |sum, size| sum.add(size));
@@ -160,7 +164,8 @@ impl<'a> Member<'a> {
             let base = context.policy(&node.name).eviction_cost.nano() / divisor;
             Some(i128::from(base) + i128::from(half_dollars) * HALF_DOLLAR)
         };
-        let taken = machine.resources.saturating_sub(&node.free).saturating_sub(&load);
+        let taken =
+            machine.resources.saturating_sub(&node.status.allocatable).add(&cluster.per_node_requests(node));
         let overhead = taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()));
         Some(Self {
             node,
