@@ -177,7 +177,7 @@ impl Topology<'_> {
     }
 }
 
-fn enforced_spread(pod: &Pod) -> impl Iterator<Item = &TopologySpreadConstraint> {
+pub(crate) fn enforced_spread(pod: &Pod) -> impl Iterator<Item = &TopologySpreadConstraint> {
     let all = pod.spec().topology_spread_constraints.iter().flatten();
     all.filter(|constraint| constraint.when_unsatisfiable == "DoNotSchedule")
 }

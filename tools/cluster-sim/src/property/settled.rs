@@ -19,7 +19,7 @@ use super::{QUIET, Rule, Violation, violated};
 use crate::coverage;
 use crate::history::Event;
 use crate::kube::Cluster;
-use crate::kube::filter::{NodeView, View};
+use crate::kube::filter::{NodeView, View, enforced_spread};
 use crate::kube::matching::{affinity_terms, term_matches};
 use crate::kube::objects::{Phase, Pod, ZONE};
 use crate::provider::Slot;
@@ -416,8 +416,13 @@ fn certainly_fit<'a>(
 fn may_fit<'a>(view: &View<'a>, from: usize, pods: &[&'a Pod]) -> bool {
     let (mut pods, mut chance) = (pods.to_vec(), Seeded::new(0));
     pods.sort_by_key(|pod| Reverse((pod.requests.cpu, pod.requests.memory)));
+    // A spread counts no terminating pod, and the emptied node stays one of its domains.
+    let is_spread = pods.iter().any(|pod| enforced_spread(pod).next().is_some());
     [Some(1), None].into_iter().cycle().take(RANDOM_PLACEMENTS).any(|direction| {
-        let fits = place(view, (from, false), &pods, &|other| other != from, direction, &mut chance);
+        let mut fits_if = |terminated| {
+            place(view, (from, terminated), &pods, &|other| other != from, direction, &mut chance)
+        };
+        let fits = fits_if(false) && (!is_spread || fits_if(true));
         pods.sort_by_cached_key(|_| chance.next_u64());
         fits
     })

@@ -472,3 +472,8 @@ fn a_pod_that_is_stuck_in_termination_is_no_overhead_of_a_merge() {
 fn no_machine_is_bought_for_the_terminating_pod_of_a_stateful_set_that_was_scaled_down() {
     property::check(1_798_859_701, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_node_that_a_spread_over_hosts_keeps_is_not_counted_as_excused_waste() {
+    assert_eq!(property::check(1_798_861_135, Mode::Placement).unwrap()["excused_cents"], 0);
+}
