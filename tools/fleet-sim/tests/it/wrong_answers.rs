@@ -105,3 +105,8 @@ fn a_machine_that_was_bound_just_before_a_restart_does_not_hide_a_forgotten_one(
 fn a_machine_that_was_returned_to_its_cluster_counts_against_the_quota() {
     pass([1_798_834_504]);
 }
+
+#[test]
+fn a_duplicate_that_connects_first_after_a_move_does_not_lock_out_a_cluster_without_working_machines() {
+    pass([1_798_863_260]);
+}

@@ -194,8 +194,10 @@ impl EvidenceHandler<'_> {
         let evidence = &mut self.ownership.evidence;
         let operator = evidence.operators.entry(cluster.clone()).or_default();
         let identity = identity_of(uid);
-        operator.is_proven = (operator.is_proven && operator.identity == identity)
-            || (self.restrictions.protection.started.is_some() && self.inventory.configured(cluster) == 0);
+        // A machine in any state may be another cluster's, and the identity is stored for as long as it exists.
+        let has_no_machines =
+            self.restrictions.protection.started.is_some() && self.inventory.of(cluster).next().is_none();
+        operator.is_proven = (operator.is_proven && operator.identity == identity) || has_no_machines;
         (operator.identity, operator.has_answered) = (identity, false);
         if evidence.released.remove(cluster) {
             warn!(%cluster, "the release of the cluster has stopped, because its operator has connected");
