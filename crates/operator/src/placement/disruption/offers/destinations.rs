@@ -50,13 +50,12 @@ impl Offers {
                 .or_else(|_| move_pods(simulation, context, node, Fullest, |_| true))
                 .or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true))
         };
-        let mut result = self
-            .place(simulation, context, node, Fullest, reason.is_due())
-            .or_else(|_| anywhere(simulation, preferences == Preferences::Ignored));
-        if preferences == Preferences::IfPossible {
-            result = result.or_else(|_| anywhere(simulation, true));
-        }
-        let destinations = result?;
+        let destinations = match preferences {
+            Preferences::Ignored => (self.place(simulation, context, node, Fullest, reason.is_due()))
+                .or_else(|_| anywhere(simulation, true)),
+            Preferences::IfPossible => anywhere(simulation, false).or_else(|_| anywhere(simulation, true)),
+            Preferences::Required => anywhere(simulation, false),
+        }?;
         self.changed.extend(destinations.iter().cloned());
         self.reserved.extend(destinations.iter().map(|node| (node.clone(), false)));
         Ok(destinations)
