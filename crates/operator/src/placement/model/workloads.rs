@@ -27,7 +27,7 @@ pub(crate) struct Workloads {
     requests: HashMap<Uid, Resources>,
     /// The ReplicaSets of each Deployment that should have pods.
     children: HashMap<Uid, BTreeSet<Uid>>,
-    /// The controllers that were deleted, and still had pods at the last deletion of any.
+    /// The controllers that were deleted. One is forgotten some time after its last pod.
     deleted: BTreeSet<Uid>,
 }
 
@@ -56,7 +56,10 @@ impl Workloads {
             Some(requests) => self.requests.insert(uid, requests.clone()) != Some(requests),
             None => {
                 self.deleted.insert(uid.clone());
-                self.deleted.retain(|uid| self.replicas.contains_key(uid));
+                // Each scan removes at least half of the entries, so deleting many controllers takes linear time.
+                if self.deleted.len() > 2 * self.replicas.len() {
+                    self.deleted.retain(|uid| self.replicas.contains_key(uid));
+                }
                 self.set_scale(&uid, None) | self.requests.remove(&uid).is_some()
             }
         }
