@@ -65,6 +65,8 @@ pub(crate) struct Shard {
     trace: bool,
     /// By cluster: the highest hourly cost that a replacement in its last roll-up may have.
     pub(crate) replacement_limits: BTreeMap<usize, Option<f64>>,
+    /// By cluster: the machines that wait for their replacement, as of its last node report.
+    pub(crate) awaiting_replacement: BTreeMap<usize, Vec<String>>,
     /// Messages for operators: cluster, session and message.
     pub(crate) outbox: Vec<(usize, u64, ToOperator)>,
     /// Events that are not in the history yet, with their cluster.
@@ -111,6 +113,7 @@ impl Shard {
             ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,
             trace: settings.trace,
             replacement_limits: BTreeMap::new(),
+            awaiting_replacement: BTreeMap::new(),
             outbox: Vec::new(),
             events: Vec::new(),
         }
@@ -231,6 +234,13 @@ impl Shard {
         let limits =
             rollup.needs.iter().filter(|need| !need.headroom).filter_map(|need| need.max_effective_cost);
         self.replacement_limits.insert(session.cluster, limits.reduce(f64::max));
+        if let Some(report) = &rollup.node_report {
+            let reasons = ["its new machine has not joined yet", "a cheaper machine for its pods has been"];
+            let nodes =
+                report.nodes.iter().filter(|node| reasons.iter().any(|text| node.reason.contains(text)));
+            self.awaiting_replacement
+                .insert(session.cluster, nodes.map(|node| node.machine_id.clone()).collect());
+        }
         if self.trace {
             let texts = [
                 Some(frames::describe_rollup(&rollup)),

@@ -71,7 +71,7 @@ struct Memory {
     asked: Vec<(f64, UnixNanos)>,
     /// When the user last acted.
     changed: UnixNanos,
-    /// When a machine was last configured while a rollout stopped the last of its old pods.
+    /// When a machine was last configured while a rollout stopped a pod on a node that was to be replaced.
     rolled_out: UnixNanos,
     pools_changed: UnixNanos,
     /// By machine: the pool that it was bought for.
@@ -352,7 +352,11 @@ impl Monitor {
             Event::Called { call: Call::Configure, machine } => {
                 memory.configured.insert(machine.clone(), now);
                 // The last step of a rollout can come minutes after the user has started it.
-                if cluster.pods.values().any(|pod| cluster.is_retiring(pod)) {
+                let replaced =
+                    world.shards.iter().flatten().filter_map(|shard| shard.awaiting_replacement.get(&at));
+                let mut nodes =
+                    replaced.flatten().filter_map(|id| world.provider.slots.get(id.as_str())?.node());
+                if nodes.any(|node| cluster.pods_on(&node).any(|pod| cluster.is_retiring(pod))) {
                     memory.rolled_out = now;
                 }
             }
