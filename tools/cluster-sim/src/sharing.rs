@@ -1,7 +1,9 @@
 //! Several shards on one provider. The caller creates their cores and simulates their disks and coordinator.
 
+use std::sync::Arc;
+
 use bigfleet_shard::control::Control;
-use bigfleet_types::{Machine, MachineId, UnixNanos};
+use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
 use crate::history::Attempt;
 use crate::process::{Shard, ToOperator};
@@ -31,7 +33,7 @@ impl World {
     }
 
     /// Ends the binding of each host that the provider has forgotten, that was emptied, and that its shard has given up.
-    /// No Drain marks that moment.
+    /// No Drain marks that moment, and no Configure marks its return if the drain is cancelled.
     pub fn unbind_emptied_hosts(&mut self) {
         let is_emptied = |id: &&MachineId| {
             let mut views =
@@ -55,7 +57,16 @@ impl World {
                 && self.provider.has_joined(id)
         };
         for id in Vec::from_iter(self.provider.lies.forgotten().filter(is_emptied).cloned()) {
-            self.provider.unbind_forgotten(&id);
+            self.provider.unbind_emptied(&id);
+        }
+        let is_back = |(id, before): &(&MachineId, &Arc<Machine>)| {
+            let mut views = self.shards.iter().flatten().filter_map(|shard| shard.control.machine(id));
+            views
+                .any(|machine| machine.state == MachineState::Configured && machine.cluster == before.cluster)
+        };
+        for id in Vec::from_iter(self.provider.lies.emptied.iter().filter(is_back).map(|(id, _)| id.clone()))
+        {
+            self.provider.rebind_emptied(&id);
         }
     }
 

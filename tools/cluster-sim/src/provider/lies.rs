@@ -1,11 +1,11 @@
 //! Wrong answers of the provider. The slots keep the truth.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_proto::validate::machine::without_owner;
 use bigfleet_shard::io::{CallError, Reported};
-use bigfleet_types::{Attribution, CapacityType, MachineId, MachineState, NanoDollars};
+use bigfleet_types::{Attribution, CapacityType, Machine, MachineId, MachineState, NanoDollars};
 
 use super::{Provider, Slot};
 
@@ -32,6 +32,8 @@ pub(crate) struct Lies {
     snapshot: Vec<Slot>,
     /// The Configured machines that the provider lists as Idle, because it has lost its store.
     forgotten: BTreeSet<MachineId>,
+    /// The earlier records of the forgotten machines that were emptied, until their next call.
+    pub(crate) emptied: BTreeMap<MachineId, Arc<Machine>>,
 }
 
 impl Lies {
@@ -99,8 +101,26 @@ impl Provider {
         self.lies.forgotten.extend(configured.map(|slot| slot.machine.id.clone()));
     }
 
+    /// Like [`Self::unbind_forgotten`], but [`Self::rebind_emptied`] can undo it.
+    pub(crate) fn unbind_emptied(&mut self, id: &MachineId) {
+        let before = self.slots.get(id).map(|slot| slot.machine.clone());
+        self.unbind_forgotten(id);
+        self.lies.emptied.extend(before.map(|machine| (id.clone(), machine)));
+    }
+
+    /// Returns an emptied machine to its cluster. The provider still lists it as Idle.
+    pub(crate) fn rebind_emptied(&mut self, id: &MachineId) {
+        if let Some((before, slot)) = self.lies.emptied.remove(id).zip(self.slots.get_mut(id))
+            && slot.machine.state == MachineState::Idle
+        {
+            slot.machine = Arc::new(Machine { price: slot.machine.price, ..Arc::unwrap_or_clone(before) });
+            self.lies.forgotten.insert(id.clone());
+        }
+    }
+
     /// Makes a forgotten machine as Idle as the provider takes it for. Its host runs on, with any pods.
     pub(crate) fn unbind_forgotten(&mut self, id: &MachineId) {
+        self.lies.emptied.remove(id);
         let slot = self.slots.get_mut(id).filter(|_| self.lies.forgotten.remove(id));
         if let Some(slot) = slot.filter(|slot| slot.machine.state == MachineState::Configured) {
             let machine = Arc::make_mut(&mut slot.machine);

@@ -116,6 +116,8 @@ impl Checks {
         let hosts = self.buyers.len();
         let has_vanished = |one: &&Machine| self.buyers.contains_key(&one.id) && self.is_interrupted(one);
         let vanished = world.provider_machines().filter(has_vanished).count();
+        // Without its disk a shard knows its hosts only from Lists, so it may give away the quota of an omitted one.
+        let unlisted = self.buyers.values().filter(|buyer| self.lost_disks.contains(buyer)).count();
         let limits = [
             ("the fleet's limit", highest.saturating_mul(self.shards)),
             ("the sum of the slices", admin.most_hosts()),
@@ -124,6 +126,10 @@ impl Checks {
             let excuses = [
                 (admin.has_moved_domains, HAS_MOVED),
                 (self.has_wrong_lists && self.lost_disks.contains(&shard), LOAN_IS_LOST),
+                (
+                    self.has_wrong_lists && unlisted > 0 && hosts - unlisted <= bound,
+                    "a List hid hosts from a shard that lost its disk",
+                ),
                 (self.has_wrong_lists && hosts - vanished <= bound, VANISHED),
             ];
             require(check, hosts, bound, &excuses)

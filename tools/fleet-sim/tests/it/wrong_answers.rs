@@ -110,3 +110,13 @@ fn a_machine_that_was_returned_to_its_cluster_counts_against_the_quota() {
 fn a_duplicate_that_connects_first_after_a_move_does_not_lock_out_a_cluster_without_working_machines() {
     pass([1_798_863_260]);
 }
+
+#[test]
+fn a_forgotten_host_returns_to_its_cluster_when_its_loan_is_cancelled() {
+    pass([1_798_866_088]);
+}
+
+#[test]
+fn a_shard_without_its_disk_may_give_away_the_quota_of_a_host_that_a_list_omits() {
+    pass([1_798_866_377]);
+}
