@@ -370,7 +370,7 @@ fn check_needed<'a>(
     let mut is_excused = false;
     for offer in own.filter(|offer| renewals.due.contains(name) || is_half(offer)) {
         let (mut view, new) = offer.added_to(view);
-        view.nodes[new].free.take(own_cpu, own_slots);
+        view.nodes[new].free.take(own_cpu, own_slots + i64::from(!cluster.cron_jobs.is_empty()));
         if view.nodes[new].free.cpu >= 0 && certainly_fit(&view, at, &pods, |other| other == new) {
             let may_part =
                 pods.iter().any(|pod| follows(pod)) && !certainly_fit(&view, at, &pods, |other| other != at);

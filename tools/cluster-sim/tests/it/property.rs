@@ -477,3 +477,18 @@ fn no_machine_is_bought_for_the_terminating_pod_of_a_stateful_set_that_was_scale
 fn a_node_that_a_spread_over_hosts_keeps_is_not_counted_as_excused_waste() {
     assert_eq!(property::check(1_798_861_135, Mode::Placement).unwrap()["excused_cents"], 0);
 }
+
+#[test]
+fn a_dead_node_with_only_a_stuck_pod_is_not_taken_for_joining_after_a_restart() {
+    property::check(1_798_866_071, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_node_that_a_recurring_job_needs_takes_the_pods_of_another() {
+    property::check(1_798_866_105, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_reused_node_that_died_with_pods_is_not_taken_for_joining_after_a_restart() {
+    property::check(1_798_866_743, Mode::Placement).unwrap();
+}

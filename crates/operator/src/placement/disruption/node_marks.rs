@@ -20,8 +20,6 @@ use crate::placement::model::machines::Binding;
 
 /// A patch is sent again if the watch has not shown it after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
-/// A node on which a Job ran this recently is likely to get the next one.
-const JOBS_RECUR: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(super) struct NodeMarks {
@@ -100,18 +98,11 @@ impl NodeMarks {
         let keep = offers.holds.unannotated(now, cluster);
         let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
         let is_renewing = offers.disruptions.is_renewing();
-        let had_job = |name: &Arc<str>| {
-            cluster
-                .nodes
-                .get(name)
-                .and_then(|node| node.jobs_changed)
-                .is_some_and(|at| now.since(at) < JOBS_RECUR)
-        };
+        let had_job = |name: &Arc<str>| cluster.nodes.get(name).is_some_and(|node| node.jobs.is_any(now));
         // If blocked due nodes repelled a recurring Job too, it would keep returning to the offered node.
         let jobs_need_room = !is_renewing && empty.iter().chain(movable).any(had_job);
         let takes_jobs = |name: &Arc<str>| {
-            let mut pods = cluster.nodes.get(name).into_iter().flat_map(|node| cluster.workload_pods(node));
-            jobs_need_room && !pods.any(|pod| pod.template.runs_once())
+            jobs_need_room && !cluster.nodes.get(name).is_some_and(|node| cluster.has_job(node))
         };
         let is_candidate =
             |name: &Arc<str>| is_offered(name) || (due.nodes.contains_key(name) && !takes_jobs(name));

@@ -214,7 +214,7 @@ impl Offers {
         let checkpoint = simulation.checkpoint();
         let destinations = self.place(simulation, context, node, strategy, due.is_some())?;
         let is_unused =
-            |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|one| context.is_unused(one));
+            |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|one| self.is_unused(context, one));
         let unused = Vec::from_iter(destinations.iter().filter(|name| {
             is_unused(name) && (self.disruptions.is_target(name) || !context.held.spare.contains(*name))
         }));
@@ -239,9 +239,10 @@ impl Offers {
             simulation.vacated.remove(&*node.name);
             return Err(obstacle);
         }
-        self.changed.extend(destinations.iter().cloned());
-        for destination in destinations {
-            self.reserved.entry(destination).or_insert_with_key(is_unused);
+        let destinations = Vec::from_iter(destinations.into_iter().map(|name| (is_unused(&name), name)));
+        for (is_unused, destination) in destinations {
+            self.changed.insert(destination.clone());
+            self.reserved.entry(destination).or_insert(is_unused);
         }
         Ok(cause)
     }

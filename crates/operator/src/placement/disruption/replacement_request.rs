@@ -91,8 +91,8 @@ impl<'a> Load<'a> {
         };
         let mut pods: Vec<_> = nodes.iter().flat_map(of_node).collect();
         pods.extend(nodes.iter().flat_map(|node| context.held.headroom(&node.name).map(|pod| (pod, *node))));
-        let size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
-        let parts = if machines > 1 {
+        let mut size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
+        let mut parts = if machines > 1 {
             let sizes = Vec::from_iter(
                 pods.iter().map(|(pod, _)| total_size(cluster, context.types, [*pod].into_iter())),
             );
@@ -102,6 +102,11 @@ impl<'a> Load<'a> {
         } else {
             vec![size.clone()]
         };
+        // A recurring Job will prefer a new machine, because it is empty, and must leave room for the pods.
+        let between_runs = nodes.iter().filter(|node| !purpose.reason().is_due() && !cluster.has_job(node));
+        for job in between_runs.filter_map(|node| node.jobs.recurring(context.now)) {
+            parts.iter_mut().chain([&mut size]).for_each(|sum| *sum = sum.add(job));
+        }
         if nodes.len() > 1 {
             pods.sort_by_cached_key(|&(pod, _)| (is_follower(cluster, &pod.pod.spec), by_size(pod)));
         }

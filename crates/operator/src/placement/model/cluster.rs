@@ -15,6 +15,7 @@ use super::daemon_sets::DaemonSets;
 use super::device_objects::SliceDevice;
 use super::devices::Devices;
 use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
+use super::recent_jobs::RecentJobs;
 use super::requests::Requests;
 use super::templates::{PODS, Template, Templates};
 use super::volumes::Storage;
@@ -109,8 +110,7 @@ pub(crate) struct NodeState {
     pub(crate) schedulable_since: Option<UnixNanos>,
     /// When a pod that does not run to completion was last added, removed or changed.
     pub(crate) pods_changed: UnixNanos,
-    /// When that last happened to a pod that does.
-    pub(crate) jobs_changed: Option<UnixNanos>,
+    pub(crate) jobs: RecentJobs,
     /// The amounts under which it is in [`Cluster::room`].
     indexed: Option<[i64; 2]>,
     /// Whether it is in [`Cluster::edited`].
@@ -120,9 +120,10 @@ pub(crate) struct NodeState {
 impl NodeState {
     fn record_change(&mut self, now: UnixNanos, template: &Template) {
         if template.runs_once() {
-            self.jobs_changed = Some(now);
+            self.jobs.changed = Some(now);
         } else {
             self.pods_changed = now;
+            self.jobs.restart_count();
         }
     }
 
@@ -244,6 +245,9 @@ impl Cluster {
         self.consumers.extend(state.pod.spec.consumes.as_ref().map(|_| uid.clone()));
         match state.pod.node.take() {
             Some(name) => {
+                let starts_run = state.template.runs_once()
+                    && before.as_ref().is_none_or(|one| one.pod.node.is_none())
+                    && self.nodes.get(&name).is_some_and(|node| !self.has_job(node));
                 if let Some(before) = before.filter(|before| before.pod.node.is_none()) {
                     let (workload, waited_since) =
                         (state.workload().clone(), before.pod.unschedulable.then_some(since));
@@ -258,6 +262,9 @@ impl Cluster {
                 }
                 let name = self.edit_node(&name, |node| {
                     node.pods.insert(uid.clone());
+                    if starts_run {
+                        node.jobs.start_run(now, &state.template.size);
+                    }
                     node.record_change(now, &state.template);
                 });
                 state.pod.node = Some(name);
@@ -466,6 +473,16 @@ impl Cluster {
 
     pub(crate) fn has_workload(&self, node: &NodeState) -> bool {
         self.workload_pods(node).next().is_some()
+    }
+
+    /// Whether a node has a workload pod, stuck or not, that is not known to date from before `since`.
+    pub(crate) fn has_pod_since(&self, node: &NodeState, since: UnixNanos) -> bool {
+        let is_earlier = |pod: &PodState| pod.pod.started.or(pod.pod.deletion).is_some_and(|at| at < since);
+        self.pods_on(node).any(|pod| !pod.template.is_per_node() && !is_earlier(pod))
+    }
+
+    pub(crate) fn has_job(&self, node: &NodeState) -> bool {
+        self.workload_pods(node).any(|pod| pod.template.runs_once())
     }
 
     /// The specs of the pods that are terminating and not stuck, by template ID.

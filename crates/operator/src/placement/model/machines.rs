@@ -281,12 +281,11 @@ impl Machines {
             machine.was_used = machine.was_used || node.is_some_and(|(node, _)| cluster.has_workload(node));
             let ready = node.filter(|(_, object)| object.ready);
             let waited = machine.configured_at.filter(|at| now.since(*at) >= config.node_failure_timeout);
-            let own = node.filter(|(node, _)| node.status.created >= machine.bound_at);
             // A kubelet registers only once, and a Node with pods has been Ready. Neither is still on its way.
             let is_lost = machine.binding == Binding::Configured
                 && ((machine.had_node && node.is_none())
-                    || own.is_some_and(|(node, _)| cluster.has_workload(node)));
-            machine.had_node |= own.is_some();
+                    || node.is_some_and(|(node, _)| cluster.has_pod_since(node, machine.bound_at)));
+            machine.had_node |= node.is_some_and(|(node, _)| node.status.created >= machine.bound_at);
             let before = machine.health;
             machine.health = match (before, ready, waited) {
                 (Health::Joining, Some((node, _)), None) => {

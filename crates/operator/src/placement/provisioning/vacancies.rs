@@ -38,7 +38,7 @@ impl Vacancies {
         let changed =
             machines.changed.iter().filter_map(|id| cluster.nodes.get(machines.all.get(id)?.node.as_ref()?));
         for node in changed.filter(|node| !cluster.has_workload(node)) {
-            let opened = node.schedulable_since.and(node.schedulable_since.max(node.jobs_changed));
+            let opened = node.schedulable_since.and(node.schedulable_since.max(node.jobs.changed));
             if opened.is_some_and(|at| now.since(at.max(node.pods_changed)) < RETRY_WITHIN) {
                 expected.entry(node.name.clone()).or_insert(highest);
                 self.0.insert(node.name.clone());

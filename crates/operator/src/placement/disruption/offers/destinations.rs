@@ -17,10 +17,17 @@ use crate::placement::scheduling::topology::is_follower;
 const UNUSED_TRIES: usize = 4;
 
 impl Offers {
+    /// Whether moving pods to a node would prevent its own removal. A node that a recurring Job needs is never removed,
+    /// so it remains a destination between two runs.
+    pub(super) fn is_unused(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+        context.is_unused(node)
+            && !(node.jobs.recurring(context.now).is_some() && self.were_reserved.contains(&node.name))
+    }
+
     /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
     pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         self.disruptions.of(&node.name).is_none()
-            && (self.is_reserved(&node.name) || !context.is_unused(node))
+            && (self.is_reserved(&node.name) || !self.is_unused(context, node))
             && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))
     }
 
@@ -159,6 +166,10 @@ impl Offers {
         let mut ranked: Vec<_> = unused
             .filter_map(|name| {
                 let other = cluster.nodes.get(name).filter(|other| context.is_unused(other))?;
+                // The next Job would take part of its room, so it becomes a destination only while a Job runs there.
+                if other.jobs.recurring(context.now).is_some() && !as_due {
+                    return None;
+                }
                 // Prices are unknown after a restart until the shard has sent them.
                 let cost = context.cost(name, penalty).map(|cost| cost.nano()).or(as_due.then_some(limit));
                 let cost = cost.filter(|cost| *cost <= limit)?;
