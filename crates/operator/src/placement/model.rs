@@ -14,6 +14,7 @@ pub(super) mod namespace_limits;
 pub(super) mod objects;
 pub(super) mod outages;
 pub(super) mod pod_demand;
+mod pod_state;
 pub(super) mod policy;
 pub(super) mod pool;
 pub(super) mod pools;

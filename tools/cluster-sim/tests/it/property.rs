@@ -492,3 +492,8 @@ fn a_node_that_a_recurring_job_needs_takes_the_pods_of_another() {
 fn a_reused_node_that_died_with_pods_is_not_taken_for_joining_after_a_restart() {
     property::check(1_798_866_743, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_soft_spread_stays_met_while_the_nodes_of_all_replicas_are_emptied() {
+    property::check(1_798_868_025, Mode::Placement).unwrap();
+}

@@ -228,12 +228,19 @@ fn find_room<'a>(
     reason: Reason,
     later: &BTreeSet<&'a str>,
 ) -> Room {
-    let mut result = offers.relocate(simulation, context, node, reason);
     // A workload moves from one node at a time, so its pods on the others still count for its spread.
-    if result.is_err() && !later.is_empty() && context.cluster.workload_pods(node).any(is_spread) {
-        simulation.vacated.retain(|node| !later.contains(node));
-        result = offers.relocate(simulation, context, node, reason);
-        simulation.vacated.extend(later);
+    let mut relocate = |counts_later: bool| {
+        simulation.vacated.retain(|node| !(counts_later && later.contains(node)));
+        let result = offers.relocate(simulation, context, node, reason);
+        simulation.vacated.extend(later.iter().filter(|_| counts_later));
+        result
+    };
+    let pods = || context.cluster.workload_pods(node).filter(|_| !later.is_empty());
+    // The scheduler enforces a required spread, but follows a soft one only if an untainted node keeps it.
+    let has_soft_spread = pods().any(|pod| !pod.pod.spec.preferred_spread.is_empty());
+    let mut result = relocate(has_soft_spread);
+    if result.is_err() && (has_soft_spread || pods().any(is_spread)) {
+        result = relocate(!has_soft_spread);
     }
     match result {
         Ok(destinations) => {

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bigfleet_types::{Resources, UnixNanos};
 use hashbrown::{DefaultHashBuilder, HashMap};
@@ -15,6 +14,7 @@ use super::daemon_sets::DaemonSets;
 use super::device_objects::SliceDevice;
 use super::devices::Devices;
 use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
+pub(crate) use super::pod_state::PodState;
 use super::recent_jobs::RecentJobs;
 use super::requests::Requests;
 use super::templates::{PODS, Template, Templates};
@@ -22,12 +22,6 @@ use super::volumes::Storage;
 use super::workloads::Workloads;
 use crate::io::{Node, Uid};
 
-/// A terminating pod's resources count as free if its grace period ends within this time, because waiting is
-/// faster than adding a machine.
-const ENDS_SOON: Duration = Duration::from_secs(60);
-/// A pod that still exists this long after its grace period is stuck: its resources count as used again, and it no
-/// longer keeps its node.
-const STUCK_AFTER: Duration = Duration::from_secs(30);
 /// The most bindings that are kept for the next plan.
 const MAX_BINDINGS: usize = 100_000;
 /// The resources by which nodes with room are indexed.
@@ -36,19 +30,6 @@ pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];
 /// A map keyed by node name.
 pub(crate) type ByNode<T> = BTreeMap<Arc<str>, T>;
 
-/// A pod and its template.
-#[derive(Debug)]
-pub(crate) struct PodState {
-    pub(crate) pod: Pod,
-    pub(crate) template: Arc<Template>,
-    /// When this process first saw it ready to be scheduled.
-    pub(crate) since: UnixNanos,
-    /// Whether its requests are part of its node's `used`.
-    pub(crate) occupies: bool,
-    /// As of [`Cluster::update_terminating`].
-    pub(crate) is_stuck: bool,
-}
-
 /// A pod that the scheduler has bound since the last plan.
 #[derive(Debug)]
 pub(crate) struct Bound {
@@ -56,43 +37,6 @@ pub(crate) struct Bound {
     pub(crate) node: Arc<str>,
     /// When the pod appeared, if it was Unschedulable and so may have caused a purchase.
     pub(crate) waited_since: Option<UnixNanos>,
-}
-
-impl PodState {
-    /// A pod that exists only in plans.
-    pub(super) fn planned(name: &str, template: Template) -> Self {
-        let pod = Pod { name: name.into(), spec: template.spec.clone(), ..Pod::default() };
-        Self { pod, template: Arc::new(template), since: UnixNanos(0), occupies: false, is_stuck: false }
-    }
-
-    /// The workload's ID: the UID of the pod's controller, or its own if it has none.
-    pub(crate) fn workload(&self) -> &Uid {
-        self.pod.spec.owner.as_ref().map_or(&self.pod.uid, |owner| &owner.uid)
-    }
-
-    /// `namespace/name`.
-    pub(crate) fn display(&self) -> String {
-        format!("{}/{}", self.pod.spec.namespace, self.pod.name)
-    }
-
-    /// Whether it is terminating and not stuck.
-    pub(crate) fn is_leaving(&self, now: UnixNanos) -> bool {
-        self.pod.deletion.is_some_and(|end| now < end.after(STUCK_AFTER))
-    }
-
-    /// Whether it must be gone before its node is removed.
-    pub(crate) fn must_leave(&self) -> bool {
-        !self.template.is_per_node() && !self.is_stuck
-    }
-
-    fn should_occupy(&self, now: UnixNanos, cluster: &Cluster) -> bool {
-        // Without a kubelet it does not end, and the scheduler keeps counting it for affinity.
-        let is_on_dead_node = || {
-            self.pod.node.as_ref().and_then(|name| cluster.node(name)).is_some_and(|(_, node)| !node.ready)
-        };
-        !(self.is_leaving(now) && self.pod.deletion.is_some_and(|end| end <= now.after(ENDS_SOON)))
-            || is_on_dead_node()
-    }
 }
 
 /// A node and its pods.
@@ -271,7 +215,7 @@ impl Cluster {
                 if state.pod.deletion.is_some() {
                     self.terminating.insert(uid.clone());
                 }
-                let occupies = state.should_occupy(now, self);
+                let occupies = self.should_occupy(now, &state);
                 self.occupy(&mut state, occupies);
             }
             None if state.pod.gated || state.pod.deletion.is_some() => {}
@@ -300,17 +244,24 @@ impl Cluster {
         Some(state)
     }
 
+    fn should_occupy(&self, now: UnixNanos, pod: &PodState) -> bool {
+        // Without a kubelet it does not end, and the scheduler keeps counting it for affinity.
+        let is_on_dead_node =
+            || pod.pod.node.as_ref().and_then(|name| self.node(name)).is_some_and(|(_, node)| !node.ready);
+        !pod.ends_soon(now) || is_on_dead_node()
+    }
+
     /// Frees the resources of pods that terminate soon, and counts those of stuck pods as used again.
     pub(crate) fn update_terminating(&mut self, now: UnixNanos) {
         let differs = |uid: &&Uid| {
             let pod = self.pods.get(*uid);
             pod.is_some_and(|pod| {
-                pod.occupies != pod.should_occupy(now, self) || pod.is_stuck == pod.is_leaving(now)
+                pod.occupies != self.should_occupy(now, pod) || pod.is_stuck == pod.is_leaving(now)
             })
         };
         for uid in self.terminating.iter().filter(differs).cloned().collect::<Vec<_>>() {
             if let Some(mut state) = self.pods.swap_remove(&uid) {
-                let occupies = state.should_occupy(now, self);
+                let occupies = self.should_occupy(now, &state);
                 self.occupy(&mut state, occupies);
                 state.is_stuck = !state.is_leaving(now);
                 state.pod.node.iter().for_each(|node| self.touch_node(node));
