@@ -54,7 +54,8 @@ impl Leader {
         self.recent.retain(|recent| recent.transfer != transfer);
         let recipient = self.peers.get_mut(&offer.recipient);
         if let Some(shortfall) = recipient.and_then(|peer| peer.shortfalls.get_mut(&offer.shortfall)) {
-            let (times, until) = shortfall.refusals.entry((offer.tier, donor.clone())).or_default();
+            let (times, until) =
+                shortfall.refusals.entry((offer.tier, donor.clone(), offer.provider.clone())).or_default();
             // The pause doubles, so that a pass reaches the other donors and tiers before this one is asked again.
             let pause = self.config.cooldown.max(self.config.rebalance_interval.saturating_mul(4));
             *until = now.after(exponential(pause, pause.saturating_mul(16), *times));

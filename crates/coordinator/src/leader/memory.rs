@@ -100,8 +100,9 @@ pub(super) struct Shortfall {
     pub(super) outcome: Outcome,
     /// The transfers under way for it: donor and id.
     pub(super) awaited: Vec<(ShardId, String)>,
-    /// The donors that found nothing for it: how often, and when they may be asked again.
-    pub(super) refusals: BTreeMap<(Tier, ShardId), (u32, UnixNanos)>,
+    /// The donors that found nothing for it: how often, and when they may be asked again. A request covers one of the
+    /// donor's providers, so its refusal says nothing about the others.
+    pub(super) refusals: BTreeMap<(Tier, ShardId, String), (u32, UnixNanos)>,
 }
 
 /// A transfer that its donor has not recorded yet.
@@ -113,6 +114,7 @@ pub(super) struct Offer {
     pub(super) shortfall: u64,
     pub(super) priority: i32,
     pub(super) selector: MachineSelector,
+    pub(super) provider: String,
     pub(super) planned_at: UnixNanos,
 }
 

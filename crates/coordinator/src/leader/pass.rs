@@ -71,7 +71,7 @@ impl<'a> Pass<'a> {
                 if is_too_important || demand.machines_for(&search.missing, lot.pool) == 0 {
                     break;
                 }
-                skipped += usize::from(!search.was_refused(tier, lot.donor));
+                skipped += usize::from(!search.was_refused(tier, lot.donor, &lot.pool.provider));
                 if skipped > MAX_SKIPPED {
                     search.obstacle.get_or_insert(Outcome::DonorBusy);
                     break;
@@ -84,7 +84,11 @@ impl<'a> Pass<'a> {
                 }
                 // The pool is a guess if it does not decide the requirements, or if the donor refused it before.
                 let exact = demand.is_decided_by(lot.pool)
-                    && !shortfall.refusals.contains_key(&(tier, lot.donor.clone()));
+                    && !shortfall.refusals.contains_key(&(
+                        tier,
+                        lot.donor.clone(),
+                        lot.pool.provider.clone(),
+                    ));
                 asked.extend((!exact).then_some((lot.donor, &lot.pool.provider)));
                 let pools = candidate_pools(search, lot, exact);
                 let quota = if stock == SupplyKind::Slots {
@@ -173,7 +177,7 @@ impl<'a> Pass<'a> {
                 break;
             }
             let spare = self.headroom.by_shard[donor][&key];
-            let route = Route { donor, peer, to: holder, pool: id };
+            let route = Route { donor, peer, to: holder, pool: id, provider: "" };
             let count = spare.min(needed.saturating_add(overdrawn));
             let count = count.min(self.plan.allowance(search, Tier::Quota, route));
             emptied |= count >= spare;

@@ -40,6 +40,7 @@ pub(super) struct Move {
     pub(super) count: i32,
     /// The ids under which it cools down.
     pub(super) pools: Vec<u64>,
+    pub(super) provider: String,
     pub(super) goods: Goods,
 }
 
@@ -80,17 +81,18 @@ pub(super) struct Route<'a> {
     pub(super) to: &'a ShardId,
     /// The id of a pool or of a quota allocation.
     pub(super) pool: u64,
+    pub(super) provider: &'a str,
 }
 
 impl<'a> DonorSupply<'a> {
     pub(super) fn route(&self, to: &'a ShardId) -> Route<'a> {
-        Route { donor: self.donor, peer: self.peer, to, pool: self.pool.id }
+        Route { donor: self.donor, peer: self.peer, to, pool: self.pool.id, provider: &self.pool.provider }
     }
 }
 
 impl Search<'_> {
-    pub(super) fn was_refused(&self, tier: Tier, donor: &ShardId) -> bool {
-        let refusal = self.request.shortfall.refusals.get(&(tier, donor.clone()));
+    pub(super) fn was_refused(&self, tier: Tier, donor: &ShardId, provider: &str) -> bool {
+        let refusal = self.request.shortfall.refusals.get(&(tier, donor.clone(), provider.to_owned()));
         refusal.is_some_and(|(_, until)| self.now < *until)
     }
 
@@ -111,8 +113,8 @@ impl<'a> Plan<'a> {
 
     /// How many machines may take a route now; 0, with the reason in `search`, for none.
     pub(super) fn allowance(&self, search: &mut Search<'a>, tier: Tier, route: Route<'a>) -> i32 {
-        let Route { donor, peer, to, pool } = route;
-        if search.was_refused(tier, donor) {
+        let Route { donor, peer, to, pool, provider } = route;
+        if search.was_refused(tier, donor, provider) {
             search.refused = true;
             return 0;
         }
@@ -151,6 +153,7 @@ impl<'a> Plan<'a> {
         *self.per_pair.entry((donor, to)).or_default() += count;
         self.total += count;
         let shortfall = (search.request.shard.clone(), search.request.shortfall.demand.id());
-        self.moves.push(Move { tier, from: donor.clone(), to: to.clone(), shortfall, count, pools, goods });
+        let (from, to, provider) = (donor.clone(), to.clone(), route.provider.to_owned());
+        self.moves.push(Move { tier, from, to, shortfall, count, pools, provider, goods });
     }
 }

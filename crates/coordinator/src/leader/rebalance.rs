@@ -163,7 +163,7 @@ impl Leader {
 
     /// Remembers a move, and returns its command if it has one.
     fn start(&mut self, step: Move, now: UnixNanos) -> Option<Command> {
-        let Move { tier, from, to, shortfall: (requester, id), count, pools, goods } = step;
+        let Move { tier, from, to, shortfall: (requester, id), count, pools, provider, goods } = step;
         self.events.push(Event::Moved { tier, from: from.clone(), to: to.clone(), count });
         let mut transfer = String::new();
         if matches!(goods, Goods::Machines(_)) {
@@ -197,7 +197,15 @@ impl Leader {
             Goods::Machines(selector) => {
                 shortfall.awaited.push((from.clone(), transfer.clone()));
                 let priority = shortfall.demand.priority;
-                let offer = Offer { tier, recipient: to, shortfall: id, priority, selector, planned_at: now };
+                let offer = Offer {
+                    tier,
+                    recipient: to,
+                    shortfall: id,
+                    priority,
+                    selector,
+                    provider,
+                    planned_at: now,
+                };
                 self.peers.get_mut(&from)?.offers.insert(transfer, offer);
                 None
             }
