@@ -134,6 +134,12 @@ impl World {
         self.running_pods(cluster).count()
     }
 
+    /// Whether a pod is bound to a node, which may have been deleted.
+    #[must_use]
+    pub fn has_bound_pods(&self, cluster: usize, node: &str) -> bool {
+        self.sites[cluster].cluster.pods.values().any(|pod| pod.is_workload() && pod.node() == Some(node))
+    }
+
     /// Whether a pod runs on a node.
     #[must_use]
     pub fn has_pods(&self, cluster: usize, node: &str) -> bool {

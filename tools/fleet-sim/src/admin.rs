@@ -49,6 +49,7 @@ pub(crate) struct Admin<'a> {
     peak_quota: i32,
     /// Machines may have changed the slice that they count against, so the fleet may exceed the sum of its slices.
     pub(crate) has_moved_domains: bool,
+    pub(crate) has_restored: bool,
     /// By cluster: the shard to which it was last told to move.
     pub(crate) destinations: BTreeMap<usize, usize>,
     /// Those that are not adopted yet.
@@ -67,6 +68,7 @@ impl<'a> Admin<'a> {
             quota: 0,
             peak_quota: 0,
             has_moved_domains: false,
+            has_restored: false,
             destinations: BTreeMap::new(),
             moving: BTreeSet::new(),
             next_poll: UnixNanos(0),
@@ -204,6 +206,7 @@ impl<'a> Admin<'a> {
                 state.restore(now);
                 *coordinator = Coordinator::start(now, state, Rng::new(rng.bits()))?;
                 self.source = if trust_shards { Source::Shards } else { Source::Coordinator };
+                self.has_restored = true;
                 self.has_moved_domains |= !trust_shards || self.scenario.nested;
                 self.quota = total_quota(coordinator);
             }

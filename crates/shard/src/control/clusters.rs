@@ -36,7 +36,7 @@ impl Control {
     /// # Errors
     /// Another cluster has this id.
     pub fn check_identity(&mut self, now: UnixNanos, cluster: &ClusterId, uid: &str) -> Result<(), Refusal> {
-        EvidenceHandler!(self).check_identity(now, cluster, uid)
+        EvidenceHandler!(self).check_identity(now, (cluster, uid), &self.demand)
     }
 
     /// [`Self::handle_hello`] with the `cluster_uid` of the Hello.

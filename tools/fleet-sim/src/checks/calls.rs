@@ -116,20 +116,19 @@ impl Checks {
         let hosts = self.buyers.len();
         let has_vanished = |one: &&Machine| self.buyers.contains_key(&one.id) && self.is_interrupted(one);
         let vanished = world.provider_machines().filter(has_vanished).count();
-        // Without its disk a shard knows its hosts only from Lists, so it may give away the quota of an omitted one.
-        let unlisted = self.buyers.values().filter(|buyer| self.lost_disks.contains(buyer)).count();
+        // Without its disk a shard may lose the quota of its hosts: to a List that omits them, or to an older backup.
+        let of_blank_shards = self.buyers.values().filter(|buyer| self.lost_disks.contains(buyer)).count();
         let limits = [
             ("the fleet's limit", highest.saturating_mul(self.shards)),
             ("the sum of the slices", admin.most_hosts()),
         ];
         limits.into_iter().try_for_each(|(check, bound)| {
+            let is_explained = of_blank_shards > 0 && hosts - of_blank_shards <= bound;
             let excuses = [
                 (admin.has_moved_domains, HAS_MOVED),
                 (self.has_wrong_lists && self.lost_disks.contains(&shard), LOAN_IS_LOST),
-                (
-                    self.has_wrong_lists && unlisted > 0 && hosts - unlisted <= bound,
-                    "a List hid hosts from a shard that lost its disk",
-                ),
+                (self.has_wrong_lists && is_explained, "a List hid hosts from a shard that lost its disk"),
+                (admin.has_restored && is_explained, "a shard lost its disk, and the coordinator its state"),
                 (self.has_wrong_lists && hosts - vanished <= bound, VANISHED),
             ];
             require(check, hosts, bound, &excuses)
@@ -223,9 +222,11 @@ impl Checks {
             || self.may_preempt(world, cluster);
         // Such a pod is no demand until Kubernetes has replaced it.
         let (in_use, nodes) = (world.nodes(cluster), world.node_objects(cluster));
-        let names = nodes.filter_map(|node| node.metadata.name.as_ref());
-        let stranded =
-            names.filter(|name| self.interrupted.contains_key(*name) && !in_use.contains(name)).count();
+        let names = Vec::from_iter(nodes.filter_map(|node| node.metadata.name.as_ref()));
+        let is_stranded = |name: &&String| {
+            !in_use.contains(name) && (names.contains(name) || world.has_bound_pods(cluster, name))
+        };
+        let stranded = self.interrupted.keys().filter(is_stranded).count();
         let excuses = [(left + stranded >= pods, "a pod is still bound to the Node of a vanished host")];
         Rule::NoHarmfulEviction.require_unless("a drain has a reason", is_justified, &excuses, || {
             format!("the drain of {machine} leaves c{cluster} {left} machines for {pods} pods, and nobody may preempt")

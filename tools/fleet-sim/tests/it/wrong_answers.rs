@@ -120,3 +120,33 @@ fn a_forgotten_host_returns_to_its_cluster_when_its_loan_is_cancelled() {
 fn a_shard_without_its_disk_may_give_away_the_quota_of_a_host_that_a_list_omits() {
     pass([1_798_866_377]);
 }
+
+#[test]
+fn a_process_that_is_accepted_again_does_not_use_a_loan_that_its_twin_returned() {
+    pass([1_798_867_932, 1_798_868_046]);
+}
+
+#[test]
+fn a_duplicate_does_not_take_the_id_of_a_silent_cluster_that_waits_for_its_first_machine() {
+    pass([1_700_002_595]);
+}
+
+#[test]
+fn a_restore_may_give_a_shard_without_its_disk_less_quota_than_it_uses() {
+    pass([1_798_868_612]);
+}
+
+#[test]
+fn an_empty_node_may_go_while_a_pod_is_still_bound_to_a_deleted_node() {
+    pass([1_700_001_385]);
+}
+
+#[test]
+fn a_victim_that_the_provider_forgot_during_a_restart_is_not_lent_with_its_pods() {
+    pass([1_700_003_710]);
+}
+
+#[test]
+fn a_donor_that_refuses_for_one_provider_is_asked_for_its_other() {
+    pass([1_700_001_849, 1_798_868_451]);
+}

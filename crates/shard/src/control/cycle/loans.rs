@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, MachineState, UnixNanos};
+use bigfleet_types::{MachineId, MachineState, UnixNanos, keys};
 use tracing::info;
 
 use crate::control::actions::policy_guard::PolicyGuard;
@@ -75,10 +75,28 @@ impl LoanReviewer<'_> {
                     spared.insert(record.machine.id.to_string());
                 }
             }
+            // A provider that has lost its store lists a victim as Idle while its pods still run.
+            let evidence = &self.ownership.evidence;
+            for id in lending.machines.keys().filter(|id| self.was_unbound_at_start(id)) {
+                let has_node = evidence.claims.contains_key(&MachineId::trusted(id.as_str()))
+                    || evidence.hashed_claims.contains_key(&keys::machine_hash(id));
+                let is_unknown = !evidence.unaccounted.is_empty();
+                if has_node || (is_unknown && is_over) {
+                    spared.insert(id.clone());
+                } else if is_unknown {
+                    is_drained = false;
+                }
+            }
             drained.extend(is_drained.then(|| transfer.clone()));
         }
         self.ownership.loans.draining_since = draining_since;
         (spared, drained)
+    }
+
+    /// Whether this process has never seen a victim in a cluster, and so has not drained it.
+    fn was_unbound_at_start(&self, id: &str) -> bool {
+        self.inventory.get_by_str(id).is_none()
+            && self.ownership.loans.lent.get(id).is_some_and(|machine| machine.cluster.is_none())
     }
 
     /// Returns the borrowed machines that have been unused for too long or never appeared in the inventory.

@@ -106,9 +106,11 @@ impl RecordKeeper<'_> {
         let idle_hosts = if evidence.unaccounted.is_empty() { idle_hosts } else { stored.idle_hosts };
         evidence.stored = Some((now, outline));
         evidence.released.retain(|cluster| !is_complete || bound.contains_key(cluster.as_str()));
-        evidence
-            .operators
-            .retain(|cluster, _| self.sessions.of(cluster).is_some() || bound.contains_key(cluster.as_str()));
+        evidence.operators.retain(|cluster, _| {
+            self.sessions.of(cluster).is_some()
+                || bound.contains_key(cluster.as_str())
+                || self.demand.has_rows(cluster)
+        });
         if (&stored.bound, stored.idle_hosts, &stored.usage) != (&bound, idle_hosts, &usage) {
             (stored.bound, stored.idle_hosts, stored.usage) = (bound, idle_hosts, usage);
             *version += 1;

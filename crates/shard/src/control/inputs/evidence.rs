@@ -13,8 +13,8 @@ use crate::control::state::inventory::record::Record;
 use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::ownership::evidence::identity_of;
 use crate::control::state::{
-    BufferedEngine, Context, Effects, Inventory, Ownership, Placement, Providers, Reconcile, Restrictions,
-    Sessions, Tombstones,
+    BufferedEngine, Context, Demand, Effects, Inventory, Ownership, Placement, Providers, Reconcile,
+    Restrictions, Sessions, Tombstones,
 };
 use crate::io::SessionId;
 
@@ -41,19 +41,23 @@ handler! {
 }
 
 impl EvidenceHandler<'_> {
-    /// Refuses a second cluster with the id of one that is connected or has machines. Its operator would find none of
-    /// the first one's nodes, and report them as failed.
+    /// Refuses a second cluster with the id of one that is connected, has machines or waits for some. Its operator would
+    /// find none of the first one's nodes, and report them as failed.
     pub(crate) fn check_identity(
         &mut self,
         now: UnixNanos,
-        cluster: &ClusterId,
-        uid: &str,
+        (cluster, uid): (&ClusterId, &str),
+        demand: &Demand,
     ) -> Result<(), Refusal> {
         let identity = identity_of(uid);
         let stored =
             self.ownership.record_of(cluster).map(|record| &record.identity).filter(|one| !one.is_empty());
-        let connected =
-            self.ownership.evidence.operators.get(cluster).filter(|_| self.sessions.of(cluster).is_some());
+        let last = self.ownership.evidence.operators.get(cluster);
+        let connected = last.filter(|_| self.sessions.of(cluster).is_some());
+        // The demand of a silent cluster stays in force, and its machines would go to the newcomer.
+        let waits = |last: &&String| !last.is_empty() && **last != identity && demand.has_rows(cluster);
+        let stored =
+            stored.or_else(|| last.filter(|one| one.is_proven).map(|one| &one.identity).filter(waits));
         let is_another = match stored {
             Some(stored) if !identity.is_empty() => *stored != identity,
             // An operator that has none of the cluster's nodes gives way.

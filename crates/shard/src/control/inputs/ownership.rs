@@ -32,7 +32,9 @@ struct Change {
 
 impl Change {
     fn between(before: &State, after: &State) -> Self {
-        let machines = after.transfers.differences(&before.transfers);
+        let doubt_changed = before.extension.doubts_loans != after.extension.doubts_loans;
+        let doubted = after.transfers.borrowed().keys().filter(|_| doubt_changed);
+        let machines = after.transfers.differences(&before.transfers).chain(doubted);
         let moved =
             |here| after.moved_since(before, here).map(|id| ClusterId::trusted(id.as_str())).collect();
         Self {

@@ -16,15 +16,15 @@ use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::{
-    BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
-    Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
+    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
+    Providers, Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
 };
 use crate::io::{CloseReason, Output, SessionId};
 
 handler! {
     /// Opens and closes operator sessions.
     struct SessionHandler {
-        reads { ctx: Context, reconcile: Reconcile }
+        reads { ctx: Context, demand: Demand, reconcile: Reconcile }
         writes {
             effects: Effects,
             inventory: Inventory,
@@ -54,7 +54,7 @@ impl SessionHandler<'_> {
         if let Some(refusal) = self.ownership.refusal(cluster) {
             return self.refuse(now, session, cluster, refusal);
         }
-        if let Err(refusal) = EvidenceHandler!(self).check_identity(now, cluster, uid) {
+        if let Err(refusal) = EvidenceHandler!(self).check_identity(now, (cluster, uid), self.demand) {
             return self.close(session, refusal);
         }
         EvidenceHandler!(self).on_admitted(cluster, uid);

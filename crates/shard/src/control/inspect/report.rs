@@ -104,7 +104,7 @@ impl CoordinatorReporter<'_> {
         reporting.requested =
             shortfalls.into_iter().map(|one| (one.entry.need.profile.clone(), one.unit)).collect();
         let acks = report.instruction_acks.iter().map(|ack| ack.instruction_id.clone()).collect();
-        reporting.unanswered = Some(Sent { acks, clusters });
+        reporting.unanswered = Some(Sent { acks, clusters, coordinator_term: report.coordinator_term });
         report
     }
 

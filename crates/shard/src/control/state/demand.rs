@@ -68,6 +68,10 @@ impl Demand {
         &self.pending
     }
 
+    pub(crate) fn has_rows(&self, cluster: &ClusterId) -> bool {
+        self.get(cluster).is_some_and(|one| !one.rows.in_force.is_empty())
+    }
+
     pub(crate) fn is_atomic(&self, key: &NeedKey) -> bool {
         self.pending
             .get(key)

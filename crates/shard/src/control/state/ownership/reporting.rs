@@ -36,6 +36,7 @@ pub(crate) struct Reporting {
 pub(crate) struct Sent {
     pub(crate) acks: Vec<String>,
     pub(crate) clusters: Vec<String>,
+    pub(crate) coordinator_term: i64,
 }
 
 /// A shortfall that other shards are asked to meet, within the fleet policy.
