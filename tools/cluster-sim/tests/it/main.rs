@@ -5,6 +5,7 @@
 mod awkward_pods;
 mod cases;
 mod devices;
+mod failed_seeds;
 mod fleet;
 mod gangs;
 mod harness;

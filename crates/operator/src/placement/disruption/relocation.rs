@@ -1,7 +1,7 @@
 //! Simulates the move of one node's pods to other nodes.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_types::chance::Seeded;
@@ -22,6 +22,8 @@ use crate::placement::scheduling::topology::is_follower;
 
 /// How many random placements must succeed before a scale-down that has failed is tried again.
 const RANDOM_PLACEMENTS: u64 = 32;
+/// How many nodes a node selector is tested on to order the evictions, so that a scan does not grow with the cluster.
+const SAMPLED_NODES: usize = 32;
 
 /// The pods of a node that need capacity elsewhere, in eviction order. Followers come after their anchors.
 ///
@@ -31,14 +33,23 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
     let pods = cluster.workload_pods(node).filter(|pod| !has_successor(cluster, pod));
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || cluster.awaits_successor(pod)).collect();
+    let mut restricted = BTreeMap::new();
     pods.sort_by_cached_key(|pod| {
         let follows = is_follower(cluster, &pod.pod.spec);
         // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread.
         let spec = &pod.pod.spec;
-        let freedom = (runs_anywhere(pod), spec.claims.is_empty(), !selects_nodes(spec));
+        let is_restricted =
+            *restricted.entry(pod.template.id).or_insert_with(|| excludes_nodes(cluster, spec));
+        let freedom = (runs_anywhere(pod), spec.claims.is_empty(), !is_restricted, spec.spread.is_empty());
         (pod.pod.operator_itself, follows, largest_first(pod), freedom, by_size(pod))
     });
     pods
+}
+
+/// Whether a pod's node selector rules out a node. One that every node meets, such as the operating system, does not.
+fn excludes_nodes(cluster: &Cluster, spec: &PodSpec) -> bool {
+    let mut nodes = cluster.nodes.values().filter_map(|node| node.object.as_deref()).take(SAMPLED_NODES);
+    selects_nodes(spec) && nodes.any(|node| !matching::selects_node(spec, node))
 }
 
 fn selects_nodes(spec: &PodSpec) -> bool {
