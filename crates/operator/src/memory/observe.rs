@@ -81,6 +81,7 @@ fn apply_patch(node: &mut Node, patch: &NodePatch) {
         node.labels.remove(key);
         node.labels.extend(value.clone().map(|value| (key.clone(), value)));
     }
+    node.taints.retain(|taint| !patch.removed_taints.contains(taint));
     node.taints.extend(patch.added_taints.iter().cloned());
     for (key, effect) in patch.taints() {
         node.taints.retain(|taint| taint.0 != key);

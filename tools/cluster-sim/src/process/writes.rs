@@ -148,6 +148,7 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
                     }));
                 }
                 let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
+                taints.retain(|taint| !patch.removes(&taint.key, taint.value.as_deref(), &taint.effect));
                 for (key, value, effect) in patch.added_taints.iter().cloned() {
                     if !taints.iter().any(|taint| taint.key == key && taint.effect == effect) {
                         taints.push(Taint { key, value: Some(value), effect, time_added: None });

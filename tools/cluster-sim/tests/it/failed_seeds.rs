@@ -386,3 +386,8 @@ fn a_soft_spread_stays_met_while_the_nodes_of_all_replicas_are_emptied() {
 fn a_pod_with_a_spread_moves_before_one_whose_selector_every_node_meets() {
     property::check(1_798_870_032, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_host_that_is_reused_for_another_pool_loses_the_taints_of_the_first() {
+    property::check_with_pools(1_798_870_583).unwrap();
+}

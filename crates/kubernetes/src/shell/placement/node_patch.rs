@@ -35,13 +35,15 @@ async fn attempt(inner: &Inner, patch: &NodePatch) -> Result<(), WriteError> {
     if !patch.labels.is_empty() {
         body["metadata"]["labels"] = json!(patch.labels);
     }
-    if patch.taints().next().is_some() || !patch.added_taints.is_empty() {
+    if patch.taints().next().is_some() || !patch.added_taints.is_empty() || !patch.removed_taints.is_empty() {
         let node = Api::<Node>::all(inner.client.clone()).get(&patch.node).await.map_err(write_error)?;
         if node.metadata.uid.as_deref() != Some(&patch.uid) {
             return Err(WriteError::Gone);
         }
         let mut taints = node.spec.and_then(|spec| spec.taints).unwrap_or_default();
-        let mut has_changed = false;
+        let before = taints.len();
+        taints.retain(|taint| !patch.removes(&taint.key, taint.value.as_deref(), &taint.effect));
+        let mut has_changed = taints.len() != before;
         for (key, effect) in patch.taints() {
             if taints.iter().any(|taint| taint.key == key) != effect.is_some() {
                 has_changed = true;

@@ -223,9 +223,18 @@ pub struct NodePatch {
     pub labels: BTreeMap<String, Option<String>>,
     /// Taints to add, each as key, value and effect, unless the node has one with that key and effect.
     pub added_taints: Vec<(String, String, String)>,
+    /// Taints to remove before that, each as key, value and effect.
+    pub removed_taints: Vec<(String, String, String)>,
 }
 
 impl NodePatch {
+    /// Whether a taint is one of [`Self::removed_taints`]. A missing value counts as empty.
+    #[must_use]
+    pub fn removes(&self, key: &str, value: Option<&str>, effect: &str) -> bool {
+        let taint = (key, value.unwrap_or_default(), effect);
+        self.removed_taints.iter().any(|one| (&*one.0, &*one.1, &*one.2) == taint)
+    }
+
     /// The key of each taint that it changes, with the effect if it is added and `None` if it is removed.
     pub fn taints(&self) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
         let changes = [

@@ -16,7 +16,7 @@ use crate::placement::model::io::{Effect, NodePatch, STEERING_TAINT};
 use crate::placement::model::machines::{Binding, Health, Machine, Machines};
 use crate::placement::model::matching::{Taint, is_enforced, parse_taints};
 use crate::placement::model::objects::Labels;
-use crate::placement::model::pool::REVISION;
+use crate::placement::model::pool::{Pool, REVISION};
 use crate::placement::model::pools::{PoolState, Pools};
 
 /// A patch is sent again if the watch has not shown it after this time.
@@ -81,7 +81,12 @@ fn is_match(
 }
 
 /// What a node lacks. A node that has been completed once is left alone, so a changed template only makes it drift.
-fn patch(pool: &PoolState, machine: &Machine, node: &Node, has_pods: bool) -> Option<NodePatch> {
+fn patch(
+    (pools, pool): (&Pools, &PoolState),
+    machine: &Machine,
+    node: &Node,
+    has_pods: bool,
+) -> Option<NodePatch> {
     let (pool, revision) = (&pool.spec, node.labels.get(REVISION));
     let is_complete =
         revision.is_some() && node.labels.get(keys::POOL).is_some_and(|name| **name == *pool.name);
@@ -96,18 +101,40 @@ fn patch(pool: &PoolState, machine: &Machine, node: &Node, has_pods: bool) -> Op
     });
     labels.extend(pool.labels.clone().into_iter().chain([(REVISION.to_owned(), pool.revision.clone())]));
     labels.retain(|key, value| node_labels::is_valid(key, value) && node.labels.get(key) != Some(value));
-    let is_missing = |taint: &&Taint| !node.taints.iter().any(|own| (&own.0, &own.2) == (&taint.0, &taint.2));
+    let mut patch = remove_earlier_pool(pools, pool, machine, node);
+    let kept = || node.taints.iter().filter(|taint| !patch.removed_taints.contains(taint));
+    let is_missing = |taint: &&Taint| !kept().any(|own| (&own.0, &own.2) == (&taint.0, &taint.2));
     // A `NoExecute` taint would evict the pods that are already there.
     let taints = pool.taints.iter().filter(|taint| !has_pods || taint.2 != "NoExecute").filter(is_missing);
     let added_taints = Vec::from_iter(taints.cloned());
-    (!labels.is_empty() || !added_taints.is_empty()).then(|| NodePatch {
+    patch.labels.extend(labels.into_iter().map(|(key, value)| (key, Some(value))));
+    (!patch.labels.is_empty() || !added_taints.is_empty()).then(|| NodePatch {
         node: node.name.clone(),
         uid: node.uid.clone(),
         annotations: pool.annotations.clone(),
-        labels: labels.into_iter().map(|(key, value)| (key, Some(value))).collect(),
         added_taints,
-        ..NodePatch::default()
+        ..patch
     })
+}
+
+/// Removes what another pool has set. A reused host may get its old Node back, and its kubelet then changes no taint.
+fn remove_earlier_pool(pools: &Pools, pool: &Pool, machine: &Machine, node: &Node) -> NodePatch {
+    let name = node.labels.get(keys::POOL).filter(|name| ***name != *pool.name);
+    let Some(PoolState { spec: earlier, .. }) = pools.get(name.map(String::as_str)) else {
+        return NodePatch::default();
+    };
+    let declared = pools.declared_taints(Some(&pool.name), &machine.labels);
+    let labels = earlier
+        .labels
+        .keys()
+        .filter(|key| !pool.labels.contains_key(*key) && !machine.labels.contains_key(*key));
+    let annotations = earlier.annotations.keys().filter(|key| !pool.annotations.contains_key(*key));
+    NodePatch {
+        labels: labels.map(|key| (key.clone(), None)).collect(),
+        removed_annotations: annotations.cloned().collect(),
+        removed_taints: earlier.taints.iter().filter(|taint| !declared.contains(taint)).cloned().collect(),
+        ..NodePatch::default()
+    }
 }
 
 impl Membership {
@@ -147,7 +174,8 @@ impl Membership {
                 machine.pool = found.map(|pool| pool.spec.name.clone());
             }
             let pool = pools.get(machine.pool.as_deref()).filter(|_| machine.binding != Binding::Draining);
-            if let Some(patch) = pool.and_then(|pool| patch(pool, machine, node, cluster.has_workload(state)))
+            if let Some(patch) =
+                pool.and_then(|pool| patch((pools, pool), machine, node, cluster.has_workload(state)))
             {
                 let sent = before.remove(id).filter(|(_, at)| now.since(*at) < REPEAT_AFTER);
                 effects.extend(sent.is_none().then_some(Effect::PatchNode(patch)));
