@@ -391,3 +391,8 @@ fn a_pod_with_a_spread_moves_before_one_whose_selector_every_node_meets() {
 fn a_host_that_is_reused_for_another_pool_loses_the_taints_of_the_first() {
     property::check_with_pools(1_798_870_583).unwrap();
 }
+
+#[test]
+fn a_due_node_whose_affinity_target_is_bound_to_its_zone_is_replaced_after_a_failure() {
+    property::check(1_798_871_747, Mode::Placement).unwrap();
+}

@@ -238,18 +238,27 @@ fn pod_conditions<'a>(
     let mut conditions = alternatives.swap_remove(alternatives.iter().rposition(is_met).unwrap_or(0));
     conditions.extend(exclusion_conditions(&search.topology));
     let neighbours = || load.pods.iter().map(|(pod, _)| *pod);
-    let mut earlier = neighbours().take_while(|other| other.template.id != pod.template.id);
     // An anchor that moves first meets the affinity wherever the new machine is. Several nodes are emptied in any order,
     // and after a failure the anchor may go to any node that fits it.
-    let has_failed = has_failed_before(node);
-    let is_on_new_machine = |anchor| !has_failed || fits_nowhere(simulation, anchor);
-    if search.topology.self_affine
-        || load.nodes.len() > 1
-        || load.parts.len() > 1
-        || !earlier
-            .any(|other| is_anchor(simulation.cluster, spec, &other.pod.spec) && is_on_new_machine(other))
-    {
-        conditions.extend(affinity_conditions(&search.topology).ok()?);
+    let keeps_order = !search.topology.self_affine && load.nodes.len() == 1 && load.parts.len() == 1;
+    let earlier = neighbours().take_while(|other| keeps_order && other.template.id != pod.template.id);
+    let anchors =
+        Vec::from_iter(earlier.filter(|other| is_anchor(simulation.cluster, spec, &other.pod.spec)));
+    let is_on_new_machine = |anchor: &&'a PodState| {
+        !has_failed_before(node) || destinations(simulation, anchor).is_some_and(|nodes| nodes.is_empty())
+    };
+    if !anchors.iter().any(is_on_new_machine) {
+        // An anchor may have no choice of domain, as with a volume in one zone.
+        let in_own_domain = |anchor: &&'a PodState| {
+            let nodes = destinations(simulation, anchor)?;
+            let of_key = |key: &&str| {
+                let home = node.label(key).filter(|_| *key != keys::HOSTNAME)?;
+                nodes.iter().all(|other| other.label(key) == Some(home)).then(|| condition(key, "In", [home]))
+            };
+            search.topology.required.keys().map(of_key).collect()
+        };
+        let of_running = affinity_conditions(&search.topology).ok();
+        conditions.extend(of_running.or_else(|| anchors.iter().find_map(in_own_domain))?);
     }
     for spread in &search.topology.spread {
         let counts = |other: &PodSpec| {
@@ -281,9 +290,10 @@ fn preference_condition(rule: &Rule<'_>, pods: u32) -> Option<Conditions> {
     })
 }
 
-fn fits_nowhere<'a>(simulation: &Simulation<'a>, pod: &'a PodState) -> bool {
-    Search::new(simulation, &pod.template, simulation.cluster.replacement_size(pod))
-        .is_ok_and(|mut search| search.destinations(simulation, &|_| true).is_empty())
+/// The existing nodes that fit a pod, or `None` if it cannot move.
+fn destinations<'a>(simulation: &Simulation<'a>, pod: &'a PodState) -> Option<Vec<&'a NodeState>> {
+    let mut search = Search::new(simulation, &pod.template, simulation.cluster.replacement_size(pod)).ok()?;
+    Some(search.destinations(simulation, &|_| true))
 }
 
 /// Conditions for the domains that can take `pods` more matching pods within the skew, or `None` if none can.
