@@ -148,21 +148,19 @@ pub fn stateful_set(object: &StatefulSet) -> Option<Observation> {
 /// How many pods a `ReplicaSet` should have. Send it after [`replica_set`].
 #[must_use]
 pub fn replica_set_scale(object: &ReplicaSet) -> Option<Observation> {
-    scale(&object.metadata, object.spec.replicas, false)
+    scale(&object.metadata, object.spec.replicas, Scale::default())
 }
 
 /// How many pods a `StatefulSet` should have. Send it after [`stateful_set`].
 #[must_use]
 pub fn stateful_set_scale(object: &StatefulSet) -> Option<Observation> {
-    scale(
-        &object.metadata,
-        object.spec.replicas,
-        object.spec.pod_management_policy.as_deref() != Some("Parallel"),
-    )
+    let (spec, mut own) = (&object.spec, Scale::default());
+    own.ordered = spec.pod_management_policy.as_deref() != Some("Parallel");
+    own.first_ordinal = spec.ordinals.as_ref().and_then(|one| one.start?.try_into().ok()).unwrap_or(0);
+    scale(&object.metadata, spec.replicas, own)
 }
 
-fn scale(meta: &ObjectMeta, replicas: Option<i32>, ordered: bool) -> Option<Observation> {
-    let mut scale = Scale::default();
+fn scale(meta: &ObjectMeta, replicas: Option<i32>, mut scale: Scale) -> Option<Observation> {
     // A controller that is being deleted creates no pods.
     let replicas = if meta.deletion_timestamp.is_some() { 0 } else { replicas.unwrap_or(1) };
     scale.replicas = u32::try_from(replicas).unwrap_or(0);
@@ -172,7 +170,6 @@ fn scale(meta: &ObjectMeta, replicas: Option<i32>, ordered: bool) -> Option<Obse
         .filter(|one| matches!(&*one.kind, "Deployment" | "Rollout"))
         .map(|one| one.uid.as_str().into());
     scale.deployment = controller.filter(|one| one.kind == "Deployment").map(|one| one.name.clone());
-    scale.ordered = ordered;
     Some(Observation::Scale(meta.uid.as_deref()?.into(), scale))
 }
 

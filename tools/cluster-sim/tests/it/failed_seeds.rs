@@ -396,3 +396,8 @@ fn a_host_that_is_reused_for_another_pool_loses_the_taints_of_the_first() {
 fn a_due_node_whose_affinity_target_is_bound_to_its_zone_is_replaced_after_a_failure() {
     property::check(1_798_871_747, Mode::Placement).unwrap();
 }
+
+#[test]
+fn no_machine_is_bought_for_scaled_down_replicas_while_another_one_moves() {
+    property::check(1_798_872_386, Mode::Placement).unwrap();
+}

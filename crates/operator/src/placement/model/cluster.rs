@@ -446,7 +446,7 @@ impl Cluster {
     pub(crate) fn awaits_successor(&self, pod: &PodState) -> bool {
         pod.pod.deletion.is_some()
             && pod.template.owner_is("StatefulSet")
-            && self.workloads.lacks_pods(pod.workload())
+            && self.workloads.will_recreate(pod.workload(), &pod.pod.name)
     }
 
     pub(crate) fn terminating_pods(&self) -> impl Iterator<Item = &PodState> {

@@ -162,6 +162,8 @@ pub struct Scale {
     pub ordered: bool,
     /// The name of `parent`, if that is a Deployment.
     pub deployment: Option<String>,
+    /// A StatefulSet's `spec.ordinals.start`.
+    pub first_ordinal: u32,
 }
 
 /// The controller of a pod.

@@ -97,12 +97,12 @@ impl Workloads {
         self.scales.get(workload)
     }
 
-    /// Whether a controller will create another pod. One that is not watched is assumed to.
-    pub(crate) fn lacks_pods(&self, workload: &Uid) -> bool {
-        match self.scale(workload) {
-            Some(scale) => self.replicas(workload).live < scale.replicas,
-            None => !self.deleted.contains(workload),
-        }
+    /// Whether a StatefulSet will create the pod with this name again. One that is not watched is assumed to.
+    pub(crate) fn will_recreate(&self, workload: &Uid, pod: &str) -> bool {
+        let Some(scale) = self.scale(workload) else { return !self.deleted.contains(workload) };
+        let ordinal = pod.rsplit('-').next().and_then(|text| text.parse::<u32>().ok());
+        let wanted = scale.first_ordinal..scale.first_ordinal.saturating_add(scale.replicas);
+        ordinal.map_or(self.replicas(workload).live < scale.replicas, |ordinal| wanted.contains(&ordinal))
     }
 
     /// The workload, and during a rollout the other ReplicaSets of its Deployment.
