@@ -401,3 +401,8 @@ fn a_due_node_whose_affinity_target_is_bound_to_its_zone_is_replaced_after_a_fai
 fn no_machine_is_bought_for_scaled_down_replicas_while_another_one_moves() {
     property::check(1_798_872_386, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_tainted_machine_that_never_joins_teaches_nothing() {
+    property::check(1_798_872_797, Mode::Placement).unwrap();
+}

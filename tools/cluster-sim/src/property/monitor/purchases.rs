@@ -71,7 +71,10 @@ impl Monitor {
         let bought = memory.configured.get(machine).copied().unwrap_or_default();
         let is_due = self.renewals.maybe_due.contains(&node);
         let pool = memory.pools.get(machine).cloned().unwrap_or_default();
+        // A machine that never joined has shown neither its taints nor its size.
+        let has_joined = memory.joined.contains_key(&node);
         let is_first_taint = is_tainted(machine)
+            && has_joined
             && !is_due
             && bought < *memory.learned_taint.entry(pool.clone()).or_insert(now);
         // A replacement by several machines needs all of them.
@@ -80,7 +83,8 @@ impl Monitor {
             && memory.configured.iter().any(|(id, at)| is_tainted(id) && is_partner(*at));
         let class = world.provider.slots.get(machine).map(|slot| &slot.class);
         let mut is_first_of = |class: &MachineClass| {
-            bought < *memory.learned_sizes.entry(format!("{pool}/{}", class.name)).or_insert(now)
+            has_joined
+                && bought < *memory.learned_sizes.entry(format!("{pool}/{}", class.name)).or_insert(now)
         };
         let is_first_size = class.is_some_and(|class| !class.reserved.is_empty() && is_first_of(class));
         let cluster = &world.sites[at].cluster;
