@@ -150,3 +150,8 @@ fn a_victim_that_the_provider_forgot_during_a_restart_is_not_lent_with_its_pods(
 fn a_donor_that_refuses_for_one_provider_is_asked_for_its_other() {
     pass([1_700_001_849, 1_798_868_451]);
 }
+
+#[test]
+fn nothing_is_preempted_for_a_cluster_whose_machines_a_list_omits() {
+    pass([1_798_873_675]);
+}

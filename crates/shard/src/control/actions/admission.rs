@@ -90,11 +90,9 @@ impl Admission<'_> {
         }
         let Some(cluster) = &action.cluster else { return false };
         match action.kind {
-            // Machines that are being looked up, or that may have joined, may already meet this demand.
             ActionKind::Provision | ActionKind::Bootstrap
-                if self.ownership.evidence.may_have_grown.contains(cluster)
-                    || self.has_unseen_taints(cluster, &record.machine)
-                    || self.ownership.unverified_claims().any(|claimant| claimant == cluster) =>
+                if self.may_have_unknown_machines(cluster)
+                    || self.has_unseen_taints(cluster, &record.machine) =>
             {
                 true
             }
@@ -118,9 +116,16 @@ impl Admission<'_> {
                     || !PolicyGuard!(self).may_lose(now, &record.machine, &[])
                     || action.need_key.as_ref().is_some_and(|key| {
                         self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster)
+                            || self.may_have_unknown_machines(&key.cluster)
                     })
             }
         }
+    }
+
+    /// Machines that are being looked up, or that may have joined, may already meet the cluster's demand or its floor.
+    fn may_have_unknown_machines(&self, cluster: &ClusterId) -> bool {
+        self.ownership.evidence.may_have_grown.contains(cluster)
+            || self.ownership.unverified_claims().any(|claimant| claimant == cluster)
     }
 
     /// Rows exclude only the taints that their operator knows of, so a machine with new ones waits for the next roll-up.
