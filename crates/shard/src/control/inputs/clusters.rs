@@ -104,14 +104,8 @@ impl ClusterHandler<'_> {
     /// Stops serving the clusters that have no machine here, and for which another shard has bound one since they
     /// connected. Their demand would be met twice.
     fn expel_clusters_served_elsewhere(&mut self, now: UnixNanos) {
-        let Ownership { state, bound_elsewhere, .. } = &*self.ownership;
-        let is_bound = |id| self.inventory.machine(id).is_some_and(|machine| machine.cluster.is_some());
-        let is_lost = |cluster: &&ClusterId| {
-            state.clusters.contains(cluster.as_str())
-                && state.was_moved_here(cluster.as_str()).is_none()
-                && !self.inventory.of(cluster).any(is_bound)
-        };
-        for cluster in bound_elsewhere.keys().filter(is_lost).cloned().collect::<Vec<_>>() {
+        let is_lost = |cluster: &&ClusterId| self.ownership.is_served_elsewhere(self.inventory, cluster);
+        for cluster in self.ownership.bound_elsewhere.keys().filter(is_lost).cloned().collect::<Vec<_>>() {
             self.ownership.state.clusters.remove(cluster.as_str());
             self.ownership.version += 1;
             self.expel(now, &cluster);

@@ -7,6 +7,7 @@ use bigfleet_proto::validate::machine::{other_owner, without_owner};
 use bigfleet_types::{ClusterId, Machine, UnixNanos};
 
 use super::Ownership;
+use crate::control::state::inventory::Inventory;
 use crate::ownership::ClusterRecord;
 
 /// A refusal is reported to the coordinator for this long. Operators try again sooner.
@@ -54,6 +55,15 @@ impl Ownership {
         let is_adopted = other_owner(reported).is_some()
             && reported.cluster.as_ref().is_some_and(|cluster| self.has_adopted(cluster));
         if is_adopted { Arc::new(without_owner(reported)) } else { reported.clone() }
+    }
+
+    /// Whether a cluster that has reported here has machines only at another shard.
+    pub(crate) fn is_served_elsewhere(&self, inventory: &Inventory, cluster: &ClusterId) -> bool {
+        let is_bound = |id| inventory.machine(id).is_some_and(|machine| machine.cluster.is_some());
+        self.bound_elsewhere.contains_key(cluster)
+            && self.state.clusters.contains(cluster.as_str())
+            && self.state.was_moved_here(cluster.as_str()).is_none()
+            && !inventory.of(cluster).any(is_bound)
     }
 
     /// The shard that this one takes for the cluster's owner, if it is known to have been another's.
