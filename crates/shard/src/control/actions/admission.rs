@@ -117,6 +117,8 @@ impl Admission<'_> {
                     || action.need_key.as_ref().is_some_and(|key| {
                         self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster)
                             || self.may_have_unknown_machines(&key.cluster)
+                            // A Get has found its machines at another shard, and the next List ends its session.
+                            || self.ownership.is_served_elsewhere(self.inventory, &key.cluster)
                     })
             }
         }
@@ -126,8 +128,6 @@ impl Admission<'_> {
     fn may_have_unknown_machines(&self, cluster: &ClusterId) -> bool {
         self.ownership.evidence.may_have_grown.contains(cluster)
             || self.ownership.unverified_claims().any(|claimant| claimant == cluster)
-            // A Get has found them at another shard, and the next List ends the session.
-            || self.ownership.is_served_elsewhere(self.inventory, cluster)
     }
 
     /// Rows exclude only the taints that their operator knows of, so a machine with new ones waits for the next roll-up.
