@@ -291,7 +291,7 @@ impl ListHandler<'_> {
                 // The coordinator must know of demand that is still served, or it could not say that the cluster has moved.
                 self.sessions.of(&cluster).is_some()
                     || self.inventory.of(&cluster).next().is_some()
-                    || self.demand.get(&cluster).is_some_and(|demand| !demand.rows.in_force.is_empty())
+                    || self.demand.has_rows(&cluster)
             });
         }
         ownership.version += u64::from(ownership.state.clusters.len() < clusters);
