@@ -108,7 +108,7 @@ impl Checks {
                 format!("{} creates {machine} as host {hosts}, but {check} is {bound}", shard_id(shard))
             })
         };
-        require("the shard's share", own, share, &[])?;
+        require("the shard's share", own, share, &[self.surge(world, own, share)])?;
         // A shard keeps the hosts that it bought under a higher share, and that does not lower the share of another.
         let highest =
             self.policy.within(UnixNanos(0), Duration::ZERO).map(|one| one.share.unwrap_or(u32::MAX)).max();
@@ -118,11 +118,12 @@ impl Checks {
         let vanished = world.provider_machines().filter(has_vanished).count();
         // Without its disk a shard may lose the quota of its hosts: to a List that omits them, or to an older backup.
         let of_blank_shards = self.buyers.values().filter(|buyer| self.lost_disks.contains(buyer)).count();
-        let limits = [
-            ("the fleet's limit", highest.saturating_mul(self.shards)),
-            ("the sum of the slices", admin.most_hosts()),
-        ];
-        limits.into_iter().try_for_each(|(check, bound)| {
+        let limit = highest.saturating_mul(self.shards);
+        // Each shard may have a replacement above its share, but none above its quota.
+        let surge = self.surge(world, hosts.saturating_sub(self.shards - 1), limit);
+        let limits =
+            [("the fleet's limit", limit, Some(surge)), ("the sum of the slices", admin.most_hosts(), None)];
+        limits.into_iter().try_for_each(|(check, bound, surge)| {
             let is_explained = of_blank_shards > 0 && hosts - of_blank_shards <= bound;
             let excuses = [
                 (admin.has_moved_domains, HAS_MOVED),
@@ -131,7 +132,7 @@ impl Checks {
                 (admin.has_restored && is_explained, "a shard lost its disk, and the coordinator its state"),
                 (self.has_wrong_lists && hosts - vanished <= bound, VANISHED),
             ];
-            require(check, hosts, bound, &excuses)
+            require(check, hosts, bound, &Vec::from_iter(excuses.into_iter().chain(surge)))
         })
     }
 
@@ -205,7 +206,8 @@ impl Checks {
         let limit = self.loosest(world.now(), |policy| policy.rules(cluster).limit);
         let vanished =
             machines_of(world, cluster).filter(|one| !has_left(one) && self.is_interrupted(one)).count();
-        let excuses = [(self.has_wrong_lists && all - vanished <= limit, VANISHED)];
+        let excuses =
+            [(self.has_wrong_lists && all - vanished <= limit, VANISHED), self.surge(world, all, limit)];
         Rule::QuotaIsConserved.require_unless("the cluster's limit", all <= limit, &excuses, || {
             format!("with {machine}, c{cluster} has {all} machines and a limit of {limit}")
         })
@@ -231,6 +233,11 @@ impl Checks {
         Rule::NoHarmfulEviction.require_unless("a drain has a reason", is_justified, &excuses, || {
             format!("the drain of {machine} leaves c{cluster} {left} machines for {pods} pods, and nobody may preempt")
         })
+    }
+
+    /// A replacement may pass a limit of the fleet policy by one machine, unless the limit is 0.
+    fn surge(&self, world: &World, machines: usize, limit: usize) -> Excuse {
+        (self.may_seem_cheaper(world) && limit > 0 && machines <= limit.saturating_add(1), WRONG_PRICE)
     }
 
     fn may_seem_cheaper(&self, world: &World) -> bool {

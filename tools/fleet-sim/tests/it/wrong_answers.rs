@@ -155,3 +155,8 @@ fn a_donor_that_refuses_for_one_provider_is_asked_for_its_other() {
 fn nothing_is_preempted_for_a_cluster_whose_machines_a_list_omits() {
     pass([1_798_873_675]);
 }
+
+#[test]
+fn a_replacement_for_a_wrong_price_may_pass_the_share_by_one_machine() {
+    pass([1_798_877_752]);
+}
