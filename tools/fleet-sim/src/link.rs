@@ -158,6 +158,9 @@ impl Link {
         settings.report_interval = Some(REPORT_INTERVAL);
         let epoch = (self.disk.epoch + 1).max(now.after(self.clock_ahead).0 / 1_000_000);
         (self.next_report, self.disk.epoch) = (now, epoch);
+        // A stored refusal holds until the coordinator accepts the new process.
+        let stored = String::from_utf8_lossy(self.disk.assignments.as_deref().unwrap_or_default());
+        self.status.refused_since = stored.contains("was_refused").then_some(now);
         world.note(None, format!("start {}", self.name()));
         world.start_shard(self.index, &id, |_| {
             // Fewer cycles and a shorter hold than in production keep a run cheap.

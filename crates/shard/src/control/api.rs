@@ -250,7 +250,10 @@ impl Control {
         settings: ownership::Settings,
         stored: Option<&[u8]>,
     ) -> Result<(), ownership::Error> {
-        OwnershipHandler!(self).start_ownership(settings, stored)
+        OwnershipHandler!(self).start_ownership(settings, stored)?;
+        self.ctx.superseded = self.ownership.state.extension.was_refused.then_some(0);
+        self.ownership.metrics.superseded.set(i64::from(self.ctx.superseded.is_some()));
+        Ok(())
     }
 
     /// Reports that `version` is durably on disk.

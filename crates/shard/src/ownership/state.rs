@@ -89,10 +89,11 @@ pub(crate) struct Extension {
     /// After a recovery, until an operator connects: when the shard stops being provisional anyway, in Unix nanoseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) provisional_until: Option<i64>,
-    /// The coordinator has accepted another process with this id, which may have returned borrowed machines. They are not
-    /// used until the coordinator has compared this process's loans with their lenders'.
+    /// The coordinator has accepted another process with this id, which may have given up domains and returned borrowed
+    /// machines. A restarted process executes no action until it is accepted, and borrowed machines are not used until the
+    /// coordinator has compared this process's loans with their lenders'.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) doubts_loans: bool,
+    pub(crate) was_refused: bool,
     /// By cluster.
     pub(crate) moves: BTreeMap<String, Owner>,
     /// The providers at which the shard has bound machines. `None` for a shard without named providers.
@@ -196,7 +197,7 @@ impl State {
     /// Whether the machine is ours when it is not bound to a cluster.
     pub(crate) fn owns_unbound(&self, machine: &Machine) -> bool {
         let id = machine.id.as_str();
-        let is_borrowed = !self.extension.doubts_loans && self.transfers.borrowed().contains_key(id);
+        let is_borrowed = !self.extension.was_refused && self.transfers.borrowed().contains_key(id);
         !self.extension.recovering
             && !self.transfers.lent().contains(id)
             && (is_borrowed || self.assignment.covers(machine))

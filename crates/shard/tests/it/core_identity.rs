@@ -150,6 +150,24 @@ fn the_first_answer_of_a_coordinator_without_sets_ends_the_wait() {
 }
 
 #[test]
+fn a_refusal_outlasts_a_restart_unless_the_coordinator_is_removed() {
+    let world = || World::new(config(), Model::with(slots(2)));
+    let mut shard = Coordinated::start(world(), None);
+    shard.answer(ReportAck { acknowledged: false, want_full: true, ..Coordinated::accepted() });
+    shard.wait(2);
+    let buys = |shard: &mut Coordinated| {
+        shard.rollup("c", vec![need(1, 1)]);
+        shard.wait(30);
+        shard.count(Configured) == 1
+    };
+    let mut restarted = with_coordinator(world(), shard.disk.clone());
+    assert!(!buys(&mut restarted));
+    restarted.answer(Coordinated::accepted());
+    assert!(buys(&mut restarted));
+    assert!(buys(&mut Coordinated::start_reporting(world(), shard.disk.clone(), None)));
+}
+
+#[test]
 fn a_refused_process_stops_acting_only_if_the_leader_can_accept_it_again() {
     let refused = |want_full, raise_epoch_above| ReportAck {
         acknowledged: false,

@@ -160,3 +160,8 @@ fn nothing_is_preempted_for_a_cluster_whose_machines_a_list_omits() {
 fn a_replacement_for_a_wrong_price_may_pass_the_share_by_one_machine() {
     pass([1_798_877_752]);
 }
+
+#[test]
+fn a_refused_process_that_restarts_leaves_its_old_domains_alone() {
+    pass([1_798_878_534]);
+}

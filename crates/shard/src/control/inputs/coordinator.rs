@@ -68,9 +68,9 @@ impl CoordinatorHandler<'_> {
             // An older leader would never accept this process again, so stopping would be permanent.
             let is_binding = answer.want_full && answer.coordinator_term >= term;
             let state = &self.ownership.state;
-            if is_binding && !state.extension.doubts_loans && !state.transfers.borrowed().is_empty() {
+            if is_binding && !state.extension.was_refused && !state.extension.recovering {
                 let before = state.clone();
-                self.ownership.state.extension.doubts_loans = true;
+                self.ownership.state.extension.was_refused = true;
                 OwnershipHandler!(self).on_state_edited(now, &before);
             }
             return is_binding.then_some(answer.raise_epoch_above).or(self.ctx.superseded);
@@ -101,7 +101,7 @@ impl CoordinatorHandler<'_> {
             self.sessions.clusters().any(|(cluster, _)| !self.ownership.evidence.doubts(cluster));
         state.extension.provisional_until.take_if(|until| has_operator || now.0 >= *until);
         // Only the answer to a report with this leader's epoch has instructions about loans.
-        state.extension.doubts_loans &= sent.coordinator_term != answer.coordinator_term;
+        state.extension.was_refused &= sent.coordinator_term != answer.coordinator_term;
         record_moves(state, &answer.cluster_owners);
         match &answer.assignment {
             Some(_) if state.extension.recovering => {

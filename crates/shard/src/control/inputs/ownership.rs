@@ -32,7 +32,7 @@ struct Change {
 
 impl Change {
     fn between(before: &State, after: &State) -> Self {
-        let doubt_changed = before.extension.doubts_loans != after.extension.doubts_loans;
+        let doubt_changed = before.extension.was_refused != after.extension.was_refused;
         let doubted = after.transfers.borrowed().keys().filter(|_| doubt_changed);
         let machines = after.transfers.differences(&before.transfers).chain(doubted);
         let moved =
@@ -75,6 +75,8 @@ impl OwnershipHandler<'_> {
         // A new shard and one that has lost its disk look the same.
         state.extension.recovering =
             settings.report_interval.is_some() && (stored.is_none() || state.extension.recovering);
+        // Without a coordinator nothing would end the refusal.
+        state.extension.was_refused &= settings.report_interval.is_some();
         if stored.is_none() && self.ctx.has_named_providers() {
             state.extension.providers_in_use = Some(Default::default());
         }
