@@ -60,8 +60,9 @@ impl Headroom {
                 spare.iter().filter_map(|node| Some((*node, Some(cost_limit(planner, node, &parts)?))));
             let unwanted = unwanted.max_by_key(|(_, limit)| *limit);
             self.turn += usize::from(planner.inputs.tick);
-            let tested =
-                (planner.inputs.tick && !spare.is_empty()).then(|| (spare[self.turn % spare.len()], None));
+            // The headroom could otherwise move to the new node of a replacement, and take the room that was bought for pods.
+            let may_test = planner.inputs.tick && !planner.inputs.is_replacing && !spare.is_empty();
+            let tested = may_test.then(|| (spare[self.turn % spare.len()], None));
             for node in unwanted.into_iter().chain(tested) {
                 incoming.extend(self.leave_node(planner, checkpoint, &mut parts, node));
             }
