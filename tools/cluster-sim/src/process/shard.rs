@@ -67,6 +67,8 @@ pub(crate) struct Shard {
     pub(crate) replacement_limits: BTreeMap<usize, Option<f64>>,
     /// By cluster: the machines that wait for their replacement, as of its last node report.
     pub(crate) awaiting_replacement: BTreeMap<usize, Vec<String>>,
+    /// By cluster: whether its last node report offers a node whose cheaper replacement has joined.
+    pub(crate) offers_replaced_node: BTreeMap<usize, bool>,
     /// Messages for operators: cluster, session and message.
     pub(crate) outbox: Vec<(usize, u64, ToOperator)>,
     /// Events that are not in the history yet, with their cluster.
@@ -114,6 +116,7 @@ impl Shard {
             trace: settings.trace,
             replacement_limits: BTreeMap::new(),
             awaiting_replacement: BTreeMap::new(),
+            offers_replaced_node: BTreeMap::new(),
             outbox: Vec::new(),
             events: Vec::new(),
         }
@@ -240,6 +243,8 @@ impl Shard {
                 report.nodes.iter().filter(|node| reasons.iter().any(|text| node.reason.contains(text)));
             self.awaiting_replacement
                 .insert(session.cluster, nodes.map(|node| node.machine_id.clone()).collect());
+            let is_offered = report.nodes.iter().any(|node| node.reason.contains("being replaced (cheaper"));
+            self.offers_replaced_node.insert(session.cluster, is_offered);
         }
         if self.trace {
             let texts = [

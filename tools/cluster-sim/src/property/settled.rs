@@ -439,7 +439,9 @@ fn place<'a>(
 ) -> bool {
     let mut view = view.clone();
     if terminated {
-        pods.iter().for_each(|pod| view.nodes[from].remove(pod));
+        // A pod that is stuck terminating goes with the node, so it is no target for an affinity either.
+        let leaving = Vec::from_iter(view.nodes[from].pods.iter().copied().filter(|pod| pod.is_workload()));
+        leaving.into_iter().for_each(|pod| view.nodes[from].remove(pod));
     }
     pods.iter().all(|pod| {
         let feasible = view.feasible(pod).into_iter().filter(|at| allowed(*at));

@@ -406,3 +406,18 @@ fn no_machine_is_bought_for_scaled_down_replicas_while_another_one_moves() {
 fn a_tainted_machine_that_never_joins_teaches_nothing() {
     property::check(1_798_872_797, Mode::Placement).unwrap();
 }
+
+#[test]
+fn headroom_does_not_move_to_a_replacement_that_runs_a_job() {
+    property::check(1_798_877_969, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_merges_machine_may_stay_empty_while_its_node_is_offered() {
+    property::check(1_798_877_981, Mode::Placement).unwrap();
+}
+
+#[test]
+fn a_pod_that_is_stuck_terminating_is_no_lasting_affinity_target() {
+    property::check(1_798_878_061, Mode::Placement).unwrap();
+}

@@ -46,7 +46,8 @@ impl Monitor {
         });
         let is_merging =
             memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned))
-                || memory.merge_cancelled.is_some_and(|at| world.now.since(at) <= RACE);
+                || memory.merge_cancelled.is_some_and(|at| world.now.since(at) <= RACE)
+                || world.shards.iter().flatten().any(|one| one.offers_replaced_node.get(&at) == Some(&true));
         let excuses = [
             (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
             (is_merging, "a merge is under way"),
