@@ -63,7 +63,8 @@ pub(super) fn offers<'a>(world: &'a World, at: usize, available: &[&'a Slot]) ->
             continue;
         }
         for pool in Pool::all(cluster).into_iter().filter(|pool| pool.is_none_or(|pool| pool.allows(slot))) {
-            let room = pool.map_or(usize::MAX, |pool| pool.room(world, at, slot).try_into().unwrap_or(0));
+            let room =
+                pool.map_or(usize::MAX, |pool| pool.certain_room(world, at, slot).try_into().unwrap_or(0));
             let count = available.iter().filter(is_alike).count().min(room);
             offers.extend(
                 (count > 0).then(|| Offer::new(slot, cluster, pool, count)).filter(Offer::holds_daemons),

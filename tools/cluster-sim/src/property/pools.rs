@@ -121,12 +121,22 @@ impl<'a> Pool<'a> {
         })
     }
 
-    /// How many machines like `slot` the limits leave room for. It is negative if they are exceeded.
-    pub(super) fn room(self, world: &World, at: usize, slot: &Slot) -> i64 {
+    /// How many machines like `slot` may be demanded of the pool. Only a Node shows an adoption, so a machine whose Node
+    /// was deleted may still count.
+    pub(super) fn certain_room(self, world: &World, at: usize, slot: &Slot) -> i64 {
+        let is_deleted = |name: String| !world.sites[at].cluster.nodes.contains_key(&name);
+        self.room(world, at, slot, |other| other.node().is_some_and(is_deleted) && self.allows(other))
+    }
+
+    /// How many machines like `slot` the limits leave room for. It is negative if they are exceeded. `is_adopted` selects the
+    /// machines without a pool that count too.
+    fn room(self, world: &World, at: usize, slot: &Slot, is_adopted: impl Fn(&Slot) -> bool) -> i64 {
+        let is_own =
+            |other: &&Slot| name_of(world, other).map_or_else(|| is_adopted(other), |name| name == self.name);
         let limits = self.spec["limits"].as_object().into_iter().flatten();
         let room = limits.filter_map(|(name, limit)| {
             let size = |slot: &Slot| slot.class.resources.get(name).map_or(1000, |amount| milli(amount));
-            let own = world.provider.bound_to(at).filter(|other| name_of(world, other) == Some(self.name));
+            let own = world.provider.bound_to(at).filter(is_own);
             Some((milli(limit.as_str()?) - own.map(size).sum::<i64>()).div_euclid(size(slot)))
         });
         room.min().unwrap_or(i64::MAX)
@@ -162,7 +172,7 @@ pub(super) fn judge_purchase(
     rule.require("a pool allows the machine", pool.is_some_and(|pool| pool.allows(slot)), &old, || {
         format!("{id} joins c{at} for the pool {name:?}, which does not allow it")
     })?;
-    let is_within = is_replacement || pool.is_none_or(|pool| pool.room(world, at, slot) >= 0);
+    let is_within = is_replacement || pool.is_none_or(|pool| pool.room(world, at, slot, |_| false) >= 0);
     rule.require("only a replacement exceeds a pool's limits", is_within, &old, || {
         format!("{id} takes the pool {name:?} of c{at} over its limits")
     })

@@ -421,3 +421,8 @@ fn a_merges_machine_may_stay_empty_while_its_node_is_offered() {
 fn a_pod_that_is_stuck_terminating_is_no_lasting_affinity_target() {
     property::check(1_798_878_061, Mode::Placement).unwrap();
 }
+
+#[test]
+fn an_adopted_machine_counts_against_its_pool_after_its_node_is_deleted() {
+    property::check_with_pools(1_798_878_723).unwrap();
+}
