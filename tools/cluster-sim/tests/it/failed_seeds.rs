@@ -426,3 +426,8 @@ fn a_pod_that_is_stuck_terminating_is_no_lasting_affinity_target() {
 fn an_adopted_machine_counts_against_its_pool_after_its_node_is_deleted() {
     property::check_with_pools(1_798_878_723).unwrap();
 }
+
+#[test]
+fn a_pod_that_prefers_to_be_alone_is_not_moved_to_a_terminating_replica() {
+    property::check(1_798_879_971, Mode::Placement).unwrap();
+}

@@ -132,9 +132,10 @@ fn of_term<'a>(
     // The scheduler counts an evicted pod until it has terminated, so its successor has no reason to stay in the domain.
     // Only a StatefulSet waits for that.
     let waits = spec.owner.as_ref().is_some_and(|owner| owner.kind == "StatefulSet");
-    let after = by_domain(term, term_occupants(simulation, term).filter(|other| !(waits && other.vacated)));
+    let after = term_occupants(simulation, term).filter(|other| !(waits && other.vacated));
     let closed = if is_met {
-        after.into_keys().collect()
+        // It counts any other terminating pod too, so that pod's domain seems no better than one that is taken.
+        after.filter_map(|other| other.site.label(&term.topology_key).map(str::to_owned)).collect()
     } else if itself && before.len() == 2 {
         // Replicas that share their domains already are still not gathered in one.
         before.into_keys().filter(|domain| domain != home).collect()
