@@ -165,3 +165,8 @@ fn a_replacement_for_a_wrong_price_may_pass_the_share_by_one_machine() {
 fn a_refused_process_that_restarts_leaves_its_old_domains_alone() {
     pass([1_798_878_534]);
 }
+
+#[test]
+fn a_host_that_is_being_configured_for_a_leaving_cluster_keeps_its_quota() {
+    pass([1_798_880_596]);
+}

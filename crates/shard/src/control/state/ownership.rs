@@ -217,10 +217,12 @@ impl Ownership {
     /// The region whose slices count a machine of the inventory.
     pub(crate) fn charge_of<'a>(&self, machine: &'a Machine) -> Option<&'a str> {
         let (id, transfers) = (machine.id.as_str(), &self.state.transfers);
+        // A machine of a cluster that has left counts until its operation ends, because it stays here if that fails.
+        let is_own = |cluster| self.serves(cluster) || self.departing.contains(&machine.id);
         // A machine that was returned to its cluster has a host, although the provider may name none.
         let counts = (machine.host.is_some()
             || matches!(machine.state, MachineState::Creating | MachineState::Configured))
-            && machine.cluster.as_ref().is_none_or(|cluster| self.serves(cluster))
+            && machine.cluster.as_ref().is_none_or(is_own)
             && !transfers.lent().contains(id)
             && !transfers.borrowed().contains_key(id);
         quota_region(machine).filter(|_| counts)
