@@ -288,8 +288,7 @@ impl World {
     /// Whether every cluster has exactly its desired pods, all running, and no machine is in a transitional
     /// state.
     pub(crate) fn at_rest(&self) -> bool {
-        let on_its_way = |m: &Arc<Machine>| state(m).is_some_and(MachineState::is_transitional);
-        self.all_run() && !self.machines().iter().any(on_its_way)
+        self.all_run() && self.count(MachineState::is_transitional) == 0
     }
 
     /// Whether every cluster has exactly its desired pods, all running.
@@ -299,10 +298,13 @@ impl World {
 
     /// Whether the fleet is at rest, no cluster has a node to spare, and no Idle machine is paid for.
     pub(crate) fn is_consolidated(&self) -> bool {
-        let is_wasted = |m: &Arc<Machine>| is_bought(m) && state(m) == Some(MachineState::Idle);
-        self.at_rest()
+        let is_unsettled = |m: &Arc<Machine>| {
+            state(m).is_some_and(|now| now.is_transitional() || (now == MachineState::Idle && is_bought(m)))
+        };
+        // The machines are read once and last. Otherwise one that changes state between two reads can pass both.
+        self.all_run()
             && self.clusters.iter().all(|c| c.memory().view().nodes.len() == c.nodes_needed())
-            && !self.machines().iter().any(is_wasted)
+            && !self.machines().iter().any(is_unsettled)
     }
 
     /// Counts the provider's machines whose state matches `is`.

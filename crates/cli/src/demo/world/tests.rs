@@ -12,6 +12,8 @@ async fn world(folder: &Path) -> World {
     shard.listen = "127.0.0.1:0".parse().unwrap();
     shard.metrics_addr = "127.0.0.1:0".parse().unwrap();
     shard.control.cycle_interval = Duration::from_millis(500);
+    shard.control.policy.reclaim_after = Duration::from_secs(1);
+    shard.control.policy.on_demand_idle_hold = Duration::from_secs(1);
     let quick = Duration::from_millis(100);
     let stage = Stage {
         classes: Profile::Demo.classes(),
@@ -95,5 +97,38 @@ async fn nothing_is_executed_while_paused_or_broken_and_everything_after() {
     eventually("every pod runs once it is healed", || world.at_rest()).await;
     assert_eq!(configured(), 37);
     assert!(world.control().machines().iter().all(|m| state(m) != Some(MachineState::Failed)));
+    world.stop().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_fleet_is_not_consolidated_while_a_released_machine_is_billed() {
+    let folder = tempfile::tempdir().unwrap();
+    let world = world(folder.path()).await;
+    let cluster = world.cluster("cluster-c").unwrap();
+    let billed = || {
+        let machines = world.machines();
+        machines.iter().filter(|m| is_bought(m) && state(m) != Some(MachineState::Speculative)).count()
+    };
+    cluster.set_level(Tier::Batch, 6 + 14).unwrap();
+    eventually("all 48 owned machines serve", || world.at_rest()).await;
+    cluster.set_level(Tier::Critical, 1).unwrap();
+    eventually("one machine is bought", || world.at_rest() && billed() == 1).await;
+    cluster.set_level(Tier::Critical, 0).unwrap();
+    eventually("a node is removed", || cluster.memory().view().nodes.len() == cluster.nodes_needed()).await;
+    // Several threads poll without a pause, so that one of them is inside the check when the deletion starts.
+    let deadline = Instant::now() + PATIENCE;
+    let poll = || {
+        while !world.is_consolidated() {
+            assert!(Instant::now() < deadline, "the fleet was never consolidated");
+        }
+        assert_eq!(billed(), 0);
+    };
+    tokio::task::block_in_place(|| {
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(poll);
+            }
+        });
+    });
     world.stop().await.unwrap();
 }
