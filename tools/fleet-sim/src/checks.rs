@@ -103,6 +103,14 @@ impl Rule {
     }
 }
 
+/// The shard that bought a host.
+struct Buyer {
+    shard: usize,
+    bought_at: UnixNanos,
+    /// Whether it has bought another one after a restart, while Lists hid this host and no cluster had it.
+    has_overlooked_it: bool,
+}
+
 pub(crate) struct Checks {
     shards: usize,
     clusters: Vec<Cluster>,
@@ -113,8 +121,8 @@ pub(crate) struct Checks {
     preempted: BTreeSet<MachineId>,
     /// When each machine's node was last uncordoned.
     uncordoned: BTreeMap<MachineId, UnixNanos>,
-    /// By host: the shard that bought it. A host is dropped when a move may have taken it into a full slice or share.
-    buyers: BTreeMap<MachineId, usize>,
+    /// By host. A host is dropped when a move may have taken it into a full slice or share.
+    buyers: BTreeMap<MachineId, Buyer>,
     /// The hosts that are or will be interrupted, by the name of their Node.
     interrupted: BTreeMap<String, Option<Host>>,
     /// Until when operators may take their nodes for far more expensive than they are, or a restarted shard other

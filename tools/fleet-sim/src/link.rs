@@ -77,6 +77,8 @@ pub(crate) struct Link {
     /// The error of the clock from which it takes its epoch.
     pub(crate) clock_ahead: Duration,
     pub(crate) status: Status,
+    /// When its latest process started.
+    pub(crate) started_at: UnixNanos,
     /// When one of its reports last reached the current leader.
     pub(crate) heard_at: UnixNanos,
     /// The shard epoch and cycle of that report.
@@ -121,6 +123,7 @@ impl Link {
             has_two_providers: drill.has_two_providers,
             clock_ahead: Duration::ZERO,
             status: Status::default(),
+            started_at: never,
             heard_at: never,
             heard: (0, 0),
             policy: None,
@@ -157,7 +160,7 @@ impl Link {
         settings.advertise_addr = self.index.to_string();
         settings.report_interval = Some(REPORT_INTERVAL);
         let epoch = (self.disk.epoch + 1).max(now.after(self.clock_ahead).0 / 1_000_000);
-        (self.next_report, self.disk.epoch) = (now, epoch);
+        (self.started_at, self.next_report, self.disk.epoch) = (now, now, epoch);
         // A stored refusal holds until the coordinator accepts the new process.
         let stored = String::from_utf8_lossy(self.disk.assignments.as_deref().unwrap_or_default());
         self.status.refused_since = stored.contains("was_refused").then_some(now);

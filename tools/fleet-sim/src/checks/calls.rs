@@ -7,7 +7,7 @@ use bigfleet_cluster_sim::{Attempt, Call, World};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
 use super::{
-    Checks, HAS_MOVED, LOAN_IS_LOST, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host,
+    Buyer, Checks, HAS_MOVED, LOAN_IS_LOST, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host,
     machines_of,
 };
 use crate::admin::Admin;
@@ -21,6 +21,7 @@ const UNCORDON_LAG: Duration = Duration::from_secs(3);
 const MAX_REPLACEMENT: usize = 4;
 
 const VANISHED: &str = "a List may have omitted a vanished host";
+const OVERLOOKED: &str = "a List hid a host without a cluster from a restarted shard";
 const WRONG_PRICE: &str = "a wrong price made a replacement seem cheaper";
 const UNSEEN: &str = "the provider forgot a host before it joined";
 
@@ -59,6 +60,7 @@ impl Checks {
         match (call, cluster) {
             _ if !is_accepted => Ok(()),
             (Call::Create, _) => {
+                self.note_overlooked(world, index_of(shard), links[index_of(shard)].started_at);
                 self.check_fleet_size(world, admin, index_of(shard), machine)?;
                 self.check_purchase(world, index_of(shard), machine)
             }
@@ -90,6 +92,18 @@ impl Checks {
         }
     }
 
+    /// Only the provider knows a host that an earlier process bought and did not bind.
+    fn note_overlooked(&mut self, world: &mut World, shard: usize, started_at: UnixNanos) {
+        let is_earlier = |buyer: &Buyer| buyer.shard == shard && buyer.bought_at < started_at;
+        for (id, buyer) in
+            self.buyers.iter_mut().filter(|(_, buyer)| self.has_wrong_lists && is_earlier(buyer))
+        {
+            buyer.has_overlooked_it |=
+                world.provider_machines().any(|one| one.id == *id && one.cluster.is_none())
+                    && world.shard(shard).is_some_and(|control| !control.machine(id).is_some_and(has_host));
+        }
+    }
+
     fn check_fleet_size(
         &mut self,
         world: &mut World,
@@ -98,11 +112,12 @@ impl Checks {
         machine: &MachineId,
     ) -> Result<(), Violation> {
         self.review_buyers(world);
-        self.buyers.insert(machine.clone(), shard);
+        self.buyers
+            .insert(machine.clone(), Buyer { shard, bought_at: world.now(), has_overlooked_it: false });
         let is_bought = world.provider_machines().any(|one| one.capacity_type.label() != Some("reserved"));
         let share = if is_bought { self.loosest(world.now(), |policy| policy.share) } else { usize::MAX };
         let mut is_held = |id| world.shard(shard).is_some_and(|control| control.machine(id).is_some());
-        let own = self.buyers.iter().filter(|(id, buyer)| **buyer == shard && is_held(id)).count();
+        let own = self.buyers.iter().filter(|(id, buyer)| buyer.shard == shard && is_held(id)).count();
         let require = |check, hosts: usize, bound: usize, excuses: &[Excuse]| {
             Rule::QuotaIsConserved.require_unless(check, hosts <= bound, excuses, || {
                 format!("{} creates {machine} as host {hosts}, but {check} is {bound}", shard_id(shard))
@@ -117,7 +132,9 @@ impl Checks {
         let has_vanished = |one: &&Machine| self.buyers.contains_key(&one.id) && self.is_interrupted(one);
         let vanished = world.provider_machines().filter(has_vanished).count();
         // Without its disk a shard may lose the quota of its hosts: to a List that omits them, or to an older backup.
-        let of_blank_shards = self.buyers.values().filter(|buyer| self.lost_disks.contains(buyer)).count();
+        let of_blank_shards =
+            self.buyers.values().filter(|buyer| self.lost_disks.contains(&buyer.shard)).count();
+        let overlooked = self.buyers.values().filter(|buyer| buyer.has_overlooked_it).count();
         let limit = highest.saturating_mul(self.shards);
         // Each shard may have a replacement above its share, but none above its quota.
         let surge = self.surge(world, hosts.saturating_sub(self.shards - 1), limit);
@@ -131,6 +148,7 @@ impl Checks {
                 (self.has_wrong_lists && is_explained, "a List hid hosts from a shard that lost its disk"),
                 (admin.has_restored && is_explained, "a shard lost its disk, and the coordinator its state"),
                 (self.has_wrong_lists && hosts - vanished <= bound, VANISHED),
+                (overlooked > 0 && hosts - overlooked <= bound, OVERLOOKED),
             ];
             require(check, hosts, bound, &Vec::from_iter(excuses.into_iter().chain(surge)))
         })

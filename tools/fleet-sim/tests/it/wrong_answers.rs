@@ -170,3 +170,8 @@ fn a_refused_process_that_restarts_leaves_its_old_domains_alone() {
 fn a_host_that_is_being_configured_for_a_leaving_cluster_keeps_its_quota() {
     pass([1_798_880_596]);
 }
+
+#[test]
+fn a_restarted_shard_cannot_count_an_unbound_host_that_lists_hide() {
+    pass([1_798_888_965]);
+}
