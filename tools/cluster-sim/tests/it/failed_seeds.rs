@@ -431,3 +431,8 @@ fn an_adopted_machine_counts_against_its_pool_after_its_node_is_deleted() {
 fn a_pod_that_prefers_to_be_alone_is_not_moved_to_a_terminating_replica() {
     property::check(1_798_879_971, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_pod_that_another_workload_avoids_moves_before_free_pods_of_its_size() {
+    property::check(1_798_907_856, Mode::Placement).unwrap();
+}

@@ -18,7 +18,7 @@ use crate::placement::provisioning::assign::{by_size, largest_first};
 use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
-use crate::placement::scheduling::topology::is_follower;
+use crate::placement::scheduling::topology::{is_follower, repel};
 
 /// How many random placements must succeed before a scale-down that has failed is tried again.
 const RANDOM_PLACEMENTS: u64 = 32;
@@ -33,17 +33,23 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
     let pods = cluster.workload_pods(node).filter(|pod| !has_successor(cluster, pod));
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || cluster.awaits_successor(pod)).collect();
-    let mut restricted = BTreeMap::new();
+    let mut constraints = BTreeMap::new();
     pods.sort_by_cached_key(|pod| {
         let follows = is_follower(cluster, &pod.pod.spec);
         // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread.
         let spec = &pod.pod.spec;
-        let is_restricted =
-            *restricted.entry(pod.template.id).or_insert_with(|| excludes_nodes(cluster, spec));
-        let freedom = (runs_anywhere(pod), spec.claims.is_empty(), !is_restricted, spec.spread.is_empty());
+        let (is_free, is_restricted) = *constraints.entry(pod.template.id).or_insert_with(|| {
+            (runs_anywhere(pod) && !is_repelled(cluster, spec), excludes_nodes(cluster, spec))
+        });
+        let freedom = (is_free, spec.claims.is_empty(), !is_restricted, spec.spread.is_empty());
         (pod.pod.operator_itself, follows, largest_first(pod), freedom, by_size(pod))
     });
     pods
+}
+
+/// Whether the anti-affinity of another pod keeps this one off its node.
+fn is_repelled(cluster: &Cluster, spec: &PodSpec) -> bool {
+    cluster.templates.repelling(spec).iter().any(|other| repel(cluster, spec, &other.template.spec))
 }
 
 /// Whether a pod's node selector rules out a node. One that every node meets, such as the operating system, does not.
