@@ -436,3 +436,8 @@ fn a_pod_that_prefers_to_be_alone_is_not_moved_to_a_terminating_replica() {
 fn a_pod_that_another_workload_avoids_moves_before_free_pods_of_its_size() {
     property::check(1_798_907_856, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_budget_that_shrinks_withdraws_the_last_offer_and_not_the_proposed_one() {
+    property::check(1_798_907_865, Mode::Placement).unwrap();
+}

@@ -195,11 +195,21 @@ impl Lifecycle {
         proposed: &BTreeSet<&str>,
     ) {
         let turns = self.offers.disruptions.steps().filter_map(|(node, step)| match step {
-            Move::Offered { turn, .. } => Some((!proposed.contains(&**node), *turn, node.clone())),
+            Move::Offered { turn, cause } => {
+                Some((!proposed.contains(&**node), *turn, node.clone(), cause.reason))
+            }
             _ => None,
         });
+        let turns = BTreeSet::from_iter(turns);
+        // Each offer counts against the others, so a budget that has shrunk would otherwise withdraw the first ones.
+        for (.., node, reason) in turns.iter().rev() {
+            if let Some(obstacle) = self.offers.admit(context, node, *reason).err().filter(Obstacle::is_queue)
+            {
+                self.block(context.now, node, obstacle);
+            }
+        }
         // Nodes stay offered until their turn, so that earlier ones do not choose them as destinations.
-        for (.., node) in BTreeSet::from_iter(turns) {
+        for (.., node, _) in turns {
             self.consider(simulation, context, &node);
         }
     }
