@@ -105,7 +105,10 @@ impl Leader {
             self.events.push(Event::HigherEpoch { shard: id.clone(), seen: wire.coordinator_term });
         }
         self.moves.learn(&wire.moved_clusters);
-        self.moves.unconfirmed.retain(|_, target| target != id || wire.has_unwritten_changes);
+        // An earlier leader's answer may have followed a report that lacks this leader's epoch.
+        if wire.coordinator_term == self.epoch && !wire.has_unwritten_changes {
+            self.moves.unconfirmed.retain(|_, target| target != id);
+        }
         let peer =
             self.peers.entry(id.clone()).or_insert_with(|| Peer { first_seen: now, ..Peer::default() });
         peer.clusters.update(&mut wire);

@@ -175,3 +175,8 @@ fn a_host_that_is_being_configured_for_a_leaving_cluster_keeps_its_quota() {
 fn a_restarted_shard_cannot_count_an_unbound_host_that_lists_hide() {
     pass([1_798_888_965]);
 }
+
+#[test]
+fn a_delayed_report_to_the_previous_leader_confirms_no_move() {
+    pass([1_798_909_239]);
+}
