@@ -441,3 +441,8 @@ fn a_pod_that_another_workload_avoids_moves_before_free_pods_of_its_size() {
 fn a_budget_that_shrinks_withdraws_the_last_offer_and_not_the_proposed_one() {
     property::check(1_798_907_865, Mode::Placement).unwrap();
 }
+
+#[test]
+fn no_machine_is_bought_for_a_stateful_pod_whose_spread_waits_for_a_full_zone() {
+    property::check(1_798_909_167, Mode::Placement).unwrap();
+}

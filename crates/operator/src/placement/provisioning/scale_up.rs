@@ -71,8 +71,10 @@ struct Lister<'a, 's> {
     budget_used: bool,
     /// The units in which a pod tries a type with unknown devices.
     trials: HashSet<Arc<UnitKey>>,
-    /// The retried pods for which the shard has not confirmed a machine, one of each template.
+    /// The pods that may have met a shortage and for which the shard has not confirmed a machine, one of each template.
     unconfirmed: BTreeMap<u64, &'a PodSpec>,
+    /// The spread limits before the first such pod, by workload, because a `StatefulSet`'s pods share no template.
+    confirmed_limits: BTreeMap<&'a Uid, Vec<Option<u32>>>,
 }
 
 /// Turns the waiting pods into listed, assigned or blocked ones.
@@ -91,6 +93,7 @@ pub(crate) fn run<'a>(
         budget_used: false,
         trials: HashSet::new(),
         unconfirmed: BTreeMap::new(),
+        confirmed_limits: BTreeMap::new(),
     };
     let penalties = |pod: &PodState| simulation.cluster.requests.penalties(&pod.pod);
     let runs: Vec<_> = outcomes
@@ -142,13 +145,9 @@ impl<'a> Lister<'a, '_> {
         }
         let (usable, exclusion) =
             (self.inputs.scope.usable(first), choices.as_ref().map_or(0, |all| all.exclusion));
-        // The spread limits before the first retried pod for which the shard has not confirmed a machine.
-        let mut confirmed_limits = None;
         for (pod, outcome) in replicas.iter_mut().filter(|replica| is_due(replica)) {
-            if confirmed_limits
-                .as_ref()
-                .is_some_and(|limits: &Vec<_>| search.topology.allows_more_than(limits))
-            {
+            let confirmed = self.confirmed_limits.get(pod.workload());
+            if confirmed.is_some_and(|limits| search.topology.allows_more_than(limits)) {
                 // If that pod's domain has no machine left, machines for the next pods would not be used.
                 break;
             }
@@ -164,6 +163,7 @@ impl<'a> Lister<'a, '_> {
                 .as_mut()
                 .map_err(|why| why.clone())
                 .and_then(|all| all.next(&search.topology, is_servable));
+            let skips_a_choice = next.as_ref().is_ok_and(|choices| choices.len() > 1);
             if let (Ok(choices), Some(room)) = (&mut next, self.inputs.destinations.padding(&pod.pod.uid)) {
                 choices.splice(0..0, choices.first().and_then(|best| best.padded(room)).map(Rc::new));
             }
@@ -171,9 +171,11 @@ impl<'a> Lister<'a, '_> {
                 Ok((outcome, labels)) => {
                     if let Outcome::Listed { key, .. } = &outcome
                         && builder.supply.verdict(key).is_none()
-                        && admission.is_retry(self.inputs.scope.now, pod)
+                        && (skips_a_choice || admission.is_retry(self.inputs.scope.now, pod))
                     {
-                        confirmed_limits.get_or_insert_with(|| search.topology.spread_limits());
+                        self.confirmed_limits
+                            .entry(pod.workload())
+                            .or_insert_with(|| search.topology.spread_limits());
                         self.unconfirmed.insert(first.template.id, spec);
                     }
                     if let (Some(labels), Ok(choices)) = (labels, &mut choices) {
