@@ -446,3 +446,8 @@ fn a_budget_that_shrinks_withdraws_the_last_offer_and_not_the_proposed_one() {
 fn no_machine_is_bought_for_a_stateful_pod_whose_spread_waits_for_a_full_zone() {
     property::check(1_798_909_167, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_crashing_replacement_that_is_scaled_away_does_not_allow_more_evictions_at_once() {
+    property::check(1_798_909_700, Mode::Placement).unwrap();
+}

@@ -75,6 +75,8 @@ impl Rounds {
             match harms.into_iter().find(|(harm, _)| harm.persists(cluster, workload, most)) {
                 _ if awaits_eviction => return true,
                 None if self.proven.contains(workload) => {}
+                // A workload that is scaled down loses its unready pods first, so that proves nothing.
+                None if harms.iter().any(|(harm, _)| harm.persists(cluster, workload, u32::MAX)) => {}
                 None => self.proven.push(workload.clone()),
                 Some((harm, timeouts)) => {
                     if now.since(round.active) < context.config.drain_stall_timeout.saturating_mul(timeouts) {
