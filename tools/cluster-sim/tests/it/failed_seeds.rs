@@ -451,3 +451,8 @@ fn no_machine_is_bought_for_a_stateful_pod_whose_spread_waits_for_a_full_zone() 
 fn a_crashing_replacement_that_is_scaled_away_does_not_allow_more_evictions_at_once() {
     property::check(1_798_909_700, Mode::Placement).unwrap();
 }
+
+#[test]
+fn an_evicted_pod_does_not_take_the_headroom_on_a_node_that_is_in_use() {
+    property::check(1_798_910_073, Mode::Placement).unwrap();
+}

@@ -88,8 +88,9 @@ impl NodeMarks {
         evicting: bool,
     ) -> Vec<NodePatch> {
         let DisruptionContext { now, cluster, due, .. } = context;
-        // An evicted pod would prefer a node with nothing but reserved room, and would then be moved again.
-        let held = context.held.spare.iter().chain(context.held.booked.keys().filter(|_| evicting));
+        // An evicted pod would prefer a node with reserved room. That room would be bought again, and the pod moved again.
+        let with_room = context.held.booked.keys().chain(context.held.buffers.keys());
+        let held = context.held.spare.iter().chain(with_room.filter(|_| evicting));
         let spare = BTreeSet::from_iter(held.filter(|node| !offers.is_reserved(node)).cloned());
         // At other times an unused destination must accept a recurring Job, or the Job would keep the offered node.
         let awaiting = offers.awaiting().filter(|_| evicting).cloned().collect();
