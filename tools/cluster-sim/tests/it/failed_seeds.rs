@@ -456,3 +456,8 @@ fn a_crashing_replacement_that_is_scaled_away_does_not_allow_more_evictions_at_o
 fn an_evicted_pod_does_not_take_the_headroom_on_a_node_that_is_in_use() {
     property::check(1_798_910_073, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_small_pod_with_a_device_does_not_take_the_only_room_for_a_large_pod() {
+    property::check(1_798_912_097, Mode::Placement).unwrap();
+}

@@ -1,11 +1,12 @@
 //! Simulates the move of one node's pods to other nodes.
 
 use std::cell::LazyCell;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_types::chance::Seeded;
-use bigfleet_types::keys;
+use bigfleet_types::{is_extended, keys};
 
 use super::context::DisruptionContext;
 use super::obstacle::Obstacle;
@@ -14,7 +15,7 @@ use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::CANDIDATE_TAINT;
 use crate::placement::model::matching;
 use crate::placement::model::objects::PodSpec;
-use crate::placement::provisioning::assign::{by_size, largest_first};
+use crate::placement::provisioning::assign::by_size;
 use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
@@ -42,9 +43,43 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
             (runs_anywhere(pod) && !is_repelled(cluster, spec), excludes_nodes(cluster, spec))
         });
         let freedom = (is_free, spec.claims.is_empty(), !is_restricted, spec.spread.is_empty());
-        (pod.pod.operator_itself, follows, largest_first(pod), freedom, by_size(pod))
+        let size = Reverse((spec.requests.get("cpu"), spec.requests.get("memory")));
+        (pod.pod.operator_itself, follows, size, freedom, by_size(pod))
     });
+    // A small pod that goes first may take the only room for a large one, so devices decide the order only if they must.
+    let devices_first =
+        |pod: &&PodState| (pod.pod.operator_itself, is_follower(cluster, &pod.pod.spec), !needs_device(pod));
+    if pods.iter().any(|pod| needs_device(pod))
+        && !pods.is_sorted_by_key(devices_first)
+        && !fit_in_order(cluster, node, &pods)
+    {
+        pods.sort_by_cached_key(devices_first);
+    }
     pods
+}
+
+/// Whether a pod needs a resource that only some nodes have.
+fn needs_device(pod: &PodState) -> bool {
+    let is_special = |name: &str| is_extended(name) || name.starts_with("hugepages-");
+    pod.pod.spec.resource_claims || pod.pod.spec.requests.iter().any(|(name, _)| is_special(name.as_str()))
+}
+
+/// Whether the pods of a node fit on the other nodes in use, both when each goes to the fullest and to the emptiest.
+fn fit_in_order(cluster: &Cluster, node: &NodeState, pods: &[&PodState]) -> bool {
+    let is_in_use = |other: &NodeState| cluster.workload_pods(other).next().is_some();
+    [PlacementStrategy::Fullest, PlacementStrategy::Emptiest].into_iter().all(|strategy| {
+        let mut simulation = Simulation::new(cluster);
+        simulation.vacated.insert(&node.name);
+        pods.chunk_by(|a, b| a.template.id == b.template.id).all(|replicas| {
+            let size = cluster.replacement_size(replicas[0]);
+            Search::new(&simulation, &replicas[0].template, size).is_ok_and(|mut search| {
+                replicas.iter().all(|_| match strategy {
+                    PlacementStrategy::Fullest => search.place(&mut simulation, &is_in_use).is_some(),
+                    _ => search.place_like_scheduler(&mut simulation, &is_in_use, None).is_some(),
+                })
+            })
+        })
+    })
 }
 
 /// Whether the anti-affinity of another pod keeps this one off its node.
