@@ -180,3 +180,8 @@ fn a_restarted_shard_cannot_count_an_unbound_host_that_lists_hide() {
 fn a_delayed_report_to_the_previous_leader_confirms_no_move() {
     pass([1_798_909_239]);
 }
+
+#[test]
+fn a_reconnected_cluster_gets_no_machine_for_its_outdated_demand() {
+    pass([1_798_914_552]);
+}

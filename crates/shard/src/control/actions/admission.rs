@@ -92,6 +92,7 @@ impl Admission<'_> {
         match action.kind {
             ActionKind::Provision | ActionKind::Bootstrap
                 if self.may_have_unknown_machines(cluster)
+                    || self.restrictions.awaits_rollup(self.sessions, now, cluster)
                     || self.has_unseen_taints(cluster, &record.machine) =>
             {
                 true
@@ -116,6 +117,7 @@ impl Admission<'_> {
                     || !PolicyGuard!(self).may_lose(now, &record.machine, &[])
                     || action.need_key.as_ref().is_some_and(|key| {
                         self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster)
+                            || self.restrictions.awaits_rollup(self.sessions, now, &key.cluster)
                             || self.may_have_unknown_machines(&key.cluster)
                             // A Get has found its machines at another shard, and the next List ends its session.
                             || self.ownership.is_served_elsewhere(self.inventory, &key.cluster)

@@ -13,8 +13,10 @@ use crate::control::inputs::evidence::EvidenceHandler;
 use crate::control::machines::proposals::ProposalHandler;
 use crate::control::machines::protection::ProtectionHandler;
 use crate::control::machines::rollback::RollbackHandler;
+use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::ownership::clusters::Refusal;
+use crate::control::state::sessions::FIRST_ROLLUP_TIMEOUT;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
     Providers, Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
@@ -92,6 +94,9 @@ impl SessionHandler<'_> {
             AckSender!(self).send_resync_marker(session, self.reconcile.is_complete());
         }
         self.sent.hints.refresh(cluster);
+        if self.restrictions.awaits_rollup(self.sessions, now, cluster) {
+            self.effects.timers.set(now.after(FIRST_ROLLUP_TIMEOUT), Timer::Wake);
+        }
         // Drains may have waited for this session.
         self.effects.needs_cycle = true;
     }

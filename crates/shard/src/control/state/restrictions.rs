@@ -20,6 +20,7 @@ use self::unavailable::Unavailability;
 use crate::control::state::context::Context;
 use crate::control::state::inventory::record::offering_of;
 use crate::control::state::ownership::Ownership;
+use crate::control::state::sessions::{FIRST_ROLLUP_TIMEOUT, Sessions};
 
 /// Inputs of a machine's eligibility. After changing one, refresh the affected machines with `EngineSync`.
 #[derive(Debug, Default)]
@@ -44,6 +45,12 @@ impl Restrictions {
         self.cooldowns.stock_outs(now).next().is_some()
             || !self.unavailable.is_empty()
             || self.failures.iter().next().is_some()
+    }
+
+    /// Whether the cluster's operator has just reconnected, so that its demand is out of date and about to be replaced.
+    pub(crate) fn awaits_rollup(&self, sessions: &Sessions, now: UnixNanos, cluster: &ClusterId) -> bool {
+        self.protection.silent_since.get(cluster).is_some_and(Option::is_some)
+            && sessions.opened(cluster).is_some_and(|opened| now.since(opened) < FIRST_ROLLUP_TIMEOUT)
     }
 
     /// Whether the machines of a cluster cannot be preempted.

@@ -29,6 +29,8 @@ impl Default for Position {
 
 /// An operator that is disconnected for this long is not merely restarting.
 pub(crate) const ABSENT_AFTER: Duration = Duration::from_secs(60);
+/// How long actions wait for the first roll-up of an operator that has reconnected. Then its previous demand applies.
+pub(crate) const FIRST_ROLLUP_TIMEOUT: Duration = Duration::from_secs(10);
 
 static ONLY_UNNAMED: LazyLock<NameSet> =
     LazyLock::new(|| NameSet::new([provider::DEFAULT.to_owned()].into()));
