@@ -154,6 +154,8 @@ fn decided_machines_that_nobody_asked_for_have_a_note() {
     world.seconds(10);
     assert_eq!(causes(&world), [("the cluster's operator is not connected".to_owned(), true)]);
     world.connect("a");
+    world.seconds(9);
+    assert_eq!(world.calls(Op::Configure), 0, "the shard waits for a roll-up");
     world.seconds(10);
     assert_eq!((causes(&world), world.count(Configured)), (Vec::new(), 1));
 
