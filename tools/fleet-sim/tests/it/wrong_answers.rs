@@ -185,3 +185,8 @@ fn a_delayed_report_to_the_previous_leader_confirms_no_move() {
 fn a_reconnected_cluster_gets_no_machine_for_its_outdated_demand() {
     pass([1_798_914_552]);
 }
+
+#[test]
+fn a_machine_that_a_stale_list_shows_in_its_previous_cluster_is_not_preempted() {
+    pass([1_798_915_583]);
+}

@@ -28,8 +28,12 @@ impl HostGuard<'_> {
             Operation::Create => false,
             // A cluster must not be able to keep the working node of another.
             Operation::Drain => {
-                let node_use = |cluster| self.placement.reports.node_use(cluster, &machine.id);
-                is_claimed_by_another && machine.cluster.as_ref().and_then(node_use) == Some(NodeUse::Failed)
+                let reports = &self.placement.reports;
+                let has_no_working_node = |cluster| {
+                    reports.node_use(cluster, &machine.id) == Some(NodeUse::Failed)
+                        || (reports.get(cluster).is_some() && !reports.mentions(cluster, &machine.id))
+                };
+                is_claimed_by_another && machine.cluster.as_ref().is_some_and(has_no_working_node)
             }
             Operation::Delete | Operation::Configure => is_claimed_by_another || evidence.holds(record),
         }
