@@ -461,3 +461,8 @@ fn an_evicted_pod_does_not_take_the_headroom_on_a_node_that_is_in_use() {
 fn a_small_pod_with_a_device_does_not_take_the_only_room_for_a_large_pod() {
     property::check(1_798_912_097, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_pod_with_affinity_that_fits_on_existing_nodes_does_not_restrict_the_zone_of_a_replacement() {
+    property::check(1_798_915_652, Mode::Placement).unwrap();
+}

@@ -247,7 +247,9 @@ fn pod_conditions<'a>(
     let is_on_new_machine = |anchor: &&'a PodState| {
         !has_failed_before(node) || destinations(simulation, anchor).is_some_and(|nodes| nodes.is_empty())
     };
-    if !anchors.iter().any(is_on_new_machine) {
+    let has_anchor = anchors.iter().any(is_on_new_machine)
+        || (!anchors.is_empty() && keeps_a_destination(simulation, pod, neighbours()));
+    if !has_anchor {
         // An anchor may have no choice of domain, as with a volume in one zone.
         let in_own_domain = |anchor: &&'a PodState| {
             let nodes = destinations(simulation, anchor)?;
@@ -294,6 +296,28 @@ fn preference_condition(rule: &Rule<'_>, pods: u32) -> Option<Conditions> {
 fn destinations<'a>(simulation: &Simulation<'a>, pod: &'a PodState) -> Option<Vec<&'a NodeState>> {
     let mut search = Search::new(simulation, &pod.template, simulation.cluster.replacement_size(pod)).ok()?;
     Some(search.destinations(simulation, &|_| true))
+}
+
+/// Whether existing nodes fit `pod` even if the other pods of the load go to its destinations where they can.
+fn keeps_a_destination<'a>(
+    simulation: &Simulation<'a>,
+    pod: &'a PodState,
+    load: impl Iterator<Item = &'a PodState>,
+) -> bool {
+    let nodes = destinations(simulation, pod).unwrap_or_default();
+    let names = BTreeSet::from_iter(nodes.iter().map(|node| &node.name));
+    let mut worst = Simulation::new(simulation.cluster);
+    worst.vacated.clone_from(&simulation.vacated);
+    let mut place = |one: &'a PodState| {
+        let search = Search::new(&worst, &one.template, worst.cluster.replacement_size(one));
+        search.is_ok_and(|mut search| search.place(&mut worst, &|node| names.contains(&node.name)).is_some())
+    };
+    // The other replicas of `pod` need room as well.
+    let (replicas, others): (Vec<_>, Vec<_>) = load.partition(|one| one.template.id == pod.template.id);
+    for one in others {
+        place(one);
+    }
+    replicas.into_iter().all(place)
 }
 
 /// Conditions for the domains that can take `pods` more matching pods within the skew, or `None` if none can.
