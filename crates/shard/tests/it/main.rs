@@ -11,6 +11,7 @@ mod core_failure_breakers;
 mod core_failures;
 mod core_faults;
 mod core_field_reports;
+mod core_held_hosts;
 mod core_identity;
 mod core_load;
 mod core_model;

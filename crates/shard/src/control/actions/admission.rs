@@ -11,6 +11,7 @@ use crate::control::handler::handler;
 use crate::control::state::inventory::operation::Operation;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::placement::proposals::ReclaimStep;
+use crate::control::state::sessions::ABSENT_AFTER;
 use crate::control::state::{Context, Inventory, Operators, Ownership, Placement, Restrictions, Sessions};
 
 handler! {
@@ -99,6 +100,7 @@ impl Admission<'_> {
             }
             ActionKind::Provision => {
                 self.restrictions.is_out_of_stock(&record.machine, now)
+                    || self.awaits_held_hosts(now)
                     || !self.ownership.may_buy(action, &record.machine)
                     || self.restrictions.fleet_limit.keeps_room_from(self.ctx, action, &record.machine)
             }
@@ -119,6 +121,7 @@ impl Admission<'_> {
                         self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster)
                             || self.restrictions.awaits_rollup(self.sessions, now, &key.cluster)
                             || self.may_have_unknown_machines(&key.cluster)
+                            || self.awaits_held_hosts(now)
                             // A Get has found its machines at another shard, and the next List ends its session.
                             || self.ownership.is_served_elsewhere(self.inventory, &key.cluster)
                     })
@@ -130,6 +133,15 @@ impl Admission<'_> {
     fn may_have_unknown_machines(&self, cluster: &ClusterId) -> bool {
         self.ownership.evidence.may_have_grown.contains(cluster)
             || self.ownership.unverified_claims().any(|claimant| claimant == cluster)
+    }
+
+    /// Whether Idle hosts are held for a cluster that may still be reconnecting after the shard's start. A drain just
+    /// before a crash is enough to cause that, so the hosts are usually free and will meet the demand.
+    fn awaits_held_hosts(&self, now: UnixNanos) -> bool {
+        let (evidence, protection) = (&self.ownership.evidence, &self.restrictions.protection);
+        evidence.holds_idle_hosts
+            && protection.started.is_some_and(|started| now.since(started) < ABSENT_AFTER)
+            && evidence.unaccounted.iter().any(|cluster| !protection.silent_since.contains_key(cluster))
     }
 
     /// Rows exclude only the taints that their operator knows of, so a machine with new ones waits for the next roll-up.

@@ -54,7 +54,7 @@ impl RecordKeeper<'_> {
             warn!(
                 clusters = unaccounted.len(),
                 "the provider lists fewer machines than some clusters had; Idle hosts are neither used nor deleted \
-                 until those clusters have reported their nodes"
+                 until those clusters have reported their nodes, and purchases and preemptions wait up to a minute"
             );
         }
         evidence.unaccounted = unaccounted;
