@@ -83,7 +83,7 @@ pub(crate) fn release(options: &Options) -> Result<()> {
     let sources = sources_digest()?;
     let resumable = (!options.restart).then_some(sources.as_str());
     let runner = Runner::open(workspace::target()?.join("check-release"), resumable)?;
-    std::fs::write(runner.folder.join("sources"), &sources)?;
+    write_once(&runner.folder.join("sources"), &sources)?;
     println!("the first seed is {}", runner.seed);
     let outcomes = runner.run_all(&checks, 1);
     ensure!(sources == sources_digest()?, "the sources changed during the run; run it again with --restart");
@@ -116,7 +116,7 @@ impl Runner {
         }
         std::fs::create_dir_all(&folder)?;
         let seed = seed.unwrap_or(SystemTime::UNIX_EPOCH.elapsed()?.as_secs().to_string());
-        std::fs::write(folder.join("seed"), &seed)?;
+        write_once(&folder.join("seed"), &seed)?;
         Ok(Self { folder, seed })
     }
 
@@ -185,6 +185,11 @@ impl Runner {
     }
 }
 
+/// A rewrite truncates the file, and a concurrent run that read it then would discard all results.
+fn write_once(path: &Path, text: &str) -> std::io::Result<()> {
+    if path.exists() { Ok(()) } else { std::fs::write(path, text) }
+}
+
 fn print_end(log: &Path) {
     let bytes = std::fs::read(log).unwrap_or_default();
     println!("==== the end of {}\n{}", log.display(), tail(&String::from_utf8_lossy(&bytes), LAST_LINES));
@@ -226,5 +231,14 @@ mod tests {
             })
         };
         assert_eq!(["a", "a", "b"].map(runs), [[true, true], [false, true], [true, true]]);
+    }
+
+    #[test]
+    fn concurrent_runs_of_the_same_sources_keep_their_seed() {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("sources"), "a").unwrap();
+        std::fs::write(folder.path().join("seed"), "7").unwrap();
+        let open = |_: &u8| Runner::open(folder.path().to_owned(), Some("a")).unwrap().seed;
+        assert_eq!(concurrent::map(&[0; 500], 4, open), ["7"; 500]);
     }
 }
