@@ -50,9 +50,8 @@ impl Placement {
         if tick {
             self.next_tick = now.after((self.config.scheduler_timeout / 6).clamp(MIN_TICK, TICK));
         }
-        // A new revision may be the fix for what made the last one fail.
-        if self.last_plan.replace(now).is_none() && self.due.revisions.record(now, self.config.revision()) {
-            self.disruption.restart_slowly(Reason::Drifted);
+        if self.last_plan.replace(now).is_none() {
+            self.prepare_first_plan(now);
         }
         (self.dirty, self.is_outdated) = (false, false);
         self.workloads.invalidate();
@@ -97,6 +96,17 @@ impl Placement {
         self.stats.nodes = self.report.counts(self.machines.all.len());
         self.disruption.update_stats(&mut self.stats);
         urgent
+    }
+
+    fn prepare_first_plan(&mut self, now: UnixNanos) {
+        // A new revision may be the fix for what made the last one fail.
+        if self.due.revisions.record(now, self.config.revision()) {
+            self.disruption.restart_slowly(Reason::Drifted);
+        }
+        // If these nodes had to become stable again, the shard would meanwhile delete the hosts that it bought for them.
+        for (node, changed) in &self.saved.replacing {
+            self.cluster.restore_pods_changed(node, UnixNanos(*changed));
+        }
     }
 
     pub(super) fn update_destinations(&mut self, now: UnixNanos) {
@@ -334,7 +344,7 @@ impl Placement {
         let saved = Saved::of(
             (&self.types, &self.cluster.daemon_sets),
             &self.pending,
-            self.disruption.holds(),
+            (self.disruption.awaiting_cheaper(&self.cluster), self.disruption.holds()),
             bootstrap,
             (&self.due.revisions, &self.machines, self.pools.were_used),
         );

@@ -123,6 +123,18 @@ impl DisruptionController {
         self.lifecycle.offers.disruptions.all().any(Disruption::is_replacement)
     }
 
+    /// The nodes for which cheaper machines are requested, and when their pods last changed, in Unix nanoseconds.
+    pub(crate) fn awaiting_cheaper(&self, cluster: &Cluster) -> BTreeMap<String, i64> {
+        let is_waiting = |record: &&Disruption| {
+            record.purchase().is_some_and(|one| !one.request.purpose.reason().is_due())
+        };
+        let sources =
+            self.lifecycle.offers.disruptions.all().filter(is_waiting).flat_map(|record| &record.sources);
+        sources
+            .filter_map(|(name, _)| Some((name.to_string(), cluster.nodes.get(name)?.pods_changed.0)))
+            .collect()
+    }
+
     pub(crate) fn propose(&mut self, instruction: String, machines: Vec<MachineId>) {
         self.proposals.push((instruction, machines));
     }

@@ -395,6 +395,16 @@ impl Cluster {
         self.pods_on(node).filter(|pod| pod.must_leave())
     }
 
+    /// Restores [`NodeState::pods_changed`] after a restart. A pod that was created since `saved` is a later change.
+    pub(crate) fn restore_pods_changed(&mut self, name: &str, saved: UnixNanos) {
+        let pods = self.nodes.get(name).into_iter().flat_map(|node| self.pods_on(node));
+        let changed =
+            pods.filter(|pod| !pod.template.runs_once()).map(|pod| pod.pod.created).fold(saved, Ord::max);
+        if let Some(node) = self.nodes.get_mut(name) {
+            node.pods_changed = node.pods_changed.min(changed);
+        }
+    }
+
     /// The requests of a node's DaemonSet and static pods, which a machine that replaces it would have too.
     pub(crate) fn per_node_requests(&self, node: &NodeState) -> Resources {
         let pods = self.pods_on(node).filter(|pod| pod.occupies && pod.template.is_per_node());

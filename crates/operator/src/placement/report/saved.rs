@@ -40,13 +40,16 @@ pub(crate) struct Saved {
     /// Whether the cluster has had a CapacityPool.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) pools: bool,
+    /// The nodes for which cheaper machines are requested, and when their pods last changed, in Unix nanoseconds.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) replacing: BTreeMap<String, i64>,
 }
 
 impl Saved {
     pub(crate) fn of(
         (types, daemon_sets): (&InstanceTypes, &DaemonSets),
         pending: &Pending,
-        holds: &Holds,
+        (replacing, holds): (BTreeMap<String, i64>, &Holds),
         bootstrap: &str,
         (revisions, machines, pools): (&Revisions, &Machines, bool),
     ) -> Self {
@@ -63,6 +66,7 @@ impl Saved {
             daemon_sets: daemon_sets.raised(),
             at_risk: machines.at_risk(),
             pools,
+            replacing,
         }
     }
 
@@ -70,8 +74,8 @@ impl Saved {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         (&self.instance_types, &self.workloads, &self.losses, &self.setbacks)
             == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
-            && (&self.backoffs, &self.daemon_sets, &self.at_risk, self.pools)
-                == (&other.backoffs, &other.daemon_sets, &other.at_risk, other.pools)
+            && (&self.backoffs, &self.daemon_sets, &self.at_risk, self.pools, &self.replacing)
+                == (&other.backoffs, &other.daemon_sets, &other.at_risk, other.pools, &other.replacing)
             && ((&self.bootstrap, &self.revisions) == (&other.bootstrap, &other.revisions)
                 || (self.instance_types.types.is_empty() && !self.revisions.has_changed()))
     }
