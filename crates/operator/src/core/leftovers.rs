@@ -200,6 +200,17 @@ impl Core {
         }
     }
 
+    /// Deletes the Node of a machine's previous host, whose release only an earlier process has seen.
+    pub(super) fn replace_node_of_previous_host(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(machine) = self.machines.get(id) else { return };
+        let is_stale =
+            |name: &&String| !self.leftovers.is_replaced(name) && self.is_of_previous_host(machine, name);
+        let stale = self.nodes.labelled(&node_labels::of_machine(id.as_str())).find(is_stale).cloned();
+        if let Some(name) = stale {
+            self.replace_node(now, id, &name);
+        }
+    }
+
     fn replace_node(&mut self, now: UnixNanos, id: &MachineId, node: &str) {
         if self.config.delete_node_on_release {
             self.leftovers.add(node, Some(id)).replaced_until = Some(now.after(REPLACE_WITHIN));

@@ -9,7 +9,8 @@ use super::machines::Machine;
 use super::nodes::Resolution;
 use super::phase::Verdict;
 use super::writes::Key;
-use crate::io::Write;
+use crate::io::{Node, Write};
+use crate::node_annotations::is_our_cordon;
 use crate::node_labels;
 
 impl Core {
@@ -34,6 +35,27 @@ impl Core {
         }
     }
 
+    /// Whether a released Node belongs to another host than the machine has now. Not every provider's host references
+    /// appear in provider IDs, so another of its machines must show that they do.
+    pub(super) fn is_of_previous_host(&self, machine: &Machine, name: &str) -> bool {
+        let is_released = |node: &Node| {
+            is_our_cordon(node) && !self.owners.contains_key(name) && !node_labels::is_control_plane(node)
+        };
+        let Some(node) = self.nodes.get(name).filter(|node| is_released(node)) else { return false };
+        let Some((scheme, _)) = node.provider_id.split_once("://") else { return false };
+        let matches_by_host = |other: &Machine| {
+            let own = other.node.as_ref().and_then(|name| self.nodes.get(name));
+            own.is_some_and(|own| own.provider_id.starts_with(scheme) && is_host_of(other, own))
+        };
+        !machine.provider_id.is_empty()
+            && !machine.provider_id.starts_with(provider::PLACEHOLDER_PREFIX)
+            && !is_host_of(machine, node)
+            && self
+                .machines
+                .values()
+                .any(|other| other.provider() == machine.provider() && matches_by_host(other))
+    }
+
     /// Whether a machine of another provider matches a Node too. Providers may use the same ids and host references.
     fn is_contested(&self, id: &MachineId, machine: &Machine, node: &str) -> bool {
         let label = || self.nodes.get(node).and_then(|node| node_labels::machine_label(node));
@@ -54,9 +76,16 @@ impl Core {
         self.review_evidence(is_ready && label.is_some() && !self.owners.contains_key(name));
         let names = label.iter().flat_map(|label| self.nodes.labelled(label)).map(String::as_str);
         self.to_resolve.extend(names.chain([name]).filter_map(|name| self.owners.get(name)).cloned());
+        // Its machine may be linked to the Node of the slot's previous host.
+        if let Some(node) =
+            self.nodes.get(name).filter(|_| is_ready && label.is_none() && !self.owners.contains_key(name))
+        {
+            let matching = self.machines.iter().filter(|(_, machine)| is_host_of(machine, node));
+            self.to_resolve.extend(matching.map(|(id, _)| id.clone()));
+        }
     }
 
-    /// Whether only a change of its own Node, or a second Node with its label, could change a machine's link.
+    /// Whether only a change of its own Node, or a second Node with its label or host, could change a machine's link.
     fn has_stable_link(&self, id: &MachineId, machine: &Machine) -> bool {
         machine.node.as_ref().is_some_and(|name| {
             self.nodes.labelled(&node_labels::of_machine(id.as_str())).eq([name])
@@ -169,4 +198,11 @@ impl Core {
             );
         }
     }
+}
+
+/// Whether the Node's provider ID ends in the machine's host reference. Azure's APIs differ in case.
+fn is_host_of(machine: &Machine, node: &Node) -> bool {
+    let (host, id) = (&machine.provider_id, &node.provider_id);
+    let end = id.get(id.len().saturating_sub(host.len())..);
+    !host.is_empty() && end.is_some_and(|end| end.eq_ignore_ascii_case(host))
 }

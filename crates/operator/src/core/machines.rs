@@ -130,6 +130,9 @@ impl Core {
         let was_disputed =
             machine.frame.replace((frame, verdict)).is_some_and(|(frame, _)| frame.is_disputed);
         self.machine_changed(&id);
+        if state == MachineState::Configuring {
+            self.replace_node_of_previous_host(now, &id);
+        }
         self.resolve(&id);
         self.review_evidence(
             update.disputed || (verdict == Verdict::Release && before != Some(MachineState::Draining)),

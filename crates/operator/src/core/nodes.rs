@@ -82,7 +82,8 @@ impl Nodes {
     ///
     /// The rules are tried in order: the machine-id label; the node name that the shard reported; a provider
     /// ID that ends in the host reference; a name equal to the machine ID; the last segment of a libvirt or
-    /// Proxmox reference. A Node that is not Ready gives way to a Ready one that alone has the host reference.
+    /// Proxmox reference. A Node that is not Ready, or has another provider ID, gives way to a Ready one that alone has
+    /// the host reference.
     pub(super) fn resolve(
         &self,
         machine: &MachineId,
@@ -122,8 +123,14 @@ impl Nodes {
         // The Node of a slot's previous host has the label, which the Node of its present host may lack.
         let is_ready = |name: &&String| node(name).is_some_and(|node| node.ready);
         if levels[2].iter().chain(&levels[4]).any(is_ready) {
+            // The Node of a deleted host stays Ready for most of a minute.
+            let has_exact_match = levels[2].iter().any(is_ready);
+            let may_be_own =
+                |node: &Arc<Node>| node.ready && (node.provider_id.is_empty() || !has_exact_match);
             levels[..2].iter_mut().for_each(|names| {
-                names.retain(|name| is_ready(name) || ending_in(host).any(|own| own == *name))
+                names.retain(|name| {
+                    node(name).is_some_and(may_be_own) || ending_in(host).any(|own| own == *name)
+                })
             });
         }
         let Some(mut names) = levels.into_iter().find(|names| !names.is_empty()) else {

@@ -314,6 +314,47 @@ fn identity_goes_by_label_name_provider_id_and_id() {
     assert_eq!(of(&mut rig), Some(None), "a node of another machine is never it");
 }
 
+fn on_host(machine: &str, state: MachineState, host: &str) -> Input {
+    frame(Down::NodeStateUpdate(NodeStateUpdate {
+        provider_id: host.to_owned(),
+        ..state_update(machine, state)
+    }))
+}
+
+fn node_on(host: &str, machine: &str) -> Node {
+    Node { provider_id: format!("cloud:///{host}"), ..node(host, machine) }
+}
+
+#[test]
+fn the_node_of_the_present_host_wins_over_a_ready_one_with_the_label() {
+    let mut rig = Rig::running();
+    rig.input(Input::Node(Arc::new(node_on("old", "m"))));
+    rig.input(on_host("m", MachineState::Configured, "new"));
+    rig.take_writes();
+    rig.input(Input::Node(Arc::new(Node { labels: strings(&[]), ..node_on("new", "m") })));
+    let is_linked = |write: &Write| matches!(write, Write::LabelNode { node, .. } if node == "new");
+    assert!(rig.take_writes().iter().any(is_linked));
+}
+
+#[test]
+fn a_restarted_operator_deletes_a_ready_node_only_if_its_host_is_known_to_be_replaced() {
+    for (host, host_of_other, is_deleted) in
+        [("new", "b", true), ("old", "b", false), ("new", "opaque", false)]
+    {
+        let mut rig = Rig::with(|config| config.delete_node_on_release = true);
+        let annotations = strings(&[("bigfleet.lucy.sh/cordoned-by", "bigfleet-operator")]);
+        rig.input(Input::Node(Arc::new(Node { unschedulable: true, annotations, ..node_on("old", "m") })));
+        rig.input(Input::Node(Arc::new(node_on("b", "other"))));
+        rig.connect();
+        rig.input(on_host("other", MachineState::Configured, host_of_other));
+        rig.ack("resync");
+        rig.input(on_host("m", MachineState::Configuring, host));
+        rig.seconds(1);
+        let deletes = |write: &Write| matches!(write, Write::DeleteNode { node, .. } if node == "old");
+        assert_eq!(rig.take_writes().iter().any(deletes), is_deleted, "{host} {host_of_other}");
+    }
+}
+
 #[test]
 fn a_node_gets_the_label_of_its_machine() {
     let mut rig = Rig::running();
