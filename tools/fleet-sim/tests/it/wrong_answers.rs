@@ -190,3 +190,18 @@ fn a_reconnected_cluster_gets_no_machine_for_its_outdated_demand() {
 fn a_machine_that_a_stale_list_shows_in_its_previous_cluster_is_not_preempted() {
     pass([1_798_915_583]);
 }
+
+#[test]
+fn a_restarted_shard_still_claims_a_silent_cluster_whose_machines_lists_hide() {
+    pass([1_798_929_905]);
+}
+
+#[test]
+fn nothing_is_bought_for_a_cluster_whose_machine_a_get_finds_at_another_shard() {
+    pass([1_798_930_136]);
+}
+
+#[test]
+fn a_new_host_is_not_drained_because_the_ready_node_of_the_previous_one_is_empty() {
+    pass([1_798_930_505]);
+}

@@ -122,8 +122,6 @@ impl Admission<'_> {
                             || self.restrictions.awaits_rollup(self.sessions, now, &key.cluster)
                             || self.may_have_unknown_machines(&key.cluster)
                             || self.awaits_held_hosts(now)
-                            // A Get has found its machines at another shard, and the next List ends its session.
-                            || self.ownership.is_served_elsewhere(self.inventory, &key.cluster)
                     })
             }
         }
@@ -133,6 +131,8 @@ impl Admission<'_> {
     fn may_have_unknown_machines(&self, cluster: &ClusterId) -> bool {
         self.ownership.evidence.may_have_grown.contains(cluster)
             || self.ownership.unverified_claims().any(|claimant| claimant == cluster)
+            // A Get has found its machines at another shard, and the next List ends its session.
+            || self.ownership.is_served_elsewhere(self.inventory, cluster)
     }
 
     /// Whether Idle hosts are held for a cluster that may still be reconnecting after the shard's start. A drain just

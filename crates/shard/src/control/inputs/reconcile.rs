@@ -292,6 +292,8 @@ impl ListHandler<'_> {
                 self.sessions.of(&cluster).is_some()
                     || self.inventory.of(&cluster).next().is_some()
                     || self.demand.has_rows(&cluster)
+                    // The List may have omitted its machines.
+                    || ownership.evidence.unaccounted.contains(&cluster)
             });
         }
         ownership.version += u64::from(ownership.state.clusters.len() < clusters);
