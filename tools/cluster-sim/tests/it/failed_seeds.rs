@@ -466,3 +466,8 @@ fn a_small_pod_with_a_device_does_not_take_the_only_room_for_a_large_pod() {
 fn a_pod_with_affinity_that_fits_on_existing_nodes_does_not_restrict_the_zone_of_a_replacement() {
     property::check(1_798_915_652, Mode::Placement).unwrap();
 }
+
+#[test]
+fn a_replica_in_a_sold_out_zone_does_not_use_up_the_only_try_of_its_workload() {
+    property::check(1_798_945_416, Mode::Placement).unwrap();
+}

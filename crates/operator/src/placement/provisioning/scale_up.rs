@@ -66,8 +66,8 @@ struct Lister<'a, 's> {
     inputs: Inputs<'a, 's>,
     listed: Listed,
     shapes: Shapes,
-    /// How many pods of each workload are listed.
-    per_workload: BTreeMap<&'a Uid, u64>,
+    /// The number of listed pods. Each unit for which the fleet has no machine is counted separately.
+    per_workload: HashMap<(&'a Uid, Option<Arc<UnitKey>>), u64>,
     budget_used: bool,
     /// The units in which a pod tries a type with unknown devices.
     trials: HashSet<Arc<UnitKey>>,
@@ -89,7 +89,7 @@ pub(crate) fn run<'a>(
         inputs,
         listed: Listed::default(),
         shapes,
-        per_workload: BTreeMap::new(),
+        per_workload: HashMap::new(),
         budget_used: false,
         trials: HashSet::new(),
         unconfirmed: BTreeMap::new(),
@@ -215,7 +215,9 @@ impl<'a> Lister<'a, '_> {
         if choice.is_trial && !self.trials.insert(key.clone()) {
             return Err(TRIAL.to_owned());
         }
-        let listed = self.per_workload.entry(pod.workload()).or_default();
+        // A pod that gets no machine, as with a volume in a sold-out zone, must not use up its workload's only try.
+        let is_sold_out = servable.is_none() && self.inputs.builder.supply.limit(key) == Some(0);
+        let listed = self.per_workload.entry((pod.workload(), is_sold_out.then(|| key.clone()))).or_default();
         if attempts.get(pod.workload()).is_some_and(|attempt| *listed >= attempt.failures.allowance(now)) {
             return Err(NOT_HELPED.to_owned());
         }
