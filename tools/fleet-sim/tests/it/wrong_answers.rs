@@ -205,3 +205,13 @@ fn nothing_is_bought_for_a_cluster_whose_machine_a_get_finds_at_another_shard() 
 fn a_new_host_is_not_drained_because_the_ready_node_of_the_previous_one_is_empty() {
     pass([1_798_930_505]);
 }
+
+#[test]
+fn an_operator_is_not_redirected_while_a_configure_is_under_way() {
+    pass([1_798_945_340]);
+}
+
+#[test]
+fn a_get_decides_between_two_clusters_with_a_ready_node_on_one_machine() {
+    pass([1_798_945_863]);
+}

@@ -33,7 +33,9 @@ impl HostGuard<'_> {
                     reports.node_use(cluster, &machine.id) == Some(NodeUse::Failed)
                         || (reports.get(cluster).is_some() && !reports.mentions(cluster, &machine.id))
                 };
-                is_claimed_by_another && machine.cluster.as_ref().is_some_and(has_no_working_node)
+                let is_rebound = record.extra().dispute.is_some_and(|dispute| dispute.is_rebound);
+                is_claimed_by_another
+                    && (is_rebound || machine.cluster.as_ref().is_some_and(has_no_working_node))
             }
             Operation::Delete | Operation::Configure => is_claimed_by_another || evidence.holds(record),
         }

@@ -84,8 +84,12 @@ impl EvidenceHandler<'_> {
             Vec::from_iter(ids.iter().take(MAX_MACHINES).filter_map(|id| MachineId::parse(id).ok()))
         };
         let serving = parse(&evidence.serving);
-        // The List may have omitted them.
-        for id in serving.iter().filter(|id| self.inventory.get(id).is_none()) {
+        // The List may have omitted them, or may be stale and show their previous cluster.
+        let is_elsewhere = |record: &Record| {
+            record.in_flight.is_none()
+                && record.machine.cluster.as_ref().is_some_and(|other| other != cluster)
+        };
+        for id in serving.iter().filter(|id| self.inventory.get(id).is_none_or(is_elsewhere)) {
             if self.reconcile.sources[self.providers.position(id)].is_counted() {
                 self.ownership.awaited.insert(id.clone());
                 self.providers.recheck(id);

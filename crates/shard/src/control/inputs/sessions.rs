@@ -16,6 +16,7 @@ use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::ownership::clusters::Refusal;
+use crate::control::state::ownership::has_open_call;
 use crate::control::state::sessions::FIRST_ROLLUP_TIMEOUT;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
@@ -107,8 +108,13 @@ impl SessionHandler<'_> {
         now: UnixNanos,
         session: SessionId,
         cluster: &ClusterId,
-        refusal: Refusal,
+        mut refusal: Refusal,
     ) {
+        // The new shard cannot list a machine whose Configure is under way, and could take the cluster for a new one.
+        let records = self.inventory.of(cluster).filter_map(|id| self.inventory.get(id));
+        if records.filter(|record| record.state() == MachineState::Configuring).any(has_open_call) {
+            refusal.redirect.clear();
+        }
         if !self.ownership.refused.contains_key(cluster) {
             warn!(%cluster, "operator session refused: {}", refusal.message);
         }

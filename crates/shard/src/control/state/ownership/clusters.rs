@@ -35,7 +35,7 @@ impl Ownership {
             || self.record_of(cluster).is_some_and(|record| record.has_evidence)
     }
 
-    /// The cluster of each claimed machine that no List had, and for which a Get is outstanding.
+    /// The cluster of each claimed machine that no List had in it, and for which a Get is outstanding.
     pub(crate) fn unverified_claims(&self) -> impl Iterator<Item = &ClusterId> {
         self.awaited.iter().filter_map(|id| self.evidence.claims.get(id))
     }
