@@ -92,13 +92,14 @@ fn a_cluster_is_reported_as_given_up_once_its_calls_have_ended_and_loses_no_node
     let report = shard.answer(owned_by("b", 1));
     assert!(report.moved_clusters.is_empty() && report.has_unwritten_changes);
     let session = shard.sessions[&cluster("c")];
-    assert_eq!(shard.core.take_refusal(session).unwrap().redirect, "b:7780");
+    assert_eq!(shard.core.take_refusal(session).unwrap().redirect, "", "a Configure is under way");
 
     shard.release();
     shard.wait(30);
     assert_eq!((shard.report().moved_clusters.len(), shard.inventory()), (1, vec!["m3"]));
     assert!(!shard.frames.iter().any(|(_, frame)| matches!(frame, Payload::NodeStateUpdate(_))));
     assert_eq!((shard.metric("demand_rows"), shard.model.calls.len()), (0.0, 2));
+    assert_eq!(refusal(&mut shard).unwrap().redirect, "b:7780");
 
     let mut shard = shard.restart();
     shard.answer(owned_by("a", 1));

@@ -86,18 +86,21 @@ fn a_machine_that_would_leave_after_its_drain_is_not_preempted() {
 
 #[test]
 fn a_machine_that_another_shard_bound_first_is_dropped_and_never_drained() {
-    let mut shard = two_racks();
-    shard.hold = true;
-    shard.rollup("c", vec![need(100, 1)]);
-    let mut theirs = bound("m1", Configured, "c", &need(1, 1));
-    shard.core.own_ids().mark(&mut theirs, "b");
-    shard.model.machines.insert(id("m1"), theirs);
-    shard.release();
-    shard.wait(30);
-    assert_eq!((shard.inventory(), shard.state("m2")), (vec!["m2"], Configured));
-    shard.rollup("c", Vec::new());
-    shard.wait(30);
-    assert_eq!(shard.model.machines[&id("m1")].state, Configured);
+    // A cluster that the other shard serves gets no second machine here.
+    for (its_cluster, second) in [("other", Configured), ("c", Idle)] {
+        let mut shard = two_racks();
+        shard.hold = true;
+        shard.rollup("c", vec![need(100, 1)]);
+        let mut theirs = bound("m1", Configured, its_cluster, &need(1, 1));
+        shard.core.own_ids().mark(&mut theirs, "b");
+        shard.model.machines.insert(id("m1"), theirs);
+        shard.release();
+        shard.wait(30);
+        assert_eq!((shard.inventory(), shard.state("m2")), (vec!["m2"], second));
+        shard.rollup("c", Vec::new());
+        shard.wait(30);
+        assert_eq!(shard.model.machines[&id("m1")].state, Configured);
+    }
 }
 
 #[test]
