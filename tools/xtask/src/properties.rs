@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 
-use crate::test_selection::{self, Match};
+use crate::test_selection::{self, LONG_RUNS, Match};
 use crate::workspace;
 
 /// Name filters that select the property tests.
@@ -15,8 +15,7 @@ pub(crate) const TESTS: [&str; 6] = [
     "a_bucket_is_the_least_bound",
 ];
 
-/// The crates with property tests. Linking the other crates' tests would take longer than
-/// running these.
+/// The crates with property tests.
 const CRATES: [&str; 5] =
     ["bigfleet-types", "bigfleet-engine", "bigfleet-oracle", "bigfleet-operator", "bigfleet-shard"];
 
@@ -25,11 +24,8 @@ pub(crate) fn run(cases: u32, only: &[String]) -> Result<()> {
     if let Some(name) = only.iter().find(|name| !CRATES.contains(&name.as_str())) {
         bail!("{name} has no property tests; name one of {}", CRATES.join(", "));
     }
-    let names = if only.is_empty() { CRATES.to_vec() } else { only.iter().map(String::as_str).collect() };
-    // One command, because cargo would compile the dependencies again for the features of each crate.
-    let mut arguments = Vec::from_iter(names.into_iter().flat_map(|name| ["--package", name]));
-    arguments.extend(["--release", "--no-fail-fast"]);
-    let mut test = test_selection::command(&arguments, &TESTS, Match::Any)?;
+    let names = if only.is_empty() { LONG_RUNS.to_vec() } else { only.iter().map(String::as_str).collect() };
+    let mut test = test_selection::optimised(&names, &TESTS, Match::Any)?;
     test.env("PROPTEST_CASES", cases.to_string());
     // Some strategies reject inputs that lack what the property is about, so the limit must scale with `cases`.
     test.env("PROPTEST_MAX_LOCAL_REJECTS", cases.saturating_mul(16).max(65_536).to_string());
@@ -69,5 +65,6 @@ mod tests {
         let mut listed = CRATES.to_vec();
         listed.sort_unstable();
         assert_eq!(found, listed);
+        assert!(CRATES.iter().all(|name| LONG_RUNS.contains(name)), "a full run would leave a crate out");
     }
 }

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use crate::test_selection::{self, Match};
+use crate::test_selection::{self, LONG_RUNS, Match};
 use crate::workspace::{self, cargo};
 
 /// The tests that take their size from the environment.
@@ -91,11 +91,7 @@ impl Other {
                 command.args(select(seeds, first, *seed)).args(bug.iter().map(|bug| format!("--bug={bug}")));
             }
             Self::Rebalance => {
-                command = test_selection::command(
-                    &["-p", "bigfleet-coordinator", "--release"],
-                    &["cores::market"],
-                    Match::EachIgnored,
-                )?;
+                command = test_selection::optimised(&LONG_RUNS, &["cores::market"], Match::EachIgnored)?;
                 command.arg("--nocapture");
             }
         }
@@ -118,7 +114,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if let Some(other) = &options.other {
         return workspace::run(&mut other.command()?);
     }
-    let mut test = test_selection::command(&["-p", "bigfleet-sim", "--release"], &TESTS, Match::Each)?;
+    let mut test = test_selection::optimised(&LONG_RUNS, &TESTS, Match::Each)?;
     test.arg("--nocapture");
     test.env("BIGFLEET_SIM_SEEDS", options.seeds.to_string());
     test.env("BIGFLEET_SIM_FIRST", options.first.to_string());

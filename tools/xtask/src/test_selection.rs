@@ -17,6 +17,24 @@ pub(crate) enum Match {
     EachIgnored,
 }
 
+/// The packages whose tests have long runs in the `release` profile.
+pub(crate) const LONG_RUNS: [&str; 7] = [
+    "bigfleet-types",
+    "bigfleet-engine",
+    "bigfleet-oracle",
+    "bigfleet-operator",
+    "bigfleet-shard",
+    "bigfleet-sim",
+    "bigfleet-coordinator",
+];
+
+/// Like [`command`], in the `release` profile. Callers pass [`LONG_RUNS`] where they can, because cargo compiles the
+/// shared crates again for the features of each other selection.
+pub(crate) fn optimised(packages: &[&str], filters: &[&str], required: Match) -> Result<Command> {
+    let packages = packages.iter().flat_map(|name| ["--package", name]);
+    command(&Vec::from_iter(packages.chain(["--release", "--no-fail-fast"])), filters, required)
+}
+
 /// Builds the `it` tests that `cargo_args` select, and returns the command that runs those whose name contains one of
 /// `filters`. Further arguments go to the test executables.
 ///
