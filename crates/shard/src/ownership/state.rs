@@ -6,7 +6,7 @@ use bigfleet_types::Machine;
 use serde::{Deserialize, Serialize};
 
 use super::assignment::Assignment;
-use super::transfers::{Stage, Transfers};
+use super::transfers::{LentMachine, Stage, Transfers};
 
 const FORMAT_VERSION: u32 = 1;
 
@@ -224,9 +224,13 @@ impl State {
     /// Replaces the assignment, and recalls the lendings whose machines may no longer be ours.
     pub(crate) fn assign(&mut self, next: Assignment) {
         let excludes_more = next.excludes_more_than(&self.assignment);
+        let narrows = self.assignment.may_exceed(&next);
+        let may_be_lost = |machine: &LentMachine| match &machine.domain {
+            Some((key, value)) => !next.has(key, value),
+            None => narrows && machine.is_unlisted(),
+        };
         self.transfers.edit_lendings(|_, lending| {
-            let mut domains = lending.machines.values().filter_map(|machine| machine.domain.as_ref());
-            if excludes_more || domains.any(|(key, value)| !next.has(key, value)) {
+            if excludes_more || lending.machines.values().any(may_be_lost) {
                 lending.stage = Stage::Recalled;
             }
         });

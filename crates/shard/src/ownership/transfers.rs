@@ -8,7 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_proto::v1alpha1::OpenTransfer;
 use bigfleet_proto::v1alpha1::open_transfer::{Role, State};
+use bigfleet_types::Machine;
 use serde::{Deserialize, Serialize};
+
+use super::assignment::{Assignment, quota_region};
 
 /// The stage of a lending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,10 +32,30 @@ pub(crate) enum Stage {
 #[serde(deny_unknown_fields)]
 pub(crate) struct LentMachine {
     /// Key and value of its domain. `None`: it is drained only to go back to the shard that it was borrowed
-    /// from.
+    /// from, or it is [unlisted](Self::unlisted).
     pub(crate) domain: Option<(String, String)>,
     /// The region whose quota it counts against, if any.
     pub(crate) quota_region: Option<String>,
+}
+
+impl LentMachine {
+    /// A machine outside the domains of `assignment` counts against none of its quotas.
+    pub(crate) fn of(machine: &Machine, assignment: &Assignment) -> Self {
+        let domain = assignment.domain_of(machine);
+        Self {
+            quota_region: domain.and(quota_region(machine)).map(str::to_owned),
+            domain: domain.map(|(key, value)| (key.to_owned(), value.to_owned())),
+        }
+    }
+
+    /// A machine of a restored loan that no List has had yet. It counts in every region.
+    pub(crate) fn unlisted() -> Self {
+        Self { domain: None, quota_region: Some(String::new()) }
+    }
+
+    pub(crate) fn is_unlisted(&self) -> bool {
+        *self == Self::unlisted()
+    }
 }
 
 /// A transfer on the lender's side.

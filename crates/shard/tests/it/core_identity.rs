@@ -111,6 +111,44 @@ fn a_cluster_is_reported_as_given_up_once_its_calls_have_ended_and_loses_no_node
     assert_eq!((refusal(&mut shard), shard.count(Configured)), (None, 2));
 }
 
+fn loan_of_s0() -> OpenTransfer {
+    OpenTransfer {
+        transfer_id: "t-1".into(),
+        role: Role::Donor.into(),
+        machine_ids: vec!["s0".into()],
+        peer_shard_id: "b".into(),
+        state: State::Lent.into(),
+    }
+}
+
+#[test]
+fn a_restored_loan_that_lists_omit_uses_quota_and_is_recalled_only_with_its_domain() {
+    for (is_listed_later, kept, state) in
+        [(true, "r1", State::Lent), (true, "r2", State::Recalled), (false, "r1", State::Recalled)]
+    {
+        let mut world = World::new(config(), Model::with(slots(2)));
+        world.lists = Lists::Fixed(Vec::new());
+        let mut shard = with_coordinator(world, None);
+        let set = |revision, domains| ReportAck {
+            assignment: Some(with_quota(racks(revision, domains), 1)),
+            ..Coordinated::accepted()
+        };
+        shard.answer(ReportAck { restored_transfers: vec![loan_of_s0()], ..set(1, &["r1", "r2"]) });
+        shard.wait(30);
+        let report = shard.report();
+        assert_eq!((report.open_transfers, report.quota_usage[0].used), (vec![loan_of_s0()], 1));
+
+        if is_listed_later {
+            shard.lists = Lists::Truth;
+        }
+        shard.rollup("c", vec![need(1, 1)]);
+        shard.wait(30);
+        assert_eq!(shard.model.calls, []);
+        let report = shard.answer(set(2, &[kept]));
+        assert_eq!(report.open_transfers[0].state(), state, "{is_listed_later} {kept}");
+    }
+}
+
 #[test]
 fn a_shard_without_its_disk_waits_for_its_set_and_counts_its_clusters_and_loans() {
     let old = priced(bound("m1", Configured, "c", &need(1, 1)), CapacityType::OnDemand, 1.0, 0.0);
@@ -124,13 +162,7 @@ fn a_shard_without_its_disk_waits_for_its_set_and_counts_its_clusters_and_loans(
     assert!(shard.report().recovering && shard.model.calls.is_empty());
     assert!(shard.causes().contains("empty data directory"), "{}", shard.causes());
 
-    let lent = OpenTransfer {
-        transfer_id: "t-1".into(),
-        role: Role::Donor.into(),
-        machine_ids: vec!["s0".into()],
-        peer_shard_id: "b".into(),
-        state: State::Lent.into(),
-    };
+    let lent = loan_of_s0();
     let assignment = Some(with_quota(racks(1, &["r1"]), 3));
     shard.answer(ReportAck { assignment, restored_transfers: vec![lent.clone()], ..owned_by("a", 0) });
     shard.wait(30);

@@ -215,3 +215,8 @@ fn an_operator_is_not_redirected_while_a_configure_is_under_way() {
 fn a_get_decides_between_two_clusters_with_a_ready_node_on_one_machine() {
     pass([1_798_945_863]);
 }
+
+#[test]
+fn a_restored_loan_keeps_its_quota_although_lists_were_empty() {
+    pass([1_798_964_405]);
+}

@@ -11,7 +11,7 @@ use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement};
-use crate::ownership::{Lending, LentMachine, Stage, quota_region};
+use crate::ownership::{Lending, LentMachine, Stage};
 
 /// The most machines that a shard has lent at once. Every report lists them.
 const MAX_LENT: usize = 10_000;
@@ -91,10 +91,7 @@ impl Lender<'_> {
             }
         }
         let lent = |machine: &Machine| {
-            let domain = ownership.state.assignment.domain_of(machine);
-            let quota_region = quota_region(machine).filter(|_| domain.is_some()).map(str::to_owned);
-            let domain = domain.map(|(key, value)| (key.to_owned(), value.to_owned()));
-            (machine.id.to_string(), LentMachine { domain, quota_region })
+            (machine.id.to_string(), LentMachine::of(machine, &ownership.state.assignment))
         };
         let machines: BTreeMap<_, _> = victims.into_iter().map(lent).collect();
         if machines.is_empty() {

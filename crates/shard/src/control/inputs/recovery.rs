@@ -26,7 +26,7 @@ handler! {
 impl RecoveryHandler<'_> {
     /// Call it after a List. If it edits the ownership state, it returns the previous state.
     pub(crate) fn finish_recovery(&mut self, now: UnixNanos) -> Option<State> {
-        let Some(answer) = self.ownership.recovery.take() else { return self.update_presumed_loans() };
+        let Some(answer) = self.ownership.recovery.take() else { return self.update_loans() };
         let (before, set) = (self.ownership.state.clone(), answer.assignment.as_ref()?);
         let state = &mut self.ownership.state;
         state.assign(state.assignment.replaced_by(set));
@@ -34,7 +34,7 @@ impl RecoveryHandler<'_> {
         state.extension.provisional_until = answer.replaces_process.then(|| now.after(PROVISIONAL_FOR).0);
         answer.restored_transfers.iter().for_each(|transfer| self.restore(transfer));
         self.ownership.unchecked_for_loans = (0..self.reconcile.sources.len()).collect();
-        self.update_presumed_loans();
+        self.update_loans();
         // Their machines count against the quota before their operators are back.
         let served = answer.cluster_owners.iter().filter(|owner| owner.generation == 0);
         for cluster in served.filter_map(|owner| ClusterId::parse(&owner.cluster_id).ok()) {
@@ -48,6 +48,33 @@ impl RecoveryHandler<'_> {
             transfers = answer.restored_transfers.len(),
             "received the first assignment from the coordinator"
         );
+        Some(before)
+    }
+
+    /// Returns the previous state if it changed.
+    fn update_loans(&mut self) -> Option<State> {
+        let before = self.describe_restored_loans();
+        before.or(self.update_presumed_loans())
+    }
+
+    /// Takes the domain and region of each machine of a restored loan from the first List that has it. Returns the
+    /// previous state if it changed.
+    fn describe_restored_loans(&mut self) -> Option<State> {
+        let Ownership { state, routes, .. } = &mut *self.ownership;
+        let listed =
+            |id: &str, lent: &LentMachine| self.reconcile.listed(routes, id).filter(|_| lent.is_unlisted());
+        let mut lent = state.transfers.lendings().values().flat_map(|lending| &lending.machines);
+        let before = lent.any(|(id, lent)| listed(id, lent).is_some()).then(|| state.clone())?;
+        state.transfers.edit_lendings(|_, lending| {
+            for (id, lent) in &mut lending.machines {
+                let Some(machine) = listed(id, lent) else { continue };
+                *lent = LentMachine::of(machine, &state.assignment);
+                // Without its domain, the loss of that domain would not recall the machine.
+                if lent.domain.is_none() {
+                    lending.stage = Stage::Recalled;
+                }
+            }
+        });
         Some(before)
     }
 
@@ -88,20 +115,8 @@ impl RecoveryHandler<'_> {
         if transfer.role() == Role::Recipient {
             return state.transfers.borrow(id, peer, machine_ids);
         }
-        let mut stage = Stage::Lent;
-        let lent = |id: &String| {
-            let machine = self.reconcile.listed(&self.ownership.routes, id);
-            let domain = machine.and_then(|machine| state.assignment.domain_of(machine));
-            // Without its domain, the loss of that domain would not recall the machine.
-            if domain.is_none() {
-                stage = Stage::Recalled;
-            }
-            let quota_region = machine.and_then(|machine| quota_region(machine)).map(str::to_owned);
-            let domain = domain.map(|(key, value)| (key.to_owned(), value.to_owned()));
-            (id.clone(), LentMachine { domain, quota_region })
-        };
-        let machines = machine_ids.iter().map(lent).collect();
-        state.transfers.lend(id, Lending { to: peer.clone(), stage, machines });
+        let machines = machine_ids.iter().map(|id| (id.clone(), LentMachine::unlisted())).collect();
+        state.transfers.lend(id, Lending { to: peer.clone(), stage: Stage::Lent, machines });
     }
 }
 
