@@ -78,6 +78,25 @@ fn an_interrupted_spot_machine_is_replaced() {
     assert_eq!(world.metric(r#"failed_machines{cause="Configured"}"#), 1.0);
 }
 
+#[test]
+fn an_idle_host_whose_interruption_is_announced_is_deleted_and_not_bound() {
+    let spot = |name, state, chance| priced(gpu(name, state), CapacityType::Spot, 1.0, chance);
+    for is_known_at_start in [true, false] {
+        let idle = spot("m00", Idle, if is_known_at_start { 0.99 } else { 0.05 });
+        // A provider may declare a high probability for every machine. A new host is used all the same.
+        let mut world = World::new(config(), slow(vec![idle, spot("a-slot", Speculative, 0.95)], 2));
+        world.seconds(1);
+        if !is_known_at_start {
+            world.model.machines.insert(id("m00"), spot("m00", Idle, 0.99));
+            world.seconds(12);
+        }
+        world.rollup("a", vec![need(10, 1)]);
+        world.seconds(15);
+        assert_eq!((world.state("m00"), world.state("a-slot")), (Speculative, Configured));
+        assert_eq!([Op::Create, Op::Configure, Op::Delete].map(|op| world.calls(op)), [1, 1, 1]);
+    }
+}
+
 /// Fails with this mutation: GUARD_LISTS = 1: everything is removed and bought again.
 #[test]
 fn an_empty_list_does_not_remove_the_fleet_at_once() {

@@ -220,3 +220,8 @@ fn a_get_decides_between_two_clusters_with_a_ready_node_on_one_machine() {
 fn a_restored_loan_keeps_its_quota_although_lists_were_empty() {
     pass([1_798_964_405]);
 }
+
+#[test]
+fn a_restarted_shard_does_not_bind_a_drained_host_whose_interruption_is_announced() {
+    pass([1_798_966_414]);
+}

@@ -68,7 +68,7 @@ impl FactsView<'_> {
         let is_uncountable = self.ctx.fleet_policy.limits_dollars && record.is_unpriced();
         // A host that cannot be deleted returns to the pool.
         let is_to_be_deleted = || {
-            record.extra().retired
+            record.is_retired()
                 && has(Operation::Delete)
                 && self.ctx.config.policy.idle_hold(capacity).is_some()
         };

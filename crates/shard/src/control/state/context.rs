@@ -91,7 +91,7 @@ impl Context {
             return Some(Duration::ZERO);
         }
         let (hold, extra) = (self.config.policy.idle_hold(record.machine.capacity_type)?, record.extra());
-        Some(if extra.node_failed || extra.retired || extra.is_surplus {
+        Some(if extra.node_failed || record.is_retired() || extra.is_surplus {
             Duration::ZERO
         } else if extra.is_for_pods && extra.failures_in_a_row == 0 {
             hold.min(self.settings.configure_delay.saturating_add(UNNEEDED))

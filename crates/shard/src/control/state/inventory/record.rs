@@ -9,6 +9,9 @@ use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Re
 
 use crate::control::state::inventory::operation::InFlight;
 
+/// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
+const INTERRUPTION_NOTICE: u32 = 900_000_000;
+
 /// The provider's record of a machine and the shard's own data. It is kept small because a shard holds up to
 /// 500,000.
 #[derive(Debug, Clone)]
@@ -200,6 +203,18 @@ impl Record {
     /// Whether the provider has a host for it, or has accepted to create one.
     pub(crate) fn is_billed(&self) -> bool {
         self.state() != MachineState::Speculative && !self.extra().unaccepted
+    }
+
+    /// Whether an Idle host is to be deleted instead of reused: its last cluster asked for that, or its provider is about
+    /// to take it back.
+    pub(crate) fn is_retired(&self) -> bool {
+        let extra = self.extra();
+        // A provider may declare a high probability for every machine, so a new host gets its first join and the retries.
+        let is_new = extra.meant_for.is_some() || extra.reserved_for.is_some() || extra.failures_in_a_row > 0;
+        extra.retired
+            || (self.machine.capacity_type == CapacityType::Spot
+                && self.machine.interruption_probability.nano() >= INTERRUPTION_NOTICE
+                && !is_new)
     }
 
     /// The cluster whose operator receives this machine's state: the one that it is bound to or was created
