@@ -49,8 +49,9 @@ impl Core {
         if std::mem::take(&mut self.nodes_changed) {
             self.update_links(now);
         }
-        let (unbound, (mut message, has_disputes)) = (self.unbound_machines(), self.of_bound_machines());
+        let (unbound, (mut message, has_disputes)) = (self.unbound_machines(true), self.of_bound_machines());
         message.serving.extend(unbound.iter().map(MachineId::to_string));
+        message.unready.extend(self.unbound_machines(false).iter().map(MachineId::to_string));
         message.serving_hashes = self.unlinked_hashes();
         let Some(session) = &mut self.session else { return };
         let is_open = has_disputes || !unbound.is_empty() || !message.serving_hashes.is_empty();
@@ -89,7 +90,8 @@ impl Core {
         (evidence, has_disputes)
     }
 
-    fn unbound_machines(&self) -> BTreeSet<MachineId> {
+    /// The machines that the shard has not described as bound, and whose Node is Ready or, without `ready`, is not.
+    fn unbound_machines(&self, ready: bool) -> BTreeSet<MachineId> {
         let machine_of = |node: &Node| {
             let labelled = || MachineId::parse(node.labels.get(keys::MACHINE_ID)?).ok();
             self.owners.get(&node.name).cloned().or_else(labelled).or_else(|| node_annotations::machine(node))
@@ -97,8 +99,8 @@ impl Core {
         let is_described = |id: &MachineId| {
             self.machines.get(id).is_some_and(|machine| matches!(machine.frame, Some((_, Verdict::Put(_)))))
         };
-        let ready = self.nodes.all().filter(|node| node.ready && !is_control_plane(node));
-        ready
+        let nodes = self.nodes.all().filter(|node| node.ready == ready && !is_control_plane(node));
+        nodes
             .filter_map(|node| {
                 machine_of(node).filter(|id| !is_described(id) && self.may_run_pods(node, Some(id)))
             })

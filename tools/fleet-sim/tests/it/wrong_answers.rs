@@ -225,3 +225,8 @@ fn a_restored_loan_keeps_its_quota_although_lists_were_empty() {
 fn a_restarted_shard_does_not_bind_a_drained_host_whose_interruption_is_announced() {
     pass([1_798_966_414]);
 }
+
+#[test]
+fn a_restarted_shard_does_not_configure_a_forgotten_host_whose_node_has_registered() {
+    pass([1_798_967_675]);
+}

@@ -9,6 +9,7 @@ use tracing::{error, warn};
 
 use crate::control::handler::handler;
 use crate::control::machines::disputes::{DisputeHandler, MAY_JOIN_WITHIN};
+use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::ownership::evidence::identity_of;
@@ -101,6 +102,7 @@ impl EvidenceHandler<'_> {
         let hashes =
             evidence.serving_hashes.iter().take(MAX_MACHINES).filter(|hash| hash.len() == HASH_LENGTH);
         known.hashed_claims.extend(hashes.map(|hash| (hash.clone(), cluster.clone())));
+        known.unready.extend(parse(&evidence.unready).into_iter().map(|id| (id, cluster.clone())));
         known.unaccounted.remove(cluster);
         let operator = known.operators.entry(cluster.clone()).or_default();
         operator.has_answered = true;
@@ -166,12 +168,28 @@ impl EvidenceHandler<'_> {
         }
     }
 
+    /// Holds the Idle hosts that an earlier process may have configured. Their nodes may be about to take pods.
+    fn hold_joining_hosts(&mut self, now: UnixNanos) {
+        for (id, cluster) in std::mem::take(&mut self.ownership.evidence.unready) {
+            let is_doubtful = |record: &&Record| {
+                record.state() == MachineState::Idle && record.in_flight.is_none() && !record.is_emptied
+            };
+            let record = self.inventory.get(&id).filter(is_doubtful);
+            if let Some(until) =
+                record.map(|one| one.state_since.after(MAY_JOIN_WITHIN)).filter(|at| now < *at)
+            {
+                MachineUpdater!(self).await_join(now, &id, Some(cluster), until);
+            }
+        }
+    }
+
     /// Returns the machines that clusters have claimed to them. Call it before a decision.
     pub(crate) fn apply_claims(&mut self, now: UnixNanos) {
         if !self.ownership.evidence.hashed_claims.is_empty() && now >= self.ownership.evidence.next_search {
             self.find_hashed_claims(now);
         }
         self.concede_due(now);
+        self.hold_joining_hosts(now);
         let mut claims = std::mem::take(&mut self.ownership.evidence.claims);
         claims.retain(|id, cluster| {
             let Some(record) = self.inventory.get(id).filter(|record| record.in_flight.is_none()) else {

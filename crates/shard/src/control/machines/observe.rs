@@ -257,10 +257,7 @@ impl Observer<'_> {
             MachineUpdater!(self).back_off(now, id);
             // A provider that has lost its store answers the same, and the host then joins after all.
             if operation == Operation::Configure {
-                let failures = self.inventory.get(id).map_or(1, |record| record.extra().failures_in_a_row);
-                MachineUpdater!(self).cool_down(now, id, failures, now.after(MAY_JOIN_WITHIN));
-                MachineUpdater!(self)
-                    .change(now, id, |record| record.extra_mut().may_have_joined.clone_from(&before.cluster));
+                MachineUpdater!(self).await_join(now, id, before.cluster.clone(), now.after(MAY_JOIN_WITHIN));
                 let is_silent = |of: &ClusterId| self.restrictions.protection.since(now, None, of).is_some();
                 self.ownership.evidence.may_have_grown.extend(before.cluster.clone().filter(is_silent));
             }

@@ -194,6 +194,19 @@ impl MachineUpdater<'_> {
         self.effects.timers.set(until, Timer::Cooldown(id.clone()));
     }
 
+    /// Withholds an Idle host that may be joining `cluster`, and counts it against that cluster's limits.
+    pub(crate) fn await_join(
+        &mut self,
+        now: UnixNanos,
+        id: &MachineId,
+        cluster: Option<ClusterId>,
+        until: UnixNanos,
+    ) {
+        let failures = self.inventory.get(id).map_or(1, |record| record.extra().failures_in_a_row);
+        self.cool_down(now, id, failures, until);
+        self.change(now, id, |record| record.extra_mut().may_have_joined = cluster);
+    }
+
     /// Ends the machine's cooldown if it has expired.
     pub(crate) fn end_cooldown(&mut self, now: UnixNanos, id: &MachineId) {
         let over = |record: &Record| record.extra().cooldown_until.is_some_and(|until| until <= now);

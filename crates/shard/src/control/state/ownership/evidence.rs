@@ -28,6 +28,8 @@ pub(crate) struct Evidence {
     pub(crate) hashed_claims: BTreeMap<String, ClusterId>,
     /// When the Idle hosts are next searched for those.
     pub(crate) next_search: UnixNanos,
+    /// The machines on which a cluster has reported an unready node since the last decision.
+    pub(crate) unready: BTreeMap<MachineId, ClusterId>,
     /// The clusters of the stored state whose machines this process has not accounted for.
     pub(crate) unaccounted: BTreeSet<ClusterId>,
     /// How many machines they had, or clusters claim, that the provider has not shown. These count against limits.
