@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use bigfleet_operator::placement::{DisruptionPolicy, PoolMode};
+use bigfleet_shard::io::Input;
 use bigfleet_types::keys;
 use k8s_openapi::api::core::v1::Taint;
 
@@ -13,7 +14,7 @@ use crate::world::World;
 
 impl World {
     /// Sets flags, such as `--reclaim-after=15s`, for the next start of a program. Those of the operator replace
-    /// its earlier ones.
+    /// its earlier ones. The shard's `--actuation-paused` and those of the provider apply at once.
     ///
     /// # Errors
     /// A flag is malformed, or the simulator does not have it.
@@ -49,6 +50,16 @@ impl World {
         Ok(())
     }
 
+    /// Creates or removes the `PAUSE` file of every shard.
+    pub(crate) fn pause_shards(&mut self, is_paused: bool) {
+        self.note(None, format!("the shard's pause is {}", if is_paused { "on" } else { "off" }));
+        self.flags.is_paused = is_paused;
+        for shard in self.shards.iter_mut().flatten() {
+            shard.control.handle(self.now, Input::Paused(is_paused));
+            shard.core_wake = Some(self.now);
+        }
+    }
+
     fn set_flag(&mut self, program: &str, flag: &str) -> Result<()> {
         let (name, value) = flag.split_once('=').context("write it as --NAME=VALUE")?;
         let duration = || -> Result<Duration> { Ok(bigfleet_types::duration::parse(value)?) };
@@ -57,6 +68,7 @@ impl World {
             ("shard", "--reclaim-after") => shard.policy.reclaim_after = duration()?,
             ("shard", "--reclaim-grace") => shard.policy.reclaim_grace = duration()?,
             ("shard", "--on-demand-idle-hold") => shard.policy.on_demand_idle_hold = duration()?,
+            ("shard", "--actuation-paused") => self.pause_shards(value.parse()?),
             // The simulated operator always serves both.
             ("operator", "--capacity-buffers" | "--provisioning-requests") if value == "true" => {}
             ("operator", "--steering") => operator.steering = value.parse()?,
@@ -81,6 +93,7 @@ impl World {
             ("provider", "--refuse-spot") => {
                 self.provider.launches.spot_refusal = (!value.is_empty()).then(|| value.to_owned())
             }
+            ("provider", "--image") => self.provider.image = value.parse()?,
             ("provider", "--ignore-labels") => self.provider.launches.ignores_labels = value.parse()?,
             ("provider", "--outdated") => {
                 let slot = self.provider.slot_of(value).context("no machine has this node")?;

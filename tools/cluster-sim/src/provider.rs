@@ -7,6 +7,7 @@
 //! ends before the host has booted, Configure and Drain fail on a host that they cannot reach, Drain leaves the
 //! kubelet and its containers running, and only a label links a machine to its Node.
 
+pub(crate) mod image;
 mod launches;
 pub(crate) mod lies;
 
@@ -23,6 +24,7 @@ use bigfleet_types::{
 };
 use k8s_openapi::api::core::v1::Taint;
 
+use self::image::Image;
 use crate::class::{MachineClass, node_name};
 use crate::history::{Attempt, Call, Event};
 use crate::kube::Cluster;
@@ -52,6 +54,8 @@ pub(crate) struct Slot {
     pub(crate) labels: Labels,
     /// The taints in its bootstrap data.
     taints: Vec<Taint>,
+    /// The image at its last Configure.
+    image: Image,
     /// Counts its operations, so that the timers of earlier ones are ignored.
     operations: u64,
     /// The cluster and name of the Node whose containers the host runs.
@@ -117,6 +121,7 @@ pub(crate) struct Provider {
     pub(crate) attempts: Vec<(Attempt, i64)>,
     /// How many of the next hosts never start a kubelet.
     pub(crate) failing_joins: u32,
+    pub(crate) image: Image,
     /// While set, every Configure ends as Failed with this error and keeps its host.
     pub(crate) configure_error: Option<Arc<str>>,
     /// While set, every Drain does the same.
@@ -157,6 +162,7 @@ impl Provider {
                         marks: BTreeMap::new(),
                         labels: Labels::new(),
                         taints: Vec::new(),
+                        image: Image::Good,
                         operations: 0,
                         joined: None,
                         reachable_from: None,
@@ -170,6 +176,7 @@ impl Provider {
             events: Vec::new(),
             attempts: Vec::new(),
             failing_joins: 0,
+            image: Image::Good,
             configure_error: None,
             drain_error: None,
             dead_zones: BTreeSet::new(),
@@ -264,6 +271,7 @@ impl Provider {
             if let Mutation::Configure { cluster, blob, attribution } = mutation {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 caller.clone_into(&mut slot.owner);
+                slot.image = self.image;
                 (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
                 slot.labels.retain(|_, _| !self.launches.ignores_labels);
                 let label = || (keys::MACHINE_HASH.to_owned(), keys::machine_hash(id.as_str()));
@@ -365,7 +373,7 @@ impl Provider {
                     self.timers.set(booted, (id.clone(), operation, Stage::Register));
                     self.timers.set(booted.after(READY_TIME * 3), (id, operation, Stage::Finish));
                 }
-                (Stage::Register, _) if is_dead => {}
+                (Stage::Register, _) if is_dead || slot.image == Image::NeverJoins => {}
                 (Stage::Finish, Some(_)) if is_dead => {
                     self.timers.set(now.after(CONFIGURE_TIMEOUT), (id, operation, Stage::TimeOut))
                 }
@@ -391,6 +399,7 @@ impl Provider {
                         spec.provider_id = None;
                     }
                     cluster.start_kubelet(object, self.rng.jitter(READY_TIME));
+                    cluster.limit_pod_lifetime(&node, slot.image.pod_lifetime());
                     slot.joined = slot.cluster().map(|index| (index, node.clone()));
                     cluster.events.push(Event::Joined { node: node.clone() });
                     cluster.events.push(Event::Trace(format!("{node} is {id} in {}", slot.machine.zone)));

@@ -62,6 +62,8 @@ pub(crate) struct Flags {
     pub(crate) shard: control::Config,
     pub(crate) operator: placement::Config,
     pub(crate) pod_demand: bool,
+    /// Whether the shard has a `PAUSE` file.
+    pub(crate) is_paused: bool,
 }
 
 pub(crate) fn cluster_id(index: usize) -> ClusterId {

@@ -142,6 +142,9 @@ impl World {
                 self.shards[0].get_or_insert_with(|| {
                     Shard::start(self.now, self.epoch, settings, self.disk.take(), rng)
                 });
+                if self.flags.is_paused {
+                    self.pause_shards(true);
+                }
             }
             Process::Operator(at) => {
                 let demand = self.pod_demand();

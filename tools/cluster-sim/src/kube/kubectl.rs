@@ -6,7 +6,8 @@ use k8s_openapi::serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::amounts::Amounts;
-use super::{CRASHES, Cluster, Kind, objects};
+use super::nodes::REPORTS_NOT_READY;
+use super::{CRASHES, Cluster, Kind, Timer, objects};
 use crate::time::{api_time, seconds};
 
 /// The annotation that stops a node's kubelet, here as on the real test control plane. Removing it starts it again.
@@ -110,6 +111,7 @@ impl Cluster {
         match (key, set) {
             (KUBELET_OFF, Some(_)) => self.stop_kubelet(node),
             (KUBELET_OFF, None) => self.set_kubelet(node, true, seconds(1)),
+            (REPORTS_NOT_READY, _) => self.timers.set(self.now, Timer::SyncNode(node.to_owned())),
             _ => {}
         }
         self.edit_existing_node(node, |node| {

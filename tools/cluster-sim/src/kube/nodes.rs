@@ -17,6 +17,11 @@ pub(super) const NOT_READY: &str = "node.kubernetes.io/not-ready";
 pub(super) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 pub(super) const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 
+/// While a Node has this annotation, its kubelet reports that it is not Ready.
+pub(crate) const REPORTS_NOT_READY: &str = "kubelet.example/not-ready";
+/// The annotation that says how far a host's clock is behind.
+pub(crate) const CLOCK_BEHIND: &str = "kubelet.example/clock-behind";
+
 /// How long a node stays Ready after its kubelet stops.
 const MONITOR_GRACE: Duration = seconds(50);
 /// How long the pods of a deleted node remain before they are garbage-collected.
@@ -43,6 +48,13 @@ impl Cluster {
         }
         self.powered_on.insert(name.clone());
         self.set_kubelet(&name, true, ready_after);
+    }
+
+    /// Pods that start on a node from now on stay Ready for at most this long.
+    pub(crate) fn limit_pod_lifetime(&mut self, node: &str, lifetime: Option<Duration>) {
+        if let Some(node) = self.nodes.get_mut(node) {
+            node.pod_lifetime = lifetime;
+        }
     }
 
     pub(crate) fn stop_kubelet(&mut self, node: &str) {
@@ -80,13 +92,17 @@ impl Cluster {
 
     pub(super) fn sync_node(&mut self, name: &str) {
         let Some(node) = self.nodes.get_mut(name).filter(|node| node.status_due <= self.now) else { return };
-        let runs = node.kubelet_runs;
-        let status = if runs { "True" } else { "Unknown" };
+        // The kubelet dates its own reports, and the node controller the lack of any.
+        let (status, at) = match objects::annotation(&node.object.metadata, REPORTS_NOT_READY) {
+            _ if !node.kubelet_runs => ("Unknown", self.now),
+            Some(_) => ("False", host_time(node, self.now)),
+            None => ("True", host_time(node, self.now)),
+        };
         if node.ready_status() != status {
-            set_ready(node, status, self.now);
+            set_ready(node, status, at);
             self.changed(Kind::Node, name);
         }
-        if runs {
+        if status == "True" {
             self.events.push(Event::Ready { node: name.to_owned() });
             self.pod_names_on(name).iter().for_each(|pod| self.sync_pod(pod));
         }
@@ -150,6 +166,12 @@ impl Cluster {
         unready.iter().for_each(|name| self.changed(Kind::Pod, name));
         expired.iter().for_each(|name| self.delete_pod(name, None));
     }
+}
+
+fn host_time(node: &Node, now: UnixNanos) -> UnixNanos {
+    let behind = objects::annotation(&node.object.metadata, CLOCK_BEHIND);
+    let behind = behind.and_then(|text| bigfleet_types::duration::parse(text).ok()).unwrap_or_default();
+    UnixNanos(now.0 - i64::try_from(behind.as_nanos()).unwrap_or(0))
 }
 
 fn set_ready(node: &mut Node, status: &str, now: UnixNanos) {

@@ -71,6 +71,8 @@ pub(crate) struct Pod {
     pub(super) stops: UnixNanos,
     /// From when its readiness probe passes; `None` if it never does or the pod has not started.
     pub(crate) ready_from: Option<UnixNanos>,
+    /// From when its readiness probe fails for good, because of its node's image.
+    pub(crate) fails_from: Option<UnixNanos>,
     /// When its containers exit by themselves.
     pub(super) exits: Option<UnixNanos>,
     /// When the scheduler first found no node for it; `None` once it is bound.
@@ -96,6 +98,7 @@ impl Pod {
             deletion: None,
             stops: now,
             ready_from: None,
+            fails_from: None,
             exits: None,
             unschedulable_since: None,
             warned: None,
@@ -222,6 +225,8 @@ pub(crate) struct Node {
     pub(crate) allocatable: Amounts,
     pub(crate) kubelet_runs: bool,
     pub(super) drivers_run: bool,
+    /// How long pods stay Ready on its image; `None` if there is no limit.
+    pub(crate) pod_lifetime: Option<Duration>,
     /// When the Ready condition catches up with `kubelet_runs`.
     pub(super) status_due: UnixNanos,
 }
@@ -236,6 +241,7 @@ impl Node {
             object: Box::new(object),
             allocatable,
             drivers_run: true,
+            pod_lifetime: None,
             kubelet_runs: true,
             status_due: UnixNanos(0),
         }

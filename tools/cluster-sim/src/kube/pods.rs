@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use bigfleet_types::UnixNanos;
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{self, ContainerStatus, Toleration};
 
@@ -76,9 +77,10 @@ impl Cluster {
     pub(super) fn sync_pod(&mut self, name: &str) {
         let now = self.now;
         let Some(pod) = self.pods.get_mut(name) else { return };
-        if !pod.node().and_then(|node| self.nodes.get(node)).is_some_and(|node| node.kubelet_runs) {
+        let Some(node) = pod.node().and_then(|node| self.nodes.get(node)).filter(|node| node.kubelet_runs)
+        else {
             return;
-        }
+        };
         if pod.deletion.is_some() && pod.stops <= now {
             return self.remove_pod(name);
         }
@@ -95,18 +97,21 @@ impl Cluster {
             pod.ready_from = annotation(pod.meta(), CRASHES)
                 .is_none()
                 .then(|| now.after(duration(pod, "starts-in").unwrap_or_default()));
-            pod.set_ready(pod.ready_from == Some(now), now);
+            let lifetime = node.pod_lifetime.filter(|_| pod.is_workload());
+            pod.fails_from = pod.ready_from.zip(lifetime).map(|(at, lifetime)| at.after(lifetime));
+            pod.set_ready(passes_probe(pod, now), now);
             let status = |name: &String| ContainerStatus { name: name.clone(), ..ContainerStatus::default() };
             let statuses = pod.spec().containers.iter().map(|container| status(&container.name)).collect();
             pod.status_mut().container_statuses = Some(statuses);
             pod.exits = run_time(pod).map(|time| now.after(time));
-            for at in pod.exits.into_iter().chain(pod.ready_from.filter(|at| *at > now)) {
+            let probes = [pod.ready_from, pod.fails_from].into_iter().flatten().filter(|at| *at > now);
+            for at in pod.exits.into_iter().chain(probes) {
                 self.timers.set(at, Timer::SyncPod(name.to_owned()));
             }
-        } else if pod.ready || pod.ready_from.is_none_or(|at| now < at) {
+        } else if pod.ready == passes_probe(pod, now) {
             return;
         } else {
-            pod.set_ready(true, now);
+            pod.set_ready(!pod.ready, now);
         }
         self.changed(Kind::Pod, name);
     }
@@ -143,6 +148,10 @@ pub(super) fn tolerate(key: &str, effect: &str) -> Toleration {
         effect: Some(effect.to_owned()),
         ..Toleration::default()
     }
+}
+
+fn passes_probe(pod: &Pod, now: UnixNanos) -> bool {
+    pod.ready_from.is_some_and(|at| at <= now) && pod.fails_from.is_none_or(|at| now < at)
 }
 
 fn duration(pod: &Pod, name: &str) -> Option<Duration> {
