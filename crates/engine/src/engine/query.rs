@@ -11,7 +11,7 @@ use crate::base::index::{PlaceIx, Slot, ValueIx};
 use crate::demand::Row;
 use crate::model::decision::ActionKind;
 use crate::model::event::Eligibility;
-use crate::preempt::VictimRank;
+use crate::preempt::{Candidate, VictimRank};
 use crate::report::Alternative;
 
 /// The state of one machine after the last decision.
@@ -56,10 +56,25 @@ impl Engine {
     /// not considered.
     #[must_use]
     pub fn victim_rank(&self, machine: &MachineId, preemptor: (i32, PenaltyBucket)) -> Option<VictimRank> {
+        let (candidate, _) = self.candidate(machine)?;
+        let (priority, interruption) = preemptor;
+        candidate.rank(&self.policy.victims, priority).filter(|_| candidate.may_be_lent(interruption))
+    }
+
+    /// Like [`Self::victim_rank`], but by the rule of this engine's own preemptions: any lower priority gives way, unless
+    /// the fleet policy spares it. Penalties only order the victims, and the machines of gangs go last.
+    #[must_use]
+    pub fn victim_rank_by_priority(&self, machine: &MachineId, priority: i32) -> Option<VictimRank> {
+        let (candidate, cluster) = self.candidate(machine)?;
+        let may_be_preempted = candidate.may_be_preempted(self.has_reported(cluster));
+        candidate.rank(&self.policy.victims, priority).filter(|_| may_be_preempted)
+    }
+
+    fn candidate(&self, machine: &MachineId) -> Option<(Candidate, &ClusterId)> {
         let slot = self.fleet.ids.find(machine.as_str())?;
         let cluster = self.symbols.name(self.fleet.cluster(slot)?);
         let rules = self.fleet_policy().map(|policy| &**policy.rules(cluster));
-        VictimRank::of(&self.fleet, slot, self.claiming_row(slot), (&self.policy.victims, rules), preemptor)
+        Some((Candidate::of(&self.fleet, slot, self.claiming_row(slot), rules)?, cluster))
     }
 
     fn claiming_row(&self, slot: Slot) -> Option<&Row> {

@@ -1,5 +1,5 @@
-//! Ranks one machine as a victim for demand that this engine does not hold, by the rules of its own
-//! preemptions.
+//! Ranks one machine as a victim of a preemption that the caller decides: for another shard's demand, or to make room
+//! under a limit.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::model::policy::VictimPolicy;
 /// A machine that may be preempted. The smallest is the least harmful.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VictimRank {
-    order: (Reverse<i128>, u8),
+    order: (bool, Reverse<i128>, u8),
     grace: Duration,
 }
 
@@ -27,27 +27,56 @@ impl VictimRank {
     pub fn grace(&self) -> Duration {
         self.grace
     }
+}
 
-    /// `None` unless both the priority and the interruption penalty of the machine are below those of the
-    /// preemptor. A machine of a gang is never a victim, because the rest of the gang would be lost with it.
+/// A bound machine, with what decides whether it gives way.
+pub(crate) struct Candidate {
+    /// Its priority is capped by the cluster's ceiling.
+    importance: Importance,
+    occupancy: u8,
+    in_gang: bool,
+    is_spared: bool,
+}
+
+impl Candidate {
+    /// `None` if the machine is not bound.
     pub(crate) fn of(
         fleet: &Fleet,
         slot: Slot,
         claiming: Option<&Row>,
-        (policy, rules): (&VictimPolicy, Option<&ClusterRules>),
-        (priority, interruption): (i32, PenaltyBucket),
+        rules: Option<&ClusterRules>,
     ) -> Option<Self> {
         let usage = fleet.usage(slot);
         let mut importance = raised(Importance::of(fleet.binding(slot)?, usage), true, claiming);
         importance.priority = rules.map_or(importance.priority, |rules| rules.capped(importance.priority));
-        let in_gang = claiming.is_some_and(|row| row.need.profile.same().is_some());
-        let is_lower =
-            importance.priority < priority && importance.interruption < StampedPenalty::from(interruption);
-        let points =
-            score(policy, priority, importance.priority, importance.interruption, importance.reclamation);
-        (is_lower && !in_gang).then(|| Self {
-            order: (Reverse(points), occupancy(usage.map(|usage| usage.node_use))),
-            grace: grace(priority, importance.priority),
+        Some(Self {
+            importance,
+            occupancy: occupancy(usage.map(|usage| usage.node_use)),
+            in_gang: claiming.is_some_and(|row| row.need.profile.same().is_some()),
+            is_spared: importance.interruption == StampedPenalty::Infinite
+                && rules.is_some_and(|rules| rules.spare_pinned),
+        })
+    }
+
+    /// Whether it gives way to another shard's demand of a higher priority and this penalty. A machine of a gang does
+    /// not, because the rest of the gang would be lost with it.
+    pub(crate) fn may_be_lent(&self, interruption: PenaltyBucket) -> bool {
+        self.importance.interruption < StampedPenalty::from(interruption) && !self.in_gang
+    }
+
+    /// Whether it gives way to a higher priority in this engine. The priority of a machine without attribution is unknown
+    /// until its cluster has reported.
+    pub(crate) fn may_be_preempted(&self, has_reported: bool) -> bool {
+        !self.is_spared && (self.importance.attributed || has_reported)
+    }
+
+    /// `None` unless its priority is below the preemptor's.
+    pub(crate) fn rank(&self, policy: &VictimPolicy, preemptor: i32) -> Option<VictimRank> {
+        let Importance { priority, interruption, reclamation, .. } = self.importance;
+        (priority < preemptor).then(|| {
+            let points = score(policy, preemptor, priority, interruption, reclamation);
+            let order = (self.in_gang, Reverse(points), self.occupancy);
+            VictimRank { order, grace: grace(preemptor, priority) }
         })
     }
 }

@@ -32,3 +32,16 @@ fn a_machine_of_a_gang_is_no_victim() {
     let gang = gpu_need(10, 2).buckets(5, 1).requires(keys::ZONE, Operator::Same, &[]);
     assert!(!may_preempt(&gang, 11, 6));
 }
+
+#[test]
+fn by_priority_alone_a_gang_gives_way_too_but_last() {
+    let single = gpu_need(10, 1).buckets(5, 1);
+    let gang = gpu_need(0, 2).requires(keys::ZONE, Operator::Same, &[]);
+    let machines = [("s", &single), ("g0", &gang), ("g1", &gang)]
+        .map(|(id, need)| gpu(id).zone("z").configured("c").of(&need.build()));
+    let mut engine = engine(Default::default(), &machines, &[("c", &[single, gang])]);
+    pass(&mut engine, NOW);
+    let rank = |id: &str, priority| engine.victim_rank_by_priority(&MachineId::trusted(id), priority);
+    assert!(rank("s", 11).unwrap() < rank("g0", 11).unwrap());
+    assert_eq!(rank("s", 10), None);
+}
