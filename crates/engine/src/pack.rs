@@ -26,6 +26,7 @@ mod result;
 mod shared_supply;
 mod single;
 mod source;
+mod spot_spread;
 mod supply;
 mod tier;
 mod tiers;

@@ -42,6 +42,23 @@ impl Bin {
         Self { pool, ..self }
     }
 
+    /// The same pods on another machine; `None` unless it suits and holds them all.
+    pub(super) fn moved(
+        &self,
+        slot: Slot,
+        class: ClassIx,
+        offer: &ResourceVector,
+        jobs: &[Job<'_>],
+    ) -> Option<Self> {
+        let mut bin = Self::new(slot, class, self.tier, self.owner, offer.clone()).in_pool(self.pool);
+        for Load { job, unit, pods } in self.loads.iter().copied() {
+            if jobs[job].kind(class).is_none() || bin.take(job, &jobs[job], unit, pods) < pods {
+                return None;
+            }
+        }
+        Some(bin)
+    }
+
     /// Whether the machine first has to leave another cluster.
     pub(super) fn is_preempted(&self) -> bool {
         self.tier >= Tier::Draining

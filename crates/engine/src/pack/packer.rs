@@ -136,8 +136,14 @@ impl<'a> Packer<'a> {
     ) {
         self.idle_holds.take().into_iter().for_each(|holds| holds.release(pass));
         self.shared_supply.rewind();
-        for cluster in self.clusters.values_mut() {
+        // Clusters compete for the slots that they spread over.
+        let mut clusters = Vec::from_iter(&mut self.clusters);
+        clusters.sort_unstable_by_key(|(ix, _)| pass.symbols.rank(**ix));
+        for (_, cluster) in clusters {
             cluster.absorb(pass);
+            if !pass.budgets.floors_only {
+                cluster.spread_spot(pass);
+            }
             for (job, machines) in cluster.jobs.iter().zip(cluster.machines()) {
                 let claimer = Step::of(cluster.jobs[job.leader].handle.at, Round::Second);
                 let members = machines.joining.iter().filter_map(|slot| cluster.member(pass, *slot));

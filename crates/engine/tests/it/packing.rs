@@ -10,4 +10,5 @@ mod reports;
 mod reservations;
 mod rows;
 pub(crate) mod scene;
+mod spot_spread;
 mod stability;
