@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use crate::workspace;
 
 /// The commits that count as released.
-pub(crate) const RELEASES: [&str; 3] = ["83f6eb6", "7a96b45", "d45e4b1"];
+pub(crate) const RELEASES: [&str; 4] = ["83f6eb6", "7a96b45", "d45e4b1", "8cf8c12"];
 
 /// The latest of them.
 pub(crate) const LAST: &str = RELEASES[RELEASES.len() - 1];

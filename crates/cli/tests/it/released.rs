@@ -1,6 +1,7 @@
 //! Backward compatibility with the releases: their stored data and their interfaces.
 
 mod interfaces;
+mod pools_0_3;
 mod shard_0_2;
 mod stored;
 
@@ -14,6 +15,11 @@ fn fixture(name: &str) -> PathBuf {
 /// A file of release 0.2.0.
 fn fixture_0_2(name: &str) -> PathBuf {
     fixture("../released-d45e4b1").join(name)
+}
+
+/// A file of release 0.3.0.
+fn fixture_0_3(name: &str) -> PathBuf {
+    fixture("../released-8cf8c12").join(name)
 }
 
 fn read(name: &str) -> String {

@@ -35,6 +35,7 @@ fn every_subcommand_and_flag_still_exists() {
     collect_flags(&[], &mut found);
     assert_eq!(missing("flags.txt", &found), [""; 0]);
     assert_eq!(missing("../released-d45e4b1/flags.txt", &found), [""; 0]);
+    assert_eq!(missing("../released-8cf8c12/flags.txt", &found), [""; 0]);
 }
 
 /// An API server with one CapacityRequest, whose watches stay silent. Some metrics appear only once there is demand.
@@ -119,7 +120,8 @@ fn every_metric_keeps_its_name_and_type() {
     let reference = std::fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
     let quiet = read("metrics-quiet.txt").replace(' ', "").replace("_fakecloud_", "_NAME_");
     assert_eq!(Vec::from_iter(quiet.lines().filter(|name| !reference.contains(name))), [""; 0]);
-    for line in read("../released-d45e4b1/metrics.txt").replace("_fakecloud_", "_NAME_").lines() {
+    let added = read("../released-d45e4b1/metrics.txt") + &read("../released-8cf8c12/metrics.txt");
+    for line in added.replace("_fakecloud_", "_NAME_").lines() {
         let (name, kind) = line.split_once(' ').unwrap().1.split_once(' ').unwrap();
         let row = |suffix| reference.contains(&format!("| `{name}{suffix}` | {kind} |"));
         assert!(["", "_total", "_info"].into_iter().any(row), "gone or changed: {line}");

@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::{CreateRequest, Machine};
 use serde_json::{Map, Value, json};
 use tonic::Code;
 
-use super::{copy, fixture, missing, read};
+use super::{copy, fixture, fixture_0_3, missing, read};
 use crate::peers::{RawOperator, need, rollup};
 use crate::process::{Program, bigfleet, eventually, finish, get, metric, run, stderr, stdout};
 use crate::provider::Client;
@@ -174,12 +174,10 @@ fn the_custom_resource_definitions_accept_every_stored_object() {
     let current = Path::new(env!("CARGO_MANIFEST_DIR")).join("../kubernetes/crds");
     let parse =
         |file: &Path| serde_saphyr::from_str::<Value>(&std::fs::read_to_string(file).unwrap()).unwrap();
-    for plural in ["availablecapacities", "capacityrequests", "upcomingnodes"] {
+    let first =
+        ["availablecapacities", "capacityrequests", "upcomingnodes"].map(|one| (one, fixture("crds")));
+    for (plural, released) in first.into_iter().chain([("capacitypools", fixture_0_3("crds"))]) {
         let name = format!("bigfleet.lucy.sh_{plural}.yaml");
-        assert_kept(
-            plural,
-            &parse(&fixture("crds").join(&name))["spec"],
-            &parse(&current.join(&name))["spec"],
-        );
+        assert_kept(plural, &parse(&released.join(&name))["spec"], &parse(&current.join(&name))["spec"]);
     }
 }

@@ -114,6 +114,8 @@ pub(super) fn check_default_pool(it: &mut Installation) -> Result<()> {
     for (args, expected) in cases {
         let objects = render(it, &[&[OPERATOR, "--set=clusterID=a,shardAddress=s:1"], args].concat())?;
         let has_pool = objects.iter().any(|object| object["kind"] == "CapacityPool");
+        let is_limited = objects.iter().any(|object| object["spec"]["limits"].is_object());
+        ensure(!is_limited, || format!("with {args:?}, a pool that may exist already gets limits"))?;
         let is_required = objects.iter().any(|object| object.to_string().contains("--pools=required"));
         ensure(has_pool == expected && is_required == expected, || {
             format!("with {args:?}, a pool is rendered: {has_pool}, and required: {is_required}")
@@ -151,8 +153,10 @@ pub(super) fn check_upgrade(it: &mut Installation) -> Result<()> {
 mod tests {
     use super::*;
 
+    /// A provider's chart is given by its path in the workspace.
     fn whole_schema(chart: &str) -> Value {
-        serde_json::from_slice(&std::fs::read(directory().join(chart).join("values.schema.json")).unwrap())
+        let parent = if chart.contains('/') { workspace::root() } else { directory() };
+        serde_json::from_slice(&std::fs::read(parent.join(chart).join("values.schema.json")).unwrap())
             .unwrap()
     }
 
