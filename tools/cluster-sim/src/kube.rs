@@ -36,6 +36,7 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 pub(crate) use self::budgets::EvictionRefused;
+pub(crate) use self::nodes::{CLOCK_BEHIND, REPORTS_NOT_READY};
 use self::objects::{Node, Pod};
 pub(crate) use self::pods::CRASHES;
 use crate::history::Event;

@@ -74,10 +74,14 @@ impl Slot {
         self.machine.host.as_ref().map(|host| node_name(&host.reference))
     }
 
+    /// The Node whose containers its host runs.
+    pub(crate) fn joined_node(&self) -> Option<&str> {
+        self.joined.as_ref().map(|(_, name)| name.as_str())
+    }
+
     /// Whether it is Configured, and `node` is its Node.
     pub(crate) fn is_in_use_as(&self, node: &str) -> bool {
-        self.machine.state == MachineState::Configured
-            && self.joined.as_ref().is_some_and(|(_, name)| name == node)
+        self.machine.state == MachineState::Configured && self.joined_node() == Some(node)
     }
 
     /// Its hourly price.

@@ -57,7 +57,9 @@ pub fn run_seeds<N: AddAssign + Default + Send + std::fmt::Debug, E: Display>(
     });
     println!("{coverage}{} of {count} seeds passed, with {events:?}", count - failures.len() as u64);
     coverage.put_back();
-    if let Some(seed) = failures.iter().min() {
+    failures.sort_unstable();
+    if let Some(seed) = failures.first() {
+        println!("failing seeds: {failures:?}");
         println!("for a timeline, run: cargo xtask sim {name} --seed {seed}");
     }
     Ok(failures.is_empty())

@@ -1,5 +1,7 @@
 //! A builder for the manifests of a workload.
 
+pub(crate) mod stored;
+
 use std::fmt;
 
 use serde_json::{Value, json};

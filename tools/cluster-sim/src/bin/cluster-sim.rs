@@ -21,13 +21,13 @@ enum Command {
         /// The first seed.
         #[arg(long, default_value_t = 0)]
         first: u64,
-        /// Run this seed alone and print its timeline.
+        /// Run this seed alone and print its scenario and timeline.
         #[arg(long, conflicts_with_all = ["seeds", "first"])]
         seed: Option<u64>,
         /// With --seed: first drop every step that the failure does not need.
         #[arg(long, requires = "seed")]
         shrink: bool,
-        /// Use the scenarios in which CapacityPools are created, changed and deleted.
+        /// Give every scenario CapacityPools that are created, changed and deleted.
         #[arg(long)]
         pools: bool,
     },
@@ -47,26 +47,37 @@ enum Command {
         #[arg(long, default_value_t = 0)]
         seed: u64,
     },
+    /// Run a stored scenario, as `pods --seed` prints it, and print its timeline.
+    Replay {
+        /// The scenario's file.
+        file: PathBuf,
+    },
 }
 
 fn main() -> Result<ExitCode> {
     let passed = match Command::parse() {
         Command::Pods { seed: Some(seed), shrink, pools, .. } => {
             let explain = if pools { property::explain_with_pools } else { property::explain };
-            explain(seed, shrink)
-                .inspect(|text| println!("{text}"))
-                .inspect_err(|text| println!("{text}"))
-                .is_ok()
+            print_report(explain(seed, shrink))
         }
         Command::Pods { seeds, first, pools, .. } => check_seeds(first, seeds, pools)?,
         Command::Mixes { directory, count } => write_mixes(&directory, count).map(|()| true)?,
         Command::Play { file, seed } => {
-            let text = bigfleet_input::read_text(&file, bigfleet_input::Limits::SETTINGS)
-                .with_context(|| format!("cannot read {}", file.display()))?;
-            Case::parse(&text)?.play(seed).inspect_err(|error| println!("{error:#}")).is_ok()
+            Case::parse(&read(&file)?)?.play(seed).inspect_err(|error| println!("{error:#}")).is_ok()
         }
+        Command::Replay { file } => print_report(property::replay(&read(&file)?, true)),
     };
     Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn read(file: &Path) -> Result<String> {
+    bigfleet_input::read_text(file, bigfleet_input::Limits::SETTINGS)
+        .with_context(|| format!("cannot read {}", file.display()))
+}
+
+/// Returns whether the run passed.
+fn print_report(report: Result<String, String>) -> bool {
+    report.inspect(|text| println!("{text}")).inspect_err(|text| println!("{text}")).is_ok()
 }
 
 fn check_seeds(first: u64, count: u64, pools: bool) -> Result<bool> {

@@ -14,18 +14,11 @@ pub(super) const PERIODIC: &str = "periodic";
 pub(super) const STOPS_IN: &str = "kubelet.example/stops-in";
 /// A duration that no scenario outlasts.
 pub(super) const NEVER: &str = "1000h";
-/// The share of scenarios that are changed, in percent.
-const SHARE: u32 = 60;
 
 impl Scenario {
-    /// Adds misbehaviour to most scenarios. It draws from its own generator, so the steps of a seed stay the same.
-    pub(super) fn make_awkward(mut self) -> Self {
-        let mut rng = Rng::new(!self.settings.seed);
-        if !rng.percent(SHARE) {
-            return self;
-        }
+    pub(super) fn make_awkward(&mut self, rng: &mut Rng) {
         let mut steps = Vec::new();
-        if self.settings.seed % 4 == 1 {
+        if rng.percent(25) {
             let service =
                 json!({"kind": "Service", "metadata": {"name": "web"}, "spec": {"type": "LoadBalancer"}});
             steps.push(Step::Manifest(0, service));
@@ -49,13 +42,13 @@ impl Scenario {
             match step {
                 Step::Apply(cluster, workload) if matches!(workload.kind, "Deployment" | "StatefulSet") => {
                     workloads.push((cluster, workload.name.clone()));
-                    steps.push(Step::Apply(cluster, misbehave(&mut rng, workload)));
+                    steps.push(Step::Apply(cluster, misbehave(rng, workload)));
                 }
                 // A scale-down follows many commands, and needs new pods.
                 Step::Kubectl(cluster, _) if rng.percent(10) => steps.extend([
                     step,
                     Step::Wait(2),
-                    Step::Manifest(cluster, quota()),
+                    Step::Manifest(cluster, refusing_quota()),
                     Step::Wait(rng.range(150..=400)),
                     Step::Kubectl(cluster, "delete resourcequota strict".to_owned()),
                 ]),
@@ -66,13 +59,16 @@ impl Scenario {
                 Step::Settle if !has_outage && rng.percent(15) => {
                     has_outage = true;
                     // Nodes become unready 40 to 50 s into an outage, so these end around their failure timeout.
-                    let close = 625 + u32::try_from(self.settings.seed % 40).unwrap_or(0);
-                    steps.extend([step, Step::Outage(rng.pick(&ZONES), rng.pick(&[100, close, 900]))]);
+                    let close = rng.range(625..=664);
+                    steps.extend([
+                        step,
+                        Step::Outage(rng.pick(&ZONES).to_owned(), rng.pick(&[100, close, 900])),
+                    ]);
                 }
                 _ => steps.push(step),
             }
         }
-        Self { steps, ..self }
+        self.steps = steps;
     }
 }
 
@@ -99,7 +95,7 @@ fn limit_range(cpu: &str) -> Value {
 }
 
 /// A quota that refuses every pod, because none makes this request.
-fn quota() -> Value {
+pub(super) fn refusing_quota() -> Value {
     json!({
         "apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "strict"},
         "spec": {"hard": {"requests.example.com/licence": "1"}},

@@ -2,6 +2,8 @@
 
 mod evictions;
 mod purchases;
+mod removals;
+mod services;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,12 +11,13 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use super::awkward::PERIODIC;
+use super::pools::Pool;
+use super::preferences;
 use super::renewals::Renewals;
 use super::replicas::Evictions;
 use super::reservations::{self, Room};
 use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
-use super::{pools, preferences};
 use crate::coverage;
 use crate::history::{Call, Event};
 use crate::kube::filter::View;
@@ -48,6 +51,8 @@ struct Memory {
     joined: BTreeMap<String, (UnixNanos, bool)>,
     /// By machine: when it was last configured.
     configured: BTreeMap<String, UnixNanos>,
+    /// By node: when the operator last cordoned it.
+    cordoned: BTreeMap<String, UnixNanos>,
     /// The nodes that were cordoned to give way to a cheaper one.
     merged: BTreeSet<String>,
     /// When the drain of such a node was last cancelled.
@@ -95,7 +100,7 @@ struct Memory {
     kept: UnixNanos,
     /// The machines that were bought for a replacement.
     replacements: BTreeSet<String>,
-    /// The most pods that reservations have asked for in this phase.
+    /// The most pods that reservations have asked for, and nodes that minimums have, in this phase.
     reserved_pods: usize,
     /// The reserved pods at the last observation, and when there last were any.
     reserved: (usize, Option<UnixNanos>),
@@ -112,6 +117,7 @@ pub(super) struct Monitor {
     pub(super) busy_until: UnixNanos,
     /// When the last process that was killed started again.
     pub(super) down_until: UnixNanos,
+    pub(super) paused_since: Option<UnixNanos>,
     /// When a machine was last bought for a replacement.
     pub(super) last_replacement: UnixNanos,
     pub(super) cordoned_by_user: BTreeSet<String>,
@@ -126,6 +132,7 @@ impl Monitor {
             preempted: BTreeSet::new(),
             busy_until: START,
             down_until: START,
+            paused_since: None,
             last_replacement: START,
             cordoned_by_user: BTreeSet::new(),
             renewals: Renewals::default(),
@@ -144,6 +151,12 @@ impl Monitor {
     pub(super) fn pools_change(&mut self, world: &World, cluster: usize) {
         self.clusters[cluster].pools_changed = world.now;
         self.clusters[cluster].unschedulable += world.pending_pods(cluster).count();
+    }
+
+    /// The pods of an interrupted node may get machines like Pending ones.
+    pub(super) fn interrupt(&mut self, world: &World, cluster: usize, node: &str) {
+        self.renewals.interrupted.insert(node.to_owned());
+        self.clusters[cluster].unschedulable += world.sites[cluster].cluster.pods_on(node).count();
     }
 
     /// The number of pools that released their first machine with an undeclared taint after this time.
@@ -200,12 +213,6 @@ impl Monitor {
                 self.renewals.observe(world, cluster, &entry.event)?;
                 self.remember(world, cluster, &entry.event)?;
                 self.judge(world, cluster, &entry.event)?;
-                if let Event::Cordoned { node } = &entry.event
-                    && let Some(slot) = world.provider.bound_to(cluster).find(|slot| slot.is_in_use_as(node))
-                    && !self.preempted.contains(slot.machine.id.as_str())
-                {
-                    pools::judge_cordon(world, cluster, slot, self.pools_may_be_old(world, cluster))?;
-                }
                 self.renewals.forget_drained(world, &entry.event);
             }
         }
@@ -228,15 +235,19 @@ impl Monitor {
     }
 
     fn look(&mut self, world: &World, at: usize) -> Result<(), Violation> {
+        self.renewals.apply_pools(world, at);
         let (now, cluster, memory) = (world.now, &world.sites[at].cluster, &mut self.clusters[at]);
+        let doomed = self.renewals.interrupted.iter().flat_map(|node| cluster.pods_on(node));
         let unbound =
-            world.pending_pods(at).filter(|pod| pod.node().is_none() && !pod.name().starts_with(HOPELESS));
+            (world.pending_pods(at).filter(|pod| pod.node().is_none() && !pod.name().starts_with(HOPELESS)))
+                .chain(doomed.filter(|pod| pod.is_workload() && pod.is_active()));
         let before = std::mem::replace(&mut memory.last_pending, unbound.map(Pod::priority).collect());
         memory.pending.extend(before.union(&memory.last_pending).map(|priority| (*priority, now)));
 
         let reserved: i64 =
             Room::of_buffer(cluster).iter().chain(&Room::of_request(cluster)).map(|room| room.pods).sum();
-        let reserved = usize::try_from(reserved).unwrap_or(0);
+        let minimums: usize = Pool::all(cluster).into_iter().flatten().map(Pool::minimum).sum();
+        let reserved = usize::try_from(reserved).unwrap_or(0) + minimums;
         memory.reserved_pods = memory.reserved_pods.max(reserved);
         if std::mem::replace(&mut memory.reserved.0, reserved) > 0 || reserved > 0 {
             memory.reserved.1 = Some(now);
@@ -316,6 +327,7 @@ impl Monitor {
             }
             Event::Annotated { .. } => memory.kept = now,
             Event::Cordoned { node } => {
+                memory.cordoned.insert(node.clone(), now);
                 let is_met = |pod: &Pod| {
                     let is_met =
                         preferences::is_met(cluster, pod) && !preferences::awaits_replica(cluster, pod);
@@ -380,8 +392,9 @@ impl Monitor {
             {
                 reservations::check_provisioned(&world.sites[at].cluster)
             }
+            Event::Cordoned { node } if !self.is_forced(world, node) => self.judge_cordon(world, at, node),
             Event::Evicted { pod, node } | Event::GraceCut { pod, node } | Event::Killed { pod, node }
-                if !self.is_preempted(world, node) =>
+                if !self.is_forced(world, node) =>
             {
                 coverage::judges(Rule::ScaleDownIsHarmless, "a pod ends gracefully", &[]);
                 match event {
@@ -393,33 +406,15 @@ impl Monitor {
         }
     }
 
-    fn is_preempted(&self, world: &World, node: &str) -> bool {
-        slot_of(world, node).is_some_and(|slot| self.preempted.contains(slot.machine.id.as_str()))
+    /// Whether a node is preempted or interrupted.
+    fn is_forced(&self, world: &World, node: &str) -> bool {
+        self.renewals.interrupted.contains(node)
+            || slot_of(world, node).is_some_and(|slot| self.preempted.contains(slot.machine.id.as_str()))
     }
 
     /// While a process is down, the others act on its last messages.
     fn knowledge_may_be_old(&self, world: &World) -> bool {
         world.now <= self.down_until.after(STALENESS)
-    }
-
-    /// A forced drain is acceptable only for a broken or empty node, or if a higher-priority pod is waiting.
-    fn judge_preemption(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
-        let cluster = &world.sites[at].cluster;
-        let node = world.provider.slots.get(machine).and_then(Slot::node).unwrap_or_default();
-        let is_known = |pod: &&Pod| {
-            self.clusters[at].bound.get(pod.name()).is_some_and(|at| world.now.since(*at) > STALENESS)
-        };
-        let victims =
-            cluster.pods_on(&node).filter(|pod| pod.is_workload() && pod.is_active()).filter(is_known);
-        let Some(highest) = victims.map(Pod::priority).max() else { return Ok(()) };
-        let mut waiting = self.clusters.iter().flat_map(|memory| &memory.pending);
-        let is_right = waiting
-            .any(|(priority, seen)| *priority > highest && world.now.since(*seen) <= STALENESS)
-            || !cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs);
-        let excuses = [(self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
-        Rule::ScaleDownIsHarmless.require("a forced drain has a reason", is_right, &excuses, || {
-            format!("{machine} is preempted, but no pod above priority {highest} waits")
-        })
     }
 }
 

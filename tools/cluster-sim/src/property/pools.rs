@@ -1,58 +1,21 @@
-//! CapacityPools in the random scenarios: their creation, change and deletion, and what the checks need to know of them.
+//! What the checks need to know of CapacityPools, and the checks of their limits and minimums.
 
-use bigfleet_types::keys;
+use std::time::Duration;
+
+use bigfleet_types::{MachineState, keys};
 use k8s_openapi::api::core::v1::Taint;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::scenario::{Scenario, Step};
+use super::scenario::Step;
 use super::{Rule, Violation};
 use crate::coverage::Excuse;
 use crate::kube::Cluster;
 use crate::kube::amounts::milli;
-use crate::kube::objects::Pod;
-use crate::mix::ZONES;
+use crate::kube::objects::{Node, Pod};
 use crate::provider::Slot;
-use crate::time::Rng;
 use crate::world::World;
 
-const KIND: &str = "CapacityPool";
-const NAMES: [&str; 3] = ["main", "extra", "team"];
-
-impl Scenario {
-    /// Most clusters start with pools, and all get, change or lose some later.
-    pub(super) fn add_pools(mut self) -> Self {
-        let mut rng = Rng::new(!self.settings.seed);
-        let types = Vec::from_iter(self.settings.fleet.iter().map(|class| class.name.clone()));
-        for step in &mut self.steps {
-            if let Step::Apply(_, workload) = step
-                && workload.kind != "DaemonSet"
-                && rng.percent(25)
-            {
-                let tolerant =
-                    workload.clone().spec("tolerations", json!([{"key": "team", "operator": "Exists"}]));
-                *workload = if rng.percent(50) { tolerant.select("team", "data") } else { tolerant };
-            }
-        }
-        for cluster in 0..self.settings.clusters {
-            for _ in 0..rng.range(1..=3) {
-                let name = rng.pick(&NAMES);
-                let step = match rng.percent(35) {
-                    true => Step::Kubectl(cluster, format!("delete capacitypool {name}")),
-                    false => Step::Manifest(cluster, pool(&mut rng, name, &types)),
-                };
-                let at = rng.index(self.steps.len() + 1);
-                self.steps.splice(at..at, [step, Step::Wait(rng.pick(&[3, 40]))]);
-            }
-        }
-        self.steps.insert(0, Step::Wait(3));
-        for cluster in 0..self.settings.clusters {
-            for name in &NAMES[..rng.pick(&[0, 1, 2, 3, 3])] {
-                self.steps.insert(0, Step::Manifest(cluster, pool(&mut rng, name, &types)));
-            }
-        }
-        self
-    }
-}
+pub(super) const KIND: &str = "CapacityPool";
 
 /// The cluster whose pools a step changes.
 pub(super) fn changed_by(step: &Step) -> Option<usize> {
@@ -63,33 +26,8 @@ pub(super) fn changed_by(step: &Step) -> Option<usize> {
     }
 }
 
-fn pool(rng: &mut Rng, name: &str, types: &[String]) -> Value {
-    let mut spec = json!({"weight": rng.pick(&[1, 1, 10, 50]), "template": {"spec": {}}});
-    let other = &types[rng.index(types.len())];
-    let requirement = match rng.range(0..=5) {
-        0 => Some((keys::INSTANCE_TYPE, "In", vec!["general", other])),
-        1 => Some((keys::INSTANCE_TYPE, "NotIn", vec![other.as_str()])),
-        2 => Some((keys::ZONE, "NotIn", vec![rng.pick(&ZONES)])),
-        3 => Some((keys::CAPACITY_TYPE, "In", vec!["on-demand"])),
-        _ => None,
-    };
-    let requirements = requirement
-        .map(|(key, operator, values)| json!({"key": key, "operator": operator, "values": values}));
-    spec["template"]["spec"]["requirements"] = Vec::from_iter(requirements).into();
-    match rng.range(0..=4) {
-        0 => spec["limits"] = json!({"nodes": rng.range(0..=3).to_string()}),
-        1 => spec["limits"] = json!({"cpu": rng.pick(&["8", "20", "40"])}),
-        _ => {}
-    }
-    if name == "team" {
-        spec["template"]["metadata"] = json!({"labels": {"team": "data"}});
-        spec["template"]["spec"]["taints"] =
-            json!([{"key": "team", "value": "data", "effect": "NoSchedule"}]);
-    }
-    json!({"apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": KIND, "metadata": {"name": name}, "spec": spec})
-}
-
-/// A pool of the kind that this module generates.
+/// A pool of the kind that scenarios have. The only invalid ones differ from their last valid spec in their budgets, which
+/// are not read here. So that spec stays in force for the checks.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Pool<'a> {
     pub(super) name: &'a str,
@@ -101,6 +39,50 @@ impl<'a> Pool<'a> {
     pub(super) fn all(cluster: &'a Cluster) -> Vec<Option<Self>> {
         let pools = cluster.others_of(KIND).map(|(name, object)| Some(Self { name, spec: &object["spec"] }));
         if cluster.has_had(KIND) { pools.collect() } else { vec![None] }
+    }
+
+    /// The pool of a bound machine, unless that has been deleted.
+    pub(super) fn of(world: &'a World, slot: &'a Slot) -> Option<Self> {
+        let name = name_of(world, slot)?;
+        Some(Self { name, spec: &world.sites[slot.cluster()?].cluster.other(KIND, name)?["spec"] })
+    }
+
+    pub(super) fn minimum(self) -> usize {
+        self.spec["minNodes"].as_u64().and_then(|nodes| usize::try_from(nodes).ok()).unwrap_or(0)
+    }
+
+    pub(super) fn replaces_drifted(self) -> bool {
+        self.spec["disruption"]["drift"] == true
+    }
+
+    pub(super) fn termination_grace(self) -> Option<Duration> {
+        bigfleet_types::duration::parse(self.spec["template"]["spec"]["terminationGracePeriod"].as_str()?)
+            .ok()
+    }
+
+    /// Its machines, except those that are leaving or whose node someone has cordoned.
+    pub(super) fn staying_machines(self, world: &World, at: usize) -> usize {
+        let is_cordoned = |slot: &Slot| {
+            slot.joined_node()
+                .and_then(|node| world.sites[at].cluster.nodes.get(node))
+                .is_some_and(Node::is_cordoned)
+        };
+        let own = world.provider.bound_to(at).filter(|slot| name_of(world, slot) == Some(self.name));
+        own.filter(|slot| slot.machine.state != MachineState::Draining && !is_cordoned(slot)).count()
+    }
+
+    /// Whether a working node whose pool was deleted meets this pool's requirements, labels and taints, and no other pool's
+    /// requirements.
+    fn is_only_home_of(self, world: &World, at: usize, slot: &Slot) -> bool {
+        let cluster = &world.sites[at].cluster;
+        let Some(node) = slot.joined_node().and_then(|node| cluster.nodes.get(node)) else { return false };
+        let mut homes = Pool::all(cluster).into_iter().flatten().filter(|pool| pool.allows(slot));
+        node.is_ready()
+            && node.taints() == self.taints()
+            && self.labels().all(|(key, value)| node.label(&key) == Some(&value))
+            && is_orphan(world, at, slot)
+            && homes.next().is_some_and(|pool| pool.name == self.name)
+            && homes.next().is_none()
     }
 
     pub(super) fn labels(self) -> impl Iterator<Item = (String, String)> {
@@ -125,14 +107,17 @@ impl<'a> Pool<'a> {
     /// was deleted may still count.
     pub(super) fn certain_room(self, world: &World, at: usize, slot: &Slot) -> i64 {
         let is_deleted = |name: String| !world.sites[at].cluster.nodes.contains_key(&name);
-        self.room(world, at, slot, |other| other.node().is_some_and(is_deleted) && self.allows(other))
+        self.room(world, at, slot, |other| {
+            other.node().is_some_and(is_deleted) && (self.allows(other) || is_orphan(world, at, other))
+        })
     }
 
     /// How many machines like `slot` the limits leave room for. It is negative if they are exceeded. `is_adopted` selects the
     /// machines without a pool that count too.
     fn room(self, world: &World, at: usize, slot: &Slot, is_adopted: impl Fn(&Slot) -> bool) -> i64 {
-        let is_own =
-            |other: &&Slot| name_of(world, other).map_or_else(|| is_adopted(other), |name| name == self.name);
+        let is_own = |other: &&Slot| {
+            Pool::of(world, other).map_or_else(|| is_adopted(other), |pool| pool.name == self.name)
+        };
         let limits = self.spec["limits"].as_object().into_iter().flatten();
         let room = limits.filter_map(|(name, limit)| {
             let size = |slot: &Slot| slot.class.resources.get(name).map_or(1000, |amount| milli(amount));
@@ -143,10 +128,13 @@ impl<'a> Pool<'a> {
     }
 }
 
-/// The pool that a machine was bought for, or that has adopted its node.
+/// The pool that has adopted a machine's node, or that it was bought for.
 pub(super) fn name_of<'a>(world: &'a World, slot: &'a Slot) -> Option<&'a str> {
-    let node = || world.sites[slot.cluster()?].cluster.nodes.get(&slot.node()?)?.label(keys::POOL);
-    slot.labels.get(keys::POOL).map(String::as_str).or_else(node)
+    let bought_for = slot.labels.get(keys::POOL).map(String::as_str);
+    let node = world.sites[slot.cluster()?].cluster.nodes.get(&slot.node().unwrap_or_default());
+    let labelled = node.and_then(|node| node.label(keys::POOL));
+    // A host that is about to join again may have left a Node with the label of an earlier pool.
+    if slot.joined_node().is_some() { labelled.or(bought_for) } else { bought_for.or(labelled) }
 }
 
 /// Whether a machine's pool has been deleted.
@@ -172,17 +160,38 @@ pub(super) fn judge_purchase(
     rule.require("a pool allows the machine", pool.is_some_and(|pool| pool.allows(slot)), &old, || {
         format!("{id} joins c{at} for the pool {name:?}, which does not allow it")
     })?;
-    let is_within = is_replacement || pool.is_none_or(|pool| pool.room(world, at, slot, |_| false) >= 0);
+    let room = |pool: Pool<'_>| pool.room(world, at, slot, |other| pool.is_only_home_of(world, at, other));
+    let is_within = is_replacement || pool.is_none_or(|pool| room(pool) >= 0);
     rule.require("only a replacement exceeds a pool's limits", is_within, &old, || {
         format!("{id} takes the pool {name:?} of c{at} over its limits")
     })
 }
 
-/// Checks a node that the operator has just cordoned.
-pub(super) fn judge_cordon(world: &World, at: usize, slot: &Slot, old: [Excuse; 2]) -> Result<(), Violation> {
+/// Checks that a node that the operator has just cordoned is not needed for its pool's minimum. `by_user` is the number
+/// of nodes that the user has cordoned, which may count too.
+pub(super) fn judge_minimum(
+    world: &World,
+    at: usize,
+    slot: &Slot,
+    by_user: usize,
+    old: [Excuse; 2],
+) -> Result<(), Violation> {
+    let Some(pool) = Pool::of(world, slot).filter(|pool| pool.minimum() > 0) else { return Ok(()) };
+    let left = pool.staying_machines(world, at) + by_user;
+    Rule::ScaleDownIsHarmless.require("a pool keeps its minimum", left >= pool.minimum(), &old, || {
+        format!(
+            "{} is removed, which leaves {left} of the {} nodes of {}",
+            slot.machine.id,
+            pool.minimum(),
+            pool.name
+        )
+    })
+}
+
+/// Checks a node that is not due, and that the operator has just cordoned.
+pub(super) fn judge_orphan(world: &World, at: usize, slot: &Slot, old: [Excuse; 2]) -> Result<(), Violation> {
     let (cluster, name) = (&world.sites[at].cluster, slot.node().unwrap_or_default());
-    let is_working = cluster.nodes.get(&name).is_some_and(|node| node.kubelet_runs);
-    if !is_working || !is_orphan(world, at, slot) {
+    if !is_orphan(world, at, slot) {
         return Ok(());
     }
     let has_pods = cluster.pods_on(&name).filter(|pod| pod.deletion.is_none()).any(Pod::is_workload);

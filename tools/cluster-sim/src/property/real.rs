@@ -1,4 +1,4 @@
-//! Gives some scenarios real instance types and pod shapes, and turns on steering in some.
+//! Gives some scenarios real instance types and pod shapes.
 
 use bigfleet_real_data::{Source, offerings, pods};
 
@@ -12,19 +12,9 @@ const OFFERINGS: usize = 40;
 /// Larger machines would hold the pods that no machine is meant to help.
 const MOST_MILLICORES: u32 = 400_000;
 
-/// A fifth of the seeds, half of them with real data.
-pub(super) fn has_steering(seed: u64) -> bool {
-    seed.is_multiple_of(5)
-}
-
 impl Scenario {
-    /// Changes a fifth of the seeds. It draws from its own generator, so the steps of a seed stay the same.
-    pub(super) fn use_real_data(mut self) -> Self {
-        let seed = self.settings.seed;
-        if ![5, 8].contains(&(seed % 10)) {
-            return self;
-        }
-        let (mut rng, mut all) = (Rng::new(seed.rotate_left(17)), offerings());
+    pub(super) fn use_real_data(&mut self, rng: &mut Rng) {
+        let mut all = offerings();
         all.retain(|one| one.of.allocatable_millicores <= MOST_MILLICORES);
         for _ in 0..OFFERINGS {
             let one = all.swap_remove(rng.index(all.len()));
@@ -39,7 +29,7 @@ impl Scenario {
                 ..MachineClass::default()
             });
         }
-        let shapes = pods(Source::Mixed, 100, seed);
+        let shapes = pods(Source::Mixed, 100, self.settings.seed);
         for step in &mut self.steps {
             if let Step::Apply(_, workload) = step
                 && workload.kind == "Deployment"
@@ -50,6 +40,5 @@ impl Scenario {
                 }
             }
         }
-        self
     }
 }

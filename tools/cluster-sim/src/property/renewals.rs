@@ -1,9 +1,10 @@
-//! Makes nodes due in a third of the scenarios, and restarts processes while they are being replaced.
+//! Makes nodes due, restarts processes while they are being replaced, and keeps track of the nodes that have to go.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{MachineState, UnixNanos};
 
+use super::pools::Pool;
 use super::scenario::{Scenario, Step};
 use super::{Rule, Violation};
 use crate::history::{Call, Event};
@@ -20,12 +21,8 @@ pub(super) fn disruption_file() -> String {
 }
 
 impl Scenario {
-    /// It draws from its own generator, so the other steps of a seed stay the same.
-    pub(super) fn add_renewals(mut self) -> Self {
-        if self.settings.seed % 3 != 2 {
-            return self;
-        }
-        let (mut rng, clusters) = (Rng::new(self.settings.seed.rotate_left(32)), self.settings.clusters);
+    pub(super) fn add_renewals(&mut self, rng: &mut Rng) {
+        let clusters = self.settings.clusters;
         for _ in 0..rng.range(1..=2) {
             let cluster = rng.index(clusters);
             let cause = if rng.percent(50) { Step::Drift } else { Step::Request(cluster, rng.index(16)) };
@@ -34,8 +31,13 @@ impl Scenario {
             let at = self.steps.len() - rng.index(self.steps.len() / 2 + 1);
             self.steps.splice(at..at, [cause].into_iter().chain(restart));
         }
-        self.steps.insert(0, Step::EnableRenewals);
-        self
+        self.enable_renewals();
+    }
+
+    pub(super) fn enable_renewals(&mut self) {
+        if !self.steps.iter().any(|step| matches!(step, Step::EnableRenewals)) {
+            self.steps.insert(0, Step::EnableRenewals);
+        }
     }
 }
 
@@ -45,8 +47,14 @@ pub(super) struct Renewals {
     pub(super) is_enabled: bool,
     /// Those that must be replaced.
     pub(super) due: BTreeSet<String>,
-    /// Those too that were joining when the bootstrap data changed.
-    pub(super) maybe_due: BTreeSet<String>,
+    /// Those too that were joining when the bootstrap data changed, or no longer match their pool; each with since when.
+    maybe_due: BTreeMap<String, UnixNanos>,
+    /// Those of the second whose pool's `terminationGracePeriod` may have ended.
+    overdue: BTreeSet<String>,
+    /// The nodes whose interruption has been announced.
+    pub(super) interrupted: BTreeSet<String>,
+    /// The machines that may have been configured with earlier bootstrap data.
+    outdated: BTreeSet<String>,
     /// Those of the first that were annotated. No pod is moved to them.
     pub(super) requested: BTreeSet<String>,
     /// When the bootstrap data last changed. A machine that was being created then is outdated too.
@@ -56,16 +64,54 @@ pub(super) struct Renewals {
 }
 
 impl Renewals {
+    pub(super) fn may_be_due(&self, node: &str) -> bool {
+        self.maybe_due.contains_key(node)
+    }
+
     /// Whether a node of a cluster may be due.
     pub(super) fn has_due_node(&self, cluster: &Cluster) -> bool {
-        cluster.nodes.keys().any(|node| self.maybe_due.contains(node))
+        cluster.nodes.keys().any(|node| self.may_be_due(node))
+    }
+
+    pub(super) fn is_overdue(&self, node: &str) -> bool {
+        self.overdue.contains(node)
+    }
+
+    pub(super) fn mark(&mut self, node: &str, now: UnixNanos) {
+        self.maybe_due.entry(node.to_owned()).or_insert(now);
+    }
+
+    /// The bootstrap data of a cluster changes.
+    pub(super) fn outdate(&mut self, world: &World, at: usize) {
+        self.drifted = Some(world.now);
+        for slot in world.provider.bound_to(at) {
+            self.outdated.insert(slot.machine.id.to_string());
+            if let Some(node) = slot.node().filter(|node| world.sites[at].cluster.nodes.contains_key(node)) {
+                self.mark(&node, world.now);
+            }
+        }
+    }
+
+    /// Finds the nodes that no longer match their pool, and those whose deadline has passed.
+    pub(super) fn apply_pools(&mut self, world: &World, at: usize) {
+        for slot in world.provider.bound_to(at).filter(|slot| slot.machine.state != MachineState::Draining) {
+            let Some((pool, node)) = Pool::of(world, slot).zip(slot.joined_node()) else { continue };
+            if (self.is_enabled || pool.replaces_drifted()) && !pool.allows(slot) {
+                self.mark(node, world.now);
+            }
+            let deadline = self.maybe_due.get(node).zip(pool.termination_grace());
+            if deadline.is_some_and(|(since, grace)| since.after(grace) <= world.now) {
+                self.overdue.insert(node.to_owned());
+            }
+        }
     }
 
     /// Call it after all checks of an event. A host that joins again has the present bootstrap data.
     pub(super) fn forget_drained(&mut self, world: &World, event: &Event) {
         if let Event::Called { call: Call::Drain, machine } = event {
-            self.maybe_due
-                .remove(&world.provider.slots.get(machine.as_str()).and_then(Slot::node).unwrap_or_default());
+            let node = world.provider.slots.get(machine.as_str()).and_then(Slot::node).unwrap_or_default();
+            self.maybe_due.remove(&node);
+            self.overdue.remove(&node);
         }
     }
 
@@ -79,13 +125,20 @@ impl Renewals {
                     nodes.remove(&node);
                 }
             }
-            Event::Called { call: Call::Configure, machine }
-                if self.drifted.is_some_and(|at| world.now.since(at) < seconds(10)) =>
-            {
-                self.maybe_due.extend(world.provider.slots.get(machine.as_str()).and_then(Slot::node));
+            Event::Called { call: Call::Configure, machine } => {
+                self.outdated.remove(machine);
+                if self.drifted.is_some_and(|at| world.now.since(at) < seconds(10)) {
+                    self.outdated.insert(machine.clone());
+                }
             }
             // A host keeps its name when it joins again, with the present bootstrap data.
-            Event::Joined { node } => drop(self.due.remove(node)),
+            Event::Joined { node } => {
+                self.due.remove(node);
+                let slot = world.provider.bound_to(at).find(|slot| slot.joined_node() == Some(node));
+                if slot.is_some_and(|slot| self.outdated.contains(slot.machine.id.as_str())) {
+                    self.mark(node, world.now);
+                }
+            }
             Event::Uncordoned { node } => drop(self.emptying.remove(node)),
             Event::Told { object, message, .. }
                 if self.is_enabled && message.contains("is being replaced") =>

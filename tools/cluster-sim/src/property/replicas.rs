@@ -48,7 +48,8 @@ impl Evictions {
 /// Whether scale-down may leave a pod alone because of the state of its workload.
 pub(super) fn may_stay(cluster: &Cluster, pod: &Pod) -> bool {
     let has_failed_replacement = || {
-        siblings(cluster, pod).any(|other| other.is_active() && annotation(other.meta(), CRASHES).is_some())
+        let fails = |other: &Pod| annotation(other.meta(), CRASHES).is_some() || other.fails_from.is_some();
+        siblings(cluster, pod).any(|other| other.is_active() && fails(other))
     };
     let lacks_anchor = affinity_terms(pod).iter().any(|term| {
         let mut anchors = cluster.pods.values().filter(|other| term_matches(term, pod, other));

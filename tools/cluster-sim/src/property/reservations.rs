@@ -1,4 +1,4 @@
-//! Adds devices, attach limits, ProvisioningRequests and headroom to a quarter of the scenarios, and counts the room that
+//! Adds devices, attach limits, ProvisioningRequests and headroom to a scenario, and counts the room that
 //! the last two ask for.
 
 use serde_json::{Value, json};
@@ -18,12 +18,8 @@ use crate::workload::Workload;
 const BUFFER: &str = "spare";
 
 impl Scenario {
-    /// It draws from its own generator, so the other steps of a seed stay the same.
-    pub(super) fn add_reservations(mut self) -> Self {
-        if self.settings.seed % 4 != 1 {
-            return self;
-        }
-        let (mut rng, fleet) = (Rng::new(self.settings.seed.rotate_left(16)), &mut self.settings.fleet);
+    pub(super) fn add_reservations(&mut self, rng: &mut Rng) {
+        let fleet = &mut self.settings.fleet;
         for (model, gpus, price) in [("a100", 2, 4.0), ("h100", 4, 9.0)] {
             let (zones, reserved) = (fleet[0].zones.clone(), fleet[0].reserved.clone());
             fleet.push(MachineClass {
@@ -75,7 +71,6 @@ impl Scenario {
             }
             self.steps.splice(at..at, first);
         }
-        self
     }
 }
 

@@ -1,7 +1,7 @@
-//! Generates the random scenario of a seed.
+//! The steps of a scenario, and the random workloads and changes that every seed starts from.
 
-use std::fmt;
-
+use bigfleet_types::keys;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::class::text_map;
@@ -16,22 +16,34 @@ pub(super) const HOPELESS: &str = "hopeless";
 /// More faults could trip the guard against mass failure, under which nothing is replaced.
 const MAX_FAULTS: u32 = 2;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Fault {
     KubeletDies,
     NodeDeleted,
     NodeCordoned,
     NeverJoins,
+    /// A host's clock is an hour behind, and its kubelet briefly reports that it is not Ready.
+    UnreadyWithWrongClock,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Process", rename_all = "snake_case")]
+enum StoredProcess {
+    Shard,
+    Operator(usize),
+    PodController(usize),
 }
 
 /// Clusters are given by index, and times in seconds.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Step {
-    Apply(usize, Workload),
+    Apply(usize, #[serde(with = "crate::workload::stored")] Workload),
     Kubectl(usize, String),
     Wait(u32),
     /// Kills a process and starts it again after this long.
-    Restart(Process, u32),
+    Restart(#[serde(with = "StoredProcess")] Process, u32),
     /// The last number chooses the node.
     Fault(usize, Fault, usize),
     LoseMetadata,
@@ -40,15 +52,23 @@ pub(super) enum Step {
     /// The new pods of this workload never become Ready.
     BreakNewPods(usize, String),
     /// A zone fails, and recovers after this long.
-    Outage(&'static str, u32),
+    Outage(String, u32),
     /// Writes a disruption file with drift and a budget.
     EnableRenewals,
     /// All operators restart with a new bootstrap revision.
     Drift,
+    /// All operators restart with the bootstrap revision that they had before the last `Drift`.
+    RollBack,
+    /// New hosts boot this image, named as in the provider's flag `--image`.
+    Image(String),
+    /// The shard's pause begins or ends.
+    Pause(bool),
+    /// The cluster's spot machines get their notice, and vanish two minutes later.
+    Interrupt(usize),
     /// A node is annotated for replacement. The last number chooses it.
     Request(usize, usize),
     /// Starts a Job if the cluster's ProvisioningRequest is provisioned.
-    Consume(usize, Workload),
+    Consume(usize, #[serde(with = "crate::workload::stored")] Workload),
     /// Waits until the clusters are quiet, then checks the state.
     Settle,
 }
@@ -56,6 +76,8 @@ pub(super) enum Step {
 #[derive(Debug, Clone)]
 pub(super) struct Scenario {
     pub(super) settings: Settings,
+    pub(super) pod_demand: bool,
+    pub(super) steering: bool,
     pub(super) steps: Vec<Step>,
 }
 
@@ -98,7 +120,24 @@ impl Scenario {
             generator.steps.push(pause);
             (0..generator.rng.range(2..=6)).for_each(|_| generator.change());
         }
-        Self { settings, steps: generator.steps }
+        Self { settings, pod_demand: false, steering: false, steps: generator.steps }
+    }
+
+    pub(super) fn use_single_use_machines(&mut self, _: &mut Rng) {
+        for class in &mut self.settings.fleet {
+            class.labels.insert(keys::SINGLE_USE.to_owned(), "true".to_owned());
+        }
+    }
+
+    /// The position after a random `Settle`. One is added if there is none.
+    pub(super) fn moment_of_rest(&mut self, rng: &mut Rng) -> usize {
+        let is_at_rest = |at: &usize| matches!(self.steps[at - 1], Step::Settle);
+        let moments = Vec::from_iter((1..=self.steps.len()).filter(is_at_rest));
+        if moments.is_empty() {
+            self.steps.push(Step::Settle);
+            return self.steps.len();
+        }
+        rng.pick(&moments)
     }
 }
 
@@ -191,20 +230,5 @@ impl Generator {
             }
         };
         self.steps.push(Step::Kubectl(cluster, command));
-    }
-}
-
-impl fmt::Display for Scenario {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for class in &self.settings.fleet {
-            writeln!(f, "fleet: {}", json!(class))?;
-        }
-        for step in &self.steps {
-            match step {
-                Step::Apply(cluster, workload) => writeln!(f, "step: Apply({cluster}, {workload})")?,
-                other => writeln!(f, "step: {other:?}")?,
-            }
-        }
-        Ok(())
     }
 }

@@ -9,9 +9,8 @@ use bigfleet_types::chance::{Rng as _, Seeded};
 use super::awkward::PERIODIC;
 use super::monitor::{HOLD, Monitor, protection};
 use super::offer::{Offer, offers};
-use super::pools;
+use super::pools::{self, Pool};
 use super::preferences::has_preference;
-use super::renewals::Renewals;
 use super::replicas;
 use super::reservations::Room;
 use super::scenario::HOPELESS;
@@ -100,8 +99,7 @@ pub(super) fn check(
     for slot in world.provider.bound_to(at) {
         let node = slot.node().filter(|node| !monitor.cordoned_by_user.contains(node));
         if let Some(node) = node.and_then(|node| view.position(&node)) {
-            let needed =
-                check_needed(world, &view, (node, slot), &offers, &monitor.renewals, (costs, &mut movable));
+            let needed = check_needed(world, &view, (node, slot), &offers, monitor, (costs, &mut movable));
             if needed.as_ref().is_err_and(|violation| violation.rule == Rule::WasteIsReleased)
                 && view.nodes[node].pods.iter().any(|pod| pod.is_workload())
                 && may_be_growing(world, at)
@@ -124,14 +122,14 @@ pub(super) fn check(
                 // A rollout waits ten minutes for an evicted pod's successor.
                 is_final = false;
             } else {
-                let excuses = [(monitor.renewals.maybe_due.contains(name), "it may be due")];
+                let excuses = [(monitor.renewals.may_be_due(name), "it may be due")];
                 Rule::WasteIsReleased.require(NO_CHEAPER, false, &excuses, || {
                     format!("{name} ({old}) stays, but {new} holds its pods at half the price")
                 })?;
             }
         }
     }
-    if is_final && !monitor.renewals.maybe_due.iter().any(|node| cluster.nodes.contains_key(node)) {
+    if is_final && !monitor.renewals.has_due_node(cluster) {
         check_merges(cluster, &view, &movable, &offers)?;
     }
     Ok(is_final)
@@ -296,11 +294,12 @@ fn check_needed<'a>(
     view: &View<'a>,
     (at, slot): (usize, &'a Slot),
     offers: &'a [Offer<'a>],
-    renewals: &Renewals,
+    monitor: &Monitor,
     (costs, movable): (&mut Costs, &mut Vec<Movable<'a>>),
 ) -> Result<Option<&'a Slot>, Violation> {
     let (name, site) = (view.nodes[at].node.name(), slot.cluster().unwrap_or_default());
     let (cluster, pool) = (&world.sites[site].cluster, pools::name_of(world, slot));
+    let (renewals, unrecovered) = (&monitor.renewals, monitor.unrecovered_workloads(cluster, site));
     if view.nodes[at].node.is_cordoned() {
         violated(Rule::ScaleDownIsHarmless, format!("{name} is left cordoned"))?;
     }
@@ -325,6 +324,10 @@ fn check_needed<'a>(
     let excuses = [
         (!cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open), "the periodic Job needs it"),
         (!pods.is_empty() && pools::is_orphan(world, site, slot), "its pool was deleted"),
+        (
+            Pool::of(world, slot).is_some_and(|pool| pool.staying_machines(world, site) <= pool.minimum()),
+            "its pool is at its minimum",
+        ),
         (may_hold_buffer, "the buffer needs it"),
         (pods.iter().any(is_protected), "a pod is protected"),
         (
@@ -332,6 +335,11 @@ fn check_needed<'a>(
             "a pod has a preference",
         ),
         (pods.iter().any(|pod| replicas::may_stay(cluster, pod)), "a workload is unhealthy"),
+        // A rollout waits for one such workload, and evictions that save money for two.
+        (
+            !pods.is_empty() && unrecovered > usize::from(!renewals.may_be_due(name)),
+            "evicted pods have not recovered",
+        ),
     ];
     if !coverage::judges(Rule::WasteIsReleased, "a node is needed", &excuses) {
         return Ok(None);

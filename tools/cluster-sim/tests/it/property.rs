@@ -7,11 +7,6 @@ use bigfleet_cluster_sim::coverage::{self, Coverage};
 use bigfleet_cluster_sim::property::{self, Rule};
 
 const SEEDS: u64 = 24;
-/// Additional seeds, each of which once exposed a bug in BigFleet or in a check.
-const REGRESSION_SEEDS: [u64; 21] = [
-    96, 181, 276, 475, 489, 733, 929, 1152, 1180, 1422, 1749, 1910, 2570, 3564, 3577, 3733, 4073, 4939, 5459,
-    6388, 6536,
-];
 
 #[test]
 fn the_guarantees_hold_on_random_scenarios() {
@@ -54,7 +49,7 @@ fn the_guarantees_hold_on_random_scenarios() {
 
 #[test]
 fn the_guarantees_hold_while_pools_change() {
-    for seed in (0..SEEDS).chain([167, 234, 562]) {
+    for seed in SEEDS..SEEDS + 12 {
         if let Err(violation) = property::check_with_pools(seed) {
             panic!("{violation}\n{}", property::explain_with_pools(seed, false).unwrap_err());
         }
@@ -78,21 +73,6 @@ fn an_excuse_counts_only_where_the_check_needs_it() {
     assert_eq!(Coverage::take().of_rule(Rule::PodsRun), (0, 0));
 }
 
-/// In this scenario the scheduler prefers the machine that was bought for one node when it places the pod of another.
-#[test]
-fn an_evicted_pod_is_kept_off_the_replacement_of_another_node() {
-    let counts = property::check(34, Mode::Placement).unwrap();
-    assert!(counts["evictions"] < 15, "{counts:?}");
-}
-
-#[test]
-fn the_guarantees_hold_on_scenarios_that_once_failed() {
-    for seed in REGRESSION_SEEDS {
-        property::check_well_behaved(seed).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
-    }
-}
-
-/// In this scenario two workloads have pods of one size, and one of them must stay in its zone.
 /// Shows that the checks can fail.
 #[test]
 fn aggregate_roll_ups_break_the_guarantees() {
@@ -107,13 +87,26 @@ fn aggregate_roll_ups_break_the_guarantees() {
 }
 
 #[test]
-fn a_seed_always_gives_the_same_timeline() {
-    for seed in 0..2 {
-        assert_eq!(property::explain(seed, false), property::explain(seed, false));
-    }
+fn a_seed_and_its_stored_scenario_give_the_same_timeline() {
+    let report = property::explain(0, false).unwrap();
+    let (scenario, rest) = report.split_once("\n\n").unwrap();
+    let (timeline, _) = rest.split_once("\n\n").unwrap();
+    let replayed =
+        property::replay(&scenario.replace("reaches: []", "reaches: [is bound to]"), true).unwrap();
+    assert!(replayed.starts_with(timeline));
 }
 
 #[test]
-fn a_node_that_a_spread_over_hosts_keeps_is_not_counted_as_excused_waste() {
-    assert_eq!(property::check(1_798_861_135, Mode::Placement).unwrap()["excused_cents"], 0);
+fn a_stored_scenario_fails_unless_it_shows_its_situation() {
+    let replay = |expect: &str| {
+        let text = format!(
+            "{{expect: {expect}, seed: 0, clusters: 1, boot_seconds: 2, pod_demand: true, steering: false, fleet: [{{}}], \
+             steps: [{{apply: [0, {{kind: Deployment, name: web, replicas: 1}}]}}]}}"
+        );
+        property::replay(&text, false).err().unwrap_or_default()
+    };
+    assert_eq!(replay("{reaches: [is bound to], at_most: {joins: 1}}"), "");
+    assert!(replay("{}").contains("expect.reaches is empty"));
+    assert!(replay("{reaches: [evicts]}").contains("no longer reaches its situation"));
+    assert!(replay("{reaches: [is bound to], at_most: {joins: 0}}").contains("may have at most 0"));
 }

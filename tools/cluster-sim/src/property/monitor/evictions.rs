@@ -2,7 +2,7 @@
 
 use bigfleet_types::UnixNanos;
 
-use super::{EMPTY_LIMIT, HOLD, Memory, Monitor, RACE, protection, slot_of, successor_key};
+use super::{EMPTY_LIMIT, HOLD, Memory, Monitor, RACE, protection, services, slot_of, successor_key};
 use crate::kube::Cluster;
 use crate::kube::objects::{Node, Pod};
 use crate::property::{Rule, Violation, preferences, violated};
@@ -19,15 +19,21 @@ impl Monitor {
         let cluster = &world.sites[at].cluster;
         let is_alive = cluster.nodes.get(node).is_some_and(|node| node.kubelet_runs);
         let Some(pod) = cluster.pods.get(name).filter(|_| is_alive) else { return Ok(()) };
-        if let Some(why) = protection(pod) {
+        // A pool's `terminationGracePeriod` ends the protections of pods, and nothing else.
+        if let Some(why) = protection(pod).filter(|_| !self.renewals.is_overdue(node)) {
             return violated(Rule::ScaleDownIsHarmless, format!("{name} is evicted although {why}"));
         }
         let memory = &mut self.clusters[at];
         memory.evictions.check(cluster, pod, world.now.since(memory.changed) <= RACE)?;
+        if pod.ready && self.renewals.may_be_due(node) {
+            services::judge_rollout(cluster, memory, pod, self.renewals.drifted.unwrap_or_default())?;
+        } else if pod.ready {
+            services::judge_saving(cluster, memory, pod)?;
+        }
         let was_met = memory.met_at_cordon.remove(pod.name()).flatten();
         memory.was_met.extend(successor_key(pod).map(|key| (key.to_owned(), was_met)));
         if let Some((owner, (_, replicas))) = pod.owner_uid().zip(cluster.scale_of(pod)) {
-            if self.renewals.maybe_due.contains(node) {
+            if self.renewals.may_be_due(node) {
                 memory.left_due_node.insert(owner.to_owned(), world.now);
             }
             let moved = memory.moved.entry(owner.to_owned()).or_default();

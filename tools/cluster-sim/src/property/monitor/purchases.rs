@@ -17,7 +17,7 @@ impl Monitor {
         let mut prices: Vec<f64> = others().map(|other| other.class.price_per_hour).collect();
         prices.sort_by(|one, other| other.total_cmp(one));
         prices.iter().take(4).sum::<f64>() * 15.0 / 16.0 > price
-            || others().filter_map(Slot::node).any(|node| self.renewals.maybe_due.contains(&node))
+            || others().filter_map(Slot::node).any(|node| self.renewals.may_be_due(&node))
     }
 
     pub(super) fn pools_may_be_old(&self, world: &World, at: usize) -> [Excuse; 2] {
@@ -69,7 +69,7 @@ impl Monitor {
             |id: &str| world.provider.slots.get(id).is_some_and(|slot| slot.class.name == "dedicated");
         // Providers do not declare taints, so the cluster learns them from a node.
         let bought = memory.configured.get(machine).copied().unwrap_or_default();
-        let is_due = self.renewals.maybe_due.contains(&node);
+        let is_due = self.renewals.may_be_due(&node);
         let pool = memory.pools.get(machine).cloned().unwrap_or_default();
         // A machine that never joined has shown neither its taints nor its size.
         let has_joined = memory.joined.contains_key(&node);

@@ -1,0 +1,51 @@
+//! Checks the decision to remove a node.
+
+use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
+use crate::kube::objects::Pod;
+use crate::property::{Rule, Violation, pools};
+use crate::provider::Slot;
+use crate::world::World;
+
+impl Monitor {
+    /// Checks a node that the operator has just cordoned, and that is neither preempted nor interrupted.
+    pub(super) fn judge_cordon(&self, world: &World, at: usize, node: &str) -> Result<(), Violation> {
+        let cluster = &world.sites[at].cluster;
+        let Some(slot) = world.provider.bound_to(at).find(|slot| slot.is_in_use_as(node)) else {
+            return Ok(());
+        };
+        if !cluster.nodes.get(node).is_some_and(|node| node.kubelet_runs) {
+            return Ok(());
+        }
+        let is_paused = self.paused_since.is_some_and(|since| world.now.since(since) > STALENESS);
+        Rule::ScaleDownIsHarmless.require("a pause stops removals", !is_paused, &[], || {
+            format!("{node} is cordoned while the shard is paused")
+        })?;
+        let old = self.pools_may_be_old(world, at);
+        let by_user = self.cordoned_by_user.iter().filter(|node| cluster.nodes.contains_key(*node)).count();
+        pools::judge_minimum(world, at, slot, by_user, old)?;
+        if self.renewals.may_be_due(node) { Ok(()) } else { pools::judge_orphan(world, at, slot, old) }
+    }
+
+    /// A forced drain is acceptable only for a broken or empty node, or if a higher-priority pod is waiting.
+    pub(super) fn judge_preemption(&self, world: &World, at: usize, machine: &str) -> Result<(), Violation> {
+        let cluster = &world.sites[at].cluster;
+        let node = world.provider.slots.get(machine).and_then(Slot::node).unwrap_or_default();
+        if self.renewals.interrupted.contains(&node) {
+            return Ok(());
+        }
+        let is_known = |pod: &&Pod| {
+            self.clusters[at].bound.get(pod.name()).is_some_and(|at| world.now.since(*at) > STALENESS)
+        };
+        let victims =
+            cluster.pods_on(&node).filter(|pod| pod.is_workload() && pod.is_active()).filter(is_known);
+        let Some(highest) = victims.map(Pod::priority).max() else { return Ok(()) };
+        let mut waiting = self.clusters.iter().flat_map(|memory| &memory.pending);
+        let is_right = waiting
+            .any(|(priority, seen)| *priority > highest && world.now.since(*seen) <= STALENESS)
+            || !cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs);
+        let excuses = [(self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
+        Rule::ScaleDownIsHarmless.require("a forced drain has a reason", is_right, &excuses, || {
+            format!("{machine} is preempted, but no pod above priority {highest} waits")
+        })
+    }
+}

@@ -1,0 +1,103 @@
+expect:
+  reaches: ["being replaced (cheaper"]
+seed: 1798817818
+clusters: 3
+boot_seconds: 45
+pod_demand: true
+steering: false
+fleet:
+  - {name: general, count: 12, labels: {example.com/generation: "7", pool: general}, price_per_hour: 0.4, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: gpu, count: 12, price_per_hour: 2.5, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", nvidia.com/gpu: "2", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: arm, count: 12, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.45, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: small, count: 12, labels: {example.com/generation: "4"}, price_per_hour: 0.11, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "2", memory: "8Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: memory, count: 12, price_per_hour: 0.27, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "4", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: large, count: 12, price_per_hour: 0.78, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "16", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8g.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.31904, resources: {cpu: "7910m", memory: "14103Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c5ad.xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.08256, resources: {cpu: "3920m", memory: "6584Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m5d.metal-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 5.424, resources: {cpu: "95690m", memory: "355262Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6in.large-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.03312, resources: {cpu: "1930m", memory: "14481Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m1.small-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.01496, resources: {cpu: "940m", memory: "1166Mi", pods: "8"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8gn.metal-24xl-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 9.2693, resources: {cpu: "95690m", memory: "714077Mi", pods: "1178"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: t3.nano-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.0052, resources: {cpu: "1930m", memory: "74Mi", pods: "4"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8idb.32xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 15.00608, resources: {cpu: "127610m", memory: "958467Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: vt1.24xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 5.2, resources: {cpu: "95690m", memory: "173400Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x1e.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 1.668, resources: {cpu: "7910m", memory: "230123Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: t2.xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.1856, resources: {cpu: "3920m", memory: "14316Mi", pods: "44"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7a.metal-48xl-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 3.94373, resources: {cpu: "191450m", memory: "1446437Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6g.medium-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.01122, resources: {cpu: "940m", memory: "1392Mi", pods: "8"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7iz.metal-32xl-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 2.61888, resources: {cpu: "127610m", memory: "961470Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c7gn.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 3.9936, resources: {cpu: "63770m", memory: "112720Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6gd.8xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 1.8432, resources: {cpu: "31850m", memory: "239495Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m5ad.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.2472, resources: {cpu: "7910m", memory: "29317Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m6in.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 1.20295, resources: {cpu: "31850m", memory: "118312Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m6g.16xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.76384, resources: {cpu: "63770m", memory: "233962Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8gd.metal-24xl-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 6.0889, resources: {cpu: "95690m", memory: "355203Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8gb.8xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 2.328, resources: {cpu: "31850m", memory: "117615Mi", pods: "292"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7gd.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 4.3546, resources: {cpu: "63770m", memory: "476445Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8ib.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 4.35456, resources: {cpu: "63770m", memory: "109776Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8gd.8xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 1.56768, resources: {cpu: "31850m", memory: "57632Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8a.metal-24xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 6.42682, resources: {cpu: "95690m", memory: "352259Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m7gd.xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.2136, resources: {cpu: "3920m", memory: "14103Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8gb.xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.237, resources: {cpu: "3920m", memory: "6525Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m5dn.large-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.05032, resources: {cpu: "1930m", memory: "6903Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: i8g.24xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 8.2368, resources: {cpu: "95690m", memory: "718928Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6i.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.68, resources: {cpu: "15890m", memory: "27381Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5d.8xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 2.304, resources: {cpu: "31850m", memory: "239554Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5dn.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.668, resources: {cpu: "7910m", memory: "59627Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: i4g.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.17915, resources: {cpu: "7910m", memory: "59568Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6g.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.544, resources: {cpu: "15890m", memory: "27322Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c7i.metal-24xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 4.7124, resources: {cpu: "95690m", memory: "173400Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m5ad.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.412, resources: {cpu: "7910m", memory: "29317Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6gd.medium-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.01958, resources: {cpu: "940m", memory: "7075Mi", pods: "8"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m6i.4xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.26112, resources: {cpu: "15890m", memory: "57691Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7a.large-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.15215, resources: {cpu: "1930m", memory: "14481Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8gb.48xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 13.968, resources: {cpu: "191450m", memory: "720545Mi", pods: "590"}, zones: [zone-a, zone-b, zone-c]}
+steps:
+  - apply: [0, {kind: Deployment, name: w0, replicas: 4, annotations: {kubelet.example/crashes: "yes"}, container: {resources: {limits: {nvidia.com/gpu: "1"}, requests: {cpu: "11908m", memory: "47104Mi", nvidia.com/gpu: "1"}}}, spec: {tolerations: [{key: dedicated, operator: Exists}]}}]
+  - apply: [0, {kind: Deployment, name: w1, replicas: 2, container: {resources: {requests: {cpu: "100m", memory: "64Mi"}}}, spec: {nodeSelector: {bigfleet.lucy.sh/capacity-type: on-demand}, priorityClassName: priority-1000}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000}, value: 1000}]}]
+  - apply: [0, {kind: Deployment, name: w2, replicas: 7, annotations: {kubelet.example/starts-in: "45s"}, container: {resources: {limits: {nvidia.com/gpu: "1"}, requests: {cpu: "8000m", memory: "30517Mi", nvidia.com/gpu: "1"}}}}]
+  - apply: [1, {kind: Deployment, name: w3, replicas: 1, container: {resources: {requests: {cpu: "12500m", memory: "57344Mi"}}}, spec: {affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: w3}}, topologyKey: kubernetes.io/hostname}]}}}}]
+  - apply: [1, {kind: Deployment, name: w4, replicas: 9, container: {resources: {requests: {cpu: "32000m", memory: "49152Mi"}}}, spec: {priorityClassName: priority-100}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-100}, value: 100}]}]
+  - apply: [1, {kind: Deployment, name: w5, replicas: 8, container: {resources: {requests: {cpu: "100m", memory: "64Mi"}}}}]
+  - apply: [2, {kind: DaemonSet, name: agent, replicas: 0, container: {resources: {requests: {cpu: "500m", memory: "256Mi"}}}, spec: {priorityClassName: priority-1000000, tolerations: [{operator: Exists}]}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000000}, value: 1000000}]}]
+  - apply: [2, {kind: Deployment, name: w7, replicas: 3, container: {ports: [{containerPort: 9090, hostPort: 9090}], resources: {requests: {cpu: "32000m", memory: "49152Mi"}}}, spec: {tolerations: [{key: node.kubernetes.io/unschedulable, operator: Exists}]}}]
+  - settle
+  - outage: [zone-a, 643]
+  - break_new_pods: [1, w4]
+  - kubectl: [0, "scale deployment w0 --replicas=0"]
+  - wait: 2
+  - fault: [0, node_cordoned, 8]
+  - wait: 2
+  - kubectl: [1, "scale deployment w3 --replicas=0"]
+  - wait: 20
+  - settle
+  - kubectl: [0, "delete deployment w2"]
+  - wait: 0
+  - break_new_pods: [2, w7]
+  - kubectl: [1, "delete deployment w3"]
+  - wait: 48
+  - kubectl: [2, "scale deployment w7 --replicas=0"]
+  - wait: 49
+  - kubectl: [2, "scale deployment w7 --replicas=0"]
+  - wait: 1
+  - kubectl: [1, "scale deployment w4 --replicas=3"]
+  - wait: 106
+  - settle
+  - kubectl: [0, "scale deployment w1 --replicas=0"]
+  - wait: 2
+  - manifest: [0, {kind: ResourceQuota, apiVersion: v1, metadata: {name: strict}, spec: {hard: {requests.example.com/licence: "1"}}}]
+  - wait: 279
+  - kubectl: [0, "delete resourcequota strict"]
+  - wait: 106
+  - fault: [2, never_joins, 3]
+  - wait: 33
+  - lose_metadata
+  - restart: [shard, 1]
+  - wait: 6
+  - kubectl: [2, "scale deployment w7 --replicas=0"]
+  - wait: 6
+  - lose_metadata
+  - restart: [shard, 1]
+  - wait: 112
+  - apply: [1, {kind: StatefulSet, name: w39, replicas: 1, claim: {kind: PersistentVolumeClaim, apiVersion: v1, metadata: {name: data}, spec: {storageClassName: zonal}}, container: {resources: {requests: {cpu: "5", memory: "128Mi"}}}, spec: {nodeSelector: {kubernetes.io/os: linux}, terminationGracePeriodSeconds: 5}, with: [{kind: StorageClass, apiVersion: storage.k8s.io/v1, metadata: {name: zonal}, provisioner: disk.example, volumeBindingMode: WaitForFirstConsumer}]}]
+  - wait: 107

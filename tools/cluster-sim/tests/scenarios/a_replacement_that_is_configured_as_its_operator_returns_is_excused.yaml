@@ -1,0 +1,97 @@
+expect:
+  reaches: ["a process restarted meanwhile"]
+seed: 1798817978
+clusters: 2
+boot_seconds: 10
+pod_demand: true
+steering: false
+fleet:
+  - {name: general, count: 12, labels: {example.com/generation: "7", pool: general}, price_per_hour: 0.4, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: gpu, count: 12, price_per_hour: 2.5, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", nvidia.com/gpu: "2", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: arm, count: 12, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.45, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: memory, count: 12, price_per_hour: 0.27, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "4", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x2gd.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.21376, resources: {cpu: "7910m", memory: "120189Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5b.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.596, resources: {cpu: "7910m", memory: "59627Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7a.8xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 2.4344, resources: {cpu: "31850m", memory: "239554Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m5a.24xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 1.27968, resources: {cpu: "95690m", memory: "355262Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m7a.32xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 7.41888, resources: {cpu: "127610m", memory: "476504Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6g.16xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.58752, resources: {cpu: "63770m", memory: "112720Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8gd.8xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 1.84512, resources: {cpu: "31850m", memory: "118253Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: im4gn.large-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.06003, resources: {cpu: "1930m", memory: "6844Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c7a.medium-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.05132, resources: {cpu: "940m", memory: "1451Mi", pods: "8"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8gd.large-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.05291, resources: {cpu: "1930m", memory: "14422Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8g.24xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 1.33563, resources: {cpu: "95690m", memory: "355203Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7iz.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 1.488, resources: {cpu: "15890m", memory: "118312Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6in.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.69732, resources: {cpu: "7910m", memory: "59627Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: g4dn.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 4.352, resources: {cpu: "63770m", memory: "241490Mi", nvidia.com/gpu: "1", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8a.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 5.11232, resources: {cpu: "63770m", memory: "473501Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: g4ad.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.54117, resources: {cpu: "7910m", memory: "29867Mi", pods: "8"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x1.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 6.669, resources: {cpu: "63770m", memory: "921538Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c9g.large-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.08694, resources: {cpu: "1930m", memory: "2725Mi", pods: "59"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8i.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.37484, resources: {cpu: "7910m", memory: "13502Mi", pods: "118"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x2gd.12xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 1.2024, resources: {cpu: "47810m", memory: "724461Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: t4g.micro-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.0084, resources: {cpu: "1930m", memory: "489Mi", pods: "4"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8id.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 1.04416, resources: {cpu: "15890m", memory: "55931Mi", pods: "394"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8g.xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.05027, resources: {cpu: "3920m", memory: "14103Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8a.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 1.27808, resources: {cpu: "15890m", memory: "117432Mi", pods: "314"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m3.xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.0931, resources: {cpu: "3920m", memory: "13215Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8in.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 6.6944, resources: {cpu: "63770m", memory: "473501Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6in.16xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 1.34266, resources: {cpu: "63770m", memory: "112779Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: t2.micro-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.0116, resources: {cpu: "940m", memory: "548Mi", pods: "4"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8gb.metal-24xl-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 18.53864, resources: {cpu: "95690m", memory: "714077Mi", pods: "1178"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c9gd.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.8544, resources: {cpu: "15890m", memory: "25562Mi", pods: "394"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5.metal-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 6.048, resources: {cpu: "95690m", memory: "718987Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6id.32xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 9.6768, resources: {cpu: "127610m", memory: "961470Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m5a.12xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 0.7224, resources: {cpu: "47810m", memory: "178933Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: g5g.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.57624, resources: {cpu: "31850m", memory: "57632Mi", nvidia.com/gpu: "1", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8gb.xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.291, resources: {cpu: "3920m", memory: "14103Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8i.48xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, price_per_hour: 13.33632, resources: {cpu: "191450m", memory: "1437890Mi", pods: "1514"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8gn.medium-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.0911, resources: {cpu: "940m", memory: "7075Mi", pods: "8"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8gb.xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.237, resources: {cpu: "3920m", memory: "6525Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: t4g.medium-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.0336, resources: {cpu: "1930m", memory: "3187Mi", pods: "17"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: a1.large-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, price_per_hour: 0.051, resources: {cpu: "1930m", memory: "3055Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+steps:
+  - enable_renewals
+  - apply: [0, {kind: Deployment, name: w0, replicas: 4, container: {resources: {requests: {cpu: "300m", memory: "256Mi"}}}, spec: {nodeSelector: {kubernetes.io/arch: arm64}}}]
+  - apply: [0, {kind: Deployment, name: w1, replicas: 1, container: {resources: {requests: {cpu: "100m", memory: "64Mi"}}}, spec: {priorityClassName: priority-100, tolerations: [{key: dedicated, operator: Exists}]}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-100}, value: 100}, {kind: PodDisruptionBudget, apiVersion: policy/v1, metadata: {name: w1}, spec: {maxUnavailable: 0, selector: {matchLabels: {app: w1}}}}]}]
+  - apply: [0, {kind: Deployment, name: w2, replicas: 3, container: {ports: [{containerPort: 8080, hostPort: 8080}], resources: {requests: {cpu: "12500m", memory: "57344Mi"}}}}]
+  - apply: [1, {kind: DaemonSet, name: agent, replicas: 0, container: {resources: {requests: {cpu: "100m", memory: "256Mi"}}}, spec: {priorityClassName: priority-1000000, tolerations: [{operator: Exists}]}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000000}, value: 1000000}]}]
+  - apply: [1, {kind: Deployment, name: w4, replicas: 3, annotations: {karpenter.sh/do-not-disrupt: "true"}, container: {ports: [{containerPort: 8080, hostPort: 8080}], resources: {requests: {cpu: "300m", memory: "256Mi"}}}}]
+  - settle
+  - kubectl: [1, "delete deployment w4"]
+  - wait: 2
+  - kubectl: [0, "scale deployment w1 --replicas=0"]
+  - wait: 20
+  - apply: [0, {kind: StatefulSet, name: w10, replicas: 4, container: {resources: {requests: {cpu: "500m", memory: "1Gi"}}}, spec: {affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: w10}}, topologyKey: topology.kubernetes.io/zone}]}}}}]
+  - wait: 2
+  - settle
+  - kubectl: [0, "scale deployment w2 --replicas=8"]
+  - wait: 2
+  - apply: [0, {kind: Deployment, name: hopeless15, replicas: 2, container: {resources: {requests: {cpu: "1"}}}, spec: {nodeSelector: {pool: misspelt}}}]
+  - wait: 19
+  - apply: [1, {kind: Deployment, name: w17, replicas: 2, container: {resources: {limits: {nvidia.com/gpu: "1"}, requests: {cpu: "11908m", memory: "47104Mi", nvidia.com/gpu: "1"}}}, spec: {priorityClassName: priority-100}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-100}, value: 100}]}]
+  - wait: 19
+  - apply: [1, {kind: StatefulSet, name: w19, replicas: 3, claim: {kind: PersistentVolumeClaim, apiVersion: v1, metadata: {name: data}, spec: {storageClassName: zonal}}, container: {resources: {requests: {cpu: "1", memory: "128Mi"}}}, with: [{kind: StorageClass, apiVersion: storage.k8s.io/v1, metadata: {name: zonal}, provisioner: disk.example, volumeBindingMode: WaitForFirstConsumer}]}]
+  - wait: 7
+  - kubectl: [1, "scale statefulset w19 --replicas=4"]
+  - request: [0, 7]
+  - wait: 68
+  - restart: [shard, 40]
+  - wait: 102
+  - settle
+  - kubectl: [1, "scale statefulset w19 --replicas=1"]
+  - wait: 124
+  - lose_metadata
+  - restart: [shard, 1]
+  - wait: 37
+  - fault: [1, kubelet_dies, 4]
+  - wait: 30
+  - kubectl: [1, "delete deployment w17"]
+  - wait: 49
+  - kubectl: [0, "scale deployment w1 --replicas=5"]
+  - wait: 6
+  - apply: [0, {kind: Deployment, name: w35, replicas: 9, container: {resources: {requests: {cpu: "200m", memory: "64Mi"}}}, spec: {affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: w0}}, topologyKey: kubernetes.io/hostname}]}}, priorityClassName: priority-1000}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000}, value: 1000}]}]
+  - drift
+  - wait: 122
+  - restart: [{operator: 0}, 40]
+  - wait: 10

@@ -1,0 +1,103 @@
+expect:
+  reaches: ["operator: evicts", "a preference stays met"]
+seed: 1798868025
+clusters: 3
+boot_seconds: 2
+pod_demand: false
+steering: true
+fleet:
+  - {name: general, count: 12, labels: {example.com/generation: "7", pool: general}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.4, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: gpu, count: 12, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 2.5, resources: {cpu: "8", memory: "32Gi", nvidia.com/gpu: "2", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: arm, count: 12, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.45, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: small, count: 12, labels: {example.com/generation: "4"}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.11, resources: {cpu: "2", memory: "8Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: memory, count: 12, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.27, resources: {cpu: "4", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: large, count: 12, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.78, resources: {cpu: "16", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x2iezn.metal-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 2.60208, resources: {cpu: "47810m", memory: "1446437Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8gn.24xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 8.7446, resources: {cpu: "95690m", memory: "714077Mi", pods: "1178"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m6gd.large-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.0904, resources: {cpu: "1930m", memory: "6844Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6a.32xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 1.66925, resources: {cpu: "127610m", memory: "961470Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8azn.metal-24xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 10.90109, resources: {cpu: "95690m", memory: "352259Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: h1.16xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 1.08576, resources: {cpu: "63770m", memory: "237794Mi", pods: "394"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8id.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 1.33056, resources: {cpu: "15890m", memory: "116552Mi", pods: "394"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x2iezn.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.51708, resources: {cpu: "7910m", memory: "241490Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6i.large-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.085, resources: {cpu: "1930m", memory: "3114Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m6g.xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.04928, resources: {cpu: "3920m", memory: "14103Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x2idn.metal-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 13.338, resources: {cpu: "127610m", memory: "1931403Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7gd.12xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.81647, resources: {cpu: "47810m", memory: "360736Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8gd.metal-48xl-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 9.40608, resources: {cpu: "191450m", memory: "355203Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x2iedn.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.51685, resources: {cpu: "7910m", memory: "241490Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: g6.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.9776, resources: {cpu: "7910m", memory: "29317Mi", nvidia.com/gpu: "1", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x1e.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 2.53536, resources: {cpu: "31850m", memory: "923474Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6id.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.96768, resources: {cpu: "31850m", memory: "239554Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8g.24xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 5.65536, resources: {cpu: "95690m", memory: "718928Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c5d.9xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 1.728, resources: {cpu: "35840m", memory: "65269Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: t3a.xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.1504, resources: {cpu: "3920m", memory: "14162Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8gn.metal-48xl-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 11.376, resources: {cpu: "191450m", memory: "356820Mi", pods: "590"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6id.4xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.55642, resources: {cpu: "15890m", memory: "118312Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7g.metal-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 3.4272, resources: {cpu: "63770m", memory: "476445Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: im4gn.large-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.06003, resources: {cpu: "1930m", memory: "6844Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m6a.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.3456, resources: {cpu: "7910m", memory: "29317Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8idb.24xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 9.16512, resources: {cpu: "95690m", memory: "352259Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7i.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.44453, resources: {cpu: "31850m", memory: "239554Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m5a.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.53664, resources: {cpu: "31850m", memory: "118312Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7gd.medium-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.01972, resources: {cpu: "940m", memory: "7075Mi", pods: "8"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5b.24xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 3.50448, resources: {cpu: "95690m", memory: "718987Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5dn.16xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 1.6032, resources: {cpu: "63770m", memory: "476504Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6id.32xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 3.19334, resources: {cpu: "127610m", memory: "961470Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6a.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 0.47736, resources: {cpu: "31850m", memory: "57691Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8gn.metal-48xl-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 17.4893, resources: {cpu: "191450m", memory: "1447995Mi", pods: "590"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8id.48xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 15.96672, resources: {cpu: "191450m", memory: "1437890Mi", pods: "1514"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8gd.12xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 2.76768, resources: {cpu: "47810m", memory: "178874Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x8i.metal-96xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 48.74438, resources: {cpu: "382970m", memory: "5802587Mi", pods: "1514"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8in.metal-96xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 32.07936, resources: {cpu: "382970m", memory: "1446206Mi", pods: "758"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c7a.32xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 1.57655, resources: {cpu: "127610m", memory: "234021Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: g7e.48xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "2"}, price_per_hour: 33.14432, resources: {cpu: "191450m", memory: "1932558Mi", nvidia.com/gpu: "8", pods: "632"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: a100, count: 6, node_labels: {kubelet.example/attach-limit: "2", kubelet.example/gpu-model: a100}, price_per_hour: 4.0, resources: {cpu: "16", example.com/gpu: "2", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: h100, count: 6, node_labels: {kubelet.example/attach-limit: "2", kubelet.example/gpu-model: h100}, price_per_hour: 9.0, resources: {cpu: "16", example.com/gpu: "4", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+steps:
+  - manifest: [0, {kind: Service, metadata: {name: web}, spec: {type: LoadBalancer}}]
+  - manifest: [2, {kind: LimitRange, apiVersion: v1, metadata: {name: defaults}, spec: {limits: [{defaultRequest: {cpu: "1500m"}, type: Container}]}}]
+  - apply: [2, {kind: DaemonSet, name: late-agent, replicas: 0, container: {resources: {}}, spec: {priorityClassName: priority-1000000, tolerations: []}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000000}, value: 1000000}]}]
+  - apply: [0, {kind: Deployment, name: w0, replicas: 1, annotations: {kubelet.example/stops-in: "1000h"}, container: {resources: {requests: {cpu: "100m", memory: "64Mi"}}}, spec: {tolerations: [{key: dedicated, operator: Exists}]}}]
+  - apply: [1, {kind: Deployment, name: w1, replicas: 7, annotations: {kubelet.example/crashes: "yes"}, container: {resources: {limits: {nvidia.com/gpu: "1"}, requests: {cpu: "11908m", memory: "47104Mi", nvidia.com/gpu: "1"}}}}]
+  - apply: [1, {kind: Deployment, name: w2, replicas: 2, container: {resources: {requests: {cpu: "12500m", memory: "57344Mi"}}}, spec: {nodeSelector: {topology.kubernetes.io/zone: zone-c}}}]
+  - apply: [2, {kind: Deployment, name: w3, replicas: 3, annotations: {kubelet.example/starts-in: "10s"}, container: {resources: {requests: {cpu: "200m", memory: "64Mi"}}}, spec: {nodeSelector: {bigfleet.lucy.sh/capacity-type: on-demand}, priorityClassName: priority-1000}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000}, value: 1000}, {kind: PodDisruptionBudget, apiVersion: policy/v1, metadata: {name: w3}, spec: {maxUnavailable: 1, selector: {matchLabels: {app: w3}}}}]}]
+  - apply: [2, {kind: StatefulSet, name: w4, replicas: 6, claim: {kind: PersistentVolumeClaim, apiVersion: v1, metadata: {name: data}, spec: {storageClassName: zonal}}, container: {resources: {requests: {cpu: "1", memory: "1Gi"}}}, spec: {priorityClassName: priority-1000}, with: [{kind: StorageClass, apiVersion: storage.k8s.io/v1, metadata: {name: zonal}, provisioner: disk.example, volumeBindingMode: WaitForFirstConsumer}, {kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000}, value: 1000}]}]
+  - apply: [2, {kind: Deployment, name: w5, replicas: 2, container: {resources: {requests: {cpu: "70m", memory: "200Mi"}}}, spec: {nodeSelector: {bigfleet.lucy.sh/capacity-type: on-demand}, topologySpreadConstraints: [{labelSelector: {matchLabels: {app: w5}}, maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway}]}, with: [{kind: PodDisruptionBudget, apiVersion: policy/v1, metadata: {name: w5}, spec: {maxUnavailable: 1, selector: {matchLabels: {app: w5}}}}]}]
+  - settle
+  - outage: [zone-a, 650]
+  - apply: [0, {kind: Job, name: p7, replicas: 3, container: {command: [sleep, "282"], resources: {requests: {cpu: "2"}}}, spec: {restartPolicy: Never}}]
+  - manifest: [0, {kind: PodTemplate, apiVersion: v1, metadata: {name: spare}, template: {metadata: {labels: {app: spare}}, spec: {containers: [{name: c, image: "app:1", resources: {requests: {cpu: "500m"}}}]}}}]
+  - manifest: [0, {kind: CapacityBuffer, apiVersion: autoscaling.x-k8s.io/v1beta1, metadata: {name: spare}, spec: {replicas: 7, podTemplateRef: {name: spare}}}]
+  - wait: 28
+  - kubectl: [2, "scale deployment w3 --replicas=7"]
+  - wait: 6
+  - restart: [{operator: 2}, 5]
+  - wait: 59
+  - kubectl: [1, "scale deployment w1 --replicas=2"]
+  - wait: 125
+  - wait: 137
+  - kubectl: [0, "delete capacitybuffer spare"]
+  - wait: 7
+  - kubectl: [1, "scale deployment w2 --replicas=0"]
+  - wait: 10
+  - kubectl: [0, "scale deployment w0 --replicas=4"]
+  - wait: 114
+  - apply: [0, {kind: Deployment, name: train, replicas: 6, container: {resources: {requests: {cpu: "1"}}}, spec: {resourceClaims: [{name: gpu, resourceClaimTemplateName: train}]}, with: [{kind: DeviceClass, apiVersion: resource.k8s.io/v1, metadata: {name: gpu}, spec: {extendedResourceName: example.com/gpu}}, {kind: ResourceClaimTemplate, apiVersion: resource.k8s.io/v1, metadata: {name: train}, spec: {spec: {devices: {requests: [{name: gpu, exactly: {count: 1, deviceClassName: gpu, selectors: [{cel: {expression: "device.attributes['gpu.example'].model == 'h100'"}}]}}]}}}}]}]
+  - wait: 68
+  - apply: [2, {kind: Deployment, name: w21, replicas: 3, container: {ports: [{containerPort: 8080, hostPort: 8080}], resources: {requests: {cpu: "100m", memory: "64Mi"}}}, spec: {topologySpreadConstraints: [{labelSelector: {matchLabels: {app: w21}}, maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway}]}}]
+  - wait: 48
+  - kubectl: [0, "scale deployment w0 --replicas=9"]
+  - wait: 2
+  - manifest: [0, {kind: ResourceQuota, apiVersion: v1, metadata: {name: strict}, spec: {hard: {requests.example.com/licence: "1"}}}]
+  - wait: 336
+  - kubectl: [0, "delete resourcequota strict"]
+  - wait: 11
+  - kubectl: [1, "scale deployment w2 --replicas=0"]
+  - manifest: [2, {kind: PodTemplate, apiVersion: v1, metadata: {name: batch}, template: {metadata: {labels: {app: batch}}, spec: {containers: [{name: c, command: [sleep, "100"], image: "app:1", resources: {requests: {cpu: "7"}}}], restartPolicy: Never}}}]
+  - manifest: [2, {kind: ProvisioningRequest, apiVersion: autoscaling.x-k8s.io/v1, metadata: {name: batch}, spec: {parameters: {noRetry: "true"}, podSets: [{count: 400, podTemplateRef: {name: batch}}], provisioningClassName: best-effort-atomic-scale-up.autoscaling.x-k8s.io}}]
+  - wait: 58
+  - apply: [2, {kind: Deployment, name: w27, replicas: 1, annotations: {kubelet.example/stops-in: "4s"}, container: {resources: {requests: {cpu: "100m", memory: "64Mi"}}}, spec: {affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: w3}}, topologyKey: topology.kubernetes.io/zone}]}}, priorityClassName: priority-1000}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000}, value: 1000}]}]
+  - wait: 10
+  - kubectl: [0, "delete deployment w0"]
+  - wait: 0

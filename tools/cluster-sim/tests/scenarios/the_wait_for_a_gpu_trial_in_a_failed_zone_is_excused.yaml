@@ -1,0 +1,111 @@
+expect:
+  reaches: ["two GPU types were tried there"]
+seed: 1798820045
+clusters: 3
+boot_seconds: 10
+pod_demand: false
+steering: true
+fleet:
+  - {name: general, count: 12, labels: {example.com/generation: "7", pool: general}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.4, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: gpu, count: 12, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 2.5, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", nvidia.com/gpu: "2", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: arm, count: 12, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.45, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: small, count: 12, labels: {example.com/generation: "4"}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.11, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "2", memory: "8Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m7a.large-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.11592, resources: {cpu: "1930m", memory: "6903Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8a.metal-24xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 8.43533, resources: {cpu: "95690m", memory: "715984Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r4.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.26068, resources: {cpu: "7910m", memory: "56786Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8ib.metal-96xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 40.1664, resources: {cpu: "382970m", memory: "2901105Mi", pods: "758"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m6gd.12xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.62918, resources: {cpu: "47810m", memory: "178874Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x8g.metal-48xl-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 18.7584, resources: {cpu: "191450m", memory: "2901277Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6a.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 3.6288, resources: {cpu: "63770m", memory: "476504Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: im4gn.large-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.1819, resources: {cpu: "1930m", memory: "6844Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x1e.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 3.336, resources: {cpu: "15890m", memory: "461240Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8i.metal-48xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 14.66995, resources: {cpu: "191450m", memory: "1437890Mi", pods: "1514"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8ib.metal-96xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 32.07936, resources: {cpu: "382970m", memory: "1446206Mi", pods: "758"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8gd.xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.19596, resources: {cpu: "3920m", memory: "6525Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5.12xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 3.024, resources: {cpu: "47810m", memory: "360795Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c7g.metal-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.6264, resources: {cpu: "63770m", memory: "112720Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8gd.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.17067, resources: {cpu: "7910m", memory: "29258Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8a.48xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 15.33696, resources: {cpu: "191450m", memory: "1437890Mi", pods: "1514"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: p4d.24xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 7.24602, resources: {cpu: "95690m", memory: "1082712Mi", nvidia.com/gpu: "8", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: x8g.48xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 3.37651, resources: {cpu: "191450m", memory: "2901277Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r4.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 1.064, resources: {cpu: "15890m", memory: "112629Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6a.24xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 5.4432, resources: {cpu: "95690m", memory: "718987Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: inf2.xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.1668, resources: {cpu: "3920m", memory: "14162Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5a.24xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 1.51872, resources: {cpu: "95690m", memory: "718987Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m7i.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.15322, resources: {cpu: "7910m", memory: "29317Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8i.metal-96xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 26.67264, resources: {cpu: "382970m", memory: "2892789Mi", pods: "1514"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8ib.metal-96xl-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 26.12736, resources: {cpu: "382970m", memory: "718756Mi", pods: "758"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8in.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 5.34656, resources: {cpu: "63770m", memory: "231018Mi", pods: "1010"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c8ine.4xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 1.3608, resources: {cpu: "15890m", memory: "25621Mi", pods: "394"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5n.2xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.33972, resources: {cpu: "7910m", memory: "59627Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c6i.32xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 5.44, resources: {cpu: "127610m", memory: "234021Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: i4g.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.61776, resources: {cpu: "7910m", memory: "59568Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: is4gen.2xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 1.1526, resources: {cpu: "7910m", memory: "44413Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r5.16xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 4.032, resources: {cpu: "63770m", memory: "476504Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c7a.48xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 2.46336, resources: {cpu: "191450m", memory: "355262Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r6idn.32xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 12.50496, resources: {cpu: "127610m", memory: "965243Mi", pods: "394"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: g6e.8xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 1.53971, resources: {cpu: "31850m", memory: "239554Mi", nvidia.com/gpu: "1", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: m8g.8xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 1.43616, resources: {cpu: "31850m", memory: "118253Mi", pods: "234"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7gd.metal-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: arm64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 1.26283, resources: {cpu: "63770m", memory: "476445Mi", pods: "737"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r8in.96xlarge-on-demand, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 40.1664, resources: {cpu: "382970m", memory: "2901105Mi", pods: "758"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: c5.xlarge-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.0748, resources: {cpu: "3920m", memory: "6584Mi", pods: "58"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: r7a.large-spot, capacity_type: spot, count: 3, labels: {kubernetes.io/arch: amd64}, node_labels: {kubelet.example/attach-limit: "3"}, price_per_hour: 0.0563, resources: {cpu: "1930m", memory: "14481Mi", pods: "29"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: a100, count: 6, node_labels: {kubelet.example/attach-limit: "3", kubelet.example/gpu-model: a100}, price_per_hour: 4.0, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "16", example.com/gpu: "2", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+  - {name: h100, count: 6, node_labels: {kubelet.example/attach-limit: "3", kubelet.example/gpu-model: h100}, price_per_hour: 9.0, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "16", example.com/gpu: "4", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
+steps:
+  - enable_renewals
+  - manifest: [0, {kind: Service, metadata: {name: web}, spec: {type: LoadBalancer}}]
+  - apply: [1, {kind: Deployment, name: anchor, replicas: 1, container: {resources: {requests: {cpu: "100m"}}}}]
+  - manifest: [1, {kind: CronJob, apiVersion: batch/v1, metadata: {name: periodic}, spec: {jobTemplate: {spec: {parallelism: 1, template: {metadata: {labels: {app: periodic}}, spec: {containers: [{name: c, command: [sleep, "2"], image: "app:1", resources: {requests: {cpu: "0"}}}], restartPolicy: Never}}}}, schedule: "* * * * *"}}]
+  - apply: [0, {kind: StatefulSet, name: w0, replicas: 3, annotations: {kubelet.example/starts-in: "10s"}, claim: {kind: PersistentVolumeClaim, apiVersion: v1, metadata: {name: data}, spec: {storageClassName: zonal}}, container: {resources: {requests: {cpu: "1500m", memory: "10Gi"}}}, spec: {nodeSelector: {kubernetes.io/arch: amd64}, terminationGracePeriodSeconds: 900}, with: [{kind: StorageClass, apiVersion: storage.k8s.io/v1, metadata: {name: zonal}, provisioner: disk.example, volumeBindingMode: WaitForFirstConsumer}]}]
+  - apply: [1, {kind: DaemonSet, name: agent, replicas: 0, container: {resources: {requests: {cpu: "100m", memory: "256Mi"}}}, spec: {priorityClassName: priority-1000000, tolerations: [{operator: Exists}]}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000000}, value: 1000000}]}]
+  - apply: [1, {kind: Deployment, name: w2, replicas: 5, container: {resources: {requests: {cpu: "100m", memory: "220Mi"}}}, spec: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: topology.kubernetes.io/zone, operator: NotIn, values: [zone-a]}]}]}}}}}]
+  - apply: [2, {kind: DaemonSet, name: agent, replicas: 0, container: {resources: {requests: {cpu: "500m", memory: "256Mi"}}}, spec: {priorityClassName: priority-1000000, tolerations: [{operator: Exists}]}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000000}, value: 1000000}]}]
+  - apply: [2, {kind: StatefulSet, name: w4, replicas: 1, annotations: {karpenter.sh/do-not-disrupt: "true"}, container: {resources: {requests: {cpu: "100m", memory: "1Gi"}}}, spec: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: old-pool, operator: In, values: [general]}]}, {matchExpressions: [{key: pool, operator: In, values: [general]}]}]}}}}}]
+  - wait: 119
+  - kubectl: [1, "delete deployment w2"]
+  - wait: 1
+  - apply: [1, {kind: Deployment, name: w8, replicas: 1, annotations: {kubelet.example/stops-in: "1000h"}, container: {resources: {requests: {cpu: "200m", memory: "180Mi"}}}, spec: {nodeSelector: {topology.kubernetes.io/zone: zone-b}}}]
+  - wait: 23
+  - kubectl: [1, "scale deployment w8 --replicas=0"]
+  - wait: 16
+  - settle
+  - apply: [1, {kind: Deployment, name: train, replicas: 6, container: {resources: {requests: {cpu: "1"}}}, spec: {resourceClaims: [{name: gpu, resourceClaimTemplateName: train}]}, with: [{kind: DeviceClass, apiVersion: resource.k8s.io/v1, metadata: {name: gpu}, spec: {extendedResourceName: example.com/gpu}}, {kind: ResourceClaimTemplate, apiVersion: resource.k8s.io/v1, metadata: {name: train}, spec: {spec: {devices: {requests: [{name: gpu, exactly: {count: 1, deviceClassName: gpu, selectors: [{cel: {expression: "device.attributes['gpu.example'].model == 'h100'"}}]}}]}}}}]}]
+  - manifest: [0, {kind: PodTemplate, apiVersion: v1, metadata: {name: spare}, template: {metadata: {labels: {app: spare}}, spec: {containers: [{name: c, image: "app:1", resources: {requests: {cpu: "500m"}}}]}}}]
+  - manifest: [0, {kind: CapacityBuffer, apiVersion: autoscaling.x-k8s.io/v1beta1, metadata: {name: spare}, spec: {replicas: 8, podTemplateRef: {name: spare}}}]
+  - outage: [zone-a, 900]
+  - apply: [1, {kind: StatefulSet, name: w13, replicas: 8, annotations: {kubelet.example/starts-in: "10s"}, claim: {kind: PersistentVolumeClaim, apiVersion: v1, metadata: {name: data}, spec: {storageClassName: zonal}}, container: {resources: {requests: {cpu: "500m", memory: "128Mi"}}}, spec: {affinity: {podAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{labelSelector: {matchLabels: {app: w13}}, topologyKey: topology.kubernetes.io/zone}]}}}, with: [{kind: StorageClass, apiVersion: storage.k8s.io/v1, metadata: {name: zonal}, provisioner: disk.example, volumeBindingMode: WaitForFirstConsumer}]}]
+  - wait: 1
+  - apply: [2, {kind: Deployment, name: hopeless15, replicas: 2, container: {resources: {requests: {cpu: "1"}}}, spec: {nodeSelector: {pool: misspelt}}}]
+  - wait: 1
+  - manifest: [1, {kind: PodTemplate, apiVersion: v1, metadata: {name: batch}, template: {metadata: {labels: {app: batch}}, spec: {containers: [{name: c, command: [sleep, "100"], image: "app:1", resources: {requests: {cpu: "7"}}}], restartPolicy: Never}}}]
+  - manifest: [1, {kind: ProvisioningRequest, apiVersion: autoscaling.x-k8s.io/v1, metadata: {name: batch}, spec: {parameters: {noRetry: "true"}, podSets: [{count: 2, podTemplateRef: {name: batch}}], provisioningClassName: check-capacity.autoscaling.x-k8s.io}}]
+  - apply: [2, {kind: Deployment, name: w17, replicas: 2, annotations: {kubelet.example/starts-in: "45s"}, container: {resources: {limits: {nvidia.com/gpu: "1"}, requests: {cpu: "3152m", memory: "5600Mi", nvidia.com/gpu: "1"}}}, spec: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: old-pool, operator: In, values: [general]}]}, {matchExpressions: [{key: pool, operator: In, values: [general]}]}]}}}}}]
+  - drift
+  - wait: 148
+  - restart: [shard, 5]
+  - wait: 127
+  - restart: [shard, 5]
+  - wait: 39
+  - settle
+  - kubectl: [2, "delete deployment w17"]
+  - wait: 1
+  - kubectl: [1, "delete deployment w8"]
+  - wait: 32
+  - consume: [1, {kind: Job, name: batch, replicas: 2, annotations: {autoscaling.x-k8s.io/consume-provisioning-request: batch}, container: {command: [sleep, "100"], resources: {requests: {cpu: "7"}}}, spec: {restartPolicy: Never}}]
+  - wait: 1
+  - kubectl: [2, "scale statefulset w4 --replicas=0"]
+  - wait: 5
+  - restart: [shard, 40]
+  - wait: 194
+  - kubectl: [1, "scale deployment train --replicas=2"]
+  - wait: 53
+  - wait: 188
+  - request: [1, 12]
+  - wait: 77
+  - restart: [shard, 40]
+  - kubectl: [0, "delete capacitybuffer spare"]
+  - kubectl: [1, "scale statefulset w13 --replicas=13"]
+  - wait: 120
+  - kubectl: [1, "scale statefulset w13 --replicas=16"]
+  - wait: 2
