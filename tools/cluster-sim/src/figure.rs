@@ -224,6 +224,7 @@ impl World {
             pod.phase == Phase::Running
                 && pod.deletion.is_none()
                 && pod.ready_from.is_none_or(|at| at <= cluster.now)
+                && pod.fails_from.is_none_or(|at| cluster.now < at)
                 && pod.node().and_then(|node| cluster.nodes.get(node)).is_some_and(Node::is_ready)
         })
     }

@@ -23,6 +23,7 @@ impl World {
             let disruption = std::mem::take(&mut self.flags.operator).disruption;
             self.flags.operator.disruption = disruption;
             self.flags.operator.set_bootstrap("", "");
+            self.flags.force_delete_at_deadline = false;
             self.provider.bootstrap_taints.clear();
         }
         flags.replace("--node-taints ", "--node-taints=").split_whitespace().try_for_each(|flag| {
@@ -71,6 +72,9 @@ impl World {
             ("shard", "--actuation-paused") => self.pause_shards(value.parse()?),
             // The simulated operator always serves both.
             ("operator", "--capacity-buffers" | "--provisioning-requests") if value == "true" => {}
+            ("operator", "--force-delete-at-deadline") => {
+                self.flags.force_delete_at_deadline = value.parse()?
+            }
             ("operator", "--steering") => operator.steering = value.parse()?,
             ("operator", "--replace-after") => operator.replace_after = duration()?,
             ("operator", "--bootstrap-revision") => value.clone_into(&mut operator.bootstrap_revision),

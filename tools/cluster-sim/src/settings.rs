@@ -62,6 +62,7 @@ pub(crate) struct Flags {
     pub(crate) shard: control::Config,
     pub(crate) operator: placement::Config,
     pub(crate) pod_demand: bool,
+    pub(crate) force_delete_at_deadline: bool,
     /// Whether the shard has a `PAUSE` file.
     pub(crate) is_paused: bool,
 }

@@ -149,7 +149,7 @@ impl World {
             Process::Operator(at) => {
                 let demand = self.pod_demand();
                 let Site { cluster, stored, operator, id, .. } = &mut self.sites[at];
-                let setup = (self.settings.mode, self.provider.real_hosts, self.flags.operator.clone());
+                let setup = (self.settings.mode, self.provider.real_hosts, &self.flags);
                 operator
                     .get_or_insert_with(|| Operator::start((at, *id), setup, demand, cluster, stored, rng));
             }

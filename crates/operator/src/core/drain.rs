@@ -183,6 +183,11 @@ impl Drain {
         self.permitted.extend(pods.iter().cloned());
     }
 
+    /// The write that deletes one of the node's pods.
+    pub(super) fn deletion(&self, uid: &str) -> Option<Write> {
+        self.pods.get(uid).map(|evictee| delete(&evictee.pod))
+    }
+
     pub(super) fn pod(&mut self, now: UnixNanos, pod: &Arc<Pod>) {
         match self.pods.get_mut(&pod.uid) {
             Some(known) => known.pod = pod.clone(),

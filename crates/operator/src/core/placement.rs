@@ -47,6 +47,7 @@ impl Core {
     /// Makes the core send units and node reports to shards that understand them. Call it before the first input; from
     /// then on, no roll-up is sent before [`Observation::Synced`] or [`Observation::Forbidden`].
     pub fn enable_placement(&mut self, config: Config) {
+        let config = Config { deletes_at_deadline: self.config.force_delete_at_deadline, ..config };
         self.placement = Some(State {
             model: Placement::new(config),
             watches: Watches::Listing,
@@ -307,8 +308,14 @@ impl Core {
             Command::Evict { node, pods } => {
                 self.drains.get_mut(&*node).into_iter().for_each(|drain| drain.permit(&pods))
             }
-            Command::Interrupt { node, machine, deadline, is_overdue } => {
-                self.begin_interruption(now, &node, &machine, (deadline, is_overdue))
+            Command::Delete { node, pod } => {
+                if let Some(write) = self.drains.get(&*node).and_then(|drain| drain.deletion(&pod)) {
+                    // The result is ignored: the evacuation repeats the command if the pod stays.
+                    self.outputs.write(write);
+                }
+            }
+            Command::Interrupt { node, machine, deadline } => {
+                self.begin_interruption(now, &node, &machine, deadline)
             }
             Command::Warn { node, reason, message } => self.event(("Node", &node), true, reason, message),
             Command::Cancel { node, machine, reason, is_kept } => {

@@ -133,23 +133,18 @@ impl Core {
         self.pending_acks.extend(ack.map(|ack| PendingAck { is_deferred: true, ..ack }));
     }
 
-    /// Drains a node whose machine the provider is about to take back, or that `is_overdue` for replacement.
+    /// Drains a node whose machine the provider is about to take back.
     pub(super) fn begin_interruption(
         &mut self,
         now: UnixNanos,
         node: &str,
         machine: &MachineId,
-        (deadline, is_overdue): (UnixNanos, bool),
+        deadline: UnixNanos,
     ) {
-        let (reason, cause) = match is_overdue {
-            true => (
-                "BigFleetGracePeriodEnded",
-                "the node is due, and its pool's terminationGracePeriod has ended",
-            ),
-            false => ("BigFleetInterruption", "the provider has announced an interruption"),
-        };
-        let message = format!("{cause}; evicting the node's pods within {}s", deadline.since(now).as_secs());
-        let notice = || Notice { reason, message: message.clone() };
+        let seconds = deadline.since(now).as_secs();
+        let message =
+            format!("the provider has announced an interruption; evicting the node's pods within {seconds}s");
+        let notice = || Notice { reason: "BigFleetInterruption", message: message.clone() };
         let order = node_annotations::INTERRUPTION.to_owned();
         self.begin_drain(now, node, machine, Begin { order, ordered: false, deadline, notice: notice() });
         // No shard has ordered it, so none can call it off.

@@ -3,8 +3,8 @@
 //! Each removal is one `record`, and `lifecycle` follows it from start to end: start reading there. Each reason to remove a
 //! node is a file in `methods`. The `controller` runs them in order, and gives every machine a disposition.
 //!
-//! A node that stays has an `obstacle`: a `protection`, a lack of room, one of the `budgets`, or one of the `holds` that a
-//! failure leaves behind. Only `interruptions` bypass all of this.
+//! A node that stays has an `obstacle`: a `protection`, a lack of room, one of the `budgets`, `successors` that are not
+//! Ready, or one of the `holds` that a failure leaves behind. Only `interruptions` bypass all of this.
 
 mod backlog;
 mod budgets;
@@ -28,7 +28,9 @@ mod purchase;
 mod record;
 mod relocation;
 mod replacement_request;
+mod revision_watch;
 mod rollouts;
 mod rounds;
 mod shutdown;
 mod split;
+mod successors;

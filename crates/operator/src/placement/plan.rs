@@ -11,10 +11,8 @@ use bigfleet_types::{MachineId, UnixNanos, keys};
 use super::disruption::context::DisruptionContext;
 use super::disruption::controller::{DisruptionController, Progress};
 use super::model::outages::MassFailure;
-use super::model::reason::Reason;
 use super::provisioning::{assign, pending};
 use super::report::node_report::usage;
-use super::report::saved::Saved;
 use super::scheduling::requirements::RequirementBuilder;
 use super::scheduling::simulation::Simulation;
 use super::{Effect, Placement, PodEvent, PoolMode, pools, reservation};
@@ -58,7 +56,7 @@ impl Placement {
         if self.reservations.changed || tick {
             self.cluster.reserved_requests = self.reservations.resolve(now, &self.config);
         }
-        let pools_changed = self.refresh_pools();
+        let pools_changed = self.refresh_pools(now);
         let settled = self.update_machines(now, (tick, pools_changed));
         if std::mem::take(&mut self.cluster.daemon_sets.changed)
             || tick
@@ -90,7 +88,7 @@ impl Placement {
         if tick {
             self.warn_of_annotations();
         }
-        if tick || (pools_changed && self.pools.were_used) {
+        if tick || (pools_changed && self.pools.were_used) || self.disruption.is_evicting() {
             self.save();
         }
         self.stats.nodes = self.report.counts(self.machines.all.len());
@@ -101,7 +99,7 @@ impl Placement {
     fn prepare_first_plan(&mut self, now: UnixNanos) {
         // A new revision may be the fix for what made the last one fail.
         if self.due.revisions.record(now, self.config.revision()) {
-            self.disruption.restart_slowly(Reason::Drifted);
+            self.disruption.revise_bootstrap();
         }
         // If these nodes had to become stable again, the shard would meanwhile delete the hosts that it bought for them.
         for (node, changed) in &self.saved.replacing {
@@ -116,16 +114,17 @@ impl Placement {
     }
 
     /// Applies changes of the pools, the settings and the catalogue. Returns whether there were any.
-    fn refresh_pools(&mut self) -> bool {
+    fn refresh_pools(&mut self, now: UnixNanos) -> bool {
         let Self { config, pools, machines, types, supply, .. } = self;
         // The stored state may be lost, but a machine in a pool shows that there have been pools.
         let has_pool = |id| machines.all.get(id).is_some_and(|machine| machine.pool.is_some());
         if !pools.were_used && config.pools == PoolMode::Auto && machines.changed.iter().any(has_pool) {
             (pools.were_used, pools.changed) = (true, true);
         }
-        if !pools.refresh(config, supply, &types.zones) {
+        if !pools.refresh(now, config, supply, &types.zones) {
             return false;
         }
+        self.report.set_pools_are_limited(pools.are_limited());
         let startup_taints = pools.valid.iter().flat_map(|pool| &pool.spec.startup_taints);
         types.declared_startup_taints = startup_taints.map(|taint| taint.0.clone()).collect();
         types.forget_changed_pools(|name, revision| {
@@ -147,6 +146,7 @@ impl Placement {
         }
         for node in self.cluster.settle() {
             self.machines.touch(&node);
+            self.pending.deadlines.observe(&self.cluster, &node);
             self.disruption.node_changed(&self.cluster, &node);
         }
         let checks_all = pools_changed && self.pools.were_used;
@@ -205,6 +205,7 @@ impl Placement {
             pools: &self.pools,
             pool: None,
         };
+        let stand_ins = pending.deadlines.stand_ins(now, cluster);
         let mut simulation = Simulation::new(cluster);
         let interned = |name: &Arc<str>| Some(&*cluster.nodes.get(name)?.name);
         simulation.vacated.extend(disruption.evacuating().filter_map(interned));
@@ -217,6 +218,7 @@ impl Placement {
             (builder, machines, &self.reservations, &self.steering),
             settled,
             (moving.clone(), disruption.offered()),
+            &stand_ins,
         );
         self.dirty |= pending.detect_rejections(now, config, cluster, &outcomes, &moving);
         pending.record(now, cluster, &outcomes).iter().for_each(|node| machines.touch(node));
@@ -337,26 +339,5 @@ impl Placement {
                 message: format!("This pod keeps its node from being scaled down, because {problem}."),
             }));
         }
-    }
-
-    fn save(&mut self) {
-        let bootstrap = &self.config.bootstrap_fingerprint;
-        let saved = Saved::of(
-            (&self.types, &self.cluster.daemon_sets),
-            &self.pending,
-            (self.disruption.awaiting_cheaper(&self.cluster), self.disruption.holds()),
-            bootstrap,
-            (&self.due.revisions, &self.machines, self.pools.were_used),
-        );
-        if saved.is_same(&self.saved) {
-            return;
-        }
-        match saved.to_text() {
-            Ok(text) => self.effects.push(Effect::SaveState(text)),
-            Err(error) => {
-                tracing::warn!(%error, "cannot save the operator's state; instance types will be relearned after a restart")
-            }
-        }
-        self.saved = saved;
     }
 }

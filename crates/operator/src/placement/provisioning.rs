@@ -4,6 +4,7 @@ mod admission;
 pub(super) mod assign;
 pub(super) mod attempts;
 mod claims;
+mod deadlines;
 pub(super) mod destinations;
 pub(super) mod explanation;
 mod gangs;

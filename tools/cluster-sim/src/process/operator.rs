@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{Input, Output, Render, Rendered, Write, WriteId};
-use bigfleet_operator::placement::{self, DisruptionPolicy, Effect, Observation};
+use bigfleet_operator::placement::{DisruptionPolicy, Effect, Observation};
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
 use bigfleet_proto::v1alpha1::BootstrapRequest;
@@ -19,7 +19,7 @@ use super::watch;
 use super::writes::{self, Stored};
 use crate::history::Event;
 use crate::kube::{Change, Cluster, Kind};
-use crate::settings::{Mode, cluster_id};
+use crate::settings::{Flags, Mode, cluster_id};
 use crate::time::{Inbox, Rng, Stream, Timers, earliest, seconds};
 
 /// Bootstrap data that holds only the node's labels and the request's taints.
@@ -81,17 +81,19 @@ pub(crate) struct Operator {
 impl Operator {
     pub(crate) fn start(
         (index, id): (usize, usize),
-        (mode, real_hosts, mut placement): (Mode, bool, placement::Config),
+        (mode, real_hosts, flags): (Mode, bool, &Flags),
         pod_demand: Option<PodDemand>,
         cluster: &Cluster,
         stored: &Stored,
         mut rng: Rng,
     ) -> Self {
         let now = cluster.now;
-        let config = Config { seed: rng.bits(), ..Config::new(cluster_id(id)) };
+        let force_delete_at_deadline = flags.force_delete_at_deadline;
+        let config = Config { seed: rng.bits(), force_delete_at_deadline, ..Config::new(cluster_id(id)) };
         let mut core =
             Core::new(config, if real_hosts { like_kubeadm(id) } else { Arc::new(LabelsAndTaints) });
         if mode != Mode::Aggregate {
+            let mut placement = flags.operator.clone();
             pod_demand.iter().for_each(|demand| demand.configure(&mut placement));
             core.enable_placement(placement);
             core.observe(now, Observation::DevicesWatched(true));

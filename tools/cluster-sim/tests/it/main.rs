@@ -3,11 +3,15 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking, also in its helper functions")]
 
 mod awkward_pods;
+mod bad_image;
 mod cases;
+mod clocks;
 mod devices;
+mod disruption_kit;
 mod failed_seeds;
 mod fleet;
 mod gangs;
+mod grace_period;
 mod harness;
 mod headroom;
 mod health;
@@ -15,9 +19,11 @@ mod hosts;
 mod interruption;
 mod kubernetes;
 mod merging;
+mod missing_successors;
 mod modes;
 mod odd_clusters;
 mod pod_demand;
+mod pool_edits;
 mod pools;
 mod preferences;
 mod property;
@@ -29,6 +35,7 @@ mod scale_up;
 mod shutdown;
 mod single_use;
 mod splitting;
+mod spot_wave;
 mod steering;
 mod what_if;
 mod wrong_records;

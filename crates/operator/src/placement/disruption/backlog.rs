@@ -8,10 +8,9 @@ use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
 use super::evacuation::Command;
-use super::interruptions::{GRACE, is_interrupted};
 use super::obstacle::Obstacle;
 use super::offers::Offers;
-use crate::placement::model::cluster::{ByNode, NodeState};
+use crate::placement::model::cluster::ByNode;
 use crate::placement::model::reason::Reason;
 
 const WARN_AFTER: Duration = Duration::from_secs(600);
@@ -34,12 +33,20 @@ impl Backlog {
     }
 
     /// At most `count` due nodes to check next. The reasons alternate, starting with the one that has waited longest.
-    pub(super) fn next(&mut self, context: DisruptionContext<'_>, count: usize) -> Vec<Arc<str>> {
+    /// Within a reason, nodes whose pods have failed come first.
+    pub(super) fn next(
+        &mut self,
+        context: DisruptionContext<'_>,
+        offers: &Offers,
+        count: usize,
+    ) -> Vec<Arc<str>> {
         let due = &context.due.nodes;
         self.checked.retain(|node, _| due.contains_key(node));
         let mut nodes: Vec<_> = due.iter().map(|(node, (reason, _))| (node, *reason)).collect();
         let bound_at = |node: &str| context.machines.of_node(node).map(|(_, machine)| machine.bound_at);
-        nodes.sort_by_cached_key(|(node, _)| (self.checked.get(*node).copied(), bound_at(node)));
+        nodes.sort_by_cached_key(|(node, _)| {
+            (!offers.is_remedy(context, node), self.checked.get(*node).copied(), bound_at(node))
+        });
         let mut ranks: BTreeMap<Reason, usize> = BTreeMap::new();
         let mut turns = Vec::with_capacity(nodes.len());
         for (node, reason) in nodes {
@@ -64,16 +71,11 @@ impl Backlog {
         self.warned.retain(|node, at| due.contains_key(node) && now.since(*at) < WARN_EVERY);
         let (mut counts, limit) = (BTreeMap::new(), commands.len() + WARNINGS_PER_TICK);
         let last_start = self.started.iter().filter(|(reason, _)| reason.is_due()).map(|(_, at)| *at).max();
-        let mut has_forced = false;
         for (node, (reason, since)) in due {
             let obstacle = offers.obstacle(context, node);
             *counts.entry((reason.name(), obstacle.as_ref().map_or("none", Obstacle::label))).or_default() +=
                 1;
             let Some(obstacle) = obstacle else { continue };
-            if !has_forced && let Some(command) = force(context, offers, (node, *reason, *since), &obstacle) {
-                has_forced = true;
-                commands.push(command);
-            }
             // In a large rollout most nodes only wait for their turn. A request for a machine ends by itself.
             let progress = last_start.filter(|_| obstacle.is_queue());
             if now.since(progress.unwrap_or(*since).max(*since)) >= WARN_AFTER
@@ -94,31 +96,6 @@ impl Backlog {
         }
         counts
     }
-}
-
-/// Drains a node that protections have kept for its pool's `terminationGracePeriod`. Its pods have no destination yet, so
-/// only one node goes at a time.
-fn force(
-    context: DisruptionContext<'_>,
-    offers: &Offers,
-    (node, reason, since): (&Arc<str>, Reason, UnixNanos),
-    obstacle: &Obstacle,
-) -> Option<Command> {
-    let DisruptionContext { now, cluster, .. } = context;
-    let is_overdue = now.since(since) >= context.policy(node).termination_grace?;
-    let is_forced =
-        |node: &NodeState| node.object.as_deref().is_some_and(|object| is_interrupted(now, object));
-    let (machine, _) = context.machines.of_node(node)?;
-    (is_overdue
-        && matches!(obstacle, Obstacle::Protected(_) | Obstacle::Unfinished(_))
-        && offers.admit(context, node, reason).is_ok()
-        && !cluster.nodes.values().any(is_forced))
-    .then(|| Command::Interrupt {
-        node: node.clone(),
-        machine: machine.clone(),
-        deadline: now.after(GRACE),
-        is_overdue,
-    })
 }
 
 pub(super) fn describe_wait(reason: Reason, obstacle: &str) -> String {

@@ -63,16 +63,24 @@ impl<'a> DisruptionContext<'a> {
                 return Ok(());
             }
             _ if self.pools.minimum.contains(node) => "needs it for its minimum of nodes",
-            _ if rule.after == Some(Duration::MAX) => "is never consolidated",
+            _ if rule.after == Some(Duration::MAX) => match self.pools.get(Some(pool)) {
+                Some(_) => "is never consolidated",
+                None => "is invalid or cannot be read, so its nodes stay",
+            },
             _ if rule.only_empty && reason != Reason::Empty => match self.pools.get(Some(pool)) {
                 Some(_) => "removes only empty nodes",
-                None => "is gone or invalid, so it stays while it has pods",
+                None => "is gone, so it stays while it has pods",
             },
             // The end would change with every pod, and each change would be reported.
             Some(_) => "waits for consolidateAfter since its pods changed",
             None => return Ok(()),
         };
         Err(Obstacle::Protected(format!("its pool {pool} {why}")))
+    }
+
+    /// Whether a pod of a node is deleted if its eviction is refused.
+    pub(super) fn deletes_pods(&self, node: &str) -> bool {
+        self.config.deletes_at_deadline && self.due.is_overdue(node)
     }
 
     /// Whether so many nodes are unready or unhealthy that none is replaced or merged.

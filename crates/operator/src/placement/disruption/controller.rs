@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bigfleet_types::{MachineId, UnixNanos};
+use serde::{Deserialize, Serialize};
 
 use super::backlog::Backlog;
 use super::context::DisruptionContext;
@@ -20,6 +21,8 @@ use super::node_marks::NodeMarks;
 use super::offers::is_candidate;
 use super::protection;
 use super::record::{Disruption, Move, Stage};
+use super::revision_watch::RevisionWatch;
+use super::successors::Evicted;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::{Effect, Stats};
@@ -45,9 +48,27 @@ pub(crate) struct Progress<'p, 'a> {
     pub(crate) outcomes: &'p Outcomes<'a>,
 }
 
+/// What survives a restart, apart from the holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SavedDisruption {
+    /// By the workload's UID.
+    evicted: BTreeMap<String, Evicted>,
+    revisions: RevisionWatch,
+}
+
+impl SavedDisruption {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct DisruptionController {
     lifecycle: Lifecycle,
+    revisions: RevisionWatch,
+    /// Whether the bootstrap data has changed since the last plan.
+    is_bootstrap_revised: bool,
     /// The label keys whose values in the fleet may be all that a request lacked.
     label_keys: BTreeSet<String>,
     interruptions: Interruptions,
@@ -102,10 +123,34 @@ impl DisruptionController {
         &mut self.lifecycle.offers.holds
     }
 
-    /// Forgets how replacements for a reason have fared, because their cause has changed or ended.
-    pub(crate) fn restart_slowly(&mut self, reason: Reason) {
-        self.lifecycle.offers.budgets.restart_slowly(reason);
-        self.holds().end_backoff(reason);
+    pub(crate) fn saved(&self) -> SavedDisruption {
+        SavedDisruption {
+            evicted: self.lifecycle.offers.successors.saved(),
+            revisions: self.revisions.clone(),
+        }
+    }
+
+    pub(crate) fn restore(&mut self, saved: &SavedDisruption) {
+        self.lifecycle.offers.successors.restore(&saved.evicted);
+        self.revisions.clone_from(&saved.revisions);
+    }
+
+    /// Whether the last plan evicts pods, which the next process must know.
+    pub(crate) fn is_evicting(&self) -> bool {
+        self.commands.iter().any(|command| matches!(command, Command::Evict { .. }))
+    }
+
+    /// Makes the next plan end the waits of the previous rollout.
+    pub(crate) fn revise_bootstrap(&mut self) {
+        self.is_bootstrap_revised = true;
+    }
+
+    /// Whether the bootstrap data, a pool or a provider has a new revision. Each source must be read, so that it
+    /// reports a change once.
+    fn is_revised(&mut self, context: DisruptionContext<'_>, progress: Progress<'_, '_>) -> bool {
+        std::mem::take(&mut self.is_bootstrap_revised)
+            | (progress.pools_changed && self.revisions.is_pool_revised(context))
+            | (progress.tick && self.revisions.is_provider_revised(context, &self.lifecycle.offers))
     }
 
     /// The label keys whose values the shard should be asked for, so that a replacement can be requested.
@@ -195,6 +240,9 @@ impl DisruptionController {
     ) -> Vec<Arc<str>> {
         let simulation = &mut simulation;
         self.commands.extend(self.interruptions.update(context, progress.announced));
+        if self.is_revised(context, progress) {
+            self.lifecycle.begin_revision(context);
+        }
         let is_delivered = self.lifecycle.follow_purchases(context, builder.supply, progress.settled);
         let offers = &mut self.lifecycle.offers;
         // A window may have opened since the last tick, so a proposal is checked against the present budgets.
@@ -248,7 +296,7 @@ impl DisruptionController {
     ) {
         let has_node = |reason: &Reason| context.due.nodes.values().any(|(own, _)| own == reason);
         for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due() && !has_node(reason)) {
-            self.restart_slowly(reason);
+            self.lifecycle.offers.end_rollout(reason);
         }
         let Self { lifecycle, label_keys, backlog, queue, next_pass, .. } = self;
         let offers = &mut lifecycle.offers;
@@ -274,20 +322,20 @@ impl DisruptionController {
                     .is_none_or(|one| one.limit.is_some())
         };
         // Due nodes have a queue of their own, so that a long pass does not delay them.
-        let mut candidates: Vec<NodeCandidate<'a>> = (backlog.next(context, CHECKS_PER_SCAN).into_iter())
-            .chain(
-                queue
-                    .drain(..CHECKS_PER_SCAN.min(queue.len()))
-                    .filter(|name| context.due.reason(name).is_none()),
-            )
-            .filter(|name| !offers.is_full() && !simulation.vacated.contains(&**name) && is_open(name))
-            .filter_map(|name| context.cluster.nodes.get(&name))
-            .map(|node| NodeCandidate {
-                node,
-                due: context.due.reason(&node.name),
-                blocked: offers.screen(context, node).err(),
-            })
-            .collect();
+        let mut candidates: Vec<NodeCandidate<'a>> = (backlog
+            .next(context, offers, CHECKS_PER_SCAN)
+            .into_iter())
+        .chain(
+            queue.drain(..CHECKS_PER_SCAN.min(queue.len())).filter(|name| context.due.reason(name).is_none()),
+        )
+        .filter(|name| !offers.is_full() && !simulation.vacated.contains(&**name) && is_open(name))
+        .filter_map(|name| context.cluster.nodes.get(&name))
+        .map(|node| NodeCandidate {
+            node,
+            due: context.due.reason(&node.name),
+            blocked: offers.screen(context, node).err(),
+        })
+        .collect();
         let were_finishing =
             candidates.iter().filter_map(|one| offers.finishing.take(&one.node.name)).collect();
         let mut planner =

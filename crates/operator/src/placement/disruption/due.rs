@@ -1,12 +1,14 @@
 //! Finds the nodes that must be replaced whatever it costs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_types::UnixNanos;
 
-use super::protection::is_requested;
+use super::protection::{self, is_requested};
 use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
+use crate::node_labels::is_control_plane;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::machines::{Health, Machine, Machines};
 use crate::placement::model::outages::is_mass;
@@ -21,6 +23,8 @@ pub(crate) struct Due {
     server: Option<(u32, u32)>,
     /// Each due node's reason, and when this process found it due.
     pub(super) nodes: ByNode<(Reason, UnixNanos)>,
+    /// Those that have been due for their pool's `terminationGracePeriod`.
+    overdue: BTreeSet<Arc<str>>,
     /// Whether so many nodes are unhealthy or unready that the cause is probably not in the machines.
     pub(super) is_mass_failure: bool,
 }
@@ -40,7 +44,32 @@ impl Due {
         self.nodes.get(node).map(|(reason, _)| *reason)
     }
 
-    /// Checks every node again. Returns those whose reason has changed.
+    /// Whether the annotations and other protections of a node and its pods no longer keep it.
+    pub(super) fn is_overdue(&self, node: &str) -> bool {
+        self.overdue.contains(node)
+    }
+
+    /// Whether a node is to go although someone else has cordoned it.
+    pub(super) fn overrides_cordon(&self, node: &NodeState) -> bool {
+        self.is_overdue(&node.name) || node.object.as_deref().is_some_and(is_requested)
+    }
+
+    /// The protection of a node itself, unless it has ended.
+    pub(super) fn node_protection(&self, node: &Node) -> Option<String> {
+        protection::of_node(node).filter(|_| !self.is_overdue(&node.name) || is_control_plane(node))
+    }
+
+    /// The protection of a node or of one of its pods, unless it has ended.
+    pub(super) fn protection(&self, now: UnixNanos, cluster: &Cluster, node: &NodeState) -> Option<String> {
+        let own = node.object.as_deref().and_then(|object| self.node_protection(object));
+        if own.is_some() || self.is_overdue(&node.name) {
+            own
+        } else {
+            protection::of_pods(now, cluster, node)
+        }
+    }
+
+    /// Checks every node again. Returns those whose reason has changed, or whose protections have ended.
     pub(crate) fn update(
         &mut self,
         now: UnixNanos,
@@ -51,6 +80,7 @@ impl Due {
         let mut changed = self.update_some(now, pools, cluster, machines.all.values());
         let is_gone = |node: &Arc<str>| machines.of_node(node).is_none() || cluster.node(node).is_none();
         changed.extend(self.nodes.extract_if(.., |node, _| is_gone(node)).map(|(node, _)| node));
+        self.overdue.retain(|node| self.nodes.contains_key(node));
         let with_node =
             machines.all.values().filter_map(|one| Some((one, cluster.node(one.node.as_deref()?)?.0)));
         let failing = with_node
@@ -62,7 +92,7 @@ impl Due {
         changed
     }
 
-    /// Checks only these machines. Returns the nodes whose reason has changed.
+    /// Checks only these machines. Returns their nodes that have changed.
     pub(crate) fn update_some<'a>(
         &mut self,
         now: UnixNanos,
@@ -79,6 +109,16 @@ impl Due {
             if reason != self.reason(&node.name) {
                 let since = self.nodes.remove(&node.name).map_or(now, |(_, since)| since);
                 self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, since))));
+                changed.push(node.name.clone());
+            }
+            let grace = pools.policy(machine.pool.as_deref()).termination_grace;
+            let waited = self.nodes.get(&node.name).map(|(_, since)| now.since(*since));
+            let has_changed = if waited.zip(grace).is_some_and(|(waited, grace)| waited >= grace) {
+                self.overdue.insert(node.name.clone())
+            } else {
+                self.overdue.remove(&node.name)
+            };
+            if has_changed {
                 changed.push(node.name.clone());
             }
         }

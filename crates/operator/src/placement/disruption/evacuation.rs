@@ -9,11 +9,13 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::context::DisruptionContext;
+use super::obstacle::Obstacle;
 use super::protection;
 use super::relocation::pods_to_move;
 use super::rollouts;
 use super::rounds::{READY_TIMEOUTS, Rounds};
 use super::shutdown::Shutdown;
+use super::successors::Successors;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::DeploymentRestart;
@@ -46,15 +48,11 @@ pub(crate) enum Command {
     /// the proposal.
     Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId, String)> },
     /// Cordon a node and evict all its pods by the deadline.
-    Interrupt {
-        node: Arc<str>,
-        machine: MachineId,
-        deadline: UnixNanos,
-        /// Whether the cause is the pool's `terminationGracePeriod`, and not the provider.
-        is_overdue: bool,
-    },
+    Interrupt { node: Arc<str>, machine: MachineId, deadline: UnixNanos },
     /// Evict these pods of a node.
     Evict { node: Arc<str>, pods: Vec<Uid> },
+    /// Delete a pod of a node, whose eviction is refused.
+    Delete { node: Arc<str>, pod: Uid },
     /// Stop evicting and uncordon. With `is_kept`, the node is not offered again for an hour.
     Cancel { node: Arc<str>, machine: MachineId, reason: String, is_kept: bool },
     /// Record a Warning on a node.
@@ -85,14 +83,26 @@ pub(super) enum Preferences {
 pub(super) enum Step {
     Wait,
     Evict(Vec<Uid>),
+    Delete(Uid),
     /// Move this pod by a restart of its Deployment.
     Restart(Uid, DeploymentRestart),
     /// Cancel the evacuation, for this reason.
     Cancel(String),
+    /// Cancel it for a reason that says nothing against this node.
+    Postpone(String),
     /// Cancel it because the pods have no room elsewhere.
     NoRoom(String),
     /// The pods are gone, and the node's shutdown may begin.
     Emptied,
+}
+
+#[derive(Debug)]
+struct Restarted {
+    pod: Uid,
+    /// Its namespace and name.
+    name: String,
+    workload: Uid,
+    at: UnixNanos,
 }
 
 #[derive(Debug)]
@@ -104,13 +114,19 @@ pub(super) struct Evacuation {
     pub(super) follows_interruption: bool,
     /// Whether the replacement of one of its pods has failed.
     pub(super) has_harmed: bool,
+    /// Whether it was begun as the remedy for failed successors, and so waits for none.
+    pub(super) is_remedy: bool,
+    /// Whether its next eviction waits for those of other nodes.
+    pub(super) is_queued: bool,
+    /// Whether a new revision has ended its rollout.
+    pub(super) is_superseded: bool,
     /// When the first eviction of each workload was permitted.
     pub(super) workloads: BTreeMap<Uid, UnixNanos>,
     /// Those whose soft spread over zones, or other domains than hosts, was met then.
     met_spreads: BTreeSet<Uid>,
     pub(super) permitted: BTreeSet<Uid>,
-    /// The last pod whose Deployment was restarted, and when.
-    restarted: Option<(Uid, UnixNanos)>,
+    /// The last pod whose Deployment was restarted, until it has stopped.
+    restarted: Option<Restarted>,
     /// Set once the node is empty.
     pub(super) shutdown: Option<Shutdown>,
     /// The pods on the node, and how many of them are not terminating, at the last progress.
@@ -154,6 +170,9 @@ impl Evacuation {
             state: DrainState::Cordoning,
             follows_interruption: false,
             has_harmed: false,
+            is_remedy: false,
+            is_queued: false,
+            is_superseded: false,
             workloads,
             met_spreads: BTreeSet::new(),
             permitted,
@@ -197,8 +216,8 @@ impl Evacuation {
 
     /// The pod that still runs although its Deployment was restarted, and when that was.
     pub(super) fn restarting<'a>(&self, cluster: &'a Cluster) -> Option<(&'a PodState, UnixNanos)> {
-        let (uid, at) = self.restarted.as_ref()?;
-        Some((cluster.pods.get(uid).filter(|pod| pod.pod.deletion.is_none())?, *at))
+        let Restarted { pod, at, .. } = self.restarted.as_ref()?;
+        Some((cluster.pods.get(pod).filter(|pod| pod.pod.deletion.is_none())?, *at))
     }
 
     /// Waits until a rollout has stopped the old pod, which it does once the new one is Ready.
@@ -218,6 +237,14 @@ impl Evacuation {
         Some(if is_overdue { failure() } else { Step::Wait })
     }
 
+    /// Follows the pod with which a finished rollout has replaced the old one.
+    fn follow_rollout(&mut self, context: DisruptionContext<'_>, successors: &mut Successors) {
+        let Some(Restarted { name, workload, at, .. }) = self.restarted.take() else { return };
+        for new in context.cluster.workloads.family(&workload).filter(|other| **other != workload) {
+            successors.follow(context, new, name.clone(), self.cause.reason, at);
+        }
+    }
+
     /// The next step, given that the node's remaining pods may be evicted.
     pub(super) fn step(
         &mut self,
@@ -226,8 +253,10 @@ impl Evacuation {
         outcomes: &Outcomes<'_>,
         room: Room,
         rounds: &mut Rounds,
+        successors: &mut Successors,
     ) -> Step {
         let DisruptionContext { now, cluster, .. } = context;
+        self.is_queued = false;
         let stall_timeout = context.config.drain_stall_timeout;
         let running = || cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
         let counts = (cluster.workload_pods(node).count(), running().count());
@@ -237,6 +266,7 @@ impl Evacuation {
         if let Some(step) = self.await_rollout(context) {
             return step;
         }
+        self.follow_rollout(context, successors);
         // A replica that is on its way from another node does not count for the spread yet.
         let awaits_replica = matches!(room, Room::Lacking(_))
             && counts.0 == counts.1
@@ -262,14 +292,32 @@ impl Evacuation {
         let unbound =
             replacements().next().map(|(pod, _)| format!("pod {} was not scheduled", pod.display()));
         let refused = running().find(|pod| self.permitted.contains(&pod.pod.uid));
+        if let Some(pod) = refused
+            && context.deletes_pods(&node.name)
+            && now.since(self.progress) >= stall_timeout
+        {
+            self.progress = now;
+            return Step::Delete(pod.pod.uid.clone());
+        }
         let refused = refused.map(|pod| format!("the eviction of pod {} was refused", pod.display()));
         let leaving = || cluster.workload_pods(node).filter(|pod| pod.is_leaving(now));
         let pods = pods_to_move(cluster, node);
         let is_starting = self.workloads.keys().any(|workload| rounds.is_open(workload));
-        if is_starting || pods.first().is_some_and(|pod| rounds.affects(cluster, pod.workload())) {
+        let replicas = pods.chunk_by(|a, b| a.template.id == b.template.id).next();
+        let obstacle = replicas
+            .filter(|_| !self.is_remedy)
+            .and_then(|next| successors.of_replicas(next, self.cause.reason));
+        self.is_queued = obstacle.as_ref().is_some_and(Obstacle::is_queue);
+        if is_starting
+            || self.is_queued
+            || pods.first().is_some_and(|pod| rounds.affects(cluster, pod.workload()))
+        {
             self.waited = now;
         }
         if now.since(self.progress) >= stall_timeout {
+            if let Some(obstacle) = obstacle.as_ref().filter(|_| !is_starting && !self.is_queued) {
+                return Step::Postpone(obstacle.to_string());
+            }
             // A pod may take its whole grace period.
             let is_busy = leaving().next().is_some()
                 || self.state == DrainState::Detaching
@@ -313,7 +361,7 @@ impl Evacuation {
         if room == Room::Releasing && now.since(self.progress) < stall_timeout - stall_timeout / 6 {
             return Step::Wait;
         }
-        let Some(replicas) = pods.chunk_by(|a, b| a.template.id == b.template.id).next() else {
+        let Some(replicas) = replicas.filter(|_| obstacle.is_none()) else {
             return Step::Wait;
         };
         self.move_replicas(context, node, replicas, rounds)
@@ -339,7 +387,9 @@ impl Evacuation {
                 return Step::Wait;
             }
             let pod = replicas[0].pod.uid.clone();
-            (self.restarted, self.progress) = (Some((pod.clone(), now)), now);
+            let (name, workload) = (replicas[0].display(), replicas[0].workload().clone());
+            (self.restarted, self.progress) =
+                (Some(Restarted { pod: pod.clone(), name, workload, at: now }), now);
             return Step::Restart(pod, restart);
         }
         // Evict a single pod first, to check that the scheduler accepts this workload elsewhere.

@@ -10,13 +10,12 @@ use super::context::DisruptionContext;
 use super::evacuation::{Command, Evacuation, Room, Step, is_spread};
 use super::holds::{Harm, Holds};
 use super::offers::Offers;
-use super::protection;
 use super::record::{Disruptions, Move};
 use super::rollouts;
 use super::rounds::Rounds;
 use super::shutdown::{self, Shutdown};
 use crate::io::{Node, Uid};
-use crate::placement::model::cluster::NodeState;
+use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::{Effect, PodEvent};
 use crate::placement::model::machines::Binding;
 use crate::placement::model::reason::Reason;
@@ -87,6 +86,20 @@ impl Evictions {
         )
     }
 
+    /// Returns the reasons of the rollouts whose moved pods have just stopped being Ready.
+    pub(super) fn check_successors(
+        &self,
+        context: DisruptionContext<'_>,
+        offers: &mut Offers,
+    ) -> BTreeSet<Reason> {
+        offers.successors.update(context, &self.rounds)
+    }
+
+    /// See [`Rounds::end_waits`].
+    pub(super) fn end_waits(&mut self, cluster: &Cluster) {
+        self.rounds.end_waits(cluster);
+    }
+
     /// Takes the next step of each evacuation. Returns the resulting commands, and the evacuations that have ended.
     pub(super) fn advance<'a>(
         &mut self,
@@ -120,18 +133,29 @@ impl Evictions {
             let Some(evacuation) = offers.disruptions.evacuation_mut(&name) else { continue };
             evacuation.has_harmed |= harm.is_some();
             let step = match room {
+                _ if evacuation.is_superseded => {
+                    Step::Postpone("new nodes have another revision now".to_owned())
+                }
                 Err(why) => Step::Cancel(why),
                 Ok(_) if evacuation.shutdown.is_some() => {
                     intrusion(context, node, object).map_or(Step::Emptied, Step::Cancel)
                 }
-                Ok(room) => evacuation.step(context, node, outcomes, room, &mut self.rounds),
+                Ok(room) => {
+                    evacuation.step(context, node, outcomes, room, &mut self.rounds, &mut offers.successors)
+                }
             };
             let (cancelled, is_failure) = match step {
                 Step::Wait => continue,
                 Step::Evict(pods) => {
-                    let evicted = pods.iter().filter_map(|uid| context.cluster.pods.get(uid));
-                    evicted.for_each(|pod| offers.holds.count_move(context.now, context.cluster, pod));
+                    for pod in pods.iter().filter_map(|uid| context.cluster.pods.get(uid)) {
+                        offers.holds.count_move(context.now, context.cluster, pod);
+                        offers.successors.evict(context, pod, reason);
+                    }
                     commands.push(Command::Evict { node: name, pods });
+                    continue;
+                }
+                Step::Delete(pod) => {
+                    commands.push(Command::Delete { node: name, pod });
                     continue;
                 }
                 Step::Restart(pod, restart) => {
@@ -160,6 +184,7 @@ impl Evictions {
                     (None, false)
                 }
                 Step::Cancel(why) => (Some(why), true),
+                Step::Postpone(why) => (Some(why), false),
                 // If new pods have taken the room, the node can go as soon as there is room again.
                 Step::NoRoom(why) => (Some(why), !evacuation.has_demand_grown(context.cluster)),
             };
@@ -168,7 +193,7 @@ impl Evictions {
                 restarting.is_some_and(|(pod, _)| rollouts::is_rolling(context.cluster, pod));
             let restart = restarting.and_then(|(pod, at)| rollouts::restart(at, context.cluster, pod));
             self.effects.extend(restart.map(Effect::UndoRestart));
-            let is_harmful = evacuation.has_harmed || is_stuck_in_rollout;
+            let is_harmful = (evacuation.has_harmed || is_stuck_in_rollout) && !evacuation.is_superseded;
             ended.push((name, Ended { cancelled, is_failure, is_harmful }));
         }
         (commands, ended)
@@ -211,8 +236,9 @@ fn reason_to_cancel(
     let running = || context.cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
     // The destinations may be at fault, so other workloads stay too.
     let harm = harm.filter(|_| running().next().is_some());
-    (node.object.as_deref().and_then(protection::of_node))
-        .or_else(|| protection::of_pods(context.now, context.cluster, node))
+    context
+        .due
+        .protection(context.now, context.cluster, node)
         .or_else(|| {
             running().find_map(|pod| holds.of_harm(context.cluster, pod)).map(|obstacle| obstacle.to_string())
         })

@@ -265,6 +265,22 @@ impl Holds {
         self.0.remove(&Scope::Reason(reason));
     }
 
+    /// Ends the holds that a rollout may have caused: of harmed workloads only those that `ends` selects.
+    pub(super) fn end_for_revision(&mut self, ends: impl Fn(&str) -> bool) {
+        self.end_refusals();
+        self.retain(|scope, hold| match (scope, &hold.why) {
+            (Scope::Workload(workload), Why::Harmed(Harm::NotReady(_))) => !ends(workload),
+            (_, why) => !matches!(why, Why::Moved(_) | Why::Unused(_)),
+        });
+    }
+
+    /// Undoes [`Self::keep`].
+    pub(super) fn end_keep(&mut self, node: &Arc<str>) {
+        if let Some(holds) = self.0.get_mut(&Scope::Node(node.clone())) {
+            holds.retain(|hold| hold.why != Why::Failed);
+        }
+    }
+
     pub(super) fn refuse(&mut self, now: UnixNanos, scope: Scope, demand: &Demand) {
         self.put(scope, Why::Refused(demand.clone()), now.after(LONGEST_REFUSAL));
     }

@@ -12,7 +12,7 @@ use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
 use crate::placement::model::cluster::ByNode;
 
-pub(super) const GRACE: Duration = Duration::from_secs(120);
+const GRACE: Duration = Duration::from_secs(120);
 /// A machine that still runs this long after its deadline is uncordoned and used again.
 const FALSE_ALARM_AFTER: Duration = Duration::from_secs(60);
 /// Fewer machines are often interrupted together.
@@ -80,12 +80,7 @@ impl Interruptions {
             let machine = machines.all.get(id).filter(|machine| machine.binding.may_be_proposed());
             if let Some(node) = machine.and_then(|machine| machine.node.clone()) {
                 notice.is_draining = true;
-                commands.push(Command::Interrupt {
-                    node,
-                    machine: id.clone(),
-                    deadline: notice.deadline,
-                    is_overdue: false,
-                });
+                commands.push(Command::Interrupt { node, machine: id.clone(), deadline: notice.deadline });
             }
         }
         commands

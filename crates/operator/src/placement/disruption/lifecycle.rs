@@ -1,4 +1,4 @@
-//! One removal from start to end. Every change of a [`Disruption`] is in this file, in the order in which it happens:
+//! One removal from start to end. Every change of a [`Disruption`] is in this module, in the order in which it happens:
 //!
 //! 1. [`Lifecycle::request`] asks for machines, if the node's pods fit nowhere else.
 //! 2. [`Lifecycle::follow_purchases`] and [`Lifecycle::accept_deliveries`] make them the targets once they have joined.
@@ -8,7 +8,9 @@
 //! 6. [`Lifecycle::verify`] waits for the pods of a due node to be Ready, and [`Lifecycle::sync_drains`] drops the record
 //!    when the shard has taken the machine.
 //!
-//! [`Lifecycle::fail`] turns every failure into holds.
+//! [`Lifecycle::fail`] turns every failure into holds, and a new `revision` ends them.
+
+mod revision;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -55,6 +57,8 @@ pub(super) struct Lifecycle {
     /// Whether something has ended that may have kept other nodes from being removed.
     pub(super) needs_scan: bool,
     turns: u64,
+    /// When this process last saw a new revision.
+    revised: UnixNanos,
 }
 
 impl Lifecycle {
@@ -94,9 +98,13 @@ impl Lifecycle {
             let joined = purchase.delivered.iter().filter_map(|id| deliveries::usable_node(context, id));
             record.targets = joined.cloned().collect();
             let is_needed = deliveries::is_needed(context, &nodes, purchase.request.purpose);
+            let is_of_old_revision =
+                |id| context.machines.all.get(id).is_some_and(|machine| machine.bound_at < self.revised);
             match answer {
                 _ if record.targets.len() < purchase.delivered.len() => {
-                    self.fail(context, &nodes, record.cause.reason, Failure::Unusable);
+                    if !(record.cause.reason.is_due() && purchase.delivered.iter().all(is_of_old_revision)) {
+                        self.fail(context, &nodes, record.cause.reason, Failure::Unusable);
+                    }
                     self.release(context.now, &mut record);
                 }
                 Answer::Delivered => is_delivered = true,
@@ -290,7 +298,9 @@ impl Lifecycle {
         machine: MachineId,
         cause: Cause,
     ) {
-        self.set(context.now, node, Move::Evicting(Evacuation::new(context, machine, cause)));
+        let mut evacuation = Evacuation::new(context, machine, cause);
+        evacuation.is_remedy = cause.reason.is_due() && self.offers.is_remedy(context, node);
+        self.set(context.now, node, Move::Evicting(evacuation));
     }
 
     /// Takes the next step of each evacuation, and returns the resulting commands.
@@ -301,6 +311,12 @@ impl Lifecycle {
         outcomes: &Outcomes<'_>,
     ) -> Vec<Command> {
         let overdue = self.evictions.end_rounds(context, &mut self.offers);
+        // A pod that keeps crashing is Ready now and then, and the rollout must not use those moments.
+        for reason in self.evictions.check_successors(context, &mut self.offers) {
+            if backoff(&self.offers.holds, context.now, reason).is_none() {
+                self.fail(context, &[], reason, Failure::Harmful);
+            }
+        }
         self.verify(context, &overdue);
         let (mut commands, ended) =
             self.evictions.advance(simulation, context, &mut self.offers, outcomes, &overdue);

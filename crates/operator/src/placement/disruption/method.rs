@@ -22,6 +22,8 @@ use crate::placement::scheduling::topology::repel_across_nodes;
 pub(crate) enum Disposition {
     /// It stays, for this reason.
     Keep(String),
+    /// It stays only for headroom, as described.
+    Spare(String),
     /// Its node has no pod to evict.
     Empty,
     /// Its node's pods may be evicted, and fit on nodes that stay.

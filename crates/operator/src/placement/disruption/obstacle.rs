@@ -35,6 +35,10 @@ pub(super) enum Obstacle {
     Cancelled(String),
     /// A hold on it or on one of its workloads: the cause, and the end if that is a time.
     Held(String, Option<UnixNanos>),
+    /// Evicted pods have no Ready successor although they should have by now, described.
+    NoSuccessor(String),
+    /// The successors of other workloads are still starting.
+    OthersStarting,
     MassFailure,
     /// A budget for this reason allows this many nodes.
     Budget(Reason, usize),
@@ -55,8 +59,8 @@ impl Obstacle {
         match self {
             Self::NoRoom(_) | Self::FleetLimit(_) => "capacity",
             Self::MassFailure => "mass_failure",
-            Self::Budget(..) | Self::Unproven | Self::TooManyRequests => "budget",
-            Self::Backoff(..) => "backoff",
+            Self::Budget(..) | Self::Unproven | Self::TooManyRequests | Self::OthersStarting => "budget",
+            Self::Backoff(..) | Self::NoSuccessor(_) => "backoff",
             Self::AwaitsMachine(_) => "machine",
             _ => "protection",
         }
@@ -64,7 +68,14 @@ impl Obstacle {
 
     /// Whether the node only waits for other nodes to be done.
     pub(super) fn is_queue(&self) -> bool {
-        matches!(self, Self::Budget(_, 1..) | Self::Unproven | Self::TooManyRequests | Self::DeletedNode(_))
+        matches!(
+            self,
+            Self::Budget(_, 1..)
+                | Self::Unproven
+                | Self::TooManyRequests
+                | Self::DeletedNode(_)
+                | Self::OthersStarting
+        )
     }
 
     /// Whether a new machine could remove it.
@@ -91,15 +102,20 @@ impl fmt::Display for Obstacle {
                 write!(f, "the pods of the deleted node {node} have not been recreated yet")
             }
             Self::PaidFirst => f.write_str("nodes that cost money are removed first"),
-            Self::Protected(why) | Self::Unfinished(why) | Self::FleetLimit(why) | Self::Held(why, None) => {
-                f.write_str(why)
-            }
+            Self::Protected(why)
+            | Self::Unfinished(why)
+            | Self::FleetLimit(why)
+            | Self::NoSuccessor(why)
+            | Self::Held(why, None) => f.write_str(why),
             Self::NoRoom(pod) => write!(f, "pod {pod} fits on no other node"),
             Self::Preference(pod) => {
                 write!(f, "moving pod {pod} would break a preferred spread or anti-affinity that is met")
             }
             Self::Cancelled(why) => write!(f, "its scale-down was cancelled: {why}"),
             Self::Held(why, Some(end)) => write!(f, "{why}, until {}", time(*end)),
+            Self::OthersStarting => {
+                f.write_str("it waits until the pods of other nodes have moved and are Ready")
+            }
             Self::MassFailure => f.write_str("over 20 % of the nodes are unready or unhealthy"),
             Self::Budget(reason, nodes) => {
                 write!(f, "the disruption budget for {} nodes allows {nodes} at a time", reason.name())

@@ -10,6 +10,7 @@ use bigfleet_types::NanoDollars;
 
 use super::budgets::Budgets;
 use super::context::DisruptionContext;
+use super::due::Due;
 use super::growth::Growth;
 use super::holds::Holds;
 use super::interruptions::is_interrupted;
@@ -17,6 +18,7 @@ use super::obstacle::Obstacle;
 use super::protection;
 use super::record::{Disruptions, Move};
 use super::relocation::PlacementStrategy;
+use super::successors::Successors;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
 use crate::placement::model::machines::Health;
 use crate::placement::model::reason::{Cause, Reason};
@@ -24,11 +26,14 @@ use crate::placement::scheduling::simulation::Simulation;
 
 /// The maximum number of nodes offered at once. Each scan rechecks all of them.
 const MAX_OFFERED: usize = 200;
+/// While this many cordoned nodes wait for their turn to evict, no further one is offered to save money.
+const MAX_QUEUED: usize = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct Offers {
     pub(super) disruptions: Disruptions,
     pub(super) holds: Holds,
+    pub(super) successors: Successors,
     pub(super) budgets: Budgets,
     pub(super) growth: Growth,
     pub(super) empty: BTreeSet<Arc<str>>,
@@ -81,7 +86,30 @@ impl Offers {
         node: &str,
         reason: Reason,
     ) -> Result<(), Obstacle> {
-        self.budgets.admit(context, (&self.disruptions, &self.holds), node, reason)
+        let obstacle = self.successors.of_reason(reason);
+        if let Some(obstacle) = obstacle.filter(|_| !(reason.is_due() && self.is_remedy(context, node))) {
+            return Err(obstacle);
+        }
+        self.budgets.admit(context, (&self.disruptions, &self.holds), node, reason)?;
+        let queued = self.disruptions.evacuations().filter(|(_, evacuation)| evacuation.is_queued);
+        if matches!(reason, Reason::Cheaper | Reason::Underused)
+            && queued.take(MAX_QUEUED).count() == MAX_QUEUED
+        {
+            return Err(Obstacle::OthersStarting);
+        }
+        Ok(())
+    }
+
+    /// See [`Successors::is_remedy`].
+    pub(super) fn is_remedy(&self, context: DisruptionContext<'_>, node: &str) -> bool {
+        context.cluster.nodes.get(node).is_some_and(|node| self.successors.is_remedy(context, node))
+    }
+
+    /// Forgets how replacements for a reason have fared, because their cause has changed or ended.
+    pub(super) fn end_rollout(&mut self, reason: Reason) {
+        self.budgets.restart_slowly(reason);
+        self.holds.end_backoff(reason);
+        self.successors.end_rollout(reason);
     }
 
     /// Records why a node stays.
@@ -111,7 +139,7 @@ impl Offers {
         if self.disruptions.step(name).and_then(Move::cause).is_some() || self.empty.contains(name) {
             return None;
         }
-        let protected = context.cluster.node(name).and_then(|(_, node)| protection::of_node(node));
+        let protected = context.cluster.node(name).and_then(|(_, node)| context.due.node_protection(node));
         let has_pods = context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node));
         protected.map(Obstacle::Protected).or_else(|| self.obstacles.get(name).filter(|_| has_pods).cloned())
     }
@@ -153,21 +181,27 @@ impl Offers {
             let why = "its last scale-down failed, so it is kept for an hour".to_owned();
             return Err(Obstacle::Held(why, Some(until)));
         }
+        let (is_overdue, is_remedy) =
+            (context.due.is_overdue(&node.name), self.successors.is_remedy(context, node));
         let of_workload = |pod: &PodState| {
             let held =
                 protection::of_workload(cluster, pod).map(|why| format!("pod {} {why}", pod.display()));
             (self.holds.of_harm(cluster, pod).or(held.map(Obstacle::Protected)))
+                .or_else(|| self.successors.of_pod(pod).filter(|_| !is_remedy))
                 .or_else(|| self.holds.of_moves(pod))
         };
         // Looking the pods up is most of the cost of a scan, so it is done once.
         let (pods, staying): (Vec<_>, Vec<_>) = cluster.pods_on(node).partition(|pod| pod.must_leave());
         let protected_pod = |runs_once: bool| {
-            let all = pods.iter().chain(&staying).copied();
+            let all = pods.iter().chain(&staying).copied().filter(|_| !is_overdue);
             protection::of_some_pods(now, cluster, all.filter(|pod| pod.template.runs_once() == runs_once))
         };
-        let by_budget =
-            || protection::of_budgets(now, cluster, &pods).or_else(|| protection::of_spread(cluster, &pods));
-        (protection::of_node(object).or_else(|| protected_pod(false)).map(Obstacle::Protected))
+        let by_budget = || {
+            let budget =
+                protection::of_budgets(now, cluster, &pods).filter(|_| !context.deletes_pods(&node.name));
+            budget.or_else(|| protection::of_spread(cluster, &pods))
+        };
+        (context.due.node_protection(object).or_else(|| protected_pod(false)).map(Obstacle::Protected))
             .or_else(|| pods.iter().copied().filter(|pod| pod.pod.deletion.is_none()).find_map(of_workload))
             .or_else(|| by_budget().map(Obstacle::Protected))
             .or_else(|| protected_pod(true).map(Obstacle::Unfinished))
@@ -190,13 +224,23 @@ impl Offers {
         if self.is_full() && !self.disruptions.offered().contains(&node.name) {
             return Err(Obstacle::InUse);
         }
-        match context.due.reason(&node.name) {
-            // A due node that has to wait may still be waste.
-            Some(reason) => (self.admit(context, &node.name, reason))
-                .and_then(|()| self.reserve_for(simulation, context, node, Some(reason)))
-                .or_else(|obstacle| self.reserve_for(simulation, context, node, None).map_err(|_| obstacle)),
-            None => self.reserve_for(simulation, context, node, None),
+        let Some(reason) = context.due.reason(&node.name) else {
+            return self.reserve_for(simulation, context, node, None);
+        };
+        let obstacle = match self
+            .admit(context, &node.name, reason)
+            .and_then(|()| self.reserve_for(simulation, context, node, Some(reason)))
+        {
+            Ok(cause) => return Ok(cause),
+            Err(obstacle) => obstacle,
+        };
+        // A due node that has to wait may still be waste, but then every protection applies.
+        let has_exemption = context.due.is_overdue(&node.name) || self.successors.is_remedy(context, node);
+        if has_exemption && self.screen(DisruptionContext { due: &Due::default(), ..context }, node).is_err()
+        {
+            return Err(obstacle);
         }
+        self.reserve_for(simulation, context, node, None).map_err(|_| obstacle)
     }
 
     /// Reserves destinations for a node that goes because it is `due`, or else for its cost.

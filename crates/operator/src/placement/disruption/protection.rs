@@ -81,6 +81,9 @@ fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static 
         _ if spec.protected_for.is_some_and(is_young) => Some("is annotated as not to be disrupted yet"),
         _ if pod.template.is_per_node() => None,
         _ if cluster.requests.penalties(&pod.pod).is_pinned() => Some(PINNED),
+        _ if rollouts::is_blocked_by_claim(cluster, pod) => Some(
+            "moves by rollout, but its new pod could not use its volume while the old one runs; remove its move-by annotation",
+        ),
         _ if spec.shares_claim() => Some("uses a device claim that other pods may share"),
         _ if spec.resource_claims
             && DeviceNeeds::of(cluster, spec, &[]).is_ok_and(|needs| needs.constrained) =>
@@ -143,11 +146,6 @@ pub(super) fn of_workload(cluster: &Cluster, pod: &PodState) -> Option<&'static 
     }
     if rollouts::is_rolling(cluster, pod) {
         return Some("moves by rollout, and its Deployment is in one already");
-    }
-    if rollouts::is_blocked_by_claim(cluster, pod) {
-        return Some(
-            "moves by rollout, but its new pod could not use its volume while the old one runs; remove its move-by annotation",
-        );
     }
     let (workloads, workload) = (&cluster.workloads, pod.workload());
     let (replicas, scale) = (workloads.replicas(workload), workloads.scale(workload));

@@ -17,8 +17,13 @@ pub(super) fn has_successor(cluster: &Cluster, pod: &PodState) -> bool {
     pod.pod.spec.moves_by_rollout && others.any(|other| cluster.workloads.replicas(other).live > 0)
 }
 
-/// The restart that moves a pod, if it has opted in and is the only replica of a Deployment.
+/// The restart that moves a pod, if it has opted in and can be moved so.
 pub(super) fn restart(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<DeploymentRestart> {
+    requested(now, cluster, pod).filter(|_| !is_blocked_by_claim(cluster, pod))
+}
+
+/// The restart of a pod that has opted in and is the only replica of a Deployment.
+fn requested(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<DeploymentRestart> {
     let spec = Some(&pod.pod.spec).filter(|spec| spec.moves_by_rollout)?;
     let scale = cluster.workloads.scale(pod.workload()).filter(|scale| scale.replicas == 1)?;
     Some(DeploymentRestart {
@@ -35,6 +40,6 @@ pub(super) fn is_blocked_by_claim(cluster: &Cluster, pod: &PodState) -> bool {
     // An ephemeral volume is named after its pod, and the successor gets its own.
     let mut shared = spec.claims.iter().filter(|name| !name.starts_with(&*pod.pod.name));
     let claim = |name: &String| cluster.storage.claims.get(&(spec.namespace.clone(), name.clone()));
-    restart(UnixNanos(0), cluster, pod).is_some()
+    requested(UnixNanos(0), cluster, pod).is_some()
         && shared.any(|name| claim(name).is_some_and(|claim| claim.exclusive))
 }

@@ -104,6 +104,12 @@ impl Rounds {
         overdue
     }
 
+    /// Ends the rounds whose pods have all been evicted, without a verdict.
+    pub(super) fn end_waits(&mut self, cluster: &Cluster) {
+        let is_running = |uid: &Uid| cluster.pods.get(uid).is_some_and(|pod| pod.pod.deletion.is_none());
+        self.open.retain(|_, round| round.pods.iter().any(is_running));
+    }
+
     /// Chooses which of these replicas to evict now, at most `limit`, and adds them to their workload's round.
     pub(super) fn take(
         &mut self,

@@ -97,6 +97,11 @@ pub enum Observation {
     ResourceQuota((String, String), Option<BTreeMap<String, i64>>),
     /// A PodGroup with the gang policy, by namespace and name: how many of its pods must start together.
     PodGroup((String, String), Option<u32>),
+    /// Whether the observed CapacityPools are all that exist. After `false`, no pool counts as deleted.
+    PoolsWatched(bool),
+    /// `false` if the saved state cannot be read, so that none may be saved. `true` follows once it has been read, after its
+    /// [`Self::SavedState`] if there is one.
+    SavedStateRead(bool),
 }
 
 impl From<Input> for Observation {
@@ -286,6 +291,8 @@ pub struct Config {
     /// Whether machines are chosen by CapacityPools.
     pub pools: PoolMode,
     pub(crate) node_taints: NodeTaints,
+    /// The core's `force_delete_at_deadline`.
+    pub(crate) deletes_at_deadline: bool,
 }
 
 /// Whether machines are chosen by CapacityPools.
@@ -335,6 +342,7 @@ impl Default for Config {
             steering: false,
             pools: PoolMode::Auto,
             node_taints: NodeTaints::default(),
+            deletes_at_deadline: false,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashSet};
 
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, PodState};
@@ -35,13 +35,20 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    pub(crate) fn update(&mut self, now: UnixNanos, cluster: &Cluster, has_new_nodes: bool) {
-        self.pods.retain(|uid, _| cluster.pending.contains(uid));
+    pub(crate) fn update(
+        &mut self,
+        now: UnixNanos,
+        cluster: &Cluster,
+        stand_ins: &[PodState],
+        has_new_nodes: bool,
+    ) {
+        let leaving: HashSet<&Uid> = stand_ins.iter().map(|pod| &pod.pod.uid).collect();
+        self.pods.retain(|uid, _| cluster.pending.contains(uid) || leaving.contains(uid));
         // Pods that were pending before this process started may already have machines coming, so list them
         // immediately.
         let admitted = self.started.is_none();
         self.started.get_or_insert(now);
-        for pod in cluster.pending_pods().map(|pod| &pod.pod) {
+        for pod in cluster.pending_pods().chain(stand_ins).map(|pod| &pod.pod) {
             if pod.unschedulable && !self.pods.contains_key(&pod.uid) && cluster.requests.of(pod).is_some() {
                 self.pods.insert(pod.uid.clone(), admitted);
                 self.extend_batch(now);

@@ -100,18 +100,18 @@ pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
     Reverse((requests.len() > 2 || pod.pod.spec.resource_claims, requests.get("cpu"), requests.get("memory")))
 }
 
-/// Assigns every pending pod that fits. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
+/// Assigns every pending pod that fits, and after them the `stand_ins`. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
 /// `planned` gives the node that was bought for a pod. It is tried first, because a search can miss a tight packing.
 /// `is_kept_off` tells whether steering keeps a pod off another node.
 pub(crate) fn run<'a>(
     simulation: &mut Simulation<'a>,
     scope: Scope<'_>,
+    stand_ins: &'a [PodState],
     planned: impl Fn(&PodState) -> Option<&'a NodeState>,
     is_kept_off: impl Fn(&PodState, &NodeState) -> bool,
 ) -> Outcomes<'a> {
     let cluster = simulation.cluster;
-    let mut outcomes: Outcomes<'a> = cluster.pending_pods().map(|pod| (pod, Outcome::Waiting)).collect();
-    outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
+    let mut outcomes = in_order(cluster.pending_pods());
     for (pod, outcome) in &mut outcomes {
         if let Some(node) = nominated(simulation, pod, scope) {
             let has_claims = pod.pod.spec.resource_claims || !pod.pod.spec.claims.is_empty();
@@ -123,6 +123,7 @@ pub(crate) fn run<'a>(
         }
     }
     outcomes.retain(|(pod, _)| !pod.template.is_per_node());
+    outcomes.extend(in_order(stand_ins.iter()));
     assign_planned(simulation, &mut outcomes, |pod| planned(pod).filter(|node| scope.usable(pod)(node)));
     for replicas in outcomes.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
         let Some((first, _)) = replicas.iter().find(|(_, outcome)| *outcome == Outcome::Waiting) else {
@@ -139,6 +140,12 @@ pub(crate) fn run<'a>(
         }
         assign_replicas(simulation, scope, replicas, usable);
     }
+    outcomes
+}
+
+fn in_order<'a>(pods: impl Iterator<Item = &'a PodState>) -> Outcomes<'a> {
+    let mut outcomes: Outcomes<'a> = pods.map(|pod| (pod, Outcome::Waiting)).collect();
+    outcomes.sort_by_cached_key(|(pod, _)| (Reverse(pod.pod.spec.priority), by_size(pod)));
     outcomes
 }
 

@@ -12,6 +12,7 @@ use super::admission::Admission;
 use super::assign::{self, Offered, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
 use super::claims;
+use super::deadlines::Deadlines;
 use super::destinations::Destinations;
 use super::explanation::Explainer;
 use super::gangs;
@@ -54,6 +55,7 @@ pub(crate) struct PendingPod {
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
     pub(crate) attempts: Attempts,
+    pub(crate) deadlines: Deadlines,
     pub(crate) destinations: Destinations,
     pub(crate) losses: Losses,
     pub(crate) unreported: Unreported,
@@ -69,6 +71,8 @@ pub(crate) struct Pending {
     pub(crate) requests: Vec<PendingPod>,
     /// By the pod's uid, with replicas next to each other.
     pub(crate) outcomes: Vec<(Uid, Outcome)>,
+    /// The same for the stand-ins of [`Deadlines`].
+    pub(crate) stand_ins: Vec<(Uid, Outcome)>,
     pub(crate) assigned: ByNode<Importance>,
 }
 
@@ -83,7 +87,8 @@ impl Pending {
         self.admission.is_filling_nodes()
     }
 
-    /// Batches, assigns and lists the pending pods. `settled` are the machines that have just stopped joining.
+    /// Batches, assigns and lists the pending pods and the `stand_ins`, and returns the outcomes of the former. `settled` are
+    /// the machines that have just stopped joining.
     pub(crate) fn plan<'a>(
         &mut self,
         now: UnixNanos,
@@ -96,17 +101,19 @@ impl Pending {
         ),
         settled: &[MachineId],
         (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
+        stand_ins: &'a [PodState],
     ) -> (Outcomes<'a>, Listed) {
         let cluster = simulation.cluster;
-        self.admission.update(now, cluster, !builder.supply.claimed(settled).is_empty());
-        self.attempts.track(now, cluster.pending_pods().map(|pod| pod.workload()));
+        simulation.vacated.extend(self.deadlines.nodes(now, cluster).map(|node| &*node.name));
+        self.admission.update(now, cluster, stand_ins, !builder.supply.claimed(settled).is_empty());
+        self.attempts.track(now, cluster.pending_pods().chain(stand_ins).map(|pod| pod.workload()));
         let scope = Scope { now, machines, attempts: &self.attempts, offered };
         let planned = |pod: &PodState| self.destinations.node(&pod.pod.uid, cluster, machines);
         // Otherwise the shard would give the pod's room to another, while the pod can still go only there.
         let is_kept_off = |pod: &PodState, node: &NodeState| {
             steering.is_closed(&node.name) && self.destinations.awaits_machine(&pod.pod.uid, machines)
         };
-        let mut outcomes = assign::run(simulation, scope, planned, is_kept_off);
+        let mut outcomes = assign::run(simulation, scope, stand_ins, planned, is_kept_off);
         claims::hold_back(simulation, reservations, &mut outcomes);
         let (gangs, awaiting_gang) = gangs::hold_back(cluster, &self.admission, &mut outcomes);
         self.awaiting_gang = awaiting_gang;
@@ -146,6 +153,8 @@ impl Pending {
             "a pod counts on a unit or a node that does not exist"
         );
         self.expect_machines(builder.supply, machines, &outcomes);
+        let of_stand_ins = outcomes.drain(outcomes.len() - stand_ins.len()..);
+        self.stand_ins = of_stand_ins.map(|(pod, outcome)| (pod.pod.uid.clone(), outcome)).collect();
         (outcomes, listed)
     }
 
@@ -328,16 +337,22 @@ impl Pending {
         outcomes: &Outcomes<'_>,
     ) -> Vec<Arc<str>> {
         let mut assigned = ByNode::new();
+        let mut expect = |pod: &PodState, node: &Arc<str>| {
+            let highest = assigned.entry(node.clone()).or_insert(Importance::NONE);
+            *highest = highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod));
+        };
+        for (uid, outcome) in &self.stand_ins {
+            if let (Some(pod), Outcome::Assigned(node)) = (cluster.pods.get(uid), outcome) {
+                expect(pod, node);
+            }
+        }
         self.requests.clear();
         self.outcomes.clear();
         self.outcomes.extend(outcomes.iter().map(|(pod, outcome)| (pod.pod.uid.clone(), outcome.clone())));
         for (pod, outcome) in outcomes {
             let (mut row, mut blocked) = (None, None);
             match outcome {
-                Outcome::Assigned(node) => {
-                    let highest = assigned.entry(node.clone()).or_insert(Importance::NONE);
-                    *highest = highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod));
-                }
+                Outcome::Assigned(node) => expect(pod, node),
                 Outcome::Listed { row: number, .. } => row = Some(*number),
                 Outcome::Blocked(why) => blocked = notices::is_lasting(now, pod).then(|| why.clone()),
                 Outcome::Waiting => {}

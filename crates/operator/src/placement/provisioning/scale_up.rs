@@ -117,7 +117,10 @@ impl<'a> Lister<'a, '_> {
             *outcome == Outcome::Waiting && (gang.is_some() || admission.admits(&pod.pod.uid))
         };
         let pods = replicas.iter().filter(|replica| is_due(replica)).count();
-        if pods == 0 || !is_known || self.inputs.moving.contains(first.workload()) {
+        // A stand-in is not pending, and has no node to get back.
+        let is_moving = self.inputs.moving.contains(first.workload())
+            && simulation.cluster.pending.contains(&first.pod.uid);
+        if pods == 0 || !is_known || is_moving {
             return;
         }
         // If the pod that it follows gets no machine, its own would not be used.

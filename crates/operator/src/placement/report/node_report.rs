@@ -10,15 +10,15 @@ use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::controller::dispositions::Classified;
 use crate::placement::disruption::method::Disposition;
 use crate::placement::model::requests::Importance;
-use crate::placement::model::reservations::Held;
 
 /// The entry of a machine: its disposition, and the highest priority and penalties of its pods.
 pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: Classified) -> NodeUsage {
     let Classified { disposition, progress, retire } = classified;
     let cluster = context.cluster;
     let node = context.machines.all.get(id).and_then(|machine| cluster.nodes.get(machine.node.as_ref()?));
+    let is_spare = matches!(disposition, Disposition::Spare(_));
     let (node_use, reason) = match disposition {
-        Disposition::Keep(reason) => (Use::Busy, reason),
+        Disposition::Keep(reason) | Disposition::Spare(reason) => (Use::Busy, reason),
         Disposition::Empty => (Use::Empty, String::new()),
         Disposition::Movable => (Use::Movable, progress),
         Disposition::Drained => (Use::Drained, String::new()),
@@ -31,7 +31,7 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
         highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod))
     });
     // The lowest priority lets any other cluster take the machine, which is right only if nothing but headroom keeps it here.
-    if node_use == Use::Busy && priority == i32::MIN && !reason.ends_with(Held::SPARE) {
+    if node_use == Use::Busy && priority == i32::MIN && !is_spare {
         priority = 0;
     }
     NodeUsage {
@@ -66,6 +66,8 @@ pub(crate) struct Report {
     pools: Vec<PoolUsage>,
     catalogue_keys: Vec<String>,
     needs_system_node: bool,
+    state_unread: bool,
+    pools_are_limited: bool,
     known_taints: Vec<u32>,
     pub(crate) version: u64,
     counts: BTreeMap<Use, u64>,
@@ -137,6 +139,14 @@ impl Report {
         self.version += u64::from(std::mem::replace(&mut self.needs_system_node, needs) != needs);
     }
 
+    pub(crate) fn set_state_unread(&mut self, is_unread: bool) {
+        self.version += u64::from(std::mem::replace(&mut self.state_unread, is_unread) != is_unread);
+    }
+
+    pub(crate) fn set_pools_are_limited(&mut self, are: bool) {
+        self.version += u64::from(std::mem::replace(&mut self.pools_are_limited, are) != are);
+    }
+
     /// Counts machines by use. `machines` is the total; those without an entry count as joining.
     pub(crate) fn counts(&self, machines: usize) -> BTreeMap<&'static str, u64> {
         let names = [
@@ -160,6 +170,8 @@ impl Report {
             catalogue_keys: self.catalogue_keys.clone(),
             needs_system_node: self.needs_system_node,
             known_taints: self.known_taints.clone(),
+            state_unread: self.state_unread,
+            pools_are_limited: Some(self.pools_are_limited),
         }
     }
 }

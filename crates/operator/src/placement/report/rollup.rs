@@ -61,7 +61,7 @@ impl Placement {
     fn purposes(&self) -> Vec<String> {
         let rows = || self.pending.listing.rows().filter(|_| self.config.report_names);
         let (mut workloads, mut last) = (vec![BTreeSet::new(); rows().count()], None);
-        for (uid, outcome) in &self.pending.outcomes {
+        for (uid, outcome) in self.pending.outcomes.iter().chain(&self.pending.stand_ins) {
             // Replicas are adjacent.
             if let Outcome::Listed { row, .. } = outcome
                 && let Some((all, pod)) = workloads.get_mut(*row).zip(self.cluster.pods.get(uid))

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::placement::disruption::holds::{Backoffs, Holds, Setbacks};
+use crate::placement::disruption::controller::{DisruptionController, SavedDisruption};
+use crate::placement::disruption::holds::{Backoffs, Setbacks};
 use crate::placement::model::daemon_sets::{DaemonSets, Raised};
 use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::machines::Machines;
+use crate::placement::model::pools::Pools;
 use crate::placement::model::revisions::Revisions;
 use crate::placement::provisioning::attempts::Failures;
 use crate::placement::provisioning::pending::Pending;
@@ -33,6 +35,8 @@ pub(crate) struct Saved {
     pub(crate) revisions: Revisions,
     #[serde(skip_serializing_if = "Backoffs::is_empty")]
     pub(crate) backoffs: Backoffs,
+    #[serde(skip_serializing_if = "SavedDisruption::is_empty")]
+    pub(crate) disruption: SavedDisruption,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) daemon_sets: BTreeMap<String, Raised>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -43,17 +47,21 @@ pub(crate) struct Saved {
     /// The nodes for which cheaper machines are requested, and when their pods last changed, in Unix nanoseconds.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) replacing: BTreeMap<String, i64>,
+    /// The last valid spec of each CapacityPool, in JSON.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) pool_specs: BTreeMap<String, String>,
 }
 
 impl Saved {
     pub(crate) fn of(
         (types, daemon_sets): (&InstanceTypes, &DaemonSets),
         pending: &Pending,
-        (replacing, holds): (BTreeMap<String, i64>, &Holds),
+        replacing: BTreeMap<String, i64>,
+        disruption: &mut DisruptionController,
         bootstrap: &str,
-        (revisions, machines, pools): (&Revisions, &Machines, bool),
+        (revisions, machines, pools): (&Revisions, &Machines, &Pools),
     ) -> Self {
-        let (setbacks, backoffs) = holds.saved();
+        let (setbacks, backoffs) = disruption.holds().saved();
         Self {
             format: FORMAT,
             instance_types: types.clone(),
@@ -63,9 +71,11 @@ impl Saved {
             bootstrap: bootstrap.to_owned(),
             revisions: revisions.clone(),
             backoffs,
+            disruption: disruption.saved(),
             daemon_sets: daemon_sets.raised(),
             at_risk: machines.at_risk(),
-            pools,
+            pools: pools.were_used,
+            pool_specs: pools.valid_specs.clone(),
             replacing,
         }
     }
@@ -76,6 +86,8 @@ impl Saved {
             == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
             && (&self.backoffs, &self.daemon_sets, &self.at_risk, self.pools, &self.replacing)
                 == (&other.backoffs, &other.daemon_sets, &other.at_risk, other.pools, &other.replacing)
+            && self.pool_specs == other.pool_specs
+            && self.disruption == other.disruption
             && ((&self.bootstrap, &self.revisions) == (&other.bootstrap, &other.revisions)
                 || (self.instance_types.types.is_empty() && !self.revisions.has_changed()))
     }
@@ -111,6 +123,15 @@ impl Saved {
                     .max_by_key(|facts| facts.devices.len())
                     .into_iter()
                     .for_each(|facts| facts.devices.clear());
+                smaller.to_text()
+            }
+            // Without its spec, an invalid pool still keeps its nodes.
+            text if text.len() > MAX_BYTES && !self.pool_specs.is_empty() => {
+                let mut smaller = self.clone();
+                let mut specs = Vec::from_iter(std::mem::take(&mut smaller.pool_specs));
+                specs.sort_by_key(|(_, spec)| spec.len());
+                specs.truncate(specs.len() / 2);
+                smaller.pool_specs.extend(specs);
                 smaller.to_text()
             }
             text if text.len() > MAX_BYTES => {

@@ -29,6 +29,16 @@ pub(crate) struct Classified {
     pub(crate) retire: bool,
 }
 
+/// The Warning for a node that goes only because its `terminationGracePeriod` has ended.
+fn overridden_protection(context: DisruptionContext<'_>, name: &Arc<str>) -> Option<Command> {
+    let (node, object) = context.cluster.node(name).filter(|_| context.due.is_overdue(name))?;
+    let why =
+        protection::of_node(object).or_else(|| protection::of_pods(context.now, context.cluster, node))?;
+    let message =
+        format!("the pool's terminationGracePeriod has ended, so the node is replaced although {why}");
+    Some(Command::Warn { node: name.clone(), reason: "BigFleetGracePeriodEnded", message })
+}
+
 impl DisruptionController {
     /// Computes and records the disposition of a machine. `None` if it is joining or unknown.
     pub(crate) fn classify(&mut self, context: DisruptionContext<'_>, id: &MachineId) -> Option<Classified> {
@@ -56,7 +66,9 @@ impl DisruptionController {
                     disposition = Disposition::Keep("the disruption budget for empty nodes is 0".to_owned());
                 }
             }
-            (Disposition::Keep(why), Some(reason)) => *why = describe_wait(reason, why),
+            (Disposition::Keep(why) | Disposition::Spare(why), Some(reason)) => {
+                *why = describe_wait(reason, why)
+            }
             _ => {}
         }
         let step = self.lifecycle.offers.disruptions.step(name);
@@ -109,8 +121,7 @@ impl DisruptionController {
                 Disposition::Drained
             });
         }
-        let protected = node.object.as_deref().and_then(protection::of_node);
-        if let Some(reason) = protected.or_else(|| protection::of_pods(context.now, context.cluster, node)) {
+        if let Some(reason) = context.due.protection(context.now, context.cluster, node) {
             return Some(Disposition::Keep(reason));
         }
         let expected = if let Some((reason, _)) = context.held.booked.get(&node.name) {
@@ -120,13 +131,14 @@ impl DisruptionController {
         } else if self.lifecycle.offers.is_destination(&node.name) {
             Some(Obstacle::Destination.to_string())
         } else {
-            context.held.spare.contains(&node.name).then(|| Held::SPARE.to_owned())
+            None
         };
-        let is_requested = node.object.as_deref().is_some_and(protection::is_requested);
-        let is_cordoned = node.schedulable_since.is_none() && !is_requested;
-        release(Some(node), expected.is_some()).or_else(|| {
+        let is_spare = context.held.spare.contains(&node.name);
+        let is_cordoned = node.schedulable_since.is_none() && !context.due.overrides_cordon(node);
+        release(Some(node), expected.is_some() || is_spare).or_else(|| {
             Some(match is_cordoned.then(|| "the node is cordoned".to_owned()).or(expected) {
                 Some(why) => Disposition::Keep(why),
+                None if is_spare => Disposition::Spare(Held::SPARE.to_owned()),
                 None if matches!(step, Some(Move::Offered { .. })) => Disposition::Movable,
                 None => Disposition::Keep(
                     self.lifecycle.offers.obstacles.get(&node.name).unwrap_or(&Obstacle::InUse).to_string(),
@@ -147,6 +159,7 @@ impl DisruptionController {
                 if self.lifecycle.offers.disruptions.evacuation(&node).is_none() {
                     *self.started.entry(cause.reason).or_default() += 1;
                     self.backlog.record_start(context.now, cause.reason);
+                    self.commands.extend(overridden_protection(context, &node));
                     self.lifecycle.begin(context, &node, id.clone(), cause);
                 }
                 if let Some(evacuation) = self.lifecycle.offers.disruptions.evacuation_mut(&node) {
@@ -173,7 +186,7 @@ impl DisruptionController {
             Disposition::Movable | Disposition::Drained => {
                 offers.disruptions.step(&node).and_then(Move::cause).unwrap_or(empty)
             }
-            Disposition::Keep(_) | Disposition::Failed(_) => return None,
+            Disposition::Keep(_) | Disposition::Spare(_) | Disposition::Failed(_) => return None,
         };
         Some((node, cause))
     }
