@@ -5,11 +5,11 @@ use bigfleet_proto::v1alpha1::TransferPhase::{Close, Offer};
 use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
 use bigfleet_proto::v1alpha1::instruct_ack::Outcome;
 use bigfleet_proto::v1alpha1::{CrossShardDrain, Shortfall};
-use bigfleet_types::CapacityType;
-use bigfleet_types::MachineState::{Configured, Idle};
+use bigfleet_types::MachineState::{Configured, Idle, Speculative};
+use bigfleet_types::{CapacityType, Machine, Operator, PenaltyBucket, Profile, keys};
 
 use crate::core_coordinated::{Coordinated, in_rack, racks, selector, transfer};
-use crate::core_model::{Op, need, priced};
+use crate::core_model::{Op, need, need_of, priced, requires};
 use crate::core_ownership::slots;
 
 fn set(shard: &mut Coordinated, rules: &str) {
@@ -110,4 +110,48 @@ fn a_lent_host_counts_against_the_lenders_share_also_after_a_restart() {
     shard.rollup("c", vec![need(1, 3)]);
     shard.instruct(transfer(Close, ("a", "b"), &[]));
     assert_eq!((shard.count(Configured), shard.calls(Op::Create)), (2, 0));
+}
+
+/// Cluster `low` fills the fleet's limit of three machines at priority 0. Then `high` needs two of another type. Returns
+/// how many it gets.
+fn taken_at_the_limit(rules_of_low: &str, penalty_of_low: PenaltyBucket, priority_of_high: i32) -> usize {
+    let slot = |(instance_type, number): (&str, u32)| Machine {
+        instance_type: instance_type.into(),
+        ..priced(
+            in_rack(&format!("{instance_type}{number}"), Speculative, "r1"),
+            CapacityType::OnDemand,
+            1.0,
+            0.0,
+        )
+    };
+    let of_type = |instance_type, priority, penalty, machines| {
+        let requirement = requires(keys::INSTANCE_TYPE, Operator::In, &[instance_type]);
+        let profile = Profile::new(vec![requirement], Vec::new(), priority, penalty, PenaltyBucket::ZERO);
+        vec![need_of(profile.into(), machines)]
+    };
+    let mut shard = Coordinated::new(itertools::iproduct!(["x", "y"], 0..4).map(slot));
+    shard.assign(racks(1, &["r1"]));
+    set(&mut shard, &format!("fleet: {{limits: {{machines: 3}}}}\nclusters: {{low: {{{rules_of_low}}}}}"));
+    shard.rollup("low", of_type("x", 0, penalty_of_low, 3));
+    shard.wait(15);
+    shard.rollup("high", of_type("y", priority_of_high, PenaltyBucket::ZERO, 2));
+    shard.wait(60);
+    let hosts = Vec::from_iter(shard.model.machines.values().filter(|machine| machine.host.is_some()));
+    assert_eq!(hosts.len(), 3);
+    hosts.iter().filter(|machine| &*machine.instance_type == "y" && machine.state == Configured).count()
+}
+
+#[test]
+fn at_the_fleet_limit_a_higher_priority_gets_another_type_whatever_the_penalties() {
+    for penalty in [PenaltyBucket::ZERO, PenaltyBucket::PINNED] {
+        assert_eq!([0, 1].map(|priority| taken_at_the_limit("", penalty, priority)), [0, 2], "{penalty:?}");
+    }
+}
+
+#[test]
+fn at_the_fleet_limit_floors_and_spared_pods_keep_their_machines() {
+    assert_eq!(taken_at_the_limit("floor: {machines: 2}", PenaltyBucket::ZERO, 1), 1);
+    let spares = "preemption: {sparePinned: true}";
+    assert_eq!(taken_at_the_limit(spares, PenaltyBucket::PINNED, 1), 0);
+    assert_eq!(taken_at_the_limit(spares, PenaltyBucket::ZERO, 1), 2);
 }

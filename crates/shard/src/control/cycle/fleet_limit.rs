@@ -139,13 +139,13 @@ impl LimitReviewer<'_> {
         let wanted =
             filled.max().unwrap_or(1).max(1).min(fitting(&rules.limits, &usage.cluster(cluster).all, slot));
 
-        let preemptor = (rules.capped(need.profile.priority()), need.profile.interruption());
+        let priority = rules.capped(need.profile.priority());
         let others = self.inventory.configured_clusters().filter(|other| *other != cluster);
         let records =
             others.flat_map(|other| self.inventory.of(other)).filter_map(|id| self.inventory.get(id));
         let mut ranked = Vec::from_iter(records.filter_map(|record| {
             let machine = &*record.machine;
-            let rank = engine.victim_rank(&machine.id, preemptor)?;
+            let rank = engine.victim_rank_by_priority(&machine.id, priority)?;
             let is_usable = machine.capacity().covers(&need.min_unit)
                 && bigfleet_engine::matches(&need.profile, machine)
                 && machine.can_join(Some(cluster));
@@ -175,7 +175,7 @@ impl LimitReviewer<'_> {
                 need_key: None,
                 hint: Hint::default(),
                 grace: rank.grace(),
-                preemptor_priority: preemptor.0,
+                preemptor_priority: priority,
             });
             let fit = fitting(&policy.fleet_limits, &left, slot);
             if fit > bought {
