@@ -43,7 +43,7 @@ impl SafetyMetrics {
             avoided_offerings: gauge(
                 r,
                 "avoided_offerings",
-                "Offerings that are used last, because their Creates or those of similar ones have failed",
+                "Offerings that are used last, because of an interruption, or because their Creates or those of similar ones have failed",
             ),
             policy_file_invalid: gauge(
                 r,

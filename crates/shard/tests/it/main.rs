@@ -13,6 +13,8 @@ mod core_faults;
 mod core_field_reports;
 mod core_held_hosts;
 mod core_identity;
+mod core_installations;
+mod core_interruptions;
 mod core_load;
 mod core_model;
 mod core_operator_failures;

@@ -12,7 +12,7 @@ use crate::control::machines::engine_sync::EngineSync;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{InFlight, Operation};
 use crate::control::state::inventory::record::{Offering, Record, offering_of, provider_of};
-use crate::control::state::obstacle::shortened;
+use crate::control::state::obstacle::{describe_offering, shortened};
 use crate::control::state::placement::proposals::Proposals;
 use crate::control::state::restrictions::avoidance::Failure;
 use crate::control::state::restrictions::failures::{FailureScope, subject};
@@ -99,6 +99,18 @@ impl FailureHandler<'_> {
         }
     }
 
+    /// Avoids the offering of a spot host that is interrupted.
+    pub(crate) fn on_interruption(&mut self, now: UnixNanos, host: &Arc<Machine>) {
+        if let Some(pause) = self.restrictions.avoidance.interrupted(now, host) {
+            let offering = describe_offering(&offering_of(host));
+            warn!(
+                machine = %host.id, seconds = pause.as_secs(),
+                "a host of {offering} is interrupted; other machines are preferred for a while"
+            );
+        }
+        self.effects.needs_cycle = true;
+    }
+
     /// Ends the failure streaks of an operation that reached its target state.
     pub(crate) fn count_success(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight) {
         if let Some(machine) = self.inventory.machine(id).filter(|machine| machine.is_single_use()) {
@@ -183,6 +195,9 @@ impl FailureHandler<'_> {
 
     /// Refreshes the slots that are avoided more or less than at the last decision.
     fn review_avoidance(&mut self, now: UnixNanos) {
+        for host in self.restrictions.avoidance.interruptions.take_discovered(self.inventory) {
+            self.on_interruption(now, &host);
+        }
         let avoidance = &mut self.restrictions.avoidance;
         let (wake, changed) =
             (avoidance.next_change, avoidance.review(now, self.inventory.capacity_counts()));

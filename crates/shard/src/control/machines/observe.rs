@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::validate::machine::other_owner;
+use bigfleet_proto::validate::machine::{other_identity, other_owner, without_identity};
 use bigfleet_types::{
     Attribution, ClusterId, Machine, MachineId, MachineState, Observed, Resources, UnixNanos,
 };
@@ -16,9 +16,13 @@ use crate::control::machines::disputes::{DisputeHandler, MAY_JOIN_WITHIN};
 use crate::control::machines::failures::FailureHandler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::machines::update::MachineUpdater;
+use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::operation::{InFlight, Operation, Poll, Stage};
 use crate::control::state::inventory::record::{Offering, Record, Release, lacks_price};
+use crate::control::state::ownership::evidence::Proof;
+use crate::control::state::ownership::identities::Origin;
 use crate::control::state::restrictions::cooldowns::cooldown_after;
+use crate::control::state::restrictions::interruptions::is_interruption;
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
     Sessions, ShortfallTracker, Tombstones,
@@ -55,11 +59,32 @@ impl Observer<'_> {
     pub(crate) fn adopt(&mut self, now: UnixNanos, reported: &Arc<Machine>) {
         let reported = &self.ownership.regard(reported);
         let id = &reported.id;
+        self.ownership.evidence.foreign.remove(id);
         let is_known = self.inventory.get(id).is_some();
         if other_owner(reported).is_some() || !(is_known || self.ownership.owns(reported)) {
             self.ownership.skip(reported);
             return RollbackHandler!(self).disown(now, id);
         }
+        let Some((cluster, identity)) = reported.cluster.as_ref().zip(other_identity(reported)) else {
+            return self.apply(now, reported);
+        };
+        let origin = self.ownership.origin(cluster, identity);
+        if origin == Origin::Foreign {
+            return RollbackHandler!(self).disown_foreign(now, reported);
+        }
+        self.apply(now, &Arc::new(without_identity(reported)));
+        let is_bound = self.inventory.machine(id).is_some_and(|machine| machine.cluster == reported.cluster);
+        let host = Host::Unverified(identity.clone());
+        if origin == Origin::Own {
+            self.ownership.prove_by_identity(cluster, identity);
+        } else if is_bound && self.inventory.get(id).is_some_and(|record| record.host != host) {
+            MachineUpdater!(self).change(now, id, |record| record.host = host);
+        }
+    }
+
+    /// [`Self::adopt`] for a machine that belongs in the inventory.
+    fn apply(&mut self, now: UnixNanos, reported: &Arc<Machine>) {
+        let id = &reported.id;
         let reported = &self.without_implausible(now, reported);
         let Some(record) = self.inventory.get(id) else {
             let lacks_cluster = reported.state == MachineState::Configuring && reported.cluster.is_none();
@@ -68,10 +93,12 @@ impl Observer<'_> {
             }
             // The cluster had a machine after all, so its operator must show a node of it.
             let first_of = reported.cluster.as_ref().filter(|of| self.inventory.of(of).next().is_none());
-            if let Some(operator) = first_of.and_then(|of| self.ownership.evidence.operators.get_mut(of)) {
-                operator.is_proven = false;
+            let operator = first_of.and_then(|of| self.ownership.evidence.operator_mut(of));
+            if let Some(operator) = operator.filter(|operator| operator.proof == Proof::Shown) {
+                operator.proof = Proof::Presumed;
             }
             MachineUpdater!(self).insert(now, reported.clone());
+            self.restrictions.avoidance.interruptions.discover(reported);
             self.effects.needs_cycle = true;
             return self.sync_operation(now, id, reported, false);
         };
@@ -84,6 +111,7 @@ impl Observer<'_> {
         if let Some(machine) = merged {
             let after = machine.state;
             self.count_transition(record, &machine);
+            let is_interrupted = is_interruption(&before, &machine);
             let owned = record.in_flight.is_some();
             let delivery = self.delivery(id, &machine);
             MachineUpdater!(self).change(now, id, |record| {
@@ -99,6 +127,9 @@ impl Observer<'_> {
                 record.machine = Arc::new(machine);
             });
             self.effects.needs_cycle |= before.state != after || !owned;
+            if is_interrupted {
+                FailureHandler!(self).on_interruption(now, &before);
+            }
             if let Some((class, promised, delivered)) = delivery {
                 FailureHandler!(self).learn_shape(now, class, &promised, &delivered);
             }
@@ -256,10 +287,10 @@ impl Observer<'_> {
             );
             MachineUpdater!(self).back_off(now, id);
             // A provider that has lost its store answers the same, and the host then joins after all.
-            if operation == Operation::Configure {
-                MachineUpdater!(self).await_join(now, id, before.cluster.clone(), now.after(MAY_JOIN_WITHIN));
-                let is_silent = |of: &ClusterId| self.restrictions.protection.since(now, None, of).is_some();
-                self.ownership.evidence.may_have_grown.extend(before.cluster.clone().filter(is_silent));
+            if let Some(cluster) = before.cluster.as_ref().filter(|_| operation == Operation::Configure) {
+                MachineUpdater!(self).await_join(now, id, cluster.clone(), now.after(MAY_JOIN_WITHIN));
+                let is_silent = self.restrictions.protection.since(now, None, cluster).is_some();
+                self.ownership.evidence.cluster_mut(cluster).may_have_grown |= is_silent;
             }
         }
     }

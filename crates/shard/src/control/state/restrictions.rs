@@ -4,6 +4,7 @@ pub(crate) mod avoidance;
 pub(crate) mod cooldowns;
 pub(crate) mod failures;
 pub(crate) mod fleet_limit;
+pub(crate) mod interruptions;
 pub(crate) mod protection;
 pub(crate) mod shapes;
 pub(crate) mod unavailable;

@@ -7,6 +7,7 @@ use bigfleet_engine::fleet_policy::{Usage, is_elastic};
 use bigfleet_engine::{Handle, Purpose};
 use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Resources, UnixNanos, keys};
 
+use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::operation::InFlight;
 
 /// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
@@ -33,8 +34,7 @@ pub(crate) struct Record {
     pub(crate) in_flight: Option<Box<InFlight>>,
     /// Whether it is Idle after a Create, or was Idle when the shard first saw it.
     may_be_booting: bool,
-    /// Whether this process saw that no cluster has pods on its host, because the host was drained, deleted or created.
-    pub(crate) is_emptied: bool,
+    pub(crate) host: Host,
     /// `None` while every field has its default.
     extra: Option<Box<Extra>>,
 }
@@ -73,26 +73,8 @@ pub(crate) struct Extra {
     pub(crate) is_surplus: bool,
     /// Failed machines and those whose node failed: the progress of their release.
     pub(crate) release: Release,
-    /// Configured or Draining, although the provider does not have it in this cluster.
-    pub(crate) dispute: Option<Dispute>,
-    /// Idle after the provider undid a Configure: the cluster that the host may have joined all the same.
-    pub(crate) may_have_joined: Option<ClusterId>,
     /// The provider reports a price of 0, and the record has the last one before that.
     pub(crate) has_stale_price: bool,
-}
-
-/// A provider's record that contradicts a binding which no Drain has ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Dispute {
-    pub(crate) since: UnixNanos,
-    /// The provider has the machine in another cluster. Otherwise it has it in none, and cannot drain it.
-    pub(crate) is_rebound: bool,
-    /// A cluster has confirmed the provider's record, so the next one applies.
-    pub(crate) is_conceded: bool,
-    /// When the cluster's word that it has no Ready node counts, because the host has had the time to join.
-    pub(crate) concede_at: Option<UnixNanos>,
-    /// The machine was returned to its cluster without its attribution, and the cluster has not said what runs on it.
-    pub(crate) is_unreported: bool,
 }
 
 /// How far the release of an unusable machine has come.
@@ -123,6 +105,12 @@ pub(crate) fn lacks_price(machine: &Machine) -> bool {
     machine.price.nano() == 0 && is_elastic(machine.capacity_type)
 }
 
+/// Whether a spot machine has the probability by which a provider announces its interruption.
+pub(crate) fn is_announced(machine: &Machine) -> bool {
+    machine.capacity_type == CapacityType::Spot
+        && machine.interruption_probability.nano() >= INTERRUPTION_NOTICE
+}
+
 pub(crate) fn offering_of(machine: &Machine) -> Offering {
     let node_class = machine.labels.get(keys::NODE_CLASS).cloned();
     (
@@ -150,7 +138,7 @@ impl Record {
             advertised: if joins_later { machine.capacity().clone() } else { Resources::EMPTY },
             in_flight: None,
             may_be_booting: state == MachineState::Idle,
-            is_emptied: false,
+            host: Host::first_seen(state),
             extra: (state == MachineState::Draining).then(unknown_drain),
             machine,
         }
@@ -186,11 +174,6 @@ impl Record {
             || (self.state() == MachineState::Idle && self.extra().node_failed)
     }
 
-    /// Whether the provider's record is being overruled.
-    pub(crate) fn is_disputed(&self) -> bool {
-        self.extra().dispute.is_some_and(|dispute| !dispute.is_conceded)
-    }
-
     /// Whether it costs money, and the provider has never said how much.
     pub(crate) fn is_unpriced(&self) -> bool {
         lacks_price(&self.machine)
@@ -211,10 +194,7 @@ impl Record {
         let extra = self.extra();
         // A provider may declare a high probability for every machine, so a new host gets its first join and the retries.
         let is_new = extra.meant_for.is_some() || extra.reserved_for.is_some() || extra.failures_in_a_row > 0;
-        extra.retired
-            || (self.machine.capacity_type == CapacityType::Spot
-                && self.machine.interruption_probability.nano() >= INTERRUPTION_NOTICE
-                && !is_new)
+        extra.retired || (is_announced(&self.machine) && !is_new)
     }
 
     /// The cluster whose operator receives this machine's state: the one that it is bound to or was created
@@ -228,7 +208,7 @@ impl Record {
     pub(crate) fn count_usage(&self, usage: &mut Usage, sign: i64) {
         let extra = self.extra();
         // A host that may have joined counts against that cluster's limits.
-        let joined = extra.may_have_joined.clone().map(|cluster| {
+        let joined = self.host.may_have_joined().cloned().map(|cluster| {
             let mut machine = Machine::clone(&self.machine);
             machine.cluster = Some(cluster);
             machine
@@ -253,15 +233,7 @@ impl Record {
         if matches!(state, MachineState::Speculative | MachineState::Failed | MachineState::Configured) {
             self.advertised = Resources::EMPTY;
         }
-        self.is_emptied = match (before, state) {
-            (_, MachineState::Configured) => false,
-            (MachineState::Draining | MachineState::Creating, MachineState::Idle)
-            | (
-                MachineState::Draining | MachineState::Deleting | MachineState::Failed,
-                MachineState::Speculative,
-            ) => true,
-            _ => self.is_emptied,
-        };
+        self.host = std::mem::take(&mut self.host).entered(before, state);
         if self.extra.is_none() && state != MachineState::Failed {
             return;
         }
@@ -274,8 +246,6 @@ impl Record {
         };
         extra.stuck = false;
         extra.withheld = false;
-        extra.may_have_joined = None;
-        extra.dispute.take_if(|_| !matches!(state, MachineState::Configured | MachineState::Draining));
         if state != MachineState::Creating {
             extra.unaccepted = false;
             let key = extra.created_for.take();

@@ -5,7 +5,7 @@
 //! failures have repeated and differ in everything that the scope leaves open.
 //!
 //! That is a guess, so suspected slots are avoided and not withheld: the engine still takes them for pods that nothing
-//! else holds, those least like the failures first.
+//! else holds, those least like the failures first. The same holds for the offerings of [`Interruptions`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -20,6 +20,7 @@ use crate::control::state::inventory::capacity_counts::CapacityCounts;
 use crate::control::state::inventory::record::{Named, Offering, offering_of};
 use crate::control::state::obstacle::{Obstacle, at_provider, of_class};
 use crate::control::state::restrictions::failures::MEMORY;
+use crate::control::state::restrictions::interruptions::Interruptions;
 
 /// Longer than the search for other capacity, so that a pod does not return to what has just failed it.
 const FIRST_PAUSE: Duration = Duration::from_mins(1);
@@ -140,11 +141,12 @@ struct Evidence {
 #[derive(Debug, Default)]
 pub(crate) struct Avoidance {
     evidence: BTreeMap<Scope, Evidence>,
+    pub(crate) interruptions: Interruptions,
     /// The rest is as of the last review.
     avoided: BTreeSet<Scope>,
     /// The avoided scopes that no other contains, the widest first.
     widest: Vec<Scope>,
-    /// How many avoided scopes contain each offering, without zeros.
+    /// How many avoided scopes contain each offering, plus one if it was interrupted. Without zeros.
     levels: BTreeMap<Offering, u8>,
     /// When time alone changes what is avoided.
     pub(crate) next_change: Option<UnixNanos>,
@@ -194,6 +196,12 @@ impl Avoidance {
         widest
     }
 
+    /// Counts the interruption of a host. Returns the pause that it begins, if any.
+    pub(crate) fn interrupted(&mut self, now: UnixNanos, host: &Arc<Machine>) -> Option<Duration> {
+        self.reviewed = None;
+        self.interruptions.count(now, host)
+    }
+
     /// Clears the scopes of a machine that was created. Returns the widest one that was suspected.
     pub(crate) fn succeeded(&mut self, machine: &Machine) -> Option<Scope> {
         if self.evidence.is_empty() {
@@ -222,14 +230,14 @@ impl Avoidance {
         let is_current = self
             .reviewed
             .replace(classes.next())
-            .is_some_and(|known| known == classes.next() || self.avoided.is_empty());
+            .is_some_and(|known| known == classes.next() || self.next_change.is_none());
         if is_current && self.next_change.is_none_or(|at| now < at) {
             return BTreeSet::new();
         }
         let ends =
             self.evidence.iter().filter_map(|(scope, evidence)| Some((scope, self.end(scope, evidence)?)));
         let ends = Vec::from_iter(ends.filter(|(_, end)| *end > now));
-        self.next_change = ends.iter().map(|(_, end)| *end).min();
+        self.next_change = ends.iter().map(|(_, end)| *end).chain(self.interruptions.review(now)).min();
         self.avoided = ends.into_iter().map(|(scope, _)| scope.clone()).collect();
         let is_widest = |scope: &&Scope| {
             let offering = offering_of(&self.evidence[*scope].machine);
@@ -237,11 +245,13 @@ impl Avoidance {
                 .any(|other| other != **scope && other.contains(scope) && self.avoided.contains(&other))
         };
         self.widest = self.avoided.iter().filter(is_widest).cloned().collect();
-        let level = |offering: Offering| {
-            let level = Scope::all(&offering).map(|scope| u8::from(self.avoided.contains(&scope))).sum();
+        let level = |slot: &Machine| {
+            let offering = offering_of(slot);
+            let scopes: u8 = Scope::all(&offering).map(|scope| u8::from(self.avoided.contains(&scope))).sum();
+            let level = scopes + u8::from(self.interruptions.is_paused(slot));
             (level > 0).then_some((offering, level))
         };
-        let levels = classes.from(0).filter_map(|(_, class)| level(offering_of(&class.sample))).collect();
+        let levels = classes.from(0).filter_map(|(_, class)| level(&class.sample)).collect();
         let before = std::mem::replace(&mut self.levels, levels);
         let all = before.keys().chain(self.levels.keys());
         all.filter(|offering| before.get(*offering) != self.levels.get(*offering)).cloned().collect()
@@ -271,7 +281,8 @@ impl Avoidance {
         Some(Obstacle::new(Cause::CreatesFailing, message, evidence.since))
     }
 
-    /// What is unavailable to a row: the scopes of all types, and those that have failed its cluster. Empty for nothing.
+    /// What is unavailable to a row: the scopes of all types, those that have failed its cluster, and the offerings in
+    /// which that was interrupted. Empty for nothing.
     pub(crate) fn unavailable(&self, cluster: &ClusterId, profile: &Profile) -> String {
         let concerns = |scope: &&Scope| {
             self.evidence.get(*scope).is_some_and(|evidence| {
@@ -280,8 +291,8 @@ impl Avoidance {
                     && evidence.machine.can_join(Some(cluster))
             })
         };
-        let named = self.widest.iter().filter(concerns).take(NAMED);
-        Vec::from_iter(named.filter_map(|scope| Some(self.describe(scope)?.0))).join("; ")
+        let failed = self.widest.iter().filter(concerns).filter_map(|scope| Some(self.describe(scope)?.0));
+        Vec::from_iter(failed.chain(self.interruptions.describe(cluster, profile)).take(NAMED)).join("; ")
     }
 }
 
