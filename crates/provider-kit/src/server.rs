@@ -43,7 +43,7 @@ use crate::faults::Faults;
 use crate::instance::{Instance, Invalid};
 use crate::kind::Kind;
 use crate::store::{self, Store};
-use crate::table::{Ack, Call, Change, Checks, Refusal, Table, Unreadable, Work};
+use crate::table::{Ack, Call, Change, Checks, Refusal, Table, Unreadable, Work, operation_base};
 use crate::unavailable::{Refusals, Unavailable};
 use driver::Driver;
 use journal::Journal;
@@ -287,7 +287,7 @@ impl Provider {
     async fn prepare(&self, source: Source<'_>, lost: &[Work]) -> Result<Vec<Instance>, StartError> {
         let identity = ids::random_u64()?.max(1);
         // Operation ids are idempotency keys at the cloud, so each new store counts from a random number.
-        let numbered = |change| Change { operations: identity >> 2, ..change };
+        let numbered = |change| Change { operations: operation_base(identity), ..change };
         let (_, durable) =
             self.shared.journal.plan(|table| ((), table.plan_identity(identity).map(numbered)));
         durable.wait().await.map_err(StartError::NotStored)?;

@@ -9,6 +9,7 @@
 
 mod catalogue;
 pub mod tags;
+mod unlisted;
 
 use std::time::Duration;
 
@@ -22,6 +23,7 @@ use crate::blob::Blob;
 
 pub use catalogue::{Catalogue, NodeClass, Offering, Taint};
 pub use tags::Tags;
+pub use unlisted::Unlisted;
 
 /// The calls to a platform with single-use hosts. None of them waits for a host to boot or to end.
 #[async_trait]
@@ -34,8 +36,14 @@ pub trait Platform: Send + Sync + 'static {
 
     /// All hosts whose tag [`tags::PROVIDER`] is this provider's name. The kit ignores any others.
     ///
-    /// Return an error rather than a partial list, because a missing host counts as gone.
+    /// Return an error rather than a partial list, because a host that stays missing counts as gone.
     async fn hosts(&self) -> Result<Vec<Host>, Error>;
+
+    /// Like [`Platform::hosts`], but may leave out what cannot be listed now, so that the rest keeps working. The kit
+    /// calls only this method. By default it calls [`Platform::hosts`].
+    async fn listing(&self) -> Result<Listing, Error> {
+        Ok(Listing::new(self.hosts().await?, Vec::new()))
+    }
 
     /// Starts a host for `operation.machine`, with `tags` attached in the same request. Use
     /// `operation.operation_id` as the idempotency key. Calls run concurrently.
@@ -53,7 +61,7 @@ pub trait Platform: Send + Sync + 'static {
         let _ = events;
     }
 
-    /// How long a new host may be missing from [`Platform::hosts`]. Default 2 min.
+    /// How long a host may be missing from listings, after its launch or later, before it counts as gone. Default 2 min.
     fn listing_lag(&self) -> Duration {
         Duration::from_secs(120)
     }
@@ -66,6 +74,32 @@ pub trait Platform: Send + Sync + 'static {
     /// The pause between calls of [`Platform::hosts`] while a host boots or ends. Default 2 s.
     fn poll_interval(&self) -> Duration {
         Duration::from_secs(2)
+    }
+}
+
+/// The provider's hosts, as far as they can be listed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct Listing {
+    /// All hosts outside of `unlisted`, and any that are known within it.
+    pub hosts: Vec<Host>,
+    /// The parts of the platform whose hosts may be missing.
+    pub unlisted: Vec<Unlisted>,
+}
+
+impl Listing {
+    /// Creates a listing, which is complete if `unlisted` is empty.
+    #[must_use]
+    pub fn new(hosts: Vec<Host>, unlisted: Vec<Unlisted>) -> Self {
+        Self { hosts, unlisted }
+    }
+
+    /// The hosts of a complete listing. A platform with partial listings implements [`Platform::hosts`] with this.
+    ///
+    /// # Errors
+    /// The reason of the first unlisted part.
+    pub fn complete(self) -> Result<Vec<Host>, Error> {
+        self.unlisted.first().map_or(Ok(self.hosts), |part| Err(Error::new(&part.reason)))
     }
 }
 

@@ -34,9 +34,15 @@ pub use list::Page;
 pub use plan::{Ack, Binding, Call, Checks, Command, Failure, Outcome, Plan, Refusal, Token, Work};
 pub use record::Record;
 pub(crate) use record::placeholder;
+pub(crate) use single_use::adopted_drain;
 
 /// The number of removed machine ids kept for deltas. A cursor older than these gets a full list.
 const MAX_TOMBSTONES: usize = 10_000;
+
+/// The number from which a new store with this identity counts its operations.
+pub(crate) fn operation_base(identity: u64) -> u64 {
+    identity >> 2
+}
 
 /// A stored change is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -21,7 +21,7 @@ use crate::backend::{Error, Operation};
 use crate::blob::Blob;
 use crate::program::environment;
 use crate::scrub::scrub;
-use crate::single_use::{Catalogue, Events, Host, Platform, Tags};
+use crate::single_use::{Catalogue, Events, Host, Listing, Platform, Tags, Unlisted};
 use crate::unavailable::Unavailable;
 
 /// The pause between `watch` requests, so that a program that responds at once does not use a whole core.
@@ -85,8 +85,11 @@ enum Call<'a> {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct Hosts {
-    /// All hosts of this provider. A new one may be missing for two minutes.
+    /// All hosts of this provider, except those of `unlisted`. One that is missing for two minutes counts as gone.
     hosts: Vec<Host>,
+    /// The zones, node classes or clusters whose hosts cannot be listed now.
+    #[serde(default)]
+    unlisted: Vec<Unlisted>,
     /// Whether the program implements `watch`. Only the first response counts.
     #[serde(default)]
     can_watch: bool,
@@ -140,9 +143,13 @@ impl Platform for Exec {
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, Error> {
-        let Hosts { hosts, can_watch } = self.call(Call::Hosts, None).await?;
+        self.listing().await?.complete()
+    }
+
+    async fn listing(&self) -> Result<Listing, Error> {
+        let Hosts { hosts, unlisted, can_watch } = self.call(Call::Hosts, None).await?;
         self.can_watch.store(can_watch, Ordering::Relaxed);
-        Ok(hosts)
+        Ok(Listing::new(hosts, unlisted))
     }
 
     async fn launch(&self, operation: Operation<'_>, tags: &Tags, blob: &Blob) -> Result<(), Error> {

@@ -167,6 +167,12 @@ impl Provider {
     pub(super) async fn clean_up(&self, request: &Request, mut out: OwnedWriteHalf) -> std::io::Result<()> {
         let changes = request.action != Action::List && !request.dry_run;
         let _exclusive = if changes { Some(self.shared.repairing.lock().await) } else { None };
+        // Whether a single-use host may be terminated depends on its present state.
+        if let (Some(driver), Action::Release) = (&self.shared.driver, request.action)
+            && let Err(error) = driver.poll(self).await
+        {
+            return out.write_all(&json_line(&Line::Refused(error.to_string()))?).await;
+        }
         for id in &request.machines {
             if let Err(reason) = self.check_failed(id) {
                 let report = Report::new(id, &pb::Machine::default(), Err(reason));

@@ -2,15 +2,17 @@
 //!
 //! A bound machine owns the hosts that are tagged with the id of its Configure, which is called its *launch* here.
 
+mod adoption;
 mod hosts;
 mod slots;
+mod snapshot;
+mod termination;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use bigfleet_net::backoff::Backoff;
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::MachineId;
 use parking_lot::Mutex;
@@ -22,15 +24,15 @@ use crate::blob::Blob;
 use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::scrub::scrub;
-use crate::single_use::{Host, HostState, Platform, tags};
-use crate::table::{Outcome, Work, placeholder};
+use crate::single_use::{HostState, Platform, Unlisted, tags};
+use crate::table::{Outcome, Work, adopted_drain, placeholder};
 use crate::unavailable::Unavailable;
-use hosts::Listing;
+use adoption::Owner;
+use snapshot::Snapshot;
+pub(super) use termination::Scope;
 
 /// After this many failed listings in a row nothing is launched, because no launch could be followed.
 const LISTING_FAILURES: u32 = 3;
-/// How long the acknowledgement of a Drain waits for the platform.
-const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(5);
 
 pub(crate) struct Driver {
     platform: Arc<dyn Platform>,
@@ -44,7 +46,7 @@ pub(crate) struct Driver {
     pub(super) reserving: tokio::sync::Mutex<()>,
     /// Held during a listing, so that listings are applied in order.
     polling: tokio::sync::Mutex<()>,
-    listing: watch::Sender<Arc<Listing>>,
+    snapshot: watch::Sender<Arc<Snapshot>>,
     /// Asks for another listing.
     wanted: Notify,
     /// The launches whose hosts the platform has agreed to terminate.
@@ -57,6 +59,16 @@ struct State {
     windows: HashMap<slots::Key, slots::Window>,
     /// What the catalogue reports as unavailable.
     unavailable: Vec<Unavailable>,
+    /// What the latest listing could not cover.
+    unlisted: Vec<Unlisted>,
+    /// The cluster of each node class that has only one. It outlasts the class while that cluster is unlisted.
+    only_clusters: BTreeMap<String, String>,
+    /// The clusters for which this process has been asked to launch a host.
+    served: HashSet<Owner>,
+    /// The launches whose machines failed only because of listings, which later ones may contradict.
+    lost: HashSet<String>,
+    /// When each adopted launch of a Failed machine was first found to have ended.
+    unreleased: HashMap<String, Instant>,
     /// The node class of each machine that is not Speculative.
     in_use: BTreeMap<MachineId, String>,
     /// When a reconciliation first saw each refused machine.
@@ -87,7 +99,7 @@ impl Driver {
             state: Mutex::default(),
             reserving: tokio::sync::Mutex::default(),
             polling: tokio::sync::Mutex::default(),
-            listing: watch::Sender::new(Arc::new(Listing::new(started))),
+            snapshot: watch::Sender::new(Arc::new(Snapshot::new(started, Vec::new()))),
             wanted: Notify::new(),
             terminating: watch::Sender::default(),
         }
@@ -117,65 +129,33 @@ impl Driver {
     }
 
     /// What the machine's host was last known to wait for.
-    pub(super) fn detail(&self, id: &MachineId) -> Option<String> {
+    fn detail(&self, id: &MachineId) -> Option<String> {
         let launch = self.launch_of(id)?;
         Some(self.state.lock().launches.get(&launch)?.detail.clone()).filter(|detail| !detail.is_empty())
     }
 
-    /// Waits for the next listing that says something about `launch`, and returns its hosts.
-    async fn next_hosts(&self, launch: &str) -> Vec<Host> {
-        let mut listings = self.listing.subscribe();
-        loop {
-            self.wanted.notify_one();
-            // Cannot fail, because `self` holds the sender.
-            let _ = listings.changed().await;
-            let listing = Arc::clone(&listings.borrow_and_update());
-            if let Some(hosts) = self.hosts_of(&listing, launch) {
-                return hosts.to_vec();
-            }
+    /// Records that `work` has timed out, and returns what it waited for.
+    pub(super) fn note_timeout(&self, work: &Work) -> Option<String> {
+        let (launch, snapshot) = (self.launch_of(&work.machine_id)?, self.latest());
+        let is_unseen = !snapshot.listed.contains_key(&launch) || self.state.lock().failures.0 > 0;
+        if work.kind == Kind::Configure && is_unseen {
+            // The host may have joined in time.
+            self.state.lock().lost.insert(launch.clone());
         }
+        snapshot.unlisted(&launch).map(str::to_owned).or_else(|| self.detail(&work.machine_id))
     }
 
-    /// Terminates the hosts of `launch`, and waits until they are gone.
-    pub(super) async fn terminate(&self, launch: &str, grace: Duration) {
-        let mut asked = Vec::new();
-        let mut backoff = Backoff::new(self.platform.poll_interval(), Duration::from_secs(30));
-        let mut hosts = self.listing.borrow().hosts.get(launch).cloned().unwrap_or_default();
-        loop {
-            let mut has_failed = false;
-            for host in hosts {
-                if matches!(host.state, HostState::Terminating | HostState::Terminated)
-                    || asked.contains(&host.id)
-                {
-                    self.note_detail(launch, &host.reason);
-                } else if let Err(error) = self.platform.terminate(&host, grace).await {
-                    tracing::warn!(host = host.id, %error, "cannot terminate a host; trying again");
-                    self.note_detail(launch, &error.to_string());
-                    has_failed = true;
-                    tokio::time::sleep(backoff.next_delay_os()).await;
-                } else {
-                    asked.push(host.id);
-                }
-            }
-            if !has_failed {
-                self.terminating.send_if_modified(|launches| launches.insert(launch.to_owned()));
-            }
-            hosts = self.next_hosts(launch).await;
-            if hosts.iter().all(|host| host.state == HostState::Terminated) {
-                self.state.lock().ended.insert(launch.to_owned(), Instant::now());
-                return;
-            }
-        }
+    fn latest(&self) -> Arc<Snapshot> {
+        Arc::clone(&self.snapshot.borrow())
     }
 
-    /// Waits briefly until the platform has accepted the machine's Drain. A restart without a store finds only such
-    /// Drains again, and shards count one that was acknowledged and lost as a failure.
-    pub(super) async fn await_acceptance(&self, id: &MachineId) {
-        let Some(launch) = self.launch_of(id) else { return };
-        let mut terminating = self.terminating.subscribe();
-        let accepted = async { terminating.wait_for(|launches| launches.contains(&launch)).await.is_ok() };
-        // The Drain continues either way.
-        let _ = tokio::time::timeout(ACKNOWLEDGE_WITHIN, accepted).await;
+    /// Asks for a listing, and waits for the next one.
+    async fn next_snapshot(&self) -> Arc<Snapshot> {
+        let mut snapshots = self.snapshot.subscribe();
+        self.wanted.notify_one();
+        // Cannot fail, because `self` holds the sender.
+        let _ = snapshots.changed().await;
+        self.latest()
     }
 
     /// The revision under which `machine` can be launched now.
@@ -183,6 +163,9 @@ impl Driver {
         let refusals = self.provider()?.shared.refusals.current(Instant::now());
         self.in_stock(machine).map_err(Error::untouched)?;
         let state = self.state.lock();
+        if let Some(part) = state.unlisted.iter().find(|part| part.covers(machine)) {
+            return Err(Error::untouched(&part.reason));
+        }
         match state.unavailable.iter().chain(&refusals).find(|entry| entry.covers(machine)) {
             Some(entry) => Err(Error::untouched(&entry.reason)),
             None => Ok(state
@@ -207,6 +190,7 @@ impl Backend for Driver {
     }
 
     async fn configure(&self, operation: Operation<'_>, blob: &Blob) -> Result<(), Error> {
+        self.state.lock().served.insert(Owner::of(operation.machine));
         let tags = tags::of_launch(&self.name, operation, &self.admit(operation.machine)?);
         self.note_launch(operation.operation_id, String::new());
         let detail = match self.platform.launch(operation, &tags, blob).await {
@@ -225,12 +209,17 @@ impl Backend for Driver {
     async fn confirm_node_ready(&self, operation: Operation<'_>) -> Result<(), Error> {
         let launch = operation.operation_id;
         let refused = |reason: String| Error::refused(Unavailable::offering(operation.machine, reason));
+        let lost = |reason: String| {
+            self.state.lock().lost.insert(launch.to_owned());
+            Error::new(reason)
+        };
         loop {
-            let hosts = self.next_hosts(launch).await;
+            let snapshot = self.next_snapshot().await;
+            let Some(hosts) = self.hosts_of(&snapshot, launch) else { continue };
             let Some(host) = hosts.first() else {
                 let recorded = self.provider()?.machine(operation.id.as_str()).and_then(|it| it.host.clone());
                 if recorded.is_some_and(|host| host.r#ref != placeholder(operation.id.as_str())) {
-                    return Err(Error::new("host gone: it ended before its node was Ready"));
+                    return Err(lost("host gone: it ended before its node was Ready".to_owned()));
                 }
                 // Without an error, a restart came before the launch, which says nothing about the offering.
                 return Err(self
@@ -240,11 +229,13 @@ impl Backend for Driver {
             match host.state {
                 HostState::Starting => self.note_detail(launch, &host.reason),
                 HostState::Ready => return Ok(()),
-                HostState::Refused => {
-                    self.terminate(launch, Duration::ZERO).await;
+                HostState::Refused if self.is_own(&self.provider()?, host) => {
+                    self.terminate(launch, Duration::ZERO, Scope::Own).await;
                     return Err(refused(hosts::describe(host, "did not start")));
                 }
-                _ => return Err(Error::new(hosts::describe(host, "stopped before its node was Ready"))),
+                // The shard that it belongs to releases it.
+                HostState::Refused => return Err(lost(hosts::describe(host, "did not start"))),
+                _ => return Err(lost(hosts::describe(host, "stopped before its node was Ready"))),
             }
         }
     }
@@ -252,7 +243,8 @@ impl Backend for Driver {
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
         let launch =
             self.launch_of(operation.id).ok_or_else(|| Error::new("the machine has no launch on record"))?;
-        self.terminate(&launch, Duration::from_secs(operation.grace_seconds.unsigned_abs())).await;
+        let scope = if operation.operation_id == adopted_drain(&launch) { Scope::Own } else { Scope::All };
+        self.terminate(&launch, Duration::from_secs(operation.grace_seconds.unsigned_abs()), scope).await;
         Ok(())
     }
 
@@ -290,8 +282,9 @@ impl Backend for Driver {
             )
         });
         let (failures, error) = &state.failures;
-        let unlisted = (*failures >= LISTING_FAILURES).then(|| Unavailable::all(error));
-        unlisted.into_iter().chain(state.unavailable.iter().cloned()).chain(full).collect()
+        let all = (*failures >= LISTING_FAILURES).then(|| Unavailable::all(error));
+        let unlisted = state.unlisted.iter().flat_map(|part| state.slots_of(part));
+        all.into_iter().chain(unlisted).chain(state.unavailable.iter().cloned()).chain(full).collect()
     }
 
     async fn resume(&self, work: &Work) -> Result<Outcome, Error> {

@@ -79,8 +79,8 @@ impl Provider {
         Ok(instances)
     }
 
-    /// Reconciles with the back end's list: adds new machines, updates known ones, fails vanished ones. Invalid instances
-    /// are left out with a warning and never count as vanished.
+    /// Reconciles with the back end's list: adds new machines, updates known ones, fails vanished ones and takes
+    /// back those that reappear. Invalid instances are left out with a warning and never count as vanished.
     ///
     /// # Errors
     /// The back end or the store failed. Some changes may have been applied.
@@ -141,7 +141,14 @@ impl Provider {
         let mut changed = 0;
         for chunk in instances.chunks(CHUNK) {
             let ids: Vec<MachineId> = chunk.iter().map(|i| MachineId::trusted(i.id.as_str())).collect();
-            let plan = |table: &mut Table, at: usize| table.plan_instance(&chunk[at], hosts_as_of);
+            // A machine is not taken back during a release, which may be deleting its host.
+            let no_release = self.shared.repairing.try_lock().ok();
+            let plan = |table: &mut Table, at: usize| {
+                let returned = no_release
+                    .as_ref()
+                    .and_then(|_| table.plan_reappeared(&chunk[at], hosts_as_of.is_some()));
+                returned.or_else(|| table.plan_instance(&chunk[at], hosts_as_of))
+            };
             changed += self.change_all(&ids, plan).await?;
         }
         if backend.is_authoritative() {

@@ -86,7 +86,7 @@ impl Provider {
                     Err(format!("the back end panicked in {}", work.kind).into())
                 }
                 Err(_elapsed) => {
-                    let detail = shared.driver.as_ref().and_then(|driver| driver.detail(&work.machine_id));
+                    let detail = shared.driver.as_ref().and_then(|driver| driver.note_timeout(&work));
                     let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
                     Err(scrub(&(timed_out(work.kind, limit) + &detail), None).into())
                 }

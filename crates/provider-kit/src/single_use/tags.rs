@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bigfleet_proto::v1alpha1 as pb;
+use bigfleet_proto::validate::machine::{IDENTITY_KEY, OWNER_KEY};
 use prost::Message as _;
 
 use crate::backend::Operation;
@@ -16,7 +17,7 @@ use crate::backend::Operation;
 /// Tag values by key.
 pub type Tags = BTreeMap<String, String>;
 
-/// The provider's name, which distinguishes installations that share a platform.
+/// The provider's name, by which it finds its hosts.
 pub const PROVIDER: &str = "bigfleet-provider";
 /// The machine's id.
 pub const MACHINE: &str = "bigfleet-machine";
@@ -26,6 +27,9 @@ pub const CLUSTER: &str = "bigfleet-cluster";
 pub const OPERATION: &str = "bigfleet-operation";
 /// The node class's revision at the launch.
 pub const REVISION: &str = "bigfleet-revision";
+/// The identity of the cluster, if the shard sent one. The record has it too, but may be cut or damaged.
+const IDENTITY: &str = "bigfleet-cluster-identity";
+const MOST_VALUE_BYTES: usize = 256;
 /// The time of the launch, in Unix seconds.
 const LAUNCHED: &str = "bigfleet-launched";
 /// The prefix of the numbered parts of the machine's record, in protobuf and Base64.
@@ -44,18 +48,29 @@ pub(crate) fn of_launch(provider: &str, operation: Operation<'_>, revision: &str
         (REVISION, revision.to_owned()),
         (LAUNCHED, now().as_secs().to_string()),
     ];
+    let identity =
+        identity(&machine).filter(|it| it.len() <= MOST_VALUE_BYTES).map(|it| (IDENTITY, it.clone()));
+    let most_parts = MOST_PARTS - usize::from(identity.is_some());
     // The labels go first, because the Node has them too.
-    let too_long = |machine: &pb::Machine| machine.encoded_len() > PART_BYTES * MOST_PARTS;
+    let too_long = |machine: &pb::Machine| machine.encoded_len() > PART_BYTES * most_parts;
     if too_long(&machine) {
         machine.labels.clear();
+    }
+    if too_long(&machine) {
+        machine.shard_metadata.retain(|key, _| key == OWNER_KEY);
     }
     if too_long(&machine) {
         machine.shard_metadata.clear();
     }
     let record = machine.encode_to_vec();
-    let parts = record.chunks(PART_BYTES).take(MOST_PARTS).enumerate();
+    let parts = record.chunks(PART_BYTES).take(most_parts).enumerate();
     let parts = parts.map(|(n, part)| (format!("{RECORD}{n}"), STANDARD.encode(part)));
-    named.into_iter().map(|(key, value)| (key.to_owned(), value)).chain(parts).collect()
+    named.into_iter().chain(identity).map(|(key, value)| (key.to_owned(), value)).chain(parts).collect()
+}
+
+/// What distinguishes the machine's cluster from another with the same id.
+pub(crate) fn identity(machine: &pb::Machine) -> Option<&String> {
+    machine.shard_metadata.get(IDENTITY_KEY)
 }
 
 /// The time since the launch; `None` if the tag is damaged.
@@ -72,12 +87,15 @@ pub(crate) fn machine(tags: &Tags) -> pb::Machine {
     let text: String = (0..MOST_PARTS).map_while(|n| tags.get(&format!("{RECORD}{n}")).cloned()).collect();
     let record = STANDARD.decode(text).ok().and_then(|bytes| pb::Machine::decode(&bytes[..]).ok());
     // `single_use` follows the size in the encoding, so a record that was cut before the size lacks it.
-    let record = record.filter(|machine| machine.single_use).unwrap_or_else(|| pb::Machine {
+    let mut record = record.filter(|machine| machine.single_use).unwrap_or_else(|| pb::Machine {
         instance_type: "unknown".to_owned(),
         capacity_type: pb::CapacityType::OnDemand.into(),
         single_use: true,
         ..pb::Machine::default()
     });
+    if let Some(identity) = tags.get(IDENTITY) {
+        record.shard_metadata.insert(IDENTITY_KEY.to_owned(), identity.clone());
+    }
     let tag = |key| tags.get(key).cloned().unwrap_or_default();
     pb::Machine { id: tag(MACHINE), cluster: tag(CLUSTER), ..record }
 }

@@ -11,7 +11,7 @@ use super::{Change, Record, Table, wire_resources};
 use crate::defects::Defect;
 use crate::instance::Instance;
 
-/// The `last_error` of a machine whose host has vanished.
+/// The `last_error` of a machine whose host has vanished. Stores have no other record of that, so it must not change.
 pub(crate) const HOST_GONE: &str = "host gone: the back end no longer has it";
 
 impl Table {
@@ -58,6 +58,27 @@ impl Table {
             MachineState::Idle | MachineState::Configured => self.plan_failure(id.as_str(), HOST_GONE),
             _ => None,
         }
+    }
+
+    /// Plans to take back a machine that had vanished, if `instance` shows it with the same host. A back end that does
+    /// not track hosts need not show one.
+    pub(crate) fn plan_reappeared(&mut self, instance: &Instance, knows_hosts: bool) -> Option<Change> {
+        let (id, record) =
+            self.records.get_key_value(instance.id.as_str()).filter(|(_, it)| it.has_vanished())?;
+        let (id, host) = (id.clone(), record.machine().host.clone()?);
+        let is_same = instance.host.as_ref().map_or(!knows_hosts, |listed| listed.reference == host.r#ref);
+        is_same.then(|| self.plan_return(&id, host))?
+    }
+
+    /// Plans that a Failed machine is Configured again with `host`, or Idle if it has no cluster.
+    pub(crate) fn plan_return(&mut self, id: &MachineId, host: pb::HostRef) -> Option<Change> {
+        let mut record = self.records.get(id).filter(|record| record.state == MachineState::Failed)?.clone();
+        let machine = record.edit();
+        machine.host = Some(host);
+        machine.last_error.clear();
+        let state = if machine.cluster.is_empty() { MachineState::Idle } else { MachineState::Configured };
+        record.enter(state);
+        Some(self.change(record, None))
     }
 
     /// Plans a machine that is already bound, for seeding. `None` when the id is known.
@@ -109,6 +130,11 @@ impl Table {
 }
 
 impl Record {
+    /// Whether the machine was Idle or Configured, and failed only because the back end did not list its host.
+    pub(crate) fn has_vanished(&self) -> bool {
+        self.state == MachineState::Failed && self.machine().last_error == HOST_GONE
+    }
+
     pub(super) fn fail(&mut self, reason: &str) {
         let reason = if reason.is_empty() { "failed; no reason was given" } else { reason };
         self.edit().last_error = reason.to_owned();

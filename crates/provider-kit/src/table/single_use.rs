@@ -3,10 +3,21 @@
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
 
-use super::{Change, Record, Table};
+use super::{Change, Record, Table, operation_base};
 use crate::kind::Kind;
 
+/// The operation id of a Drain that began with the adoption of `launch`, and that no shard asked for.
+pub(crate) fn adopted_drain(launch: &str) -> String {
+    format!("{launch}-drain")
+}
+
 impl Table {
+    /// Whether this table made the operation id. Each table counts from a random number that its identity gives.
+    pub(crate) fn has_issued(&self, operation_id: &str) -> bool {
+        let number = operation_id.rsplit('-').next().and_then(|number| number.parse::<u64>().ok());
+        number.is_some_and(|number| operation_base(self.identity) < number && number <= self.operations)
+    }
+
     /// Plans to edit a machine without changing its state. Returns `None` if nothing changed.
     pub(crate) fn plan_edit(
         &mut self,
@@ -37,8 +48,7 @@ impl Table {
             return None;
         }
         let mut record = Record::new(machine, state);
-        let drain =
-            (state == MachineState::Draining).then(|| (Kind::Drain, format!("{launch}-drain").into()));
+        let drain = (state == MachineState::Draining).then(|| (Kind::Drain, adopted_drain(launch).into()));
         record.operations = [(Kind::Configure, launch.into())].into_iter().chain(drain).collect();
         Some(self.change(record, None))
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bigfleet_provider_kit::backend::{Backend, Created, Error, Operation};
 use bigfleet_provider_kit::fakecloud::{FakeCloud, Profile};
-use bigfleet_provider_kit::{Blob, Instance, MemStore, Options, Provider, StartError, Timeouts};
+use bigfleet_provider_kit::{Binding, Blob, Instance, MemStore, Options, Provider, StartError, Timeouts};
 use bigfleet_types::MachineState::{Failed, Idle, Speculative};
 use tonic_health::pb::health_client::HealthClient;
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus};
@@ -138,6 +138,27 @@ async fn work_that_goes_wrong_fails_the_machine_and_says_why() {
     })
     .await;
     assert_eq!(failed.last_error, "fine never became Ready");
+    handle.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_machine_that_one_description_lacks_is_taken_back_with_the_same_host() {
+    let (backend, handle) = start(vec![host("idle"), host("replaced"), host("broken")]).await;
+    let handle = handle.unwrap();
+    let provider = handle.provider();
+    let binding = Binding { cluster: "prod".into(), ..Binding::default() };
+    provider.add_bound(&host("bound"), &binding).await.unwrap();
+    provider.fail("broken", "its disk died").await.unwrap();
+    let before = ["idle", "bound"].map(|id| provider.machine(id));
+    backend.instances.lock().unwrap().clear();
+    assert_eq!(provider.reconcile().await.unwrap().changed, 3);
+
+    let mut replaced = host("replaced");
+    replaced.host.as_mut().unwrap().reference = "another".into();
+    *backend.instances.lock().unwrap() = vec![host("idle"), host("bound"), host("broken"), replaced];
+    provider.reconcile().await.unwrap();
+    assert_eq!(["idle", "bound"].map(|id| provider.machine(id)), before);
+    assert_eq!(["broken", "replaced"].map(|id| provider.machine(id).unwrap().state), [number(Failed); 2]);
     handle.shutdown().await.unwrap();
 }
 

@@ -1,15 +1,19 @@
 //! Single-use machines, on a platform whose hosts change only when a test says so.
 
+mod listings;
+mod ownership;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::exec::Exec;
 use bigfleet_provider_kit::program::Program;
-use bigfleet_provider_kit::single_use::{Catalogue, Events, Host, HostState, Platform, Tags, tags};
+use bigfleet_provider_kit::single_use::{
+    Catalogue, Events, Host, HostState, Listing, Platform, Tags, Unlisted, tags,
+};
 use bigfleet_provider_kit::{
-    Blob, FileStore, Handle, MemStore, Operation, Options, Provider, Store, Timeouts, Unavailable,
-    async_trait, pb,
+    Blob, FileStore, Handle, MemStore, Operation, Options, Provider, Store, Unavailable, async_trait, pb,
 };
 use bigfleet_types::MachineState::{self, Configured, Configuring, Draining, Failed, Idle, Speculative};
 use parking_lot::Mutex;
@@ -24,6 +28,9 @@ struct World {
     hosts: Vec<Host>,
     launch_error: Option<Error>,
     list_error: Option<Error>,
+    /// How many of the next listings lack every host.
+    empty_listings: usize,
+    unlisted: Vec<Unlisted>,
     /// How many of the next terminations fail.
     throttled: usize,
     lag: Duration,
@@ -43,7 +50,15 @@ impl Platform for Manual {
     async fn hosts(&self) -> Result<Vec<Host>, Error> {
         let mut world = self.0.lock();
         world.listings += 1;
+        if world.empty_listings > 0 {
+            world.empty_listings -= 1;
+            return Ok(Vec::new());
+        }
         world.list_error.clone().map_or(Ok(world.hosts.clone()), Err)
+    }
+
+    async fn listing(&self) -> Result<Listing, Error> {
+        Ok(Listing::new(self.hosts().await?, self.0.lock().unlisted.clone()))
     }
 
     async fn launch(&self, operation: Operation<'_>, tags: &Tags, _blob: &Blob) -> Result<(), Error> {
@@ -92,13 +107,8 @@ fn world() -> Arc<Mutex<World>> {
     Arc::new(Mutex::new(World { catalogue, ..World::default() }))
 }
 
-async fn serve(
-    platform: impl Platform,
-    name: &str,
-    timeouts: Timeouts,
-    store: impl Store,
-) -> (Handle, Client) {
-    let options = Options { reconcile_interval: None, timeouts, ..Options::default() };
+async fn serve(platform: impl Platform, name: &str, options: Options, store: impl Store) -> (Handle, Client) {
+    let options = Options { reconcile_interval: None, ..options };
     let listener = bigfleet_net::listen::bind("127.0.0.1:0").await.unwrap();
     let handle = Provider::start_single_use(listener, Arc::new(platform), name, options, Box::new(store))
         .await
@@ -109,7 +119,17 @@ async fn serve(
 
 impl Rig {
     async fn start(world: Arc<Mutex<World>>, store: impl Store) -> Self {
-        let (handle, client) = serve(Manual(Arc::clone(&world)), "ours", Timeouts::default(), store).await;
+        Self::start_with(world, store, |_| ()).await
+    }
+
+    async fn start_with(
+        world: Arc<Mutex<World>>,
+        store: impl Store,
+        edit: impl FnOnce(&mut Options),
+    ) -> Self {
+        let mut options = Options::default();
+        edit(&mut options);
+        let (handle, client) = serve(Manual(Arc::clone(&world)), "ours", options, store).await;
         Self { world, handle, client }
     }
 
@@ -221,14 +241,13 @@ async fn a_host_that_never_starts_is_terminated_before_it_counts_as_refused() {
 
 #[tokio::test]
 async fn a_launch_that_times_out_keeps_its_host_until_the_release() {
-    let (world, timeouts) =
-        (world(), Timeouts { configure: Duration::from_millis(200), ..Timeouts::default() });
-    let (handle, client) = serve(Manual(Arc::clone(&world)), "ours", timeouts, MemStore).await;
-    let rig = Rig { world, handle, client };
+    let rig =
+        Rig::start_with(world(), MemStore, |it| it.timeouts.configure = Duration::from_millis(200)).await;
     let id = rig.launch().await;
     let failed = settled(&rig.client, &id, Failed).await;
     assert_eq!((failed.refused, &*failed.cluster), (false, "prod"));
     assert_eq!(rig.world.lock().hosts[0].state, HostState::Starting);
+    rig.change(|world| world.hosts[0].state = HostState::Ready).await;
     rig.client.release(&id).await.unwrap();
     rig.end_host(&id, Failed).await;
     settled(&rig.client, &id, Speculative).await;
@@ -255,7 +274,7 @@ async fn a_restart_without_a_store_rebuilds_only_its_own_machines() {
     let before = (rig.get(&running).await, rig.free("small"));
     let world = rig.stop().await;
     world.lock().hosts[1].state = HostState::Terminating;
-    let (other, _) = serve(Manual(Arc::clone(&world)), "theirs", Timeouts::default(), MemStore).await;
+    let (other, _) = serve(Manual(Arc::clone(&world)), "theirs", Options::default(), MemStore).await;
     assert!(other.provider().machines().iter().all(|it| it.host.is_none()));
 
     let rig = Rig::start(world, MemStore).await;
@@ -419,7 +438,7 @@ async fn the_example_script_launches_interrupts_terminates_and_refuses() {
     let program =
         Program::of(["python3", script, folder.path().to_str().unwrap()].map(str::to_owned)).unwrap();
     let (handle, client) =
-        serve(Exec::new(program, None, 0, false), "exec", Timeouts::default(), MemStore).await;
+        serve(Exec::new(program, None, 0, false), "exec", Options::default(), MemStore).await;
     let id = handle.provider().machines()[0].id.clone();
     client.create(&id).await.unwrap();
     let launch = client.configure(&id, "prod").await.unwrap().operation_id;

@@ -14,6 +14,7 @@ use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::scrub::scrub;
 use crate::server::Provider;
+use crate::server::driver::{Driver, Scope};
 use crate::server::timeouts::timed_out;
 use crate::table::{Change, Record, Table, Work, wire_state};
 
@@ -45,22 +46,7 @@ impl Provider {
         let backend = &self.shared.backend;
         let unchanged = |table: &Table| table.has_same_failure(id, failed);
         if let Some(driver) = &self.shared.driver {
-            if !request.dry_run {
-                if let Some(launch) = failed.launch() {
-                    let grace = Duration::from_secs(request.grace_seconds.into());
-                    let limit = self.shared.options.timeouts.drain + grace;
-                    timeout(limit, driver.terminate(launch, grace))
-                        .await
-                        .map_err(|_| timed_out(Kind::Drain, limit))?;
-                }
-                let plan = |table: &mut Table| unchanged(table).then(|| table.plan_release(id, None))?;
-                self.store_release(id, plan).await?;
-                driver.refresh(self, id).await;
-            }
-            return Ok(format!(
-                "Speculative ({})",
-                failed.launch().map_or("no host", |_| "terminate the host")
-            ));
+            return self.release_single_use(driver, id, failed, request, drain).await;
         }
         if instance.is_none() && backend.is_authoritative() {
             if !request.dry_run {
@@ -110,6 +96,48 @@ impl Provider {
             self.store_release(id, plan).await?;
         }
         Ok(format!("{state} ({steps})"))
+    }
+
+    async fn release_single_use(
+        &self,
+        driver: &Driver,
+        id: &MachineId,
+        failed: &Record,
+        request: &Request,
+        drain: Drain,
+    ) -> Result<String, String> {
+        let is_from_shard = drain == Drain::RequiredUnlessDeleted;
+        let scope =
+            if is_from_shard || request.machines.contains(id.as_str()) { Scope::All } else { Scope::Own };
+        let launch = match failed.launch() {
+            Some(launch)
+                if is_from_shard || driver.check_release(self, launch, scope, drain == Drain::Skip)? =>
+            {
+                Some(launch)
+            }
+            _ => None,
+        };
+        if !request.dry_run {
+            if let Some(launch) = launch {
+                {
+                    let _lock = self.shared.locks.hold(id).await;
+                    if !self.shared.journal.read().has_same_failure(id, failed) {
+                        return Err(MOVED_ON.to_owned());
+                    }
+                    driver.give_up(launch);
+                }
+                let grace = Duration::from_secs(request.grace_seconds.into());
+                let limit = self.shared.options.timeouts.drain + grace;
+                let terminated = timeout(limit, driver.terminate(launch, grace, scope)).await;
+                terminated.map_err(|_| timed_out(Kind::Drain, limit))?;
+            }
+            let plan = |table: &mut Table| {
+                table.has_same_failure(id, failed).then(|| table.plan_release(id, None))?
+            };
+            self.store_release(id, plan).await?;
+            driver.refresh(self, id).await;
+        }
+        Ok(format!("Speculative ({})", launch.map_or("no host", |_| "terminate the host")))
     }
 
     async fn store_release(

@@ -1,6 +1,6 @@
 //! Lists the platform's hosts for all machines at once, and updates the machines from the list and from pushed events.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,31 +10,17 @@ use bigfleet_types::{MachineId, MachineState};
 use tokio::sync::Notify;
 
 use super::Driver;
+use super::snapshot::{Snapshot, has_joined};
 use crate::backend::Error;
 use crate::scrub::scrub;
 use crate::server::{DescribeError, NotStored, Provider};
-use crate::single_use::{Event, Events, Host, HostState, tags};
-use crate::table::{Change, HOST_GONE, Table, Work, placeholder};
+use crate::single_use::{Event, Events, Host, HostState, Listing, Unlisted, tags};
+use crate::table::{Change, HOST_GONE, Table};
 
 /// The interruption probability by which shards recognise an announcement.
 const ANNOUNCED: f64 = 0.99;
 /// How long a pushed event waits for its host to be listed.
 const NOTICE_KEPT: Duration = Duration::from_secs(600);
-
-/// The provider's hosts by launch.
-pub(super) struct Listing {
-    pub(super) began: Instant,
-    /// A launch has several hosts only if the platform ignored its idempotency key. Terminated ones come last.
-    pub(super) hosts: HashMap<String, Vec<Host>>,
-    /// The machine of each host that has one, by host id.
-    machines: HashMap<String, MachineId>,
-}
-
-impl Listing {
-    pub(super) fn new(began: Instant) -> Self {
-        Self { began, hosts: HashMap::new(), machines: HashMap::new() }
-    }
-}
 
 pub(super) fn describe(host: &Host, what: &str) -> String {
     let separator = if host.reason.is_empty() { "" } else { ": " };
@@ -55,6 +41,10 @@ impl Driver {
             )
             .into());
         }
+        self.check_name(provider).await?;
+        let vanished =
+            provider.scan(|_, it| it.launch().filter(|_| it.has_vanished()).map(str::to_owned)).await;
+        self.state.lock().lost.extend(vanished);
         self.reconcile(provider).await?;
         let (tasks, stop) = (&provider.shared.tasks, &provider.shared.stop);
         let (sender, mut events) = tokio::sync::mpsc::unbounded_channel();
@@ -107,22 +97,29 @@ impl Driver {
         }
     }
 
-    async fn poll(&self, provider: &Provider) -> Result<usize, DescribeError> {
+    /// The hosts that have this provider's name.
+    pub(super) async fn list(&self, provider: &Provider) -> Result<Listing, DescribeError> {
+        let mut listing = provider.query(self.platform.listing()).await?;
+        listing.hosts.retain(|host| host.tag(tags::PROVIDER) == self.name);
+        for part in &mut listing.unlisted {
+            part.reason = scrub(&part.reason, None);
+        }
+        Ok(listing)
+    }
+
+    /// Lists the hosts, and returns the number of changed machines.
+    pub(in crate::server) async fn poll(&self, provider: &Provider) -> Result<usize, DescribeError> {
         let _in_order = self.polling.lock().await;
         let result = async {
-            let mut listing = Listing::new(Instant::now());
-            let mut hosts = provider.query(self.platform.hosts()).await?;
-            hosts.retain(|host| host.tag(tags::PROVIDER) == self.name);
-            hosts.sort_by_cached_key(|host| (host.state == HostState::Terminated, host.id.clone()));
-            for mut host in hosts {
-                if host.state == HostState::Ready && host.reference.is_empty() {
-                    host.reference.clone_from(&host.id);
-                }
-                listing.hosts.entry(host.tag(tags::OPERATION).to_owned()).or_default().push(host);
-            }
-            let changed = self.apply(provider, &mut listing).await.map_err(|error| not_stored(&error))?;
-            // Published last, so that a machine has its real host before it becomes Configured.
-            self.listing.send_replace(Arc::new(listing));
+            let began = Instant::now();
+            let Listing { hosts, unlisted } = self.list(provider).await?;
+            let mut snapshot = Snapshot::new(began, hosts);
+            let applied = self.apply(provider, &mut snapshot, &unlisted).await;
+            let changed = applied.map_err(|error| not_stored(&error))?;
+            // Published last, so that a machine has its real host before it becomes Configured, and no slot is offered
+            // again before its host is adopted.
+            self.snapshot.send_replace(Arc::new(snapshot));
+            self.set_unlisted(unlisted);
             Ok::<_, DescribeError>(changed)
         }
         .await;
@@ -137,58 +134,143 @@ impl Driver {
         result
     }
 
-    /// The hosts of `launch`. Returns `None` if none is listed, but one may still appear.
-    pub(super) fn hosts_of<'a>(&self, listing: &'a Listing, launch: &str) -> Option<&'a [Host]> {
-        listing.hosts.get(launch).map(Vec::as_slice).or_else(|| {
-            let launched = self.state.lock().launches.get(launch).map_or(self.started, |launch| launch.at);
-            (listing.began >= launched + self.platform.listing_lag()).then_some(&[])
-        })
+    fn set_unlisted(&self, unlisted: Vec<Unlisted>) {
+        let mut state = self.state.lock();
+        for part in unlisted.iter().filter(|part| !state.unlisted.contains(part)) {
+            let Unlisted { reason, cluster, node_class, zone } = part;
+            tracing::warn!(
+                cluster,
+                node_class,
+                zone,
+                reason,
+                "cannot list some hosts; withholding their slots"
+            );
+        }
+        state.unlisted = unlisted;
     }
 
-    async fn apply(&self, provider: &Provider, listing: &mut Listing) -> Result<usize, NotStored> {
+    /// The hosts of `launch`. Returns `None` if none is listed, but one may still appear.
+    pub(super) fn hosts_of<'a>(&self, snapshot: &'a Snapshot, launch: &str) -> Option<&'a [Host]> {
+        if let Some(hosts) = snapshot.listed.get(launch) {
+            return Some(hosts);
+        }
+        let launched = self.state.lock().launches.get(launch).map_or(self.started, |launch| launch.at);
+        let (lag, is_terminating) = (self.platform.listing_lag(), self.terminating.borrow().contains(launch));
+        let is_gone =
+            snapshot.began >= launched + lag && snapshot.confirms_absence(launch, is_terminating, lag);
+        is_gone.then_some(&[])
+    }
+
+    /// Whether every host of `launch` is known to be gone.
+    pub(super) fn has_ended(&self, snapshot: &Snapshot, launch: &str) -> bool {
+        let hosts = self.hosts_of(snapshot, launch);
+        hosts.is_some_and(|hosts| hosts.iter().all(|host| host.state == HostState::Terminated))
+    }
+
+    async fn apply(
+        &self,
+        provider: &Provider,
+        snapshot: &mut Snapshot,
+        unlisted: &[Unlisted],
+    ) -> Result<usize, NotStored> {
         let mut bound = provider.scan(|id, record| Some((id.clone(), record.launch()?.to_owned()))).await;
         let mut known: HashSet<_> = bound.iter().map(|(_, launch)| launch.clone()).collect();
         {
             let (mut state, lag) = (self.state.lock(), self.platform.listing_lag());
-            state.launches.retain(|id, launch| known.contains(id) || launch.at >= listing.began);
+            state.launches.retain(|id, launch| known.contains(id) || launch.at >= snapshot.began);
+            state.lost.retain(|launch| known.contains(launch));
+            state.unreleased.retain(|launch, _| known.contains(launch));
             state.notices.retain(|_, (at, _)| at.elapsed() < NOTICE_KEPT);
-            state.ended.retain(|_, at| listing.began < *at + lag);
+            state.ended.retain(|_, at| snapshot.began < *at + lag);
             known.extend(state.ended.keys().cloned());
         }
         self.terminating.send_modify(|launches| launches.retain(|launch| known.contains(launch)));
         let before = bound.len();
-        for (launch, hosts) in listing.hosts.iter().filter(|(launch, _)| !known.contains(*launch)) {
-            bound.extend(self.adopt(provider, &hosts[0]).await?.map(|id| (id, launch.clone())));
-        }
+        let unknown = snapshot.listed.iter().filter(|(launch, _)| !known.contains(*launch));
+        bound.extend(self.adopt_all(provider, unknown.map(|(_, hosts)| &hosts[0]).collect()).await?);
+        let previous = self.latest();
         for (id, launch) in &bound {
-            let hosts = listing.hosts.get(launch).into_iter().flatten();
-            listing.machines.extend(hosts.map(|host| (host.id.clone(), id.clone())));
+            if !snapshot.listed.contains_key(launch)
+                && let Some(machine) = provider.machine(id.as_str())
+            {
+                let part = unlisted.iter().find(|part| part.covers(&machine));
+                snapshot.note_absence(launch, part.map(|part| part.reason.as_str()), &previous);
+            }
+            let hosts = Vec::from_iter(snapshot.last_known(launch).iter().map(|host| host.id.clone()));
+            snapshot.machines.extend(hosts.into_iter().map(|host| (host, id.clone())));
         }
         let ids = Vec::from_iter(bound.into_iter().map(|(id, _)| id));
-        let changed = provider.change_all(&ids, |table, at| self.plan_host(table, &ids[at], listing)).await?;
-        Ok(changed + ids.len() - before)
+        let patience = provider.shared.options.timeouts.drain;
+        let plan = |table: &mut Table, at: usize| match table.record(ids[at].as_str())?.state() {
+            MachineState::Failed => self.plan_failed(table, &ids[at], snapshot, patience),
+            _ => self.plan_host(table, &ids[at], snapshot),
+        };
+        Ok(provider.change_all(&ids, plan).await? + ids.len() - before)
     }
 
-    /// Plans what `listing` and the pushed events mean for a bound machine.
-    fn plan_host(&self, table: &mut Table, id: &MachineId, listing: &Listing) -> Option<Change> {
+    /// Plans what `snapshot` means for a Failed machine. One that listings have failed is taken back if its host works.
+    ///
+    /// No shard releases a machine of another installation, which would then count against its node class's maximum
+    /// for ever. So an adopted machine is released `patience` after its host has ended.
+    fn plan_failed(
+        &self,
+        table: &mut Table,
+        id: &MachineId,
+        snapshot: &Snapshot,
+        patience: Duration,
+    ) -> Option<Change> {
+        let launch = table.record(id.as_str())?.launch()?.to_owned();
+        if self.has_ended(snapshot, &launch) && !table.has_issued(&launch) {
+            let since = *self.state.lock().unreleased.entry(launch).or_insert(snapshot.began);
+            return (snapshot.began > since + patience).then(|| table.plan_release(id, None))?;
+        }
+        let mut state = self.state.lock();
+        state.unreleased.remove(&launch);
+        let host = snapshot.listed.get(&launch)?.first()?;
+        let reference = if host.reference.is_empty() { &host.id } else { &host.reference };
+        let reference = pb::HostRef { provider: self.name.clone(), r#ref: reference.clone() };
+        if state.lost.contains(&launch) && has_joined(host) && !state.notices.contains_key(&host.id) {
+            tracing::info!(machine = %id, host = host.id, "taking back a Failed machine, whose host works");
+            return table.plan_return(id, reference);
+        }
+        drop(state);
+        self.plan_host(table, id, snapshot)
+    }
+
+    /// Plans what `snapshot` and the pushed events mean for a bound machine.
+    fn plan_host(&self, table: &mut Table, id: &MachineId, snapshot: &Snapshot) -> Option<Change> {
         let record = table.record(id.as_str())?;
         let (serves, joins) =
             (record.state() == MachineState::Configured, record.state() == MachineState::Configuring);
-        let Some(host) = self.hosts_of(listing, record.launch()?)?.first() else {
-            return serves.then(|| table.plan_failure(id.as_str(), HOST_GONE))?;
-        };
-        let state = self.state.lock();
-        let notice = state.notices.get(&host.id).map(|(_, lost)| lost);
-        let failure = match (notice, host.state) {
-            (Some(Some(reason)), _) if serves || joins => Some(scrub(&format!("host gone: {reason}"), None)),
-            (_, HostState::Terminated) if serves => {
-                Some(format!("host gone: {}", describe(host, "was terminated")))
+        let launch = record.launch()?.to_owned();
+        match self.hosts_of(snapshot, &launch) {
+            Some([]) if serves => {
+                self.state.lock().lost.insert(launch);
+                return table.plan_failure(id.as_str(), HOST_GONE);
             }
-            (_, HostState::Failed) if serves => Some(describe(host, "has failed")),
-            _ => None,
-        };
-        if let Some(reason) = failure {
-            return table.plan_failure(id.as_str(), &reason);
+            // Further listings confirm the loss sooner than the next reconciliation would.
+            None if serves && snapshot.unlisted(&launch).is_none() => self.wanted.notify_one(),
+            _ => {}
+        }
+        let host = snapshot.last_known(&launch).first()?;
+        let mut state = self.state.lock();
+        let notice = state.notices.get(&host.id).map(|(_, lost)| lost.clone());
+        if let Some(Some(reason)) = &notice
+            && (serves || joins)
+        {
+            return table.plan_failure(id.as_str(), &scrub(&format!("host gone: {reason}"), None));
+        }
+        if serves {
+            let failure = match host.state {
+                HostState::Terminated => Some(format!("host gone: {}", describe(host, "was terminated"))),
+                HostState::Failed => Some(describe(host, "has failed")),
+                _ => None,
+            };
+            if let Some(reason) = failure {
+                state.lost.insert(launch);
+                return table.plan_failure(id.as_str(), &reason);
+            }
+            state.lost.remove(&launch);
         }
         table.plan_edit(id, |machine| {
             if !host.reference.is_empty() {
@@ -207,60 +289,13 @@ impl Driver {
         })
     }
 
-    /// Gives a host without a record a machine. It is bound, because pods may run on the host.
-    async fn adopt(&self, provider: &Provider, host: &Host) -> Result<Option<MachineId>, NotStored> {
-        let (launch, mut machine) = (host.tag(tags::OPERATION), tags::machine(&host.tags));
-        // No launch lasts longer than this, so an older host may have joined, even if the platform cannot read its Node.
-        let limit = provider.shared.options.timeouts.of_launch(&machine);
-        let may_have_joined = host.has_node || tags::age(&host.tags).is_none_or(|age| age > limit);
-        let mut state = match host.state {
-            HostState::Terminated => return Ok(None),
-            HostState::Terminating => MachineState::Draining,
-            HostState::Ready => MachineState::Configured,
-            HostState::Starting if may_have_joined => MachineState::Configured,
-            _ => MachineState::Configuring,
-        };
-        if launch.is_empty() || machine.cluster.is_empty() || MachineId::parse(&machine.id).is_err() {
-            tracing::warn!(
-                host = host.id,
-                "ignoring a host without its machine, cluster or operation tag; restore them, or terminate it"
-            );
-            return Ok(None);
-        }
-        let _reserving = self.reserving.lock().await;
-        // The host's Node may have the machine id as a label, so the id is kept unless its slot is in use.
-        if provider.machine(&machine.id).is_some_and(|known| known.state() != pb::MachineState::Speculative) {
-            machine.id = format!("{}-{:08x}", machine.id, crc32fast::hash(launch.as_bytes()));
-            // The host was listed too late. It must not join as a second Node with that label.
-            if state == MachineState::Configuring {
-                state = MachineState::Draining;
-            }
-        }
-        let (id, class) = (MachineId::trusted(machine.id.as_str()), machine.node_class.clone());
-        let r#ref = match host.reference.as_str() {
-            "" if state == MachineState::Configured => host.id.clone(),
-            "" => placeholder(&machine.id),
-            reference => reference.to_owned(),
-        };
-        machine.host = Some(pb::HostRef { provider: self.name.clone(), r#ref });
-        self.note_launch(launch, String::new());
-        if !provider.change_one(id.as_str(), |table| table.plan_adoption(machine, state, launch)).await? {
-            return Ok(None);
-        }
-        tracing::info!(machine = %id, host = host.id, %state, "adopted a host by its tags");
-        self.state.lock().in_use.insert(id.clone(), class);
-        let work = provider.shared.journal.read().record(id.as_str()).and_then(|it| Work::under_way(&id, it));
-        provider.resume_all(Vec::from_iter(work.filter(|_| state.is_transitional())), &[]);
-        Ok(Some(id))
-    }
-
     /// Applies a pushed event without waiting for the platform, which may be slow just then.
     async fn notice(&self, provider: &Provider, host: String, lost: Option<String>) {
-        let listing = Arc::clone(&self.listing.borrow());
-        let id = listing.machines.get(&host);
+        let snapshot = self.latest();
+        let id = snapshot.machines.get(&host);
         self.state.lock().notices.insert(host, (Instant::now(), lost));
         if let Some(id) = id
-            && provider.change_one(id.as_str(), |table| self.plan_host(table, id, &listing)).await.is_err()
+            && provider.change_one(id.as_str(), |table| self.plan_host(table, id, &snapshot)).await.is_err()
         {
             self.wanted.notify_one();
         }

@@ -14,7 +14,7 @@ use super::{Driver, State};
 use crate::backend::Operation;
 use crate::scrub::scrub;
 use crate::server::{NotStored, Provider};
-use crate::single_use::Catalogue;
+use crate::single_use::{Catalogue, Unlisted};
 use crate::table::{Change, Encoded, Table};
 use crate::unavailable::{KEPT, Unavailable};
 
@@ -52,6 +52,28 @@ pub(super) struct Window {
 }
 
 impl State {
+    /// The entries that withhold the slots of `part`. Shards know no entry for a cluster, so it becomes its node classes.
+    pub(super) fn slots_of(&self, part: &Unlisted) -> Vec<Unavailable> {
+        let entry = |class: &str| Unavailable {
+            zone: part.zone.clone(),
+            ..Unavailable::node_class(class, &part.reason)
+        };
+        if part.cluster.is_empty() {
+            return vec![entry(&part.node_class)];
+        }
+        let mut entries = Vec::new();
+        for (class, cluster) in &self.only_clusters {
+            if *cluster == part.cluster && (part.node_class.is_empty() || part.node_class == *class) {
+                entries.push(entry(class));
+            }
+        }
+        if entries.is_empty() {
+            // Covers no slot, but lets shards report the reason.
+            entries.push(entry(&format!("{}.*", part.cluster)));
+        }
+        entries
+    }
+
     /// The free slots of an offering, and how many it should have.
     fn free(&self, key: &Key) -> (Vec<MachineId>, usize) {
         let (Some(window), Some(class)) = (self.windows.get(key), self.classes.get(&key.0)) else {
@@ -84,6 +106,8 @@ impl Driver {
         let slots = Vec::from_iter(node_classes.iter().map(|class| class.slots()));
         let mut state = self.state.lock();
         let (classes, mut windows) = (std::mem::take(&mut state.classes), std::mem::take(&mut state.windows));
+        let State { only_clusters, unlisted, .. } = &mut *state;
+        only_clusters.retain(|_, cluster| unlisted.iter().any(|part| part.cluster == *cluster));
         for (class, slots) in node_classes.into_iter().zip(slots) {
             let (name, size) = (class.name, class.free_slots.unwrap_or(FREE_SLOTS));
             let twice = state
@@ -120,6 +144,9 @@ impl Driver {
             }
             if classes.get(&name).is_some_and(|old| old.revision != class.revision) {
                 provider.shared.refusals.forget(&name);
+            }
+            if !class.only_cluster.is_empty() {
+                state.only_clusters.insert(name.clone(), class.only_cluster);
             }
             state.classes.insert(name, Class { max: class.max_machines, revision: class.revision });
         }
@@ -185,7 +212,11 @@ impl Driver {
         }
         state.refused.remove(id);
         let Some(slot) = state.windows.get(&key(&machine)).map(|window| window.slot.decode()) else {
-            let is_explained = state.unavailable.iter().any(|entry| entry.covers(&machine));
+            let is_unlisted = state.unlisted.iter().any(|part| part.covers(&machine));
+            if is_unlisted && !machine.only_cluster.is_empty() {
+                state.only_clusters.insert(machine.node_class.clone(), machine.only_cluster.clone());
+            }
+            let is_explained = is_unlisted || state.unavailable.iter().any(|entry| entry.covers(&machine));
             let is_free = machine.state() == pb::MachineState::Speculative;
             return (is_free && !is_explained).then(|| table.plan_removal(id.as_str()))?;
         };
