@@ -66,11 +66,7 @@ impl Coverage {
 
     /// Each excuse of this thread with its count, and the occasions of its check.
     pub(crate) fn excuses() -> Vec<(&'static str, u64, u64)> {
-        let of_check = |tally: &Tally| {
-            let all = tally.judged + tally.excused.values().sum::<u64>();
-            Vec::from_iter(tally.excused.iter().map(|(excuse, count)| (*excuse, *count, all)))
-        };
-        COUNTS.with_borrow(|counts| counts.0.values().flat_map(of_check).collect())
+        COUNTS.with_borrow(|counts| counts.into_iter().collect())
     }
 
     /// How often the checks of a rule were judged, and how often excused.
@@ -78,6 +74,20 @@ impl Coverage {
     pub fn of_rule(&self, rule: impl fmt::Debug) -> (u64, u64) {
         let rule = format!("{rule:?}");
         sum(self.0.values().filter(|tally| tally.rule == rule))
+    }
+}
+
+/// Each excuse with its count, and the occasions of its check.
+impl IntoIterator for &Coverage {
+    type Item = (&'static str, u64, u64);
+    type IntoIter = std::vec::IntoIter<Self::Item>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        let of_check = |tally: &Tally| {
+            let all = tally.judged + tally.excused.values().sum::<u64>();
+            Vec::from_iter(tally.excused.iter().map(|(excuse, count)| (*excuse, *count, all)))
+        };
+        Vec::from_iter(self.0.values().flat_map(of_check)).into_iter()
     }
 }
 

@@ -1,12 +1,14 @@
 //! Adds a fleet policy, losses of state, wrong answers of the provider, takeovers and moves of clusters to a scenario.
 
 use bigfleet_cluster_sim::{Lie, Rng};
+use serde::{Deserialize, Serialize};
 
 use crate::policy::Policy;
 use crate::scenario::{Action, EVENTFUL_SECONDS, Scenario};
 
 /// Something that happens to the fleet, besides the [`Action`]s of its scenario.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum Incident {
@@ -27,7 +29,11 @@ pub enum Incident {
     /// A `cluster` runs this many `pods` of a priority above all others from now on, besides its usual ones.
     Runaway { cluster: usize, pods: u32 },
     /// The provider has a fault for `seconds`.
-    Lie { lie: Lie, seconds: u32 },
+    Lie {
+        #[serde(with = "crate::stored::lie")]
+        lie: Lie,
+        seconds: u32,
+    },
     /// The provider restarts without its store, and lists its Configured hosts as Idle.
     LoseStore,
     /// An empty cluster runs an operator with the id of `cluster` for `seconds`.

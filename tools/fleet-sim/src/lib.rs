@@ -12,6 +12,7 @@ mod link;
 mod policy;
 mod run;
 mod scenario;
+mod stored;
 
 pub use checks::{Rule, Violation};
 pub use drill::{Defect, Drill, Incident};

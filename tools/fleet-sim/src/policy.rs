@@ -3,17 +3,18 @@
 use anyhow::Result;
 use bigfleet_cluster_sim::Rng;
 use bigfleet_decide::policy::PolicyFile;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::scenario::{cluster_id, shard_id};
 
-const MAX_CLUSTERS: usize = 4;
+pub(crate) const MAX_CLUSTERS: usize = 4;
 /// Of every machine.
 pub(crate) const CPUS: u32 = 8;
 pub(crate) const CENTS_AN_HOUR: u32 = 40;
 
 /// What the limits in the file count. All machines are alike, so each can express any number of them.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 enum Measure {
     #[default]
     Machines,
@@ -21,7 +22,8 @@ enum Measure {
     Cpus,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub(crate) struct Rules {
     pub(crate) limit: Option<u32>,
     pub(crate) floor: u32,
@@ -31,7 +33,8 @@ pub(crate) struct Rules {
 }
 
 /// A fleet policy for at most four clusters, which are given by index. The default restricts nothing.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 #[must_use]
 pub struct Policy {
     pub(crate) share: Option<u32>,

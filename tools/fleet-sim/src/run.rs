@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Rng, Settings, Timers, Workload, World};
-use bigfleet_coordinator::leader::Event as LeaderEvent;
+use bigfleet_coordinator::leader::{Event as LeaderEvent, Tier};
 use bigfleet_coordinator::state::State;
 use bigfleet_types::{UnixNanos, keys};
 
@@ -62,6 +62,7 @@ struct Run<'a> {
     links: Vec<Link>,
     /// The shard of the twin was silent for so long that the twin may replace it.
     may_twin_win: bool,
+    are_lists_wrong: bool,
     admin: Admin<'a>,
     checks: Checks,
     tasks: Timers<Task>,
@@ -93,6 +94,7 @@ pub fn run_drill(drill: &Drill, trace: bool) -> Outcome {
             run.counts.extend([
                 ("raised epochs", sum(|link| link.raised_epochs)),
                 ("restored loans", sum(|link| link.restored_loans)),
+                ("restores", u64::from(run.admin.has_restored)),
                 ("evictions", evictions.count() as u64),
                 ("seconds", run.world.elapsed().as_secs()),
             ]);
@@ -162,6 +164,7 @@ impl<'a> Run<'a> {
         Ok(Self {
             drill,
             may_twin_win: false,
+            are_lists_wrong: false,
             coordinator: Coordinator::start(world.now(), State::default(), Rng::new(rng.bits()))?,
             world,
             links,
@@ -300,11 +303,23 @@ impl<'a> Run<'a> {
             Task::Incident(incident) => self.begin(incident)?,
             Task::EndFreeze { shard, epoch, wakes_at } => self.end_freeze(shard, epoch, wakes_at)?,
             Task::StopTwin => self.stop_twin(),
-            Task::EndLie => self.world.tell_lie(None),
+            Task::EndLie => {
+                self.are_lists_wrong = false;
+                self.world.tell_lie(None);
+            }
             Task::StopDuplicate => self.world.kill(Process::Operator(self.drill.clusters)),
             Task::LoseHost(node) => self.world.lose_host(&node),
-            Task::StartShard(shard) => self.links[shard].start(&mut self.world)?,
-            Task::StartOperator(cluster) => self.world.start(Process::Operator(cluster)),
+            Task::StartShard(shard) => {
+                self.count("shard restarts");
+                if self.are_lists_wrong {
+                    self.count("shard restarts under wrong lists");
+                }
+                self.links[shard].start(&mut self.world)?;
+            }
+            Task::StartOperator(cluster) => {
+                self.count("operator restarts");
+                self.world.start(Process::Operator(cluster));
+            }
         }
         self.check_quota()
     }
@@ -332,6 +347,7 @@ impl<'a> Run<'a> {
                 self.links[shard].disk_full_until = now.after(seconds(down))
             }
             Action::ChangeLeader { deposed_seconds } => {
+                self.count("leader changes");
                 self.coordinator.change_leader(now, seconds(deposed_seconds))?
             }
             _ => self.admin.act(now, action, &mut self.coordinator, &mut self.rng)?,
@@ -388,6 +404,9 @@ impl<'a> Run<'a> {
         for event in events {
             if let LeaderEvent::Moved { tier, .. } = event {
                 self.count(tier.name());
+                if tier != Tier::Quota {
+                    self.count("loans");
+                }
             }
             self.world.note(None, format!("leader: {event}"));
         }

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use bigfleet_cluster_sim::Rng;
+use serde::{Deserialize, Serialize};
 
 /// The seconds during which things happen. Afterwards the fleet must come to rest.
 pub(crate) const EVENTFUL_SECONDS: u32 = 240;
 
 /// Something that happens to the fleet. Shards, their clusters and racks are given by index.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum Action {
     /// The cluster of `shard` runs this many `pods` from now on. Each needs a whole machine.

@@ -4,6 +4,7 @@
 //! Without a subcommand it runs the generated fleets and the soak. `pods` uses simulated Kubernetes clusters,
 //! `fleet` adds several shards and the coordinator, and `rebalance` runs the rebalancer alone on 200 shards.
 
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
@@ -65,6 +66,12 @@ enum Other {
         /// Run this seed alone and print its timeline.
         #[arg(long)]
         seed: Option<u64>,
+        /// With --seed: write its steps to this file, as a regression test stores them.
+        #[arg(long, requires = "seed")]
+        save: Option<PathBuf>,
+        /// Run the steps of this file and print their timeline.
+        #[arg(long, conflicts_with = "seed")]
+        file: Option<PathBuf>,
         /// Inject a defect, such as no-epoch-fence, to verify that the checks detect it.
         #[arg(long)]
         bug: Option<String>,
@@ -86,9 +93,16 @@ impl Other {
                 command.arg("pods").args(select(seeds, first, *seed)).args(shrink.then_some("--shrink"));
                 command.args(pools.then_some("--pools"));
             }
-            Self::Fleet { seeds, first, seed, bug } => {
+            Self::Fleet { seeds, first, seed, save, file, bug } => {
                 command = build("fleet-sim")?;
-                command.args(select(seeds, first, *seed)).args(bug.iter().map(|bug| format!("--bug={bug}")));
+                match file {
+                    Some(file) => command.arg("--file").arg(std::path::absolute(file)?),
+                    None => command.args(select(seeds, first, *seed)),
+                };
+                if let Some(save) = save {
+                    command.arg("--save").arg(std::path::absolute(save)?);
+                }
+                command.args(bug.iter().map(|bug| format!("--bug={bug}")));
             }
             Self::Rebalance => {
                 command = test_selection::optimised(&LONG_RUNS, &["cores::market"], Match::EachIgnored)?;

@@ -60,8 +60,11 @@ impl Run<'_> {
             Incident::Lie { lie, seconds: time } => {
                 self.count("lies");
                 self.world.tell_lie(Some(lie));
-                self.checks.has_wrong_lists |=
-                    matches!(lie, Lie::EmptyList | Lie::PartialList | Lie::StaleList);
+                self.are_lists_wrong = matches!(lie, Lie::EmptyList | Lie::PartialList | Lie::StaleList);
+                self.checks.has_wrong_lists |= self.are_lists_wrong;
+                if self.are_lists_wrong {
+                    self.count("wrong lists");
+                }
                 if matches!(lie, Lie::Prices(_)) {
                     self.checks.prices_are_wrong_until = now.after(seconds(time));
                 }
@@ -69,6 +72,9 @@ impl Run<'_> {
             }
             Incident::LoseStore => {
                 self.count("lost stores");
+                if self.world.provider_machines().any(|machine| machine.cluster.is_some()) {
+                    self.count("lost stores with bound hosts");
+                }
                 self.world.lose_provider_store();
             }
             Incident::Duplicate { cluster, seconds: time } => {
@@ -92,6 +98,7 @@ impl Run<'_> {
         let Some(node) = self.checks.interrupt(&self.world, cluster) else { return };
         self.count("interruptions");
         if has_notice {
+            self.count("notices");
             self.world.announce_interruption(&node);
         }
         self.tasks.set(
