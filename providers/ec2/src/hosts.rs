@@ -11,17 +11,34 @@ pub(crate) fn tags(list: &[Tag]) -> Tags {
     list.iter().filter_map(|it| Some((it.key.clone()?, it.value.clone().unwrap_or_default()))).collect()
 }
 
-/// A running instance is `Starting` until [`add_node`] has seen its Node.
-pub(crate) async fn list(aws: &Aws, provider: &str) -> Result<Vec<Host>, Failure> {
+/// A host and its zone.
+pub(crate) struct Located {
+    pub(crate) zone: String,
+    pub(crate) host: Host,
+}
+
+/// Lists the provider's instances among `ids`, or all of them. A running one is `Starting` until [`add_node`] has seen
+/// its Node.
+pub(crate) async fn list(
+    aws: &Aws,
+    provider: &str,
+    ids: Option<Vec<String>>,
+) -> Result<Vec<Located>, Failure> {
     let own = filter(&format!("tag:{}", tags::PROVIDER), &[provider.to_owned()]);
-    let mut pages =
-        aws.ec2.describe_instances().filters(own).max_results(1000).into_paginator().items().send();
+    // EC2 refuses a page size together with ids.
+    let request = aws.ec2.describe_instances().filters(own).set_max_results(ids.is_none().then_some(1000));
+    let mut pages = request.set_instance_ids(ids).into_paginator().items().send();
     let mut hosts = Vec::new();
     while let Some(reservation) = call("ec2:DescribeInstances", pages.try_next()).await? {
-        hosts.extend(reservation.instances().iter().filter_map(host));
+        hosts.extend(reservation.instances().iter().filter_map(located));
     }
-    hosts.retain(|host| host.tag(tags::PROVIDER) == provider);
+    hosts.retain(|it| it.host.tag(tags::PROVIDER) == provider);
     Ok(hosts)
+}
+
+fn located(instance: &Instance) -> Option<Located> {
+    let zone = instance.placement().and_then(|it| it.availability_zone()).unwrap_or_default();
+    Some(Located { zone: zone.to_owned(), host: host(instance)? })
 }
 
 fn host(instance: &Instance) -> Option<Host> {

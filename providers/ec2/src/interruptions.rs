@@ -89,7 +89,7 @@ impl Queue {
         Ok(received?.messages.unwrap_or_default())
     }
 
-    /// `is_running` says whether an instance is one of the provider's, and ran at the latest listing.
+    /// `is_running` says whether an instance is one of the provider's, and is believed to run.
     pub(crate) async fn follow(&self, aws: &Aws, events: &Events, is_running: impl Fn(&str) -> bool) {
         loop {
             if let Err(error) = self.handle_batch(aws, events, &is_running).await {

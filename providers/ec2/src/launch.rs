@@ -95,23 +95,30 @@ impl Launcher {
         Self { connections: Semaphore::new(CONCURRENT), turn: Mutex::default(), pause: PAUSE }
     }
 
-    /// After a failure whose kind is not `Unknown`, no instance exists.
-    pub(crate) async fn send(&self, aws: &Aws, request: &RunInstancesInputBuilder) -> Result<(), Failure> {
+    /// Returns the instance's id. After a failure whose kind is not `Unknown`, no instance exists.
+    pub(crate) async fn send(
+        &self,
+        aws: &Aws,
+        request: &RunInstancesInputBuilder,
+    ) -> Result<Option<String>, Failure> {
         let attempt = || {
             let response = call("ec2:RunInstances", request.clone().send_with(&aws.launcher));
-            async { response.await.map(drop) }
+            async { response.await.map(|it| it.instances().first().and_then(|it| it.instance_id.clone())) }
         };
         self.repeat(attempt).await
     }
 
-    async fn repeat<F>(&self, attempt: impl Fn() -> F) -> Result<(), Failure>
+    async fn repeat<T, F>(&self, attempt: impl Fn() -> F) -> Result<T, Failure>
     where
-        F: Future<Output = Result<(), Failure>>,
+        F: Future<Output = Result<T, Failure>>,
     {
         let (began, mut unanswered) = (Instant::now(), 0);
         loop {
             let connection = self.connections.acquire().await;
-            let Err(failure) = attempt().await else { return Ok(()) };
+            let failure = match attempt().await {
+                Ok(response) => return Ok(response),
+                Err(failure) => failure,
+            };
             drop(connection);
             unanswered += u32::from(failure.kind == Kind::Unknown);
             match failure.kind {

@@ -7,6 +7,7 @@ mod hosts;
 mod instance_type;
 mod interruptions;
 mod launch;
+mod listing;
 mod market;
 mod node_class;
 mod nodes;

@@ -17,8 +17,14 @@ const RETRY: Duration = Duration::from_secs(5);
 /// Whether each Node is Ready, by the id of its instance.
 pub(crate) type Readiness = HashMap<String, bool>;
 
-/// The instance and readiness of each Node by name, because a new instance may take the name of an old one.
-type Known = HashMap<String, (String, bool)>;
+/// The Nodes by name, because a new instance may take the name of an old one.
+type Known = HashMap<String, KnownNode>;
+
+struct KnownNode {
+    instance: String,
+    zone: String,
+    is_ready: bool,
+}
 
 #[derive(Default)]
 struct State {
@@ -81,7 +87,20 @@ impl Nodes {
         if let Some(problem) = self.problem().await {
             return Err(problem);
         }
-        Ok(self.state.borrow().known.iter().flat_map(Known::values).cloned().collect())
+        let state = self.state.borrow();
+        Ok(state.known.iter().flat_map(Known::values).map(|it| (it.instance.clone(), it.is_ready)).collect())
+    }
+
+    /// The zone of each instance that has a Node, as last known.
+    pub(crate) fn zones(&self) -> HashMap<String, String> {
+        let state = self.state.borrow();
+        // Fargate's and hybrid Nodes have no instance.
+        let nodes = state
+            .known
+            .iter()
+            .flat_map(Known::values)
+            .filter(|it| it.instance.starts_with("i-") && !it.zone.is_empty());
+        nodes.map(|it| (it.instance.clone(), it.zone.clone())).collect()
     }
 }
 
@@ -111,10 +130,11 @@ impl State {
 fn note(known: &mut Known, node: &Node) {
     // Such as aws:///us-east-1a/i-0123456789abcdef0.
     let provider_id = node.spec.as_ref().and_then(|it| it.provider_id.as_deref()).unwrap_or_default();
-    let instance = provider_id.rsplit('/').next().unwrap_or_default();
+    let mut segments = provider_id.rsplit('/').map(str::to_owned);
+    let (instance, zone) = (segments.next().unwrap_or_default(), segments.next().unwrap_or_default());
     let mut conditions = node.status.iter().flat_map(|it| it.conditions.iter().flatten());
     let is_ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
-    known.insert(node.name_any(), (instance.to_owned(), is_ready));
+    known.insert(node.name_any(), KnownNode { instance, zone, is_ready });
 }
 
 #[cfg(test)]
@@ -146,6 +166,7 @@ mod tests {
         apply(Event::InitDone);
         apply(Event::Apply(node("b", "i-3", "Unknown")));
         assert_eq!(nodes.readiness().await.unwrap(), [("i-3".to_owned(), false)].into());
+        assert_eq!(nodes.zones(), [("i-3".to_owned(), "zone".to_owned())].into());
         apply(Event::Delete(node("b", "i-3", "True")));
         assert!(nodes.readiness().await.unwrap().is_empty());
     }

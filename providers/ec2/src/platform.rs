@@ -1,12 +1,12 @@
 //! One region of an AWS account as a platform.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::single_use::{
-    Catalogue, Events, Host, HostState, NodeClass, Platform, Tags, tags,
+    Catalogue, Events, Host, Listing, NodeClass, Platform, Tags, Unlisted, tags,
 };
 use bigfleet_provider_kit::{Blob, CapacityType, Operation, Unavailable, async_trait, pb};
 use futures::future::join_all;
@@ -17,6 +17,7 @@ use crate::config::{Class, Config};
 use crate::failure::{Failure, Kind, call};
 use crate::interruptions::Queue;
 use crate::launch::{Launch, Launcher};
+use crate::listing::{BY_TAG_WITHIN, Instances, Joined, within};
 use crate::market::Market;
 use crate::node_class::{self, Sources};
 use crate::nodes::Nodes;
@@ -46,8 +47,7 @@ pub(crate) struct Ec2 {
     market: Mutex<Market>,
     /// By node class, as of the latest catalogue.
     recipes: Mutex<BTreeMap<String, Arc<Recipe>>>,
-    /// The instances that ran at the latest listing.
-    running: Mutex<HashSet<String>>,
+    instances: Instances,
     termination_denied: Mutex<Option<(Instant, Failure)>>,
 }
 
@@ -69,7 +69,7 @@ impl Ec2 {
             launcher: Launcher::new(),
             market: Mutex::default(),
             recipes: Mutex::default(),
-            running: Mutex::default(),
+            instances: Instances::default(),
             termination_denied: Mutex::default(),
         })
     }
@@ -170,19 +170,35 @@ impl Platform for Ec2 {
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, Error> {
-        let mut hosts = hosts::list(&self.aws, &self.name).await?;
-        let running = hosts.iter().filter(|host| host.state == HostState::Starting);
-        *self.running.lock() = running.map(|host| host.id.clone()).collect();
-        let clusters = join_all(self.nodes.values().map(Nodes::readiness)).await;
+        self.listing().await?.complete()
+    }
+
+    async fn listing(&self) -> Result<Listing, Error> {
+        let list = |ids| Box::pin(hosts::list(&self.aws, &self.name, ids));
+        let (by_tag, clusters) = tokio::join!(
+            within(BY_TAG_WITHIN, list(None)),
+            join_all(self.nodes.values().map(Nodes::readiness))
+        );
         let clusters = BTreeMap::from_iter(self.nodes.keys().map(String::as_str).zip(clusters));
-        for host in &mut hosts {
+        let mut joined =
+            Joined { zones: self.nodes.values().flat_map(Nodes::zones).collect(), ..Joined::default() };
+        for (cluster, nodes) in &clusters {
+            match nodes {
+                Ok(nodes) => joined
+                    .ready
+                    .extend(nodes.iter().filter(|(_, is_ready)| **is_ready).map(|(id, _)| id.clone())),
+                Err(reason) => joined.unreadable.push(Unlisted::cluster(*cluster, reason)),
+            }
+        }
+        let mut listing = self.instances.complete(by_tag, &joined, |ids| list(Some(ids))).await?;
+        for host in &mut listing.hosts {
             let nodes = match clusters.get(host.tag(tags::CLUSTER)) {
                 Some(nodes) => nodes.as_ref().map_err(String::as_str),
                 None => Err("no node class names its cluster, so its Node is not watched"),
             };
             hosts::add_node(host, nodes);
         }
-        Ok(hosts)
+        Ok(listing)
     }
 
     async fn launch(&self, operation: Operation<'_>, tags: &Tags, blob: &Blob) -> Result<(), Error> {
@@ -205,10 +221,14 @@ impl Platform for Ec2 {
             user_data: &user_data,
         };
         let request = launch.request().client_token(operation.operation_id);
-        self.launcher.send(&self.aws, &request).await.map_err(|error| match error.kind {
+        let id = self.launcher.send(&self.aws, &request).await.map_err(|error| match error.kind {
             Kind::Unknown => error.into(),
             _ => Error::refused(refusal::of(&error, machine, &self.market.lock().types)),
-        })
+        })?;
+        if let Some(id) = id {
+            self.instances.note_launch(id, &machine.zone);
+        }
+        Ok(())
     }
 
     /// The operator has evicted the pods, and EC2 has no grace period to set.
@@ -218,7 +238,7 @@ impl Platform for Ec2 {
         let result = self.send_termination(&host.id, false).await;
         match &result {
             Ok(()) => {
-                self.running.lock().remove(&host.id);
+                self.instances.note_termination(&host.id);
                 *self.termination_denied.lock() = None;
             }
             Err(error) if error.is_denial() => {
@@ -231,7 +251,7 @@ impl Platform for Ec2 {
 
     async fn watch(&self, events: Events) {
         if let Some(queue) = &self.queue {
-            queue.follow(&self.aws, &events, |id| self.running.lock().contains(id)).await;
+            queue.follow(&self.aws, &events, |id| self.instances.is_running(id)).await;
         }
     }
 

@@ -43,8 +43,9 @@ fn dry_run(result: Result<(), Failure>) -> Result<(), Failure> {
 
 pub(crate) async fn run(ec2: &Ec2) -> Result<(), String> {
     let (mut report, region) = (Report::default(), &ec2.aws.region);
-    let hosts = report.check(format!("list instances in {region}"), hosts::list(&ec2.aws, &ec2.name).await);
-    match hosts.iter().flatten().find(|host| host.state == HostState::Starting) {
+    let hosts =
+        report.check(format!("list instances in {region}"), hosts::list(&ec2.aws, &ec2.name, None).await);
+    match hosts.iter().flatten().map(|it| &it.host).find(|host| host.state == HostState::Starting) {
         Some(host) => {
             let result = dry_run(ec2.send_termination(&host.id, true).await);
             report.check(format!("dry run of terminating {}", host.id), result);
@@ -110,7 +111,7 @@ async fn check_class(report: &mut Report, ec2: &Ec2, class: &Class, market: Opti
                 tags: &tags,
                 user_data: &user_data,
             };
-            let result = ec2.launcher.send(&ec2.aws, &launch.request().dry_run(true)).await;
+            let result = ec2.launcher.send(&ec2.aws, &launch.request().dry_run(true)).await.map(drop);
             let purchase = if is_spot { "spot" } else { "on-demand" };
             report
                 .check(format!("{name}: dry run of {purchase} {instance_type} in {subnet}"), dry_run(result));
