@@ -11,6 +11,7 @@
 
 pub mod frames;
 pub mod names;
+mod note_kind;
 pub mod schema;
 pub mod validate;
 

@@ -19,7 +19,10 @@ mod walk;
 
 use check::check;
 pub use list::{Difference, Known, Listing, Said};
-pub use owner::{OWNER_KEY, OwnIds, PROVIDER_KEY, other_owner, other_provider_name, without_owner};
+pub use owner::{
+    IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY, other_identity, other_owner, other_provider_name,
+    without_identity, without_owner,
+};
 use view::View;
 
 /// The maximum number of labels on one machine.

@@ -8,7 +8,7 @@ use bigfleet_types::{
     Probability, Resources, is_extended, keys, provider,
 };
 
-use super::owner::{OWNER_KEY, OwnIds, PROVIDER_KEY};
+use super::owner::{IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY};
 use super::view::View;
 use super::{MAX_LABELS, MAX_LAST_ERROR_BYTES, MAX_METADATA_BYTES, Reason, Record, Refused, Violation};
 use crate::v1alpha1::MachineTaint;
@@ -30,11 +30,12 @@ pub(super) fn check(wire: &View<'_>, path: impl fmt::Display, own: &OwnIds, text
         own.label(machine, texts);
         let stored =
             |wanted| wire.shard_metadata.iter().find(|(key, _)| *key == wanted).map(|(_, value)| *value);
-        if (machine.state.is_bound() || machine.cluster.is_some())
-            && let Some(owner) = stored(OWNER_KEY)
-        {
-            own.mark(machine, owner);
-            own.mark_name(machine, stored(PROVIDER_KEY));
+        if machine.state.is_bound() || machine.cluster.is_some() {
+            if let Some(owner) = stored(OWNER_KEY) {
+                own.mark(machine, owner);
+                own.mark_name(machine, stored(PROVIDER_KEY));
+            }
+            own.mark_identity(machine, stored(IDENTITY_KEY).unwrap_or_default());
         }
     }
     let machine = machine.map(Arc::new).map_err(|mut refused| {

@@ -1,4 +1,4 @@
-//! Which shard bound a machine, and which provider it is from.
+//! Which shard bound a machine, to which Kubernetes cluster, and which provider it is from.
 //!
 //! A shard writes its id into `shard_metadata` with every Configure. [`Machine`] has no field for it, so validation marks the
 //! machines of other shards with a reserved label. A shard's own machines, and those without an owner, are unchanged.
@@ -16,21 +16,56 @@ pub const OWNER_KEY: &str = "bigfleet.shard";
 /// The key in `shard_metadata` with the name that the provider had when the machine was bound. Absent for the unnamed one.
 pub const PROVIDER_KEY: &str = "bigfleet.provider";
 
+/// The key in `shard_metadata` with the identity of the Kubernetes cluster that the machine was bound to: a digest of the UID
+/// of its kube-system namespace. Unlike a name, it is not copied with an installation's values.
+pub const IDENTITY_KEY: &str = "bigfleet.lucy.sh/cluster-identity";
+
 /// Not a valid Kubernetes label key, so no provider uses it.
 const MARK: &str = "owning shard";
 const NAME_MARK: &str = "bound under provider name";
+const IDENTITY_MARK: &str = "bound to cluster identity";
 
 /// The shard ids that a reader regards as its own. The default regards every id as its own.
 #[derive(Debug, Clone, Default)]
 pub struct OwnIds {
     shards: Option<Arc<BTreeSet<String>>>,
     provider: Option<Arc<str>>,
+    /// The values of [`IDENTITY_KEY`] that the reader has verified. `None` regards all as its own.
+    identities: Option<Arc<BTreeSet<Arc<str>>>>,
 }
 
 impl OwnIds {
     /// Exactly these ids.
     pub fn new<'a>(ids: impl IntoIterator<Item = &'a ShardId>) -> Self {
-        Self { shards: Some(Arc::new(ids.into_iter().map(ToString::to_string).collect())), provider: None }
+        Self { shards: Some(Arc::new(ids.into_iter().map(ToString::to_string).collect())), ..Self::default() }
+    }
+
+    /// Regards exactly these cluster identities as the reader's own. Validation marks the machines of others for
+    /// [`other_identity`].
+    #[must_use]
+    pub fn with_identities<'a>(self, identities: impl IntoIterator<Item = &'a str>) -> Self {
+        Self { identities: Some(Arc::new(identities.into_iter().map(Arc::from).collect())), ..self }
+    }
+
+    /// Adds one to those of [`Self::with_identities`].
+    pub fn add_identity(&mut self, identity: &str) {
+        if let Some(identities) = self.identities.as_mut().filter(|known| !known.contains(identity)) {
+            Arc::make_mut(identities).insert(identity.into());
+        }
+    }
+
+    /// Whether the reader regards this cluster identity as its own.
+    #[must_use]
+    pub fn has_identity(&self, identity: &str) -> bool {
+        self.identities.as_ref().is_none_or(|identities| identities.contains(identity))
+    }
+
+    /// Marks a bound machine for [`other_identity`] if `identity`, the value of [`IDENTITY_KEY`], is not the reader's. Call
+    /// it after [`Self::mark`].
+    pub fn mark_identity(&self, machine: &mut Machine, identity: &str) {
+        if !identity.is_empty() && !self.has_identity(identity) && other_owner(machine).is_none() {
+            machine.labels.insert(IDENTITY_MARK.into(), identity.into());
+        }
     }
 
     /// For the records of the provider with this name. Validation then qualifies their ids and sets their provider labels.
@@ -94,6 +129,20 @@ pub fn other_owner(machine: &Machine) -> Option<&Arc<str>> {
 pub fn without_owner(machine: &Machine) -> Machine {
     let mut machine = machine.clone();
     machine.labels.retain(|key, _| &**key != MARK);
+    machine
+}
+
+/// The identity of the cluster that the machine was bound to, if the reader has not verified it as its own.
+#[must_use]
+pub fn other_identity(machine: &Machine) -> Option<&Arc<str>> {
+    machine.labels.get(IDENTITY_MARK)
+}
+
+/// The machine without the mark of [`other_identity`].
+#[must_use]
+pub fn without_identity(machine: &Machine) -> Machine {
+    let mut machine = machine.clone();
+    machine.labels.retain(|key, _| &**key != IDENTITY_MARK);
     machine
 }
 

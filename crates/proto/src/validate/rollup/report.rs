@@ -49,6 +49,10 @@ pub struct Report {
     pub known_taints: BTreeSet<u32>,
     /// Why pools are not Ready, by name.
     pub pool_problems: BTreeMap<Arc<str>, Arc<str>>,
+    /// Whether the operator runs without its stored state, which it cannot read.
+    pub state_unread: bool,
+    /// Whether pools limit all that the cluster's pods can get.
+    pub pools_are_limited: bool,
 }
 
 /// Checks a report. Field paths begin with `node_report`.
@@ -98,7 +102,10 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
             checked.pool_problems.insert(texts.text(&pool.name), texts.text(&pool.problem));
         }
     }
+    let has_limits = || !report.pools.is_empty() && report.pools.iter().all(|pool| !pool.limits.is_empty());
     Ok(Report {
+        state_unread: report.state_unread,
+        pools_are_limited: report.pools_are_limited.unwrap_or_else(has_limits),
         usage: Arc::new(usage),
         label_keys: accept_keys("label_keys", &report.label_keys, texts)?,
         catalogue_keys: accept_keys("catalogue_keys", &report.catalogue_keys, texts)?,
