@@ -77,9 +77,14 @@ pub fn pod(object: &v1::Pod) -> Option<Observation> {
         Readiness::Unready
     };
     pod.created = meta.creation_timestamp.as_ref().map(unix_nanos).unwrap_or_default();
-    pod.started = status.and_then(|status| status.start_time.as_ref()).map(unix_nanos);
+    // The kubelet's clock may be behind, and the API server has dated the binding.
+    let binding = conditions().find(|one| one.type_ == "PodScheduled" && one.status == "True");
+    let bound = binding.and_then(|one| one.last_transition_time.as_ref()).map(unix_nanos);
+    let started = status.and_then(|status| status.start_time.as_ref()).map(unix_nanos);
+    pod.started = started.map(|at| bound.map_or(at, |bound| at.max(bound)));
     pod.gated = declared.scheduling_gates.as_ref().is_some_and(|gates| !gates.is_empty());
     pod.deletion = meta.deletion_timestamp.as_ref().map(unix_nanos);
+    pod.deletion_grace_seconds = meta.deletion_grace_period_seconds.and_then(|grace| grace.try_into().ok());
     let generated = |claim: &v1::PodResourceClaim| {
         status?
             .resource_claim_statuses

@@ -10,6 +10,7 @@ use bigfleet_types::{Resources, UnixNanos};
 use hashbrown::{DefaultHashBuilder, HashMap};
 use indexmap::IndexMap;
 
+use super::clocks::{Transitions, date_pod};
 use super::daemon_sets::DaemonSets;
 use super::device_objects::SliceDevice;
 use super::devices::Devices;
@@ -45,7 +46,9 @@ pub(crate) struct NodeState {
     pub(crate) name: Arc<str>,
     /// `None` if pods refer to the node but no Node object is known.
     pub(crate) object: Option<Arc<Node>>,
+    /// Its times are on this process's clock.
     pub(crate) status: NodeStatus,
+    transitions: Transitions,
     pub(crate) pods: BTreeSet<Uid>,
     pub(crate) used: Resources,
     /// As of [`Cluster::settle`].
@@ -158,6 +161,7 @@ impl Cluster {
     /// Inserts or updates a pod. Returns `false` if it is unchanged.
     pub(crate) fn put_pod(&mut self, now: UnixNanos, mut pod: Pod) -> bool {
         let mut is_told = false;
+        date_pod(now, self.pods.get(&pod.uid).map(|known| &known.pod), &mut pod);
         if let Some(known) = self.pods.get_mut(&pod.uid) {
             // Readiness may change often, and affects no node's capacity.
             let status_changed = (known.pod.readiness, known.pod.started) != (pod.readiness, pod.started);
@@ -281,8 +285,12 @@ impl Cluster {
     }
 
     /// Inserts or updates a node. Returns `false` if it is unchanged.
-    pub(crate) fn put_node(&mut self, now: UnixNanos, object: Arc<Node>, status: NodeStatus) -> bool {
+    pub(crate) fn put_node(&mut self, now: UnixNanos, object: Arc<Node>, mut status: NodeStatus) -> bool {
         let known = self.nodes.get(object.name.as_str());
+        let transitions = match known {
+            Some(known) => known.transitions.date(now, object.ready, &mut status),
+            None => Transitions::default().date(now, object.ready, &mut status),
+        };
         if known.is_some_and(|known| known.object.as_ref() == Some(&object) && known.status == status) {
             return false;
         }
@@ -292,6 +300,7 @@ impl Cluster {
             node.schedulable_since = schedulable.then(|| node.schedulable_since.unwrap_or(now));
             node.object = Some(object);
             node.status = status;
+            node.transitions = transitions;
         });
         true
     }
@@ -300,6 +309,7 @@ impl Cluster {
         self.index_labels(name, &Labels::new());
         self.edit_node(name, |node| {
             node.object = None;
+            node.transitions = Transitions::default();
             node.schedulable_since = None;
         });
     }

@@ -59,7 +59,7 @@ pub(crate) enum Health {
     /// Not in the node report yet, so the shard still counts its capacity.
     Joining,
     Healthy,
-    /// Its node has been unready or missing since this time.
+    /// This process has seen its node unready or missing since this time.
     Unready(UnixNanos),
     /// It was configured at this time and has had no Ready node since.
     NeverJoined(UnixNanos),
@@ -184,13 +184,18 @@ impl Machines {
         }
         machine.is_outdated = view.object.labels.contains_key(keys::OUTDATED);
         if machine.labels != view.object.labels || is_new {
+            // Another pool may have adopted it since.
+            if let Some(pool) = view.object.labels.get(keys::POOL)
+                && machine.label(keys::POOL) != Some(pool)
+            {
+                machine.pool = Some(pool.as_str().into());
+            }
             machine.labels.clone_from(&view.object.labels);
             machine.labels.remove(keys::OUTDATED);
             if !view.object.taints.is_empty() {
                 let taints = Vec::from_iter(view.object.taints.iter().map(print_taint));
                 machine.labels.insert(keys::TAINTS.to_owned(), taints.join(","));
             }
-            machine.pool = machine.label(keys::POOL).map(Arc::from).or(machine.pool.take());
             machine.resources = parse(&view.object.resources).unwrap_or_default();
         }
         if view.binding != Binding::Configuring {
@@ -302,9 +307,7 @@ impl Machines {
                 (_, Some(_), _) => Health::Healthy,
                 (Health::Joining, None, Some(since)) => Health::NeverJoined(since),
                 (Health::Joining, None, None) if is_lost => Health::Unready(now),
-                (Health::Healthy, None, _) => Health::Unready(
-                    node.and_then(|(node, _)| node.status.ready_changed).map_or(now, |at| at.min(now)),
-                ),
+                (Health::Healthy, None, _) => Health::Unready(now),
                 (unchanged, None, _) => unchanged,
             };
             // The watch of pods may show a binding before that of nodes shows the node as Ready.

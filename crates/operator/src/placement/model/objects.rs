@@ -44,6 +44,8 @@ pub struct Pod {
     pub started: Option<UnixNanos>,
     /// For each of [`PodSpec::device_claims`], the name of the ResourceClaim that was made for it, or an empty text.
     pub generated_claims: Vec<String>,
+    /// `metadata.deletionGracePeriodSeconds`.
+    pub deletion_grace_seconds: Option<u32>,
 }
 
 /// Whether a pod serves.

@@ -37,12 +37,17 @@ pub(crate) struct Outages {
 }
 
 /// When a machine failed. For one that never joined, only later machines show that the fault is over.
-fn failed_at(machine: &Machine) -> Option<UnixNanos> {
+fn failed_at(machine: &Machine, cluster: &Cluster) -> Option<UnixNanos> {
     match machine.health {
         _ if machine.binding == Binding::Draining => None,
         // The shard avoids an offering whose Configures fail. Blaming the zone would abandon its other joining machines.
         Health::NeverJoined(_) if machine.binding == Binding::Failed => None,
-        Health::Unready(at) | Health::NeverJoined(at) => Some(at),
+        // After a restart, only the Node shows which machines have come up since.
+        Health::Unready(seen) => {
+            let node = machine.node.as_deref().and_then(|name| cluster.node(name));
+            Some(node.and_then(|(node, _)| node.status.ready_changed).map_or(seen, |at| at.min(seen)))
+        }
+        Health::NeverJoined(at) => Some(at),
         Health::Joining | Health::Healthy => None,
     }
 }
@@ -59,7 +64,8 @@ fn healthy(machines: &Machines) -> impl Iterator<Item = &Machine> {
 impl Outages {
     pub(crate) fn update(&mut self, now: UnixNanos, machines: &Machines, cluster: &Cluster) {
         let unsettled = machines.unsettled.iter().filter_map(|id| machines.all.get(id));
-        let failed: Vec<_> = unsettled.filter_map(|machine| Some((machine, failed_at(machine)?))).collect();
+        let failed: Vec<_> =
+            unsettled.filter_map(|machine| Some((machine, failed_at(machine, cluster)?))).collect();
         // A cloud controller deletes the Node of a host that is gone, so the cause of that failure is known.
         let unready = failed.iter().filter(|(machine, _)| {
             matches!(machine.health, Health::Unready(_))
