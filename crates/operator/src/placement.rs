@@ -17,6 +17,7 @@
 mod binding;
 mod disruption;
 mod model;
+mod persistence;
 mod plan;
 mod pools;
 mod provisioning;
@@ -103,6 +104,8 @@ pub(crate) struct Placement {
     report: Report,
     workloads: Workloads,
     saved: Saved,
+    /// Whether the previous process's state has yet to be read, and must not be overwritten.
+    is_state_unread: bool,
     effects: Vec<Effect>,
     stats: Stats,
     last_plan: Option<UnixNanos>,
@@ -189,13 +192,14 @@ impl Placement {
             }
             Observation::Namespace(name, labels) => set(&mut cluster.namespaces, name, labels),
             Observation::SavedState(text) => return self.restore(now, &text),
+            Observation::SavedStateRead(is_read) => self.set_state_read(is_read),
             Observation::DisruptionFile(policy) => {
                 self.stats.disruption_file_invalid = policy.is_none();
                 self.pools.changed = true;
                 policy.map(|policy| config.disruption = policy).is_some()
             }
             Observation::Input(_) | Observation::Synced | Observation::Forbidden(_) => false,
-            other => self.observe_optional(other),
+            other => self.observe_optional(now, other),
         };
         if changed {
             self.invalidate();
@@ -203,7 +207,7 @@ impl Placement {
     }
 
     /// Applies a change of a kind that placement can do without. Returns whether it matters.
-    fn observe_optional(&mut self, observation: Observation) -> bool {
+    fn observe_optional(&mut self, now: UnixNanos, observation: Observation) -> bool {
         let (Cluster { devices, storage, load_balancers, daemon_sets, gangs, .. }, reservations) =
             (&mut self.cluster, &mut self.reservations);
         match observation {
@@ -217,12 +221,16 @@ impl Placement {
             Observation::Pool(name, pool) => {
                 let known = self.pools.objects.get(&name);
                 let is_same = known.zip(pool.as_deref()).is_some_and(|(known, pool)| known.has_spec_of(pool));
+                if known.is_none() && pool.is_some() && self.last_plan.is_some() {
+                    self.pools.created(now, &name);
+                }
                 // A pool counts even if it is deleted before the next plan.
                 self.pools.were_used |= pool.is_none() && self.pools.are_in_use(&self.config);
                 self.dirty |= set(&mut self.pools.objects, name, pool.map(|pool| *pool));
                 self.pools.changed |= !is_same;
                 return !is_same;
             }
+            Observation::PoolsWatched(is) => (self.pools.are_unread, self.pools.changed) = (!is, true),
             Observation::NodePool(name, pool) => {
                 self.pools.changed |= set(&mut self.pools.node_pools, name, pool.map(|pool| *pool));
                 return self.pools.changed;
@@ -284,36 +292,6 @@ impl Placement {
             self.cluster.touch_node(&node);
         }
         true
-    }
-
-    fn restore(&mut self, now: UnixNanos, text: &str) {
-        match Saved::parse(text) {
-            Ok(saved) if self.last_plan.is_none() => {
-                self.types = saved.instance_types.clone();
-                (self.pools.were_used, self.pools.changed) = (saved.pools, true);
-                self.cluster.daemon_sets.restore(&saved.daemon_sets);
-                self.disruption.holds().restore(&saved.setbacks, &saved.backoffs);
-                self.due.revisions.clone_from(&saved.revisions);
-                self.machines.known_at_risk = saved.at_risk.clone().map(|ids| (now, ids));
-                if saved.is_outdated(&self.config.bootstrap_fingerprint)
-                    || saved.revisions.ends_with_other(&self.config.revision())
-                {
-                    tracing::info!(
-                        "the bootstrap template, taints or revision have changed; instance types are learned again"
-                    );
-                    self.types.forget_bootstrap_facts(now);
-                } else {
-                    self.pending.attempts.restore(saved.workloads.clone());
-                    self.pending.losses.restore(saved.losses.clone());
-                }
-                self.saved = saved;
-            }
-            Ok(_) => {}
-            Err(error) => tracing::warn!(
-                %error,
-                "the operator's state ConfigMap cannot be read and will be replaced; instance types are learned again"
-            ),
-        }
     }
 
     pub(crate) fn request_gone(&mut self, request: &str) {

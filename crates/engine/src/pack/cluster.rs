@@ -96,7 +96,10 @@ impl<'a> Cluster<'a> {
         let replacements = jobs.iter().filter(|job| job.is_replacement() && !job.demand.headroom);
         let replacements = replacements.map(|job| job.row.attribution).collect();
         let (symbols, has_pools) = (pass.symbols, jobs.iter().any(|job| job.pool != PoolTag::default()));
-        let pool = |member: &&Member| (member.attribution, tags.of(symbols.group(member.attribution)));
+        let report = fleet.reports.get(&cluster).map(|report| &**report);
+        let pool = |member: &&Member| {
+            (member.attribution, tags.of_machine(symbols.group(member.attribution), report))
+        };
         let cluster = Self {
             pools: joining.iter().take_while(|_| has_pools).map(pool).collect(),
             offers,

@@ -10,7 +10,8 @@ impl Pass<'_> {
     /// A copy of the account of a row's pool; `None` if it has no pool with limits.
     pub(super) fn pool_account(&self, row: &Row) -> Option<PoolAccount> {
         let name = pool::name(row.need.group.as_str()).filter(|_| row.units.is_some())?;
-        let (name, limits) = self.fleet.reports.get(&row.cluster)?.pools.get_key_value(name)?;
+        let pools = &self.fleet.reports.get(&row.cluster)?.pools;
+        let (name, limits) = pools.get_key_value(name)?;
         if let Some(account) = self.budgets.pools.get(&(row.cluster, name.clone())) {
             return Some(account.clone());
         }
@@ -27,9 +28,10 @@ impl Pass<'_> {
         let membership = &self.fleet.membership;
         for member in membership.of(row.cluster).iter().filter(|one| membership.info(one).node_use.is_none())
         {
-            // A machine without attribution may belong to any pool until its Node shows which.
+            // A machine without attribution, or of a deleted pool, may belong to any pool until its Node shows which.
+            let bought_for = pool::name(self.symbols.group(member.attribution));
             if self.symbols.is_unattributed(member.attribution)
-                || pool::name(self.symbols.group(member.attribution)) == Some(name)
+                || bought_for.is_some_and(|own| own == &**name || !pools.contains_key(own))
             {
                 charge(&mut limits, self.fleet.classes.get(member.class), 1);
             }

@@ -35,6 +35,7 @@ mod scale_up;
 mod shutdown;
 mod single_use;
 mod splitting;
+mod spot_offerings;
 mod spot_wave;
 mod steering;
 mod what_if;

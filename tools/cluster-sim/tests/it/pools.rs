@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use crate::harness::{Sim, ZONE};
 
-const TYPE: &str = "node.kubernetes.io/instance-type";
-const POOL: &str = "bigfleet.lucy.sh/pool";
+pub(crate) const TYPE: &str = "node.kubernetes.io/instance-type";
+pub(crate) const POOL: &str = "bigfleet.lucy.sh/pool";
 
 /// The cheaper a type, the less a user would want it by default.
 fn catalogue() -> Vec<MachineClass> {
@@ -17,7 +17,7 @@ fn catalogue() -> Vec<MachineClass> {
     [gpu].into_iter().chain(others.map(|(name, price)| class(name, price))).collect()
 }
 
-fn object(kind: &str, name: &str, spec: &str) -> Value {
+pub(crate) fn object(kind: &str, name: &str, spec: &str) -> Value {
     let spec: Value =
         bigfleet_input::manifests(&format!("spec:\n  {spec}"), bigfleet_input::Limits::SETTINGS).unwrap()[0]
             ["spec"]
@@ -27,33 +27,33 @@ fn object(kind: &str, name: &str, spec: &str) -> Value {
 }
 
 /// A spec for one instance type, with further fields of the spec.
-fn of_type(name: &str, more: &str) -> String {
+pub(crate) fn of_type(name: &str, more: &str) -> String {
     format!(
         "{{template: {{spec: {{requirements: [{{key: {TYPE}, operator: In, values: [{name}]}}]}}}}, {more}}}"
     )
 }
 
 impl Sim {
-    fn pool(&mut self, name: &str, spec: &str) {
+    pub(crate) fn pool(&mut self, name: &str, spec: &str) {
         self.create(&[object("CapacityPool", name, spec)]);
         self.wait(1);
     }
 
-    fn with_pool(spec: &str) -> Self {
+    pub(crate) fn with_pool(spec: &str) -> Self {
         let mut sim = Self::on(&catalogue());
         sim.pool("main", spec);
         sim
     }
 
     /// The value of a label on each node, sorted.
-    fn labels(&self, key: &str) -> Vec<&str> {
+    pub(crate) fn labels(&self, key: &str) -> Vec<&str> {
         let nodes = self.world.node_objects(0).filter_map(|node| node.metadata.labels.as_ref());
         let mut values = Vec::from_iter(nodes.map(|labels| labels.get(key).map_or("", String::as_str)));
         values.sort_unstable();
         values
     }
 
-    fn condition(&self, pool: &str, kind: &str) -> String {
+    pub(crate) fn condition(&self, pool: &str, kind: &str) -> String {
         let mut all = self.world.pool_status(0, pool)["conditions"].as_array().into_iter().flatten();
         let one = all.find(|one| one["type"] == kind).unwrap();
         ["status", "reason", "message"].map(|field| one[field].as_str().unwrap()).join(" ")
@@ -61,7 +61,7 @@ impl Sim {
 }
 
 /// Each pod needs a machine of its own.
-fn large(name: &str, replicas: u32) -> Workload {
+pub(crate) fn large(name: &str, replicas: u32) -> Workload {
     Workload::deployment(name, replicas, "5")
 }
 

@@ -126,10 +126,16 @@ impl DisruptionPolicy {
         Self { budgets: Vec::new(), ..self.clone() }
     }
 
-    /// The settings of nodes whose pool is gone or invalid. What it allowed is unknown, so they stay while they have pods.
+    /// The settings of nodes whose pool is gone. What it allowed is unknown, so they stay while they have pods.
     pub(super) fn for_orphans(&self) -> Self {
         let consolidation = Consolidation { only_empty: true, after: None };
         Self { drift: false, expire_after: None, consolidation, ..self.for_pool() }
+    }
+
+    /// The settings of nodes whose pool has no known valid spec. It may have a minimum, so they stay even when empty.
+    pub(super) fn for_unknown_pool(&self) -> Self {
+        let consolidation = Consolidation { only_empty: true, after: Some(Duration::MAX) };
+        Self { consolidation, ..self.for_orphans() }
     }
 
     /// Reads a pool's `disruption`.

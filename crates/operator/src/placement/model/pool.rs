@@ -117,6 +117,11 @@ impl CapacityPool {
             && policy.consolidation.after != Some(Duration::MAX))
     }
 
+    /// The same object with another spec in JSON.
+    pub(crate) fn with_spec(&self, spec: &str) -> Self {
+        Self { spec: spec.to_owned(), ..self.clone() }
+    }
+
     /// Whether nothing but the status differs.
     pub(crate) fn has_spec_of(&self, other: &Self) -> bool {
         (&self.spec, self.created) == (&other.spec, other.created)

@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use bigfleet_proto::validate::rollup::{MAX_CATALOGUE_KEYS, MAX_POOLS};
-use bigfleet_types::{PenaltyBucket, Resources, attributes, keys};
+use bigfleet_types::{PenaltyBucket, Resources, UnixNanos, attributes, keys, pool};
 use hashbrown::HashMap;
 
 use super::io::{Config, PoolMode};
@@ -23,6 +24,8 @@ use crate::node_taints::NodeTaints;
 const MAX_ESTIMATES: usize = 10_000;
 /// The same for the lists of matching kinds, each of which may have the whole catalogue.
 const MAX_MATCHING: usize = 16;
+/// How long after the creation of a renamed pool a deployment tool may take to delete the old one.
+const RENAME_WITHIN: Duration = Duration::from_secs(30);
 
 /// Why a pool buys nothing: the reason of its Ready condition, and the message.
 pub(crate) type Problem = (&'static str, String);
@@ -113,10 +116,19 @@ impl PoolState {
 
     /// Whether one of its nodes has an earlier template, or no longer meets the requirements.
     pub(crate) fn is_drifted(&self, machine: &Labels, node: &Node) -> bool {
-        let revision = node.labels.get(REVISION);
+        // A node that is being adopted still has the revision of its last pool.
+        let is_labelled = node.labels.get(keys::POOL).is_none_or(|name| **name == *self.spec.name);
+        let revision = node.labels.get(REVISION).filter(|_| is_labelled);
         revision.is_some_and(|revision| {
             *revision != self.spec.revision || !self.is_met_by(machine, node, &Labels::new())
         })
+    }
+
+    /// Whether pods cannot make it grow without bound. A limit on a device does not count the machines without one.
+    fn is_limited(&self) -> bool {
+        let counts_all =
+            |name: &str| [pool::NODES, pool::DOLLARS].contains(&name) || self.kinds.all_have_resource(name);
+        self.spec.is_static || self.spec.limits.iter().any(|limit| counts_all(&limit.name))
     }
 
     /// Repeated plans ask the same, and each answer reads all of the pool's kinds.
@@ -165,15 +177,23 @@ fn for_row(one: &NodeCondition, catalogue: &Prices) -> NodeCondition {
 #[derive(Debug, Default)]
 pub(crate) struct Pools {
     pub(crate) objects: BTreeMap<String, CapacityPool>,
+    /// Whether the API server refuses to list the pools, so that one which is not in `objects` may still exist.
+    pub(crate) are_unread: bool,
+    /// The last valid spec of each pool in JSON, which is the one in force. It is stored.
+    pub(crate) valid_specs: BTreeMap<String, String>,
+    /// The pools that have just been created, and when each is no longer taken for a renamed one.
+    new_until: BTreeMap<String, UnixNanos>,
+    /// Those of them that buy nothing until then.
+    awaiting_rename: BTreeSet<String>,
     /// Karpenter's NodePools that buy machines.
     pub(crate) node_pools: BTreeMap<String, CapacityPool>,
     /// Whether the cluster has had a pool. It is stored, so that deleting the last one lifts no restriction.
     pub(crate) were_used: bool,
     /// Whether [`Self::refresh`] has work to do.
     pub(crate) changed: bool,
-    /// The highest weight first, then by name.
+    /// Those with a spec in force: the highest weight first, then by name.
     pub(crate) valid: Vec<PoolState>,
-    /// What is wrong with the others, by name.
+    /// What is wrong with the specs of some pools, by name. One with an earlier valid spec is in `valid` too.
     pub(crate) invalid: BTreeMap<String, String>,
     pub(crate) of_karpenter: Vec<PoolState>,
     /// The labels that the catalogue must have; empty without pools.
@@ -181,31 +201,36 @@ pub(crate) struct Pools {
     /// The nodes that make up their pool's minimum.
     pub(crate) minimum: BTreeSet<Arc<str>>,
     node_taints: NodeTaints,
-    /// The settings of nodes without a pool, and of those whose pool is gone or invalid.
-    policies: [Arc<DisruptionPolicy>; 2],
+    without_pool: Arc<DisruptionPolicy>,
+    of_deleted_pool: DisruptionPolicy,
+    of_unknown_pool: DisruptionPolicy,
 }
 
 impl Pools {
+    /// Records that a pool was created while this process was planning.
+    pub(crate) fn created(&mut self, now: UnixNanos, name: &str) {
+        self.new_until.insert(name.to_owned(), now.after(RENAME_WITHIN));
+    }
+
     /// Parses the pools again, if they, the settings or the catalogue have changed. Returns whether it did.
-    pub(crate) fn refresh(&mut self, config: &Config, supply: &Supply, zones: &Zones) -> bool {
+    pub(crate) fn refresh(
+        &mut self,
+        now: UnixNanos,
+        config: &Config,
+        supply: &Supply,
+        zones: &Zones,
+    ) -> bool {
+        self.new_until.retain(|_, until| now < *until);
+        self.changed |= self.awaiting_rename.iter().any(|name| !self.new_until.contains_key(name));
         if !std::mem::take(&mut self.changed) {
             return false;
         }
         self.were_used = self.are_in_use(config);
         self.node_taints = config.node_taints.clone();
-        self.policies = [config.disruption.clone(), Arc::new(config.disruption.for_orphans())];
-        let (mut valid, is_on) = (Vec::new(), self.were_used);
-        self.invalid.clear();
-        for object in self.objects.values().filter(|_| is_on) {
-            match Pool::parse(object, &config.disruption) {
-                Ok(pool) if valid.len() < MAX_POOLS => valid.push(pool),
-                Ok(_) => {
-                    drop(self.invalid.insert(object.name.clone(), format!("{MAX_POOLS} pools are the most")))
-                }
-                Err(why) => drop(self.invalid.insert(object.name.clone(), why)),
-            }
-        }
-        valid.sort_by_key(|pool| Reverse(pool.weight));
+        self.without_pool = config.disruption.clone();
+        self.of_deleted_pool = config.disruption.for_orphans();
+        self.of_unknown_pool = config.disruption.for_unknown_pool();
+        let (mut valid, is_on) = (self.specs_in_force(&config.disruption), self.were_used);
         let foreign = self.node_pools.values().filter(|_| is_on);
         let foreign =
             Vec::from_iter(foreign.filter_map(|object| Pool::parse(object, &config.disruption).ok()));
@@ -214,10 +239,72 @@ impl Pools {
         let state = |spec: Pool| PoolState::new(spec, &supply.prices, zones);
         (self.valid, self.of_karpenter) =
             (valid.into_iter().map(state).collect(), foreign.into_iter().map(state).collect());
+        self.hold_renamed_pools();
         for pool in self.valid.iter_mut().filter(|_| supply.has_pools == Some(false)) {
             pool.problem = Some(("ShardTooOld", "the shard does not support pools; upgrade it".to_owned()));
         }
         true
+    }
+
+    /// Parses each pool's spec, or its last valid one, and records what is wrong. The highest weight comes first.
+    fn specs_in_force(&mut self, base: &DisruptionPolicy) -> Vec<Pool> {
+        self.invalid.clear();
+        self.valid_specs.retain(|name, _| self.are_unread || self.objects.contains_key(name));
+        let mut in_force = Vec::new();
+        for (name, object) in self.objects.iter().filter(|_| self.were_used) {
+            if in_force.len() >= MAX_POOLS {
+                self.invalid.insert(name.clone(), format!("{MAX_POOLS} pools are the most"));
+                continue;
+            }
+            match Pool::parse(object, base) {
+                Ok(pool) => {
+                    self.valid_specs.insert(name.clone(), object.spec.clone());
+                    in_force.push(pool);
+                }
+                Err(mut why) => {
+                    let earlier = self.valid_specs.get(name).map(|spec| object.with_spec(spec));
+                    if let Some(pool) = earlier.and_then(|earlier| Pool::parse(&earlier, base).ok()) {
+                        why.push_str("; the last valid spec stays in force");
+                        in_force.push(pool);
+                    }
+                    self.invalid.insert(name.clone(), why);
+                }
+            }
+        }
+        in_force.sort_by_key(|pool| Reverse(pool.weight));
+        in_force
+    }
+
+    /// A rename may create the new pool before it deletes the old one. The limits and the minimum would then apply twice.
+    fn hold_renamed_pools(&mut self) {
+        self.awaiting_rename.clear();
+        for pool in self.valid.iter_mut().filter(|pool| pool.problem.is_none()) {
+            let name = &*pool.spec.name;
+            let until = self.new_until.get(name);
+            if until.is_none() || (pool.spec.limits.is_empty() && pool.spec.min_nodes == 0) {
+                continue;
+            }
+            let own = self.valid_specs.get(name);
+            let mut older = self.valid_specs.iter().filter(|(other, _)| self.new_until.get(*other) < until);
+            if let Some((other, _)) = older.find(|(_, spec)| Some(*spec) == own) {
+                let why = format!(
+                    "it has the spec of the pool {other}, so it buys nothing until that is deleted, or for {} s",
+                    RENAME_WITHIN.as_secs()
+                );
+                self.awaiting_rename.insert(name.to_owned());
+                pool.problem = Some(("MayBeRenamed", why));
+            }
+        }
+    }
+
+    /// Whether a pool is known not to exist.
+    pub(crate) fn is_deleted(&self, name: &str) -> bool {
+        !self.are_unread && !self.objects.contains_key(name)
+    }
+
+    /// Whether pods get machines only through pools, and no pool can grow without bound.
+    pub(crate) fn are_limited(&self) -> bool {
+        self.were_used && self.valid.iter().all(PoolState::is_limited)
     }
 
     pub(crate) fn are_in_use(&self, config: &Config) -> bool {
@@ -240,8 +327,12 @@ impl Pools {
 
     /// The disruption settings of a machine in this pool, or in none.
     pub(crate) fn policy(&self, pool: Option<&str>) -> &DisruptionPolicy {
-        let without = &self.policies[usize::from(pool.is_some() && self.were_used)];
-        self.get(pool).map_or(without, |pool| &pool.spec.policy)
+        let Some(name) = pool.filter(|_| self.were_used) else { return &self.without_pool };
+        match self.get(pool) {
+            Some(pool) => &pool.spec.policy,
+            None if self.is_deleted(name) => &self.of_deleted_pool,
+            None => &self.of_unknown_pool,
+        }
     }
 
     /// The taints of `--node-taints` that are known to last, each with the label of the machines that get it. Only a pool

@@ -131,6 +131,11 @@ impl Prices {
         self.offerings.iter().any(|offering| offering.resources.get(name) > 0)
     }
 
+    /// Whether every machine declares a resource.
+    pub(crate) fn all_have_resource(&self, name: &str) -> bool {
+        self.offerings.iter().all(|offering| offering.resources.get(name) > 0)
+    }
+
     fn filtered(&self, keeps: impl Fn(&Offering) -> bool) -> Self {
         let offerings = self.offerings.iter().filter(|offering| keeps(offering)).cloned().collect();
         Self { offerings, keys: self.keys.clone(), is_complete: self.is_complete }

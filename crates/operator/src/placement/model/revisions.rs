@@ -49,6 +49,15 @@ impl Revisions {
         true
     }
 
+    /// Appends the history of a later process. Returns whether that has another hash.
+    pub(crate) fn extend(&mut self, later: &Self) -> bool {
+        let mut has_changed = false;
+        for one in &later.0 {
+            has_changed |= self.record(UnixNanos(one.since_unix_nanos), one.hash.clone());
+        }
+        has_changed
+    }
+
     /// Whether a machine that was bound at this time got other bootstrap data than a new one would.
     pub(crate) fn is_outdated(&self, bound_at: UnixNanos) -> bool {
         let then = self.0.iter().rfind(|one| one.since_unix_nanos <= bound_at.0).or(self.0.first());

@@ -1,4 +1,5 @@
-//! Gives each node the labels, annotations and taints of its pool, and lets pools adopt the nodes that have none.
+//! Gives each node the labels, annotations and taints of its pool, and lets pools adopt the nodes that have none, or whose
+//! pool is deleted.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use bigfleet_types::attributes::Hardware;
 use bigfleet_types::{MachineId, UnixNanos, keys};
 
 use crate::io::Node;
+use crate::node_annotations::print_time;
 use crate::node_labels;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::instance_types::InstanceTypes;
@@ -21,6 +23,9 @@ use crate::placement::model::pools::{PoolState, Pools};
 
 /// A patch is sent again if the watch has not shown it after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
+/// Marks the Node of a machine that was bought for another pool. Its value is the time of the machine's binding, because a
+/// reused host may get its old Node back.
+const ADOPTED: &str = "bigfleet.lucy.sh/adopted-binding";
 
 /// Adds what a machine's pool and provider declare to its request for bootstrap data.
 ///
@@ -59,25 +64,52 @@ fn attributes(machine: &Machine, node: &Node) -> Labels {
         .collect()
 }
 
-/// Whether a node without a pool is what this one would have made.
-fn is_match(
-    pool: &PoolState,
-    (machine, node): (&Machine, &Node),
-    derived: &Labels,
-    types: &InstanceTypes,
-) -> bool {
+/// The value of [`ADOPTED`]. The stored time of a binding has whole seconds.
+fn binding_time(machine: &Machine) -> String {
+    print_time(UnixNanos(machine.bound_at.0 - machine.bound_at.0.rem_euclid(1_000_000_000)))
+}
+
+/// Whether a node has the labels and taints that a pool would have given it, and no other lasting taint.
+fn has_template(pools: &Pools, pool: &Pool, machine: &Machine, node: &Node, types: &InstanceTypes) -> bool {
     let is_lasting = |taint: &&Taint| types.is_type_taint(taint) && taint.0 != STEERING_TAINT;
-    let of_provider = Vec::from_iter(parse_taints(machine.label(keys::TAINTS).unwrap_or_default()));
+    let declared = pools.declared_taints(Some(&pool.name), &machine.labels);
     let mut labels =
-        pool.spec.labels.iter().filter(|(key, _)| ![keys::POOL, keys::POOL_KARPENTER].contains(&&***key));
+        pool.labels.iter().filter(|(key, _)| ![keys::POOL, keys::POOL_KARPENTER].contains(&&***key));
     labels.all(|(key, value)| node.labels.get(key) == Some(value))
-        && pool.spec.taints.iter().filter(|taint| is_enforced(taint)).all(|taint| node.taints.contains(taint))
-        && node
-            .taints
-            .iter()
-            .filter(is_lasting)
-            .all(|taint| pool.spec.taints.contains(taint) || of_provider.contains(taint))
-        && pool.is_met_by(&machine.labels, node, derived)
+        && pool.taints.iter().filter(|taint| is_enforced(taint)).all(|taint| node.taints.contains(taint))
+        && node.taints.iter().filter(is_lasting).all(|taint| declared.contains(taint))
+}
+
+/// The first pool that could have made a node. One with the node's own template comes first, as after a rename.
+fn matching_pool<'p>(
+    pools: &'p Pools,
+    machine: &Machine,
+    node: &Node,
+    types: &InstanceTypes,
+) -> Option<&'p Pool> {
+    let derived = attributes(machine, node);
+    let allowing = pools.valid.iter().filter(|pool| pool.is_met_by(&machine.labels, node, &derived));
+    let mut allowing = allowing.map(|pool| &pool.spec);
+    let same = allowing.clone().find(|pool| node.labels.get(REVISION) == Some(&pool.revision));
+    same.or_else(|| allowing.find(|pool| has_template(pools, pool, machine, node, types)))
+}
+
+/// The pool of a machine that has a node: its present one, the one that has adopted the node earlier, or one that does so now.
+fn pool_of(pools: &Pools, machine: &Machine, node: &Node, types: &InstanceTypes) -> Option<Arc<str>> {
+    let labelled = node.labels.get(keys::POOL).map(String::as_str);
+    let exists = |name: &&str| !pools.is_deleted(name);
+    let adopted =
+        labelled.filter(|_| node.annotations.get(ADOPTED).is_some_and(|at| *at == binding_time(machine)));
+    // The adopting pool comes first, because the name that the machine was bought for may be in use again.
+    let mut known = [adopted, machine.pool.as_deref(), labelled].into_iter().flatten();
+    if let Some(name) = known.find(exists) {
+        return machine.pool.clone().filter(|own| **own == *name).or_else(|| Some(name.into()));
+    }
+    let deleted = machine.pool.clone().or_else(|| labelled.map(Arc::from));
+    // A machine of a deleted pool must have its next one when it joins, or for a moment it would count against no limit.
+    let may_join = deleted.is_some() || machine.health == Health::Healthy;
+    let found = may_join.then(|| matching_pool(pools, machine, node, types)).flatten();
+    found.map(|pool| pool.name.clone()).or(deleted)
 }
 
 /// What a node lacks. A node that has been completed once is left alone, so a changed template only makes it drift.
@@ -108,10 +140,14 @@ fn patch(
     let taints = pool.taints.iter().filter(|taint| !has_pods || taint.2 != "NoExecute").filter(is_missing);
     let added_taints = Vec::from_iter(taints.cloned());
     patch.labels.extend(labels.into_iter().map(|(key, value)| (key, Some(value))));
+    let mut annotations = pool.annotations.clone();
+    if machine.label(keys::POOL).is_some_and(|name| *name != *pool.name) {
+        annotations.insert(ADOPTED.to_owned(), binding_time(machine));
+    }
     (!patch.labels.is_empty() || !added_taints.is_empty()).then(|| NodePatch {
         node: node.name.clone(),
         uid: node.uid.clone(),
-        annotations: pool.annotations.clone(),
+        annotations,
         added_taints,
         ..patch
     })
@@ -165,14 +201,7 @@ impl Membership {
             let Some((state, node)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else {
                 continue;
             };
-            if machine.pool.is_none() {
-                machine.pool = node.labels.get(keys::POOL).map(|name| name.as_str().into());
-            }
-            if machine.pool.is_none() && machine.health == Health::Healthy {
-                let derived = attributes(machine, node);
-                let found = pools.valid.iter().find(|pool| is_match(pool, (machine, node), &derived, types));
-                machine.pool = found.map(|pool| pool.spec.name.clone());
-            }
+            machine.pool = pool_of(pools, machine, node, types);
             let pool = pools.get(machine.pool.as_deref()).filter(|_| machine.binding != Binding::Draining);
             if let Some(patch) =
                 pool.and_then(|pool| patch((pools, pool), machine, node, cluster.has_workload(state)))

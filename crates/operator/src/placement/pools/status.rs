@@ -52,8 +52,8 @@ pub(crate) struct Statuses {
 
 fn problem(pools: &Pools, name: &str) -> Option<Problem> {
     match (pools.get(Some(name)), pools.invalid.get(name)) {
-        (Some(pool), _) => pool.problem.clone(),
-        (None, Some(why)) => Some(("InvalidSpec", why.clone())),
+        (_, Some(why)) => Some(("InvalidSpec", why.clone())),
+        (Some(pool), None) => pool.problem.clone(),
         (None, None) => Some(("PoolsOff", "the operator runs with --pools=off".to_owned())),
     }
 }
@@ -82,8 +82,8 @@ impl Statuses {
 
     /// The pools for the node report.
     pub(crate) fn usage(&self, pools: &Pools, supply: &Supply) -> Vec<PoolUsage> {
-        let names =
-            pools.valid.iter().map(|pool| &*pool.spec.name).chain(pools.invalid.keys().map(String::as_str));
+        let unused = pools.invalid.keys().map(String::as_str).filter(|name| pools.get(Some(name)).is_none());
+        let names = pools.valid.iter().map(|pool| &*pool.spec.name).chain(unused);
         let usage = |name: &str| {
             let none = Totals::default();
             let limits = self.totals.get(name).unwrap_or(&none).limits(pools.get(Some(name)));
@@ -95,7 +95,7 @@ impl Statuses {
             let problem = problem(pools, name).or_else(|| unknown_resource(pools.get(Some(name))?, supply));
             let (_, mut problem) = problem.filter(|_| !pools.await_catalogue(supply)).unwrap_or_default();
             problem.truncate(problem.floor_char_boundary(MAX_REASON_BYTES));
-            let spec = pools.get(Some(name)).and(pools.objects.get(name)).map(|object| &object.spec);
+            let spec = pools.get(Some(name)).and(pools.valid_specs.get(name));
             let spec = spec.filter(|spec| spec.len() <= MAX_POOL_SPEC_BYTES).cloned().unwrap_or_default();
             PoolUsage { name: name.to_owned(), limits: limits.collect(), problem, spec }
         };
