@@ -273,7 +273,10 @@ fn run(flags: &Flags) -> Outcome {
         let lease = lease_options(flags, &config.default_namespace);
         let own_pod = flags.pod_name.clone().map(|pod| (config.default_namespace.clone(), pod));
         let client = connect::client_of(config.clone())?;
-        let bootstrap = Box::pin(joining.bootstrap(service.core.cluster.clone(), &client, &config)).await?;
+        let bootstrap = tokio::select! {
+            bootstrap = Box::pin(joining.bootstrap(service.core.cluster.clone(), &client, &config)) => bootstrap?,
+            _ = signals.next() => return Ok(()),
+        };
         transport::warn_of_plaintext(service.session.channel.tls.as_ref());
         let stop = CancellationToken::new();
         let stopping = stop.clone();

@@ -227,11 +227,61 @@ async fn a_revoked_right_makes_the_operator_unready_until_the_kind_is_listed_aga
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_saved_state_that_cannot_be_read_does_not_stop_placement() {
+async fn placement_waits_for_a_saved_state_whose_reads_are_throttled() {
     let fake = Fake::default();
-    forbid(&fake, "GET", "configmaps", usize::MAX);
-    let (_shell, mut observations) = start(&fake).await;
-    assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", "synced"]);
+    put(&fake, STATE, json!({ "data": { "placement": "learned" } }), false);
+    fake.script("GET", "configmaps", Answer::Throttle(1), 12);
+    let (shell, mut observations) = start(&fake).await;
+    fake.called("GET", "configmaps", 6).await;
+    assert!(shell.readiness.reason().unwrap().contains("ConfigMap default/bigfleet-operator-state"));
+    assert_eq!(until_verdict(&mut observations).await[2..], ["state learned", "synced"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_saved_state_that_stays_unreadable_does_not_stop_placement_and_is_read_later() {
+    for code in [403, 500] {
+        let fake = Fake::default();
+        put(&fake, STATE, json!({ "data": { "placement": "learned" } }), false);
+        fake.answer("GET", "configmaps", code, status(code, "Failure", "no"), usize::MAX);
+        let (_shell, mut observations) = start(&fake).await;
+        assert_eq!(until_verdict(&mut observations).await[2..], ["SavedStateRead(false)", "synced"]);
+        assert!(timeout(Duration::from_secs(600), observations.recv()).await.is_err());
+        fake.forget_answers();
+        assert_eq!(next(&mut observations).await, "state learned");
+        assert_eq!(next(&mut observations).await, "SavedStateRead(true)");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pools_that_cannot_be_listed_do_not_count_as_deleted() {
+    let failing = |code| {
+        let fake = Fake::default();
+        fake.answer("list", "capacitypools", code, status(code, "Failure", "no"), usize::MAX);
+        fake
+    };
+    for (code, are_unread) in [(403, true), (404, false)] {
+        let (_shell, mut observations) = start(&failing(code)).await;
+        let seen = until_verdict(&mut observations).await;
+        assert_eq!(seen.iter().any(|word| word == "PoolsWatched(false)"), are_unread, "{seen:?}");
+    }
+    let fake = failing(500);
+    let (shell, mut observations) = start(&fake).await;
+    tokio::time::sleep(Duration::from_secs(600)).await;
+    assert_eq!(shell.readiness.reason().unwrap(), "not read yet for placement: CapacityPools");
+    fake.forget_answers();
+    assert_eq!(until_verdict(&mut observations).await.last().unwrap(), "synced");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_address_for_new_machines_is_looked_up_again_after_an_error() {
+    let fake = Fake::default();
+    let info = json!({ "clusters": [{ "name": "", "cluster": { "server": "https://api.example:6443" } }] });
+    let object = json!({ "data": { "kubeconfig": info.to_string() } });
+    put(&fake, "namespaces/kube-public/configmaps/cluster-info", object, false);
+    fake.script("GET", "cluster-info", Answer::Throttle(1), 3);
+    let config = kube::Config::new("https://kubernetes.default.svc".parse().unwrap());
+    let found = operator::external_endpoint(&fake.client(), &config).await;
+    assert_eq!(found.as_deref(), Some("https://api.example:6443"));
 }
 
 #[tokio::test(start_paused = true)]

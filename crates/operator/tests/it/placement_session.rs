@@ -1,7 +1,7 @@
 //! Which kind of roll-up is sent, and when it carries the node report.
 
 use bigfleet_operator::io::Input;
-use bigfleet_operator::placement::Observation;
+use bigfleet_operator::placement::{CapacityPool, Config, DisruptionPolicy, Observation};
 use bigfleet_proto::v1alpha1::node_usage::Use;
 
 use crate::core_kit::{Rig, cpu};
@@ -96,6 +96,45 @@ fn instance_type_facts_survive_a_restart_and_expire_after_a_day() {
 }
 
 #[test]
+fn a_saved_state_that_is_read_late_is_not_overwritten_and_still_outdates_the_nodes() {
+    let start = |revision: &str| {
+        let (mut rig, mut config) = (Rig::new(), Config::default());
+        config.disruption = DisruptionPolicy::parse("drift: true").unwrap().into();
+        config.bootstrap_revision = revision.to_owned();
+        rig.core.enable_placement(config);
+        rig
+    };
+    let sync = |rig: &mut Rig| {
+        rig.input(Input::Synced);
+        rig.observe(Observation::Synced);
+        rig.connect_placing();
+    };
+    let mut first = start("1");
+    sync(&mut first);
+    first.add_machine(1);
+    first.seconds(10);
+    let saved = first.saved_state().unwrap();
+
+    // Its machine was bound before its first plan.
+    let mut next = start("2");
+    next.connect_placing();
+    next.add_machine(1);
+    next.seconds(60);
+    next.observe(Observation::SavedStateRead(false));
+    next.input(Input::Synced);
+    next.observe(Observation::Synced);
+    next.seconds(60);
+    assert_eq!((next.saved_state(), next.report().state_unread), (None, true));
+    assert_eq!(next.core.placement_stats().due_nodes.values().sum::<u64>(), 0);
+
+    next.observe(Observation::SavedState(saved));
+    next.observe(Observation::SavedStateRead(true));
+    next.seconds(30);
+    assert_eq!((next.saved_state().is_some(), next.report().state_unread), (true, false));
+    assert_eq!(next.core.placement_stats().due_nodes.values().sum::<u64>(), 1);
+}
+
+#[test]
 fn a_malformed_saved_state_does_not_get_the_rollup_refused() {
     let type_with = |cpu: &str| {
         format!(r#"{{"allocatable":{{"cpu":"{cpu}"}},"confirmedUnixNanos":1700000000000000000}}"#)
@@ -112,5 +151,22 @@ fn a_malformed_saved_state_does_not_get_the_rollup_refused() {
         rig.seconds(1);
         assert!(rig.rollup().placement, "{text}");
         assert_eq!(rig.report().types, [], "{text}");
+    }
+}
+
+#[test]
+fn the_report_says_whether_every_pool_is_limited() {
+    let mut rig = Rig::placing();
+    rig.seconds(1);
+    assert_eq!(rig.report().pools_are_limited, Some(false));
+    for (name, spec, expected) in [
+        ("a", serde_json::json!({"limits": {"nodes": "3"}}), true),
+        ("b", serde_json::json!({}), false),
+        ("b", serde_json::json!({"replicas": 0}), true),
+    ] {
+        let pool = CapacityPool::new(&serde_json::json!({"metadata": {"name": name}, "spec": spec}));
+        rig.observe(Observation::Pool(name.to_owned(), Some(Box::new(pool))));
+        rig.seconds(30);
+        assert_eq!(rig.report().pools_are_limited, Some(expected), "{spec}");
     }
 }

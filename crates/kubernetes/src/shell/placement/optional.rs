@@ -18,7 +18,7 @@ use crate::observe;
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
 
-/// How long the first roll-up waits for an API that neither answers nor refuses.
+/// How long the first roll-up waits for an API that neither answers nor refuses, unless its objects keep nodes.
 const LONGEST_WAIT: Duration = Duration::from_secs(120);
 
 /// The features that are off unless asked for, because another autoscaler may serve their objects.
@@ -229,7 +229,10 @@ pub(super) fn watches(
 
 impl Feature {
     async fn report(self, own: Progress, required: Progress, sink: Sink) -> Result<Infallible, Closed> {
-        let first = tokio::time::timeout(LONGEST_WAIT, own.missing(|_| true)).await;
+        // Planning without these objects would release the nodes that they keep.
+        let keeps_nodes = [POOLS.name, BUFFERS.name, REQUESTS.name].contains(&self.name);
+        let wait = if keeps_nodes { Duration::MAX } else { LONGEST_WAIT };
+        let first = tokio::time::timeout(wait, own.missing(|_| true)).await;
         let mut missing = first.unwrap_or_else(|_| vec!["get an answer for their objects".to_owned()]);
         loop {
             let is_on = missing.is_empty();
@@ -249,8 +252,16 @@ impl Feature {
             if let Some(is_watched) = self.is_watched {
                 sink.send(is_watched(is_on)).await?;
             }
+            let (is_pools, is_absent) = (self.name == POOLS.name, own.is_absent());
+            if is_pools {
+                // Without their definition there are no pools, whereas refused ones may exist.
+                sink.send(Observation::PoolsWatched(is_on || is_absent)).await?;
+            }
             required.await_feature(self.name, Stage::Listed);
-            missing = own.missing(|is_listed| is_listed != is_on).await;
+            missing = tokio::select! {
+                missing = own.missing(|is_listed| is_listed != is_on) => missing,
+                missing = own.absence(), if is_pools && !is_absent => missing,
+            };
         }
     }
 }

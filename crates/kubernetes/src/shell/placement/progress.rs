@@ -23,6 +23,8 @@ pub(super) enum Stage {
     Checking,
     /// These permissions are missing.
     Forbidden(String),
+    /// The API server does not have the kind of an optional feature, as this text says.
+    Absent(String),
     /// The permissions are granted, and the list is not complete.
     Listing,
     /// Every object has been queued for the operator.
@@ -87,6 +89,17 @@ impl Progress {
         });
     }
 
+    /// Whether the API server lacks one of the kinds.
+    pub(super) fn is_absent(&self) -> bool {
+        has_absent_kind(&self.stages.borrow())
+    }
+
+    /// Waits until [`Self::is_absent`], and returns what is missing.
+    pub(super) async fn absence(&self) -> Vec<String> {
+        let mut stages = self.stages.subscribe();
+        stages.wait_for(has_absent_kind).await.map(|stages| summarize(&stages).0).unwrap_or_default()
+    }
+
     /// Waits until every kind has its permissions.
     pub(super) async fn all_granted(&self) {
         let granted = |stage: &Stage| matches!(stage, Stage::Listing | Stage::Listed);
@@ -100,6 +113,7 @@ impl Progress {
         let mut reported = Reported::Nothing;
         let mut has_synced = false;
         let mut state_is_read = false;
+        let mut _state_reader;
         let mut settled = false;
         loop {
             let (nodes, requests) = {
@@ -133,9 +147,7 @@ impl Progress {
                     inner.synced.set_placement(
                         (reported == Reported::Nothing).then(|| saved_state::waiting_reason(&inner)),
                     );
-                    if let Some(text) = saved_state::load(&inner).await {
-                        sink.send(Observation::SavedState(text)).await?;
-                    }
+                    _state_reader = saved_state::load(&inner, &sink).await?;
                     // A permission may have been revoked during the read.
                     continue;
                 }
@@ -169,12 +181,16 @@ impl Progress {
 fn summarize(stages: &BTreeMap<&'static str, Stage>) -> (Vec<String>, Vec<&'static str>) {
     let checked = !stages.values().any(|stage| *stage == Stage::Checking);
     let missing = stages.values().filter_map(|stage| match stage {
-        Stage::Forbidden(rights) if checked => Some(rights.clone()),
+        Stage::Forbidden(rights) | Stage::Absent(rights) if checked => Some(rights.clone()),
         _ => None,
     });
     // No list starts before all checks have passed, so the unchecked kinds are the ones being waited for.
     let waits = |stage: &Stage| if checked { *stage != Stage::Listed } else { *stage == Stage::Checking };
     (missing.collect(), stages.iter().filter(|(_, stage)| waits(stage)).map(|(kind, _)| *kind).collect())
+}
+
+fn has_absent_kind(stages: &BTreeMap<&'static str, Stage>) -> bool {
+    stages.values().any(|stage| matches!(stage, Stage::Absent(_)))
 }
 
 fn forbidden_text(missing: &[String]) -> String {

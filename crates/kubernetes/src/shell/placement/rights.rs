@@ -36,7 +36,7 @@ pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Pro
                 progress.set(
                     inner,
                     K::KIND,
-                    Stage::Forbidden(format!("find {} in {}", K::KIND, K::API_VERSION)),
+                    Stage::Absent(format!("find {} in {}", K::KIND, K::API_VERSION)),
                 );
                 pause = OPTIONAL_RETRY;
             }

@@ -1,27 +1,34 @@
 //! Placement's state across restarts, in a ConfigMap in the client's default namespace.
 //!
-//! The state only spares placement from learning things again, so failures are warnings.
+//! A state that cannot be read is not an empty one: placement waits for it, and then goes on without saving until it is read.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::backoff::Backoff;
+use bigfleet_operator::placement::Observation;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::api_error;
 use crate::crd::{OPERATOR, names};
 use crate::shell::Inner;
+use crate::shell::sink::{Closed, Sink};
 
 const NAME: &str = names::STATE_CONFIG_MAP;
 const KEY: &str = "placement";
-const READ_ATTEMPTS: u32 = 3;
-/// Reading delays the first roll-up, so each attempt is short.
+/// How long the first roll-up waits for the state. Pending pods get no machine meanwhile.
+const LONGEST_WAIT: Duration = Duration::from_secs(120);
+/// The same if the permission is missing, which waiting rarely changes.
+const WAIT_IF_FORBIDDEN: Duration = Duration::from_secs(2);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// The longest pause between two reads while the first roll-up waits.
+const READ_RETRY: Duration = Duration::from_secs(5);
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LAST_RETRY: Duration = Duration::from_secs(60);
 
@@ -38,23 +45,82 @@ pub(super) fn waiting_reason(inner: &Inner) -> String {
     format!("not read yet: ConfigMap {}", full_name(inner))
 }
 
-/// The saved state; `None` when there is none or it cannot be read.
-pub(super) async fn load(inner: &Inner) -> Option<String> {
-    let mut error = String::new();
-    for attempt in 0..READ_ATTEMPTS {
-        tokio::time::sleep(FIRST_RETRY * attempt.min(1)).await;
-        error = match tokio::time::timeout(READ_TIMEOUT, api(inner).get_opt(NAME)).await {
-            Ok(Ok(found)) => return found?.data?.remove(KEY),
-            Ok(Err(error)) => explain(&error, "get"),
-            Err(elapsed) => elapsed.to_string(),
-        };
+/// A read that has failed.
+struct Unread {
+    error: String,
+    is_forbidden: bool,
+}
+
+/// The saved state; `None` if there is none.
+async fn read(inner: &Inner) -> Result<Option<String>, Unread> {
+    match tokio::time::timeout(READ_TIMEOUT, api(inner).get_opt(NAME)).await {
+        Ok(Ok(found)) => Ok(found.and_then(|object| object.data?.remove(KEY))),
+        Ok(Err(error)) => Err(Unread {
+            is_forbidden: matches!(&error, kube::Error::Api(status) if status.code == 403),
+            error: explain(&error, "get"),
+        }),
+        Err(_) => {
+            Err(Unread { error: "the API server did not answer in time".to_owned(), is_forbidden: false })
+        }
     }
+}
+
+async fn send(sink: &Sink, state: Option<String>) -> Result<(), Closed> {
+    match state {
+        Some(text) => sink.send(Observation::SavedState(text)).await,
+        None => Ok(()),
+    }
+}
+
+/// Sends the saved state to placement, or after a bounded wait tells it that the state is unread. In that case it returns the
+/// task that keeps reading.
+pub(super) async fn load(inner: &Arc<Inner>, sink: &Sink) -> Result<Option<AbortOnDropHandle<()>>, Closed> {
+    let (began, mut backoff) = (Instant::now(), Backoff::new(FIRST_RETRY, READ_RETRY));
+    loop {
+        let Unread { error, is_forbidden } = match read(inner).await {
+            Ok(state) => return send(sink, state).await.map(|()| None),
+            Err(unread) => unread,
+        };
+        if began.elapsed() >= if is_forbidden { WAIT_IF_FORBIDDEN } else { LONGEST_WAIT } {
+            warn_of_unread(inner, &error);
+            break;
+        }
+        tracing::warn!(
+            config_map = full_name(inner),
+            error,
+            "cannot read the operator's saved state; retrying"
+        );
+        tokio::time::sleep(backoff.next_delay_os()).await;
+    }
+    sink.send(Observation::SavedStateRead(false)).await?;
+    let (inner, sink) = (Arc::clone(inner), sink.clone());
+    Ok(Some(AbortOnDropHandle::new(tokio::spawn(async move {
+        // The only error is that the operator has stopped.
+        let _ = load_late(&inner, &sink).await;
+    }))))
+}
+
+async fn load_late(inner: &Inner, sink: &Sink) -> Result<(), Closed> {
+    let mut backoff = Backoff::new(FIRST_RETRY, LAST_RETRY);
+    loop {
+        tokio::time::sleep(backoff.next_delay_os()).await;
+        match read(inner).await {
+            Ok(state) => {
+                tracing::info!(config_map = full_name(inner), "read the operator's saved state");
+                send(sink, state).await?;
+                return sink.send(Observation::SavedStateRead(true)).await;
+            }
+            Err(unread) => warn_of_unread(inner, &unread.error),
+        }
+    }
+}
+
+fn warn_of_unread(inner: &Inner, error: &str) {
     tracing::warn!(
         config_map = full_name(inner),
         error,
-        "cannot read the operator's saved state; starting without it"
+        "cannot read the operator's saved state; running without it, and saving nothing until it is read"
     );
-    None
 }
 
 fn explain(error: &kube::Error, verbs: &str) -> String {
