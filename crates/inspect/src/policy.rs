@@ -11,9 +11,9 @@ const NAMED: usize = 10;
 /// What to do about a policy file that sets no limit.
 pub const SET_A_LIMIT: &str = "set `fleet.limits` or `defaults.limits`";
 
-/// The rule of the fleet policy that holds the Need back, in words. A view has no field for the cause of its note.
+/// The rule of the fleet policy that holds the Need back, in words.
 pub(crate) fn holding_rule(view: &NeedView) -> Option<&str> {
-    view.note.starts_with("the fleet policy ").then_some(&view.note)
+    view.note_kind().or_of_text(&view.note).is_policy_rule().then_some(&view.note)
 }
 
 /// Something that an administrator should correct.
@@ -56,14 +56,37 @@ pub fn of_shard(status: &PolicyStatus) -> Vec<Finding> {
             "the shard has no share of the fleet's limits, so it buys nothing; add it to `fleet.shares` in {file}"
         ))
     });
-    let unlimited = (!status.is_limited).then(|| {
-        let remedy = match file.as_str() {
-            "" => "give the shard a --policy-file".to_owned(),
-            file => format!("{SET_A_LIMIT} in {file}"),
-        };
-        Finding::warning(format!("no limit, so one cluster can take every machine; {remedy}"))
-    });
-    [invalid, unshared, unlimited].into_iter().flatten().collect()
+    [invalid, unshared, unlimited(status)].into_iter().flatten().collect()
+}
+
+/// Warns of the clusters that nothing limits. A shard that is older, or has no cluster yet, only knows about its policy.
+fn unlimited(status: &PolicyStatus) -> Option<Finding> {
+    if status.is_limited || (status.unlimited_cluster_count == 0 && status.limited_cluster_count > 0) {
+        return None;
+    }
+    let remedy = match status.file.as_str() {
+        "" => "give the shard a --policy-file (in the charts, shard.policy)".to_owned(),
+        file => format!("{SET_A_LIMIT} in {file}"),
+    };
+    let shown = status.unlimited_clusters.iter().take(NAMED).map(String::as_str);
+    let names = Vec::from_iter(shown).join(", ");
+    let more = match usize::try_from(status.unlimited_cluster_count).unwrap_or(0).saturating_sub(NAMED) {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    let clusters = match status.unlimited_cluster_count {
+        0 => {
+            return Some(Finding::warning(format!(
+                "no limit, so one cluster can take every machine; {remedy}"
+            )));
+        }
+        1 => "cluster",
+        _ => "clusters",
+    };
+    Some(Finding::warning(format!(
+        "no limit on {clusters} {names}{more}, so a mistyped replica count can take every machine; set `spec.limits` in \
+         every CapacityPool there, or {remedy}"
+    )))
 }
 
 /// Warns if the shards, each with its id, do not all obey the same file.
@@ -140,6 +163,18 @@ mod tests {
         assert_eq!(failures(PolicyStatus::default()), [false]);
         let broken = PolicyStatus { error: "line 3".to_owned(), lacks_share: true, ..status("aa", &[]) };
         assert_eq!(failures(broken), [true, true]);
+    }
+
+    #[test]
+    fn without_a_policy_only_the_clusters_that_nothing_else_limits_are_named() {
+        let limited = PolicyStatus { limited_cluster_count: 2, ..PolicyStatus::default() };
+        assert_eq!(of_shard(&limited), []);
+        let unlimited_clusters = vec!["prod".to_owned()];
+        let found = of_shard(&PolicyStatus { unlimited_clusters, unlimited_cluster_count: 1, ..limited });
+        assert!(
+            !found[0].is_failure && found[0].message.starts_with("no limit on cluster prod, so"),
+            "{found:?}"
+        );
     }
 
     #[test]

@@ -75,6 +75,11 @@ impl Routes {
         self.find(|name| name == provider)
     }
 
+    /// The positions of all providers.
+    pub(crate) fn all(&self) -> impl Iterator<Item = usize> {
+        self.named.iter().map(|(_, at)| *at).chain(self.unnamed)
+    }
+
     fn find(&self, matches: impl Fn(&str) -> bool) -> Option<usize> {
         self.named.iter().find(|(name, _)| matches(name)).map(|(_, at)| *at).or(self.unnamed)
     }

@@ -26,7 +26,9 @@ impl Report {
         if !asks_coordinator {
             findings.extend(policy::misspelt_clusters(&[(&status.shard_id, own)], false));
         }
-        if findings.is_empty() {
+        if findings.is_empty() && own.file.is_empty() {
+            self.add(Verdict::Ok, "policy", "none; each cluster is limited by its pools or a quota");
+        } else if findings.is_empty() {
             self.add(Verdict::Ok, "policy", format!("{}, sha256 {}", own.file, policy::short_hash(own)));
         }
         self.add_findings(findings);

@@ -62,6 +62,20 @@ fn a_mistyped_replica_count_stops_at_the_limit_and_is_told_which() {
 }
 
 #[test]
+fn doctor_names_the_cluster_that_nothing_limits_and_still_succeeds() {
+    let fleet = Fleet::without_coordinator(Supply::Cloud, &[("a", 4)]);
+    let rules = "clusters: {prod: {limits: {machines: 2}}}";
+    let shard = fleet.shard("shard-a", &[&write_policy(&fleet, "policy.yaml", rules)]);
+    let flag = format!("--shard={}", shard.address);
+    let _prod = fleet.cluster(&shard, "prod", 1, 1000);
+    fleet.served("prod", 1);
+    assert!(doctor(0, &flag).starts_with("OK"));
+    let _dev = fleet.cluster(&shard, "dev", 1, 1000);
+    fleet.served("dev", 1);
+    assert_has(&doctor(0, &flag), &["WARN", "no limit on cluster dev, so", "`defaults.limits`"]);
+}
+
+#[test]
 fn a_mistyped_priority_takes_nothing_from_a_cluster_with_a_higher_ceiling() {
     let fleet = Fleet::without_coordinator(Supply::BareMetal, &[("a", 70)]);
     let rules = "defaults: {maxPriority: 100}\nclusters: {prod: {maxPriority: 1000000}}";

@@ -5,10 +5,10 @@ use bigfleet_proto::v1alpha1::{BoundUse, ClusterPolicy, PolicyStatus};
 use bigfleet_types::{ClusterId, Resources, UnixNanos};
 
 use crate::control::handler::handler;
-use crate::control::state::{BufferedEngine, Context, Demand, Inventory, Ownership, Sessions};
+use crate::control::state::{BufferedEngine, Context, Demand, Inventory, Ownership, Placement, Sessions};
 use crate::convert::{count, dollars};
 
-/// The most names of unknown clusters in a status.
+/// The most names in a list of clusters in a status.
 const NAMED: usize = 100;
 
 fn uses(bounds: &Bounds, tally: &Tally) -> Vec<BoundUse> {
@@ -49,6 +49,7 @@ handler! {
             ownership: Ownership,
             sessions: Sessions,
             demand: Demand,
+            placement: Placement,
         }
     }
 }
@@ -61,7 +62,25 @@ impl PolicyView<'_> {
             status.unknown_clusters = self.unknown_clusters().take(NAMED).map(ToString::to_string).collect();
             status.unknown_cluster_count = count(self.unknown_clusters().count());
         }
+        if !status.is_limited {
+            let reported = self.demand.iter().map(|(cluster, _)| cluster);
+            let (limited, mut unlimited): (Vec<_>, Vec<_>) =
+                reported.partition(|cluster| self.is_limited(cluster));
+            unlimited.sort_unstable();
+            status.limited_cluster_count = count(limited.len());
+            status.unlimited_cluster_count = count(unlimited.len());
+            status.unlimited_clusters = unlimited.iter().take(NAMED).map(ToString::to_string).collect();
+        }
         status
+    }
+
+    /// Whether a cluster's entry in the policy, its pools, or a quota at every provider bounds what it can get.
+    fn is_limited(&self, cluster: &ClusterId) -> bool {
+        let has_quota =
+            |provider| self.ownership.quotas.slices.iter().any(|usage| usage.provider == Some(provider));
+        self.ctx.fleet_policy.rules(cluster).is_some_and(|rules| !rules.limits.is_empty())
+            || self.placement.reports.get(cluster).is_some_and(|known| known.report.pools_are_limited)
+            || self.ownership.routes.all().all(has_quota)
     }
 
     /// The clusters that the policy names and of which this shard has seen no session or machine.
