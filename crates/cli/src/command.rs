@@ -2,6 +2,7 @@
 
 mod all_in_one;
 mod certs;
+mod clean_up;
 mod completions;
 mod conformance;
 mod coordinator;
@@ -41,6 +42,7 @@ pub(crate) fn tree() -> Command {
         .subcommand(conformance::PROGRAM.command())
         .subcommand(pod_controller::PROGRAM.command())
         .subcommand(crds::command())
+        .subcommand(clean_up::PROGRAM.command())
         .subcommand(certs::command())
         .subcommand(decide::command())
         .subcommand(what_if::command())
@@ -70,6 +72,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some(("conformance", m)) => conformance::PROGRAM.start(m),
         Some(("pod-controller", m)) => pod_controller::PROGRAM.start(m),
         Some(("crds", m)) => crds::run(m),
+        Some(("clean-up", m)) => clean_up::PROGRAM.start(m),
         Some(("certs", m)) => certs::run(m),
         Some(("decide", m)) => decide::run(m),
         Some(("what-if", m)) => what_if::run(m),

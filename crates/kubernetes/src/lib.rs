@@ -1,6 +1,7 @@
 //! BigFleet's Kubernetes integration: the custom resources, the I/O layer of the operator, and the pod controller.
 
 mod api_error;
+pub mod clean_up;
 pub mod client;
 pub mod connect;
 mod convert;

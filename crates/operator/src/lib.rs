@@ -6,8 +6,10 @@
 //! * [`placement`] models pods and nodes: which pods need another machine, and which nodes may be removed.
 //! * [`session`] maintains the stream to the shard, and [`template`] renders bootstrap blobs.
 //! * [`service`] runs the core against a cluster; [`memory`] is an in-process cluster for tests and the demo.
+//! * [`clean_up`] finds what to remove from Nodes once the operator is uninstalled.
 
 pub mod aggregate;
+pub mod clean_up;
 pub mod core;
 pub mod io;
 pub mod memory;

@@ -73,6 +73,9 @@ defaultPool:
   # need true, and then manage the pool like any other object.
   create: auto
   name: default
+  # Its limits, unless `spec` has limits or replicas. `helm template` and Argo CD leave them out, because they would also
+  # limit an existing pool; set spec.limits there.
+  initialLimits: {nodes: "100", cpu: "1000"}
   spec:
     accelerators: OnRequest
     template:
@@ -104,6 +107,9 @@ disruption: {}
 #   budgets:
 #     - {nodes: 0, reasons: [drifted, cheaper], schedule: "0 9 * * 1-5", duration: 8h, timeZone: Europe/Paris}
 
+# After an uninstallation, a Job removes the operator's cordons and taints from the Nodes. auto leaves that hook out of
+# `helm template`, whose output may be applied as it is; with Argo CD set true. It needs rbac.create.
+cleanUp: auto
 crds:
   # They stay when the release is uninstalled.
   install: true

@@ -8,7 +8,7 @@ use crate::ctl::assert_has;
 use crate::process::{run, stderr, stdout};
 
 /// Every program that has `--print-config`, with its required flags.
-const PROGRAMS: [&[&str]; 15] = [
+const PROGRAMS: [&[&str]; 16] = [
     &["demo"],
     &["all-in-one"],
     &["shard", "--provider-addr=127.0.0.1:1"],
@@ -21,6 +21,7 @@ const PROGRAMS: [&[&str]; 15] = [
     &["provider", "exec"],
     &["conformance"],
     &["pod-controller"],
+    &["clean-up", "--namespace=bigfleet-system"],
     &["crds", "print"],
     &["crds", "install"],
     &["crds", "upgrade"],

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
+mod clean_up;
 mod client_faults;
 mod crd_manifest;
 mod crd_objects;

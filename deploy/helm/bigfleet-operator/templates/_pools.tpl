@@ -30,6 +30,15 @@ installation, so it renders the pool only on request, and then as an object: Arg
 {{- end }}
 {{- end }}
 
+{{/* Only a hook is known to create a new pool. A limit that was added to an existing one could stop a cluster's growth. */}}
+{{- define "bigfleet.defaultPoolSpec" -}}
+{{- $spec := .Values.defaultPool.spec | default dict | deepCopy }}
+{{- if and (eq (include "bigfleet.defaultPool" .) "hook") (not (hasKey $spec "limits")) (not (hasKey $spec "replicas")) }}
+  {{- with .Values.defaultPool.initialLimits }}{{ $_ := set $spec "limits" . }}{{ end }}
+{{- end }}
+{{- toYaml $spec }}
+{{- end }}
+
 {{/*
 The value of --pools, if any. The operator starts before the default pool exists, and must buy nothing until then. An
 upgrade keeps that, because an installation that failed has not run its hook.
@@ -46,8 +55,9 @@ upgrade keeps that, because an installation that failed has not run its hook.
 
 {{- define "bigfleet.poolNotes" -}}
 {{- if include "bigfleet.defaultPool" . -}}
-The CapacityPool {{ .Values.defaultPool.name }} says which machines this cluster may use. To change that, run
-`kubectl edit capacitypool {{ .Values.defaultPool.name }}`; see docs/pools.md.
+The CapacityPool {{ .Values.defaultPool.name }} says which machines this cluster may use
+{{- with (include "bigfleet.defaultPoolSpec" . | fromYaml).limits }}, up to {{ toJson . }}{{ else }}, and has no limit{{ end }}.
+To change that, run `kubectl edit capacitypool {{ .Values.defaultPool.name }}`; see docs/pools.md.
 {{- else if and .Release.IsInstall (include "bigfleet.allowsPools" .) -}}
 This installation has added no CapacityPool. Check `kubectl get capacitypools`; docs/pools.md says what applies without one.
 {{- end }}

@@ -9,6 +9,6 @@ kind: CapacityPool
 metadata:
   {{- include "bigfleet.metadataWith" (list $ "bigfleet-operator" $more) | nindent 2 }}
 spec:
-  {{- $.Values.defaultPool.spec | default dict | toYaml | nindent 2 }}
+  {{- include "bigfleet.defaultPoolSpec" $ | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -189,8 +189,8 @@ format: bigfleet.policy/v1
 {{- define "bigfleet.shardNotes" -}}
 {{- if not (include "bigfleet.policyConfigMap" .) }}
 
-No fleet policy is set, so BigFleet limits neither spending nor any cluster's machines or priorities. Set shard.policy;
-see docs/policy.md.
+No fleet policy is set, so only each cluster's own pools limit its machines, and nothing limits its priorities. Set
+shard.policy; see docs/policy.md.
 {{- end }}
 {{- if (.Values.shard.standby).enabled }}
 

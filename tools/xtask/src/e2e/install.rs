@@ -3,6 +3,7 @@
 //! Everything runs in a network namespace of its own, so the pods listen on the ports that the charts give them.
 
 pub(super) mod charts;
+mod clean_up;
 pub(super) mod guide;
 mod host;
 pub(super) mod leaks;

@@ -55,7 +55,9 @@ impl Pods {
     /// Like [`Self::sync`], for a caller that has listed the pods.
     pub(in crate::e2e) fn sync_with(&mut self, mut pods: Vec<Value>) -> Result<()> {
         pods.retain(|pod| {
-            pod["spec"]["nodeName"].is_string() && pod["metadata"]["deletionTimestamp"].is_null()
+            // kwok completes the pod of a hook's Job by itself.
+            let is_hook = pod["spec"]["restartPolicy"] == "Never";
+            pod["spec"]["nodeName"].is_string() && pod["metadata"]["deletionTimestamp"].is_null() && !is_hook
         });
         self.running.retain(|uid, _| pods.iter().any(|pod| pod["metadata"]["uid"] == **uid));
         for pod in pods {

@@ -56,7 +56,9 @@ pub(super) fn install(it: &mut Installation) -> Result<()> {
     it.until("the edited default pool to be Ready", |it| {
         let pool = it.kubectl.get(&["capacitypool", "default"])?;
         let is_ready = pool["status"]["conditions"][0]["status"] == "True";
-        ensure(is_ready && pool["spec"]["weight"] == 7, || pool.to_string())
+        ensure(is_ready && pool["spec"]["weight"] == 7 && pool["spec"]["limits"]["nodes"] == "100", || {
+            pool.to_string()
+        })
     })?;
     ensure(!before.is_empty() && issued(it)? == before, || "the upgrade changed a Secret".to_owned())
 }

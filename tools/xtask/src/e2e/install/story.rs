@@ -10,8 +10,8 @@ use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
 use super::{
-    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, host, leaks,
-    monitoring, read_dashboard, rendering, shard_options, stack,
+    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, clean_up, host,
+    leaks, monitoring, read_dashboard, rendering, shard_options, stack,
 };
 
 type Step = (&'static str, fn(&mut Installation) -> Result<()>);
@@ -282,6 +282,7 @@ fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
         ensure((machines - 1.0).abs() < 0.5, || format!("{machines} machines are Configured"))
     })?;
 
+    let hooks = clean_up::hooks(it, OPERATOR)?;
     it.helm.run(&["uninstall", SERVERS, OPERATOR, PODS_RELEASE])?;
     it.until("all pods to end", |it| it.pods.ready(0))?;
     ensure(name(&running_workload(it)?) == name(&before), || "the pod was replaced".to_owned())?;
@@ -298,6 +299,7 @@ fn roll_back_and_uninstall(it: &mut Installation) -> Result<()> {
         ])?;
         ensure(left.is_empty(), || format!("these are left: {left}"))
     })?;
+    clean_up::check(it, hooks)?;
     let kept = it.kubectl.list(&["crd,pvc", "-n", NAMESPACE])?;
     ensure(kept.len() == 8, || format!("four definitions and four claims must stay, not {}", kept.len()))
 }
