@@ -97,6 +97,9 @@ pub fn for_obstacle(cause: &str) -> &'static str {
             "lower the cluster's demand, or change the rule in the shard's --policy-file; `bigfleet ctl policy` shows \
              the rules and their usage"
         }
+        "records_unconfirmed" => {
+            "if the wait does not end by itself, run `bigfleet ctl doctor`, which names the conflict"
+        }
         "no_domains" => "give the shard a domain with `bigfleet ctl assign-domain`",
         _ => HELD_UP,
     }

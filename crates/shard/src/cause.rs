@@ -21,12 +21,13 @@ pub(crate) enum Cause {
     QuotaExhausted,
     NoDomains,
     PolicyLimit,
+    RecordsUnconfirmed,
     /// Not in [`Cause::ALL`], because a shard without named providers does not export it.
     ProviderNotUsed,
 }
 
 impl Cause {
-    pub(crate) const ALL: [Self; 16] = [
+    pub(crate) const ALL: [Self; 17] = [
         Self::Paused,
         Self::DryRun,
         Self::Fenced,
@@ -43,6 +44,7 @@ impl Cause {
         Self::QuotaExhausted,
         Self::NoDomains,
         Self::PolicyLimit,
+        Self::RecordsUnconfirmed,
     ];
 
     /// The name in metrics and on the wire.
@@ -64,6 +66,7 @@ impl Cause {
             Self::QuotaExhausted => "quota_exhausted",
             Self::NoDomains => "no_domains",
             Self::PolicyLimit => "policy_limit",
+            Self::RecordsUnconfirmed => "records_unconfirmed",
             Self::ProviderNotUsed => "provider_not_used",
         }
     }

@@ -4,10 +4,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bigfleet_engine::fleet_policy::Restraint;
 use bigfleet_engine::{Packing, Placed, UnitPacking, Unserved};
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{
-    LabelValues, MachineComing, NodeStateUpdate, PriceList, PricedOffering, RowVerdict, UnitVerdict,
+    LabelValues, MachineComing, NodeStateUpdate, NoteKind, PriceList, PricedOffering, RowVerdict, UnitVerdict,
 };
 use bigfleet_proto::validate::session::{MAX_CATALOGUE_OFFERINGS, MAX_OFFERINGS};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NanoDollars, keys, pool};
@@ -41,6 +42,18 @@ pub fn row_verdict<'a>(packing: &Packing, machine: impl Fn(&MachineId) -> Option
         group: packing.key.group.as_str().to_owned(),
         units: packing.units.iter().map(unit).collect(),
         ..RowVerdict::default()
+    }
+}
+
+/// What a note that states this rule is about.
+#[must_use]
+pub fn note_kind(restraint: &Restraint) -> NoteKind {
+    match restraint {
+        Restraint::ClusterLimit { .. } => NoteKind::ClusterLimit,
+        Restraint::FleetLimit { .. } => NoteKind::FleetLimit,
+        Restraint::PoolLimit { .. } => NoteKind::PoolLimit,
+        Restraint::Provider(_) | Restraint::Uncounted => NoteKind::Other,
+        _ => NoteKind::PolicyRule,
     }
 }
 

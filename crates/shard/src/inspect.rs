@@ -213,6 +213,7 @@ fn with_units(mut row: NeedView, key: &NeedKey, placement: &PlacementView) -> Ne
     if let Some(verdict) = placement.verdicts.get(key) {
         row.unit_verdicts.clone_from(&verdict.units);
         row.note.clone_from(&verdict.note);
+        row.note_kind = verdict.note_kind;
     }
     let (Some(extension), Some(need)) = (placement.pending.get(key), &mut row.need) else { return row };
     extension.write_to(need);

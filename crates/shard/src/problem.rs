@@ -1,6 +1,7 @@
 //! The kinds of result of the health rules. `docs/runbooks.md` describes each.
 
 use bigfleet_proto::v1alpha1::ShardProblem;
+use bigfleet_types::ClusterId;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -10,10 +11,15 @@ pub(crate) enum Kind {
     MachinesDisputed,
     NodesUnaccounted,
     HostsHeld,
+    HostsOrphaned,
+    HostsForeign,
+    ClusterUnverified,
     HostsUnlisted,
     PricesMissing,
     FailedHosts,
     PoolNotReady,
+    PoolDeleted,
+    OperatorStateUnread,
     NoSystemNode,
     UnknownResource,
     ProviderSimulated,
@@ -37,10 +43,15 @@ pub(crate) fn problem(
         Kind::MachinesDisputed => ("machines_disputed", false),
         Kind::NodesUnaccounted => ("nodes_unaccounted", false),
         Kind::HostsHeld => ("hosts_held", true),
+        Kind::HostsOrphaned => ("hosts_orphaned", false),
+        Kind::HostsForeign => ("hosts_foreign", false),
+        Kind::ClusterUnverified => ("cluster_unverified", true),
         Kind::HostsUnlisted => ("hosts_unlisted", false),
         Kind::PricesMissing => ("prices_missing", false),
         Kind::FailedHosts => ("failed_hosts", false),
         Kind::PoolNotReady => ("pool_not_ready", false),
+        Kind::PoolDeleted => ("pool_deleted", false),
+        Kind::OperatorStateUnread => ("operator_state_unread", false),
         Kind::NoSystemNode => ("no_system_node", false),
         Kind::UnknownResource => ("unknown_resource", false),
         Kind::ProviderSimulated => ("provider_simulated", false),
@@ -51,6 +62,10 @@ pub(crate) fn problem(
     };
     let (kind, title, cause, remedy) = (kind.to_owned(), title.into(), cause.into(), remedy.into());
     ShardProblem { kind, is_failure, title, cause, remedy, ..ShardProblem::default() }
+}
+
+pub(crate) fn of_cluster(cluster: &ClusterId, problem: ShardProblem) -> ShardProblem {
+    ShardProblem { cluster_id: cluster.to_string(), ..problem }
 }
 
 pub(crate) fn counted(count: i64, noun: &str) -> String {

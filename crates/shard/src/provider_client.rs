@@ -19,7 +19,7 @@ use bigfleet_proto::v1alpha1::capacity_provider_client::CapacityProviderClient;
 use bigfleet_proto::v1alpha1::{
     ConfigureRequest, CreateRequest, DeleteRequest, DrainRequest, ListFilter, MachineRef,
 };
-use bigfleet_proto::validate::machine::{self, OWNER_KEY, OwnIds, PROVIDER_KEY};
+use bigfleet_proto::validate::machine::{self, IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY};
 use bigfleet_proto::validate::metadata;
 use bigfleet_types::{MachineId, ShardId, provider};
 use tokio::time::Instant;
@@ -54,18 +54,29 @@ pub struct Options {
 
 /// A client of one provider. Cheap to clone; clones share the sequence of tokens.
 #[derive(Debug, Clone)]
-pub struct ProviderClient(Arc<Inner>);
+pub struct ProviderClient {
+    inner: Arc<Inner>,
+    own_ids: OwnIds,
+}
 
 #[derive(Debug)]
 struct Inner {
     calls: CapacityProviderClient<Channel>,
     lists: Grpc<Channel>,
     shard: ShardId,
-    own_ids: OwnIds,
     epoch: i64,
     next_sequence: AtomicI64,
     dial: Dial,
     metrics: Metrics,
+}
+
+/// Additions to a [`Mutation`], which is public and cannot grow.
+#[derive(Debug, Default)]
+pub(crate) struct Extensions {
+    /// A Delete is the release of a Failed machine.
+    pub(crate) release_failed: bool,
+    /// Stored with the machine by a Configure.
+    pub(crate) cluster_identity: Option<String>,
 }
 
 /// A fencing token, used for one attempt of one call.
@@ -100,16 +111,21 @@ impl ProviderClient {
         let lists = Grpc::new(channel)
             .max_encoding_message_size(limits::CALL_BYTES)
             .max_decoding_message_size(options.max_list_bytes);
-        Ok(Self(Arc::new(Inner {
+        let inner = Arc::new(Inner {
             calls,
             lists,
             shard: options.shard,
-            own_ids,
             epoch: options.epoch,
             next_sequence: AtomicI64::new(1),
             dial: Dial::new(options.addr),
             metrics,
-        })))
+        });
+        Ok(Self { inner, own_ids })
+    }
+
+    /// A clone that validates records with `own_ids`, which gain an identity with each cluster that the shard verifies.
+    pub(crate) fn reading_as(&self, own_ids: OwnIds) -> Self {
+        Self { inner: self.inner.clone(), own_ids: own_ids.at_provider(self.own_ids.provider()) }
     }
 
     /// Lists all machines, or the changes since [`Known::since_revision`], and compares them with `known`,
@@ -118,7 +134,7 @@ impl ProviderClient {
     /// # Errors
     /// The classified error of the call.
     pub async fn list(&self, known: Box<Known>) -> (Box<Known>, Result<Listing, CallError>) {
-        let (mut lists, own_ids) = (self.0.lists.clone(), self.0.own_ids.clone());
+        let (mut lists, own_ids) = (self.inner.lists.clone(), self.own_ids.clone());
         let since_revision = known.since_revision().cloned().unwrap_or_default();
         let filter = ListFilter { since_revision, ..ListFilter::default() };
         let mut held = Some(known);
@@ -151,12 +167,12 @@ impl ProviderClient {
     /// # Errors
     /// The classified error of the call.
     pub async fn get(&self, id: &MachineId) -> Result<Reported, CallError> {
-        let mut client = self.0.calls.clone();
-        let request = MachineRef { id: self.0.bare_id(id)? };
+        let mut client = self.inner.calls.clone();
+        let request = MachineRef { id: self.bare_id(id)? };
         let answer = self
             .call("Get", CALL_DEADLINE, |left| async move { client.get(within(left, request)).await })
             .await?;
-        Ok(machine::record_for(&answer, &self.0.own_ids).into())
+        Ok(machine::record_for(&answer, &self.own_ids).into())
     }
 
     /// Makes one lifecycle call with a new token. The caller must have at most one call outstanding per
@@ -165,18 +181,19 @@ impl ProviderClient {
     /// # Errors
     /// The classified error of the call.
     pub async fn mutate(&self, id: &MachineId, mutation: Mutation) -> Result<Acknowledged, CallError> {
-        self.send(id, mutation, false).await
+        self.send(id, mutation, Extensions::default()).await
     }
 
-    /// [`Self::mutate`]. With `release_failed`, a Delete is the release of a Failed machine.
+    /// [`Self::mutate`]. With what a [`Mutation`] has no field for.
     pub(crate) async fn send(
         &self,
         id: &MachineId,
         mutation: Mutation,
-        release_failed: bool,
+        extensions: Extensions,
     ) -> Result<Acknowledged, CallError> {
-        let (mut client, machine_id) = (self.0.calls.clone(), self.0.bare_id(id)?);
-        let token = || self.0.token();
+        let Extensions { release_failed, cluster_identity } = extensions;
+        let (mut client, machine_id) = (self.inner.calls.clone(), self.bare_id(id)?);
+        let token = || self.inner.token();
         let ack = match mutation {
             Mutation::Create => {
                 let send = |left| async move {
@@ -192,9 +209,10 @@ impl ProviderClient {
             }
             Mutation::Configure { cluster, blob, attribution } => {
                 let mut shard_metadata = metadata::encode(&attribution);
-                shard_metadata.insert(OWNER_KEY.to_owned(), self.0.shard.to_string());
-                let name = Some(self.0.own_ids.provider()).filter(|name| *name != provider::DEFAULT);
+                shard_metadata.insert(OWNER_KEY.to_owned(), self.inner.shard.to_string());
+                let name = Some(self.own_ids.provider()).filter(|name| *name != provider::DEFAULT);
                 shard_metadata.extend(name.map(|name| (PROVIDER_KEY.to_owned(), name.to_owned())));
+                shard_metadata.extend(cluster_identity.map(|identity| (IDENTITY_KEY.to_owned(), identity)));
                 let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
                     client
@@ -252,9 +270,13 @@ impl ProviderClient {
                 self.call("Delete", CALL_DEADLINE, send).await
             }
         };
-        let machine::Acknowledged { operation_id, record } =
-            machine::acknowledged_for(&ack?, &self.0.own_ids);
+        let machine::Acknowledged { operation_id, record } = machine::acknowledged_for(&ack?, &self.own_ids);
         Ok(Acknowledged { operation_id, machine: record.into() })
+    }
+
+    /// The provider's own id of a machine.
+    fn bare_id(&self, id: &MachineId) -> Result<String, CallError> {
+        provider::bare_id(self.own_ids.provider(), id.as_str()).map(str::to_owned).ok_or(CallError::NotFound)
     }
 
     /// Waits for the reconnection back-off, makes the call and classifies its error.
@@ -267,7 +289,7 @@ impl ProviderClient {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let inner = &*self.0;
+        let inner = &*self.inner;
         let begun = Instant::now();
         let attempt = async {
             inner.dial.pause().await;
@@ -310,11 +332,6 @@ fn within<T>(left: Duration, message: T) -> Request<T> {
 }
 
 impl Inner {
-    /// The provider's own id of a machine.
-    fn bare_id(&self, id: &MachineId) -> Result<String, CallError> {
-        provider::bare_id(self.own_ids.provider(), id.as_str()).map(str::to_owned).ok_or(CallError::NotFound)
-    }
-
     fn token(&self) -> Token {
         Token {
             shard_id: self.shard.to_string(),

@@ -7,6 +7,7 @@
 //! ends before the host has booted, Configure and Drain fail on a host that they cannot reach, Drain leaves the
 //! kubelet and its containers running, and only a label links a machine to its Node.
 
+pub(crate) mod caller;
 pub(crate) mod image;
 mod launches;
 pub(crate) mod lies;
@@ -24,6 +25,7 @@ use bigfleet_types::{
 };
 use k8s_openapi::api::core::v1::Taint;
 
+use self::caller::Caller;
 use self::image::Image;
 use crate::class::{MachineClass, node_name};
 use crate::history::{Attempt, Call, Event};
@@ -48,6 +50,8 @@ pub(crate) struct Slot {
     pub(crate) class: Arc<MachineClass>,
     /// The shard that bound it last.
     owner: String,
+    /// The identity of the cluster that it was last bound to.
+    identity: String,
     /// The highest epoch with which each shard has called for it.
     marks: BTreeMap<String, i64>,
     /// The labels in its bootstrap data.
@@ -98,6 +102,9 @@ impl Slot {
         let mut machine = self.machine.clone();
         if let Some(owner) = self.owner() {
             reader.mark(Arc::make_mut(&mut machine), owner);
+        }
+        if machine.cluster.is_some() && !reader.has_identity(&self.identity) {
+            reader.mark_identity(Arc::make_mut(&mut machine), &self.identity);
         }
         Reported { id: Some(machine.id.clone()), record: Ok(machine), violations: Vec::new() }
     }
@@ -163,6 +170,7 @@ impl Provider {
                         machine,
                         class: class.clone(),
                         owner: String::new(),
+                        identity: String::new(),
                         marks: BTreeMap::new(),
                         labels: Labels::new(),
                         taints: Vec::new(),
@@ -225,10 +233,11 @@ impl Provider {
     pub(crate) fn mutate(
         &mut self,
         now: UnixNanos,
-        (caller, epoch, reader): (&str, i64, &OwnIds),
+        caller: &Caller<'_>,
         id: &MachineId,
         mutation: Mutation,
     ) -> Result<Acknowledged, CallError> {
+        let Caller { shard: caller, epoch, reader, identity } = *caller;
         self.unbind_forgotten(id);
         let slot = self.slots.get_mut(id).ok_or(CallError::NotFound)?;
         let is_single_use = slot.machine.is_single_use();
@@ -274,7 +283,7 @@ impl Provider {
             machine.state = during;
             if let Mutation::Configure { cluster, blob, attribution } = mutation {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
-                caller.clone_into(&mut slot.owner);
+                (slot.owner, slot.identity) = (caller.to_owned(), identity.to_owned());
                 slot.image = self.image;
                 (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
                 slot.labels.retain(|_, _| !self.launches.ignores_labels);

@@ -1,7 +1,7 @@
 //! Tells the shard where the cluster's Nodes disagree with its records, so that a provider that has lost its store
 //! cannot make it delete hosts under their pods.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{NodeEvidence, NodeObservation, OperatorMessage};
@@ -23,11 +23,22 @@ pub(super) struct Evidence {
     is_open: bool,
     /// The machines that have a serving node, and that the shard has not described as bound.
     pub(super) unbound: BTreeSet<MachineId>,
+    /// As in [`Unbound`].
+    emptied: BTreeMap<String, MachineId>,
+}
+
+/// The machines that have a Node, and that the shard has not described as bound.
+#[derive(Default)]
+struct Unbound {
+    serving: BTreeSet<MachineId>,
+    unready: BTreeSet<MachineId>,
+    /// By the name of a Ready Node that this operator has cordoned and emptied.
+    emptied: BTreeMap<String, MachineId>,
 }
 
 impl Evidence {
     pub(super) fn new() -> Self {
-        Self { sent: None, is_due: true, is_open: false, unbound: BTreeSet::new() }
+        Self { sent: None, is_due: true, is_open: false, unbound: BTreeSet::new(), emptied: BTreeMap::new() }
     }
 }
 
@@ -39,23 +50,38 @@ impl Core {
         }
     }
 
+    /// Whether the shard was told that this emptied Node is Ready.
+    pub(super) fn is_reported_node(&self, node: &str) -> bool {
+        self.evidence().is_some_and(|evidence| evidence.emptied.contains_key(node))
+    }
+
+    /// The same by the Node's machine.
+    pub(super) fn is_reported_machine(&self, id: &MachineId) -> bool {
+        self.evidence().is_some_and(|evidence| evidence.emptied.values().any(|emptied| emptied == id))
+    }
+
+    fn evidence(&self) -> Option<&Evidence> {
+        self.session.as_ref()?.evidence.as_ref()
+    }
+
     /// Sends the evidence if it has changed. Like a roll-up, it waits until the cluster's pods are known.
     pub(super) fn send_evidence(&mut self, now: UnixNanos) {
-        let is_due =
-            self.session.as_ref().and_then(|session| session.evidence.as_ref()).is_some_and(|one| one.is_due);
+        let is_due = self.evidence().is_some_and(|evidence| evidence.is_due);
         if !is_due || !self.demand_is_known() {
             return;
         }
         if std::mem::take(&mut self.nodes_changed) {
             self.update_links(now);
         }
-        let (unbound, (mut message, has_disputes)) = (self.unbound_machines(true), self.of_bound_machines());
+        let (mut message, has_disputes) = self.of_bound_machines();
+        let Unbound { serving: unbound, unready, emptied } = self.unbound_machines();
         message.serving.extend(unbound.iter().map(MachineId::to_string));
-        message.unready.extend(self.unbound_machines(false).iter().map(MachineId::to_string));
+        message.unready.extend(unready.iter().map(MachineId::to_string));
+        message.emptied.extend(emptied.values().map(MachineId::to_string));
         message.serving_hashes = self.unlinked_hashes();
         let Some(session) = &mut self.session else { return };
         let is_open = has_disputes || !unbound.is_empty() || !message.serving_hashes.is_empty();
-        let next = Evidence { sent: Some(message.clone()), is_due: false, is_open, unbound };
+        let next = Evidence { sent: Some(message.clone()), is_due: false, is_open, unbound, emptied };
         let has_changed =
             session.evidence.replace(next).is_none_or(|before| before.sent.as_ref() != Some(&message));
         if std::mem::take(&mut session.awaits_sweep) || (has_changed && session.resynced) {
@@ -90,8 +116,7 @@ impl Core {
         (evidence, has_disputes)
     }
 
-    /// The machines that the shard has not described as bound, and whose Node is Ready or, without `ready`, is not.
-    fn unbound_machines(&self, ready: bool) -> BTreeSet<MachineId> {
+    fn unbound_machines(&self) -> Unbound {
         let machine_of = |node: &Node| {
             let labelled = || MachineId::parse(node.labels.get(keys::MACHINE_ID)?).ok();
             self.owners.get(&node.name).cloned().or_else(labelled).or_else(|| node_annotations::machine(node))
@@ -99,12 +124,20 @@ impl Core {
         let is_described = |id: &MachineId| {
             self.machines.get(id).is_some_and(|machine| matches!(machine.frame, Some((_, Verdict::Put(_)))))
         };
-        let nodes = self.nodes.all().filter(|node| node.ready == ready && !is_control_plane(node));
-        nodes
-            .filter_map(|node| {
-                machine_of(node).filter(|id| !is_described(id) && self.may_run_pods(node, Some(id)))
-            })
-            .collect()
+        let mut unbound = Unbound::default();
+        for node in self.nodes.all().filter(|node| !is_control_plane(node)) {
+            let Some(id) = machine_of(node).filter(|id| !is_described(id)) else { continue };
+            if !self.may_run_pods(node, Some(&id)) {
+                if node.ready {
+                    unbound.emptied.insert(node.name.clone(), id);
+                }
+            } else if node.ready {
+                unbound.serving.insert(id);
+            } else {
+                unbound.unready.insert(id);
+            }
+        }
+        unbound
     }
 
     /// A host may join after the shard has given its Configure up.
@@ -115,7 +148,7 @@ impl Core {
         hashes.into_iter().cloned().collect()
     }
 
-    /// A host may keep its kubelet after its Drain, so a Node that this operator has cordoned and emptied is no evidence.
+    /// A host may keep its kubelet after its Drain, so a Node that this operator has cordoned and emptied serves nothing.
     fn may_run_pods(&self, node: &Node, id: Option<&MachineId>) -> bool {
         !is_our_cordon(node)
             || match self.active_placement() {

@@ -73,7 +73,8 @@ impl Core {
         self.nodes_changed = true;
         let label = self.nodes.get(name).and_then(|node| node_labels::machine_label(node));
         let is_ready = self.nodes.get(name).is_some_and(|node| node.ready);
-        self.review_evidence(is_ready && label.is_some() && !self.owners.contains_key(name));
+        let is_unlinked = is_ready && label.is_some() && !self.owners.contains_key(name);
+        self.review_evidence(is_unlinked || self.is_reported_node(name));
         let names = label.iter().flat_map(|label| self.nodes.labelled(label)).map(String::as_str);
         self.to_resolve.extend(names.chain([name]).filter_map(|name| self.owners.get(name)).cloned());
         // Its machine may be linked to the Node of the slot's previous host.

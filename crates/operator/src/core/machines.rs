@@ -134,9 +134,7 @@ impl Core {
             self.replace_node_of_previous_host(now, &id);
         }
         self.resolve(&id);
-        self.review_evidence(
-            update.disputed || (verdict == Verdict::Release && before != Some(MachineState::Draining)),
-        );
+        self.review_evidence(update.disputed || verdict == Verdict::Release || self.is_reported_machine(&id));
         if update.disputed && !was_disputed {
             self.warn_of_dispute(&id);
         }

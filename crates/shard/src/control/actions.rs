@@ -8,6 +8,8 @@ pub(super) mod drain;
 pub(super) mod execute;
 pub(super) mod host_guard;
 pub(super) mod outcome;
+#[cfg(test)]
+mod permit_model;
 pub(super) mod policy_guard;
 pub(super) mod poll;
 pub(super) mod release;

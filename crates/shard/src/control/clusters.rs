@@ -6,7 +6,7 @@ use tracing::warn;
 
 use crate::control::driver::Control;
 use crate::control::inputs::clusters::ClusterHandler;
-use crate::control::inputs::evidence::EvidenceHandler;
+use crate::control::inputs::identity::IdentityHandler;
 use crate::control::inputs::sessions::SessionHandler;
 use crate::control::state::ownership::clusters::Refusal;
 use crate::convert::dollars;
@@ -28,6 +28,12 @@ pub enum ReleaseError {
     /// Its operator has a session.
     #[error("the operator of cluster {0} is connected; to give its machines back, scale its workloads down")]
     Connected(String),
+    /// Its machines may be another installation's.
+    #[error(
+        "this shard has no record of the machines of cluster {0}, so another installation with the same provider name may \
+         run pods on them. If they are this installation's, run the command with --keep-machines first"
+    )]
+    Unverified(String),
 }
 
 impl Control {
@@ -36,7 +42,14 @@ impl Control {
     /// # Errors
     /// Another cluster has this id.
     pub fn check_identity(&mut self, now: UnixNanos, cluster: &ClusterId, uid: &str) -> Result<(), Refusal> {
-        EvidenceHandler!(self).check_identity(now, (cluster, uid), &self.demand)
+        IdentityHandler!(self).check_identity(now, cluster, uid)
+    }
+
+    /// The identity to store with each machine that is configured for the cluster, under `IDENTITY_KEY`. `None` if its
+    /// operator sent no UID.
+    #[must_use]
+    pub fn cluster_identity(&self, cluster: &ClusterId) -> Option<&str> {
+        self.ownership.identity(cluster)
     }
 
     /// [`Self::handle_hello`] with the `cluster_uid` of the Hello.
@@ -69,6 +82,9 @@ impl Control {
         if self.sessions.of(&cluster).is_some() && !request.keep_machines {
             return Err(ReleaseError::Connected(cluster.to_string()));
         }
+        if !request.keep_machines && IdentityHandler!(self).is_in_doubt(&cluster) {
+            return Err(ReleaseError::Unverified(cluster.to_string()));
+        }
         let (machines, price) = self.inventory.gauges().of_cluster(&cluster);
         let is_bound = |id: &&_| self.inventory.machine(id).is_some_and(|machine| machine.cluster.is_some());
         let halted = self.providers.halted_by(&self.ctx, now);
@@ -86,6 +102,7 @@ impl Control {
         };
         if request.confirm {
             warn!(%cluster, machines, keep_machines = request.keep_machines, "an administrator has released the cluster");
+            IdentityHandler!(self).keep_machines(&cluster);
             if request.keep_machines {
                 ClusterHandler!(self).forget_record(&cluster);
             } else {

@@ -34,6 +34,7 @@ use crate::control::cycle::verdicts::VerdictPublisher;
 use crate::control::effects::reads::ProviderReader;
 use crate::control::inputs::arrival::ArrivalHandler;
 use crate::control::inputs::evidence::EvidenceHandler;
+use crate::control::inputs::identity::IdentityHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::inputs::rollups::RollupHandler;
 use crate::control::inputs::sessions::SessionHandler;
@@ -42,6 +43,7 @@ use crate::control::inspect::health::HealthView;
 use crate::control::machines::disputes::DisputeHandler;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::failures::FailureHandler;
+use crate::control::machines::orphans::OrphanFinder;
 use crate::control::machines::proposals::ProposalHandler;
 use crate::control::machines::protection::ProtectionHandler;
 use crate::control::machines::rollback::RollbackHandler;
@@ -368,7 +370,9 @@ impl Control {
         self.ctx.cycle += 1;
         self.schedule.last_cycle = Some(now);
         self.ctx.metrics.actuation_paused.set(i64::from(self.ctx.is_paused()));
+        IdentityHandler!(self).review_identities(now);
         EvidenceHandler!(self).apply_claims(now);
+        OrphanFinder!(self).review_orphans(now);
         RecordKeeper!(self).review_unaccounted(now);
         RecordKeeper!(self).update_records(now);
         LimitReviewer!(self).apply_holds(now);
@@ -409,7 +413,7 @@ impl Control {
         QuotaReviewer!(self).find_oversized_gangs(now, &decisions.actions);
         LimitReviewer!(self).review_limit(now);
         let notes = ObstacleFinder!(self).find_obstacles(now, decisions);
-        VerdictPublisher!(self).publish_verdicts(now, &notes.by_need);
+        VerdictPublisher!(self).publish_verdicts(now);
         ProposalHandler!(self).review_proposals(now, &decisions.actions);
         if self.ctx.is_paused() || self.ctx.config.dry_run {
             Dispatcher!(self).suppress(decisions, self.ctx.is_paused());

@@ -5,6 +5,7 @@ pub(super) mod clusters;
 pub(super) mod coordinator;
 pub(super) mod evidence;
 pub(super) mod host_queries;
+pub(super) mod identity;
 pub(super) mod instructions;
 pub(super) mod lending;
 pub(super) mod ownership;

@@ -6,6 +6,7 @@ pub(super) mod engine_sync;
 pub(super) mod facts;
 pub(super) mod failures;
 pub(super) mod observe;
+pub(super) mod orphans;
 pub(super) mod proposals;
 pub(super) mod protection;
 pub(super) mod rollback;

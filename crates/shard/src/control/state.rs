@@ -5,6 +5,7 @@ pub(super) mod backoff;
 pub(super) mod config;
 pub(super) mod context;
 pub(super) mod demand;
+pub(super) mod denial;
 pub(super) mod dispatch;
 pub(super) mod effects;
 pub(super) mod fleet_policy;

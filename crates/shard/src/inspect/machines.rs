@@ -107,7 +107,7 @@ fn row(machine: &Machine, standing: &MachineStanding, reports: &Snapshot) -> Mac
         }
         (_, Some(NodeUse::Movable), Some(progress)) => format!("{progress}; {cause}"),
         (_, Some(NodeUse::Failed), Some(reason)) => format!("its node failed: {reason}; {cause}"),
-        _ => cause.to_owned(),
+        _ => standing.denial.clone().unwrap_or_else(|| cause.to_owned()),
     };
     MachineRow {
         machine: Some(machine.into()),

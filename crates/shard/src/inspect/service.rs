@@ -264,6 +264,12 @@ impl ShardInspect for InspectService {
             for (row, obstacle) in response.needs.iter_mut().zip(obstacles) {
                 row.obstacle =
                     obstacle.filter(|_| row.view.as_ref().is_some_and(|view| !view.note.is_empty()));
+                // Only a row with units has a verdict that names the kind.
+                if let Some((view, obstacle)) = row.view.as_mut().zip(row.obstacle.as_ref())
+                    && view.note == obstacle.message
+                {
+                    view.note_kind = obstacle.kind;
+                }
             }
         }
         Ok(Response::new(wire::ListNeedsResponse { freshness: Some(freshness), ..response }))

@@ -69,6 +69,9 @@ pub(crate) struct ClusterRecord {
     pub(crate) is_disputed: bool,
     /// Whether an administrator has released it.
     pub(crate) is_released: bool,
+    /// Whether its operator has yet to show that the machines are its own.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_unverified: bool,
 }
 
 /// The on-demand and spot hosts at one provider.
@@ -106,6 +109,9 @@ pub(crate) struct Extension {
     /// By cluster. Its counts, and those below, are up to one cycle interval old.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) bound: BTreeMap<String, ClusterRecord>,
+    /// The identities of released and rebuilt clusters. Machines bound under them are still ours.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) former_identities: BTreeSet<String>,
     /// The hosts that were Idle or about to be, if any cluster has machines.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) idle_hosts: Option<usize>,

@@ -22,7 +22,9 @@ impl ShardAdmin for AdminService {
         answer.map(Response::new).map_err(|error| match error {
             ReleaseError::NotReady => Status::unavailable(error.to_string()),
             ReleaseError::Unknown(_) => Status::not_found(error.to_string()),
-            ReleaseError::Connected(_) => Status::failed_precondition(error.to_string()),
+            ReleaseError::Connected(_) | ReleaseError::Unverified(_) => {
+                Status::failed_precondition(error.to_string())
+            }
         })
     }
 }

@@ -20,8 +20,8 @@ use crate::control::Control;
 use crate::decision_audit::DecisionAudit;
 use crate::election::Store;
 use crate::epoch::{Epoch, Superseded};
-use crate::io::{AuditRecord, CallError, Input, Mutation, Output, PlacementView, Published};
-use crate::provider_client::ProviderClient;
+use crate::io::{AuditRecord, CallError, CallId, Input, Mutation, Output, PlacementView, Published};
+use crate::provider_client::{Extensions, ProviderClient};
 use crate::session::{Message, Sessions};
 
 /// The most inputs applied between two polls of the core.
@@ -165,12 +165,16 @@ impl Shell {
         }
     }
 
+    fn provider_for(&self, call: CallId, core: &Control) -> ProviderClient {
+        self.providers[core.provider_of(call)].reading_as(core.own_ids())
+    }
+
     fn execute(&self, output: Output, core: &mut Control) {
         let inputs = self.inputs.clone();
         // Send errors are ignored: they mean that the decision thread has ended.
         match output {
             Output::List { call, known } => {
-                let provider = self.providers[core.provider_of(call)].clone();
+                let provider = self.provider_for(call, core);
                 let task = async move {
                     let (known, result) = provider.list(known).await;
                     let _ = inputs.send(Input::Listed { call, known, result }.into()).await;
@@ -178,7 +182,7 @@ impl Shell {
                 self.runtime.spawn(task.in_current_span());
             }
             Output::Get { call, machine } => {
-                let provider = self.providers[core.provider_of(call)].clone();
+                let provider = self.provider_for(call, core);
                 let task = async move {
                     let result = provider.get(&machine).await;
                     let _ = inputs.send(Input::Got { call, result }.into()).await;
@@ -186,14 +190,23 @@ impl Shell {
                 self.runtime.spawn(task.in_current_span());
             }
             Output::Mutate { call, machine, mutation } => {
-                let provider = self.providers[core.provider_of(call)].clone();
-                // The public `Mutation` cannot gain a variant, so a release is the Delete of a Failed machine.
-                let is_release = matches!(mutation, Mutation::Delete)
-                    && core.machine(&machine).is_some_and(|machine| machine.state == MachineState::Failed);
+                let provider = self.provider_for(call, core);
+                let extensions = Extensions {
+                    release_failed: matches!(mutation, Mutation::Delete)
+                        && core
+                            .machine(&machine)
+                            .is_some_and(|machine| machine.state == MachineState::Failed),
+                    cluster_identity: match &mutation {
+                        Mutation::Configure { cluster, .. } => {
+                            core.cluster_identity(cluster).map(str::to_owned)
+                        }
+                        _ => None,
+                    },
+                };
                 let store = self.store.clone();
                 let task = async move {
                     let result = if store.is_leader() {
-                        provider.send(&machine, mutation, is_release).await
+                        provider.send(&machine, mutation, extensions).await
                     } else {
                         let message =
                             "not sent, because this process may no longer be the active one".to_owned();

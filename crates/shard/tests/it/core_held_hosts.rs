@@ -62,6 +62,7 @@ fn a_cluster_that_stays_silent_delays_the_purchases_of_others_by_a_minute() {
     let mut shard = restarted_with(gpu("slot", Speculative));
     shard.wait(55);
     assert_eq!(creates_configures_drains(&shard), [0, 0, 0]);
+    assert!(shard.causes().contains("the wait ends a minute after the start"), "{}", shard.causes());
     shard.wait(15);
     assert_eq!((shard.state("slot"), shard.state("held")), (Configured, Idle));
 }

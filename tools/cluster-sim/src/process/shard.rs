@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, ShardMessage, operator_message, shard_message};
 use bigfleet_proto::validate;
 use bigfleet_shard::control::{self, Config, Control};
-use bigfleet_shard::io::{Blob, Ingest, Input, Output, SessionId};
+use bigfleet_shard::io::{Blob, Ingest, Input, Mutation, Output, SessionId};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_shard::ownership;
 use bigfleet_types::chance::Seeded;
@@ -16,6 +16,7 @@ use prost::Message as _;
 use super::frames;
 use crate::history::Event;
 use crate::provider::Provider;
+use crate::provider::caller::Caller;
 use crate::settings::{Mode, Settings};
 use crate::time::{Inbox, Rng, Stream, Timers, earliest};
 
@@ -279,9 +280,18 @@ impl Shard {
                 })
             }
             Output::Mutate { call, machine, mutation } => {
-                let caller = (self.id.as_str(), self.control.config().epoch, &self.control.own_ids());
+                let identity = match &mutation {
+                    Mutation::Configure { cluster, .. } => self.control.cluster_identity(cluster),
+                    _ => None,
+                };
+                let caller = Caller {
+                    shard: &self.id,
+                    epoch: self.control.config().epoch,
+                    reader: &self.control.own_ids(),
+                    identity: identity.unwrap_or_default(),
+                };
                 let reached = provider.lies.reach(self.control.provider_of(call));
-                let result = reached.and_then(|()| provider.mutate(now, caller, &machine, mutation));
+                let result = reached.and_then(|()| provider.mutate(now, &caller, &machine, mutation));
                 Some(Input::Acked { call, result })
             }
             Output::Send { session, message, .. } => {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_proto::validate::machine::without_owner;
+use bigfleet_proto::validate::machine::{without_identity, without_owner};
 use bigfleet_shard::io::{CallError, Reported};
 use bigfleet_types::{Attribution, CapacityType, Machine, MachineId, MachineState, NanoDollars};
 
@@ -54,10 +54,14 @@ impl Lies {
     pub(super) fn distort(&self, mut reported: Reported) -> Reported {
         if let Ok(machine) = &mut reported.record {
             if machine.state == MachineState::Configured && self.forgotten.contains(&machine.id) {
-                *machine = Arc::new(without_owner(machine));
+                *machine = Arc::new(without_identity(&without_owner(machine)));
                 let machine = Arc::make_mut(machine);
                 (machine.state, machine.cluster) = (MachineState::Idle, None);
                 machine.attribution = Attribution::default();
+                // A single-use host exists for its provider only while it is bound.
+                if machine.is_single_use() {
+                    (machine.state, machine.host) = (MachineState::Speculative, None);
+                }
             }
             // A price of 0 is plausible for a reserved machine.
             if let Some(Lie::Prices(factor)) = self.lie

@@ -1,7 +1,7 @@
 //! Wrong answers of the provider, and mistakes with cluster ids. Pods and hosts are counted where they really are.
 
 use bigfleet_cluster_sim::{Call, Event, Lie, MachineClass, Process, Settings, Workload};
-use bigfleet_types::{MachineState, NanoDollars};
+use bigfleet_types::{MachineState, NanoDollars, keys};
 
 use crate::harness::Sim;
 
@@ -178,4 +178,44 @@ fn a_host_that_is_forgotten_as_it_joins_is_kept_and_not_replaced_while_its_opera
     sim.world.start(Process::Operator(0));
     sim.wait(1800);
     sim.expect("running==1 killed==0 joins==1 machines==1 creates==1 deletes==0 cordoned==0");
+}
+
+#[test]
+fn the_hosts_that_a_renamed_provider_has_forgotten_stay_reported_until_they_end() {
+    let labels = [(keys::SINGLE_USE.to_owned(), "true".to_owned())].into();
+    let mut sim = Sim::on(&[MachineClass { labels, ..MachineClass::new("m", 4, "8", "32Gi", 1.0) }]);
+    sim.run(&Workload::deployment("web", 3, "6"), 3);
+    let nodes = sim.world.nodes(0);
+    sim.wait(30);
+    sim.world.lose_provider_store();
+    sim.kubectl("scale deployment web --replicas=0");
+    for _ in 0..90 {
+        sim.wait(10);
+        assert_ne!(sim.problems(), [""; 0]);
+    }
+    for stopped in RESTARTS {
+        stopped.iter().for_each(|process| sim.restart(*process));
+        sim.wait(60);
+        assert_eq!(sim.problems(), ["hosts_orphaned"], "{stopped:?}");
+    }
+
+    // A new host under the id of an orphan would take its Node away.
+    sim.kubectl("scale deployment web --replicas=2");
+    sim.wait(300);
+    sim.expect("running==1 creates==4");
+    assert!(sim.warnings("Pod/").contains("terminate it at the platform"), "{}", sim.warnings("Pod/"));
+    nodes.iter().for_each(|node| sim.kill_kubelet(node));
+    sim.wait(120);
+    assert!(!sim.problems().contains(&"hosts_orphaned".to_owned()));
+}
+
+#[test]
+fn the_ready_node_of_a_host_that_was_just_deleted_is_no_orphan() {
+    let mut sim = protected_pods();
+    sim.kubectl("scale deployment web --replicas=0");
+    for _ in 0..360 {
+        sim.wait(10);
+        assert_eq!(sim.problems(), [""; 0]);
+    }
+    sim.expect("deletes==6");
 }

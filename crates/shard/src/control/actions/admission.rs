@@ -3,16 +3,22 @@
 use bigfleet_engine::{Action, ActionKind};
 use bigfleet_proto::names::pod_hash;
 use bigfleet_types::placement::NodeUse;
-use bigfleet_types::{ClusterId, Machine, MachineState, NeedKey, UnixNanos, keys};
+use bigfleet_types::{ClusterId, Machine, MachineState, UnixNanos, keys};
+use tracing::debug;
 
 use crate::control::actions::host_guard::HostGuard;
 use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
+use crate::control::state::denial::Denial;
 use crate::control::state::inventory::operation::Operation;
 use crate::control::state::inventory::record::Record;
+use crate::control::state::ownership::cluster_view::ClusterView;
+use crate::control::state::ownership::evidence::Account;
 use crate::control::state::placement::proposals::ReclaimStep;
 use crate::control::state::sessions::ABSENT_AFTER;
 use crate::control::state::{Context, Inventory, Operators, Ownership, Placement, Restrictions, Sessions};
+
+const UNSEEN_TAINTS: &str = "the operator has not seen the machine's taints";
 
 handler! {
     /// Checks actions against state that the engine does not have.
@@ -52,87 +58,146 @@ impl Admission<'_> {
             self.ctx.metrics.reclaims_deferred_no_session.inc();
             return false;
         }
-        !self.is_blocked(now, record, action)
+        self.admits(now, action)
     }
 
-    /// Whether a step in the release of an unusable machine may be queued.
-    pub(crate) fn admits_release(&self, now: UnixNanos, action: &Action) -> bool {
-        self.inventory.get(&action.machine).is_some_and(|record| !self.is_blocked(now, record, action))
+    /// Whether [`Self::check`] passes. Logs a denial.
+    pub(crate) fn admits(&self, now: UnixNanos, action: &Action) -> bool {
+        let Some(record) = self.inventory.get(&action.machine) else { return false };
+        let denial = self.check(now, record, action).err();
+        if let Some(denial) = &denial {
+            debug!(machine = %action.machine, kind = action.kind.name(), "action not started: {denial}");
+        }
+        denial.is_none()
     }
 
-    /// Whether the action must not start now, for a reason that the engine does not know or that arose after
-    /// it decided.
-    pub(crate) fn is_blocked(&self, now: UnixNanos, record: &Record, action: &Action) -> bool {
+    /// Checks what the engine does not know, and what has changed since it decided.
+    ///
+    /// # Errors
+    /// Why the action must not start now.
+    pub(crate) fn check(&self, now: UnixNanos, record: &Record, action: &Action) -> Result<(), Denial> {
+        if self.awaits_clusters(now) {
+            return Err(Denial::Starting);
+        }
         let operation = match action.kind {
             ActionKind::Provision => Operation::Create,
             ActionKind::Bootstrap => Operation::Configure,
             ActionKind::Reclaim | ActionKind::Preempt => Operation::Drain,
             ActionKind::Delete => Operation::Delete,
         };
-        if HostGuard!(self).forbids(record, operation) {
-            return true;
-        }
+        // The call asks again, so this permit is not kept.
+        let _permit = HostGuard!(self).permit(record, operation)?;
+        deny_if(record.is_cooling_down(now), "the machine is cooling down")?;
+        deny_if(!self.ownership.owns(&record.machine), "the machine belongs to another shard")?;
         if record.state() == MachineState::Failed {
             // A release does not depend on the provider's support for Drain or Delete.
-            return record.is_cooling_down(now) || !self.ownership.owns(&record.machine);
+            return Ok(());
         }
-        let is_refused = |key: &NeedKey| {
-            self.operators.bootstraps.is_refused(key, &record.machine, now)
-                || !self.sessions.providers_of(&key.cluster).contains(record.machine.provider())
-        };
-        if record.is_cooling_down(now)
-            || !self.ownership.owns(&record.machine)
-            || self.restrictions.cooldowns.is_unsupported(operation, &record.machine)
-            || action.need_key.as_ref().is_some_and(is_refused)
-            || !(self.restrictions.failures.admits(now, action, &record.machine)
-                || self.drains_dead_node(action))
-        {
-            return true;
+        let machine = &record.machine;
+        deny_if(
+            self.restrictions.cooldowns.is_unsupported(operation, machine),
+            "the provider lacks this call",
+        )?;
+        if let Some(key) = &action.need_key {
+            self.cluster_view(now, &key.cluster).may_gain(&key.cluster)?;
+            let is_usable = self.sessions.providers_of(&key.cluster).contains(machine.provider());
+            deny_if(!is_usable, "the cluster does not use this provider")?;
+            deny_if(
+                self.operators.bootstraps.is_refused(key, machine, now),
+                "the operator refuses to bootstrap it",
+            )?;
         }
-        let Some(cluster) = &action.cluster else { return false };
-        match action.kind {
-            ActionKind::Provision | ActionKind::Bootstrap
-                if self.may_have_unknown_machines(cluster)
-                    || self.restrictions.awaits_rollup(self.sessions, now, cluster)
-                    || self.has_unseen_taints(cluster, &record.machine) =>
-            {
-                true
-            }
-            ActionKind::Provision => {
-                self.restrictions.is_out_of_stock(&record.machine, now)
-                    || self.awaits_held_hosts(now)
-                    || !self.ownership.may_buy(action, &record.machine)
-                    || self.restrictions.fleet_limit.keeps_room_from(self.ctx, action, &record.machine)
-            }
-            ActionKind::Bootstrap => {
-                self.operators.bootstraps.is_paused(cluster, now)
-                    || record.booted_at(self.ctx.settings.configure_delay).is_some_and(|at| now < at)
-            }
-            ActionKind::Reclaim => {
-                self.sessions.of(cluster).is_some()
-                    && self.placement.reclaim_step(self.ctx, self.sessions, now, cluster, &action.machine)
-                        == ReclaimStep::Wait
-            }
-            // A Preempt must not evict pods for a cluster that cannot take the machine.
-            _ => {
-                self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
-                    || !PolicyGuard!(self).may_lose(now, &record.machine, &[])
-                    || action.need_key.as_ref().is_some_and(|key| {
-                        self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster)
-                            || self.restrictions.awaits_rollup(self.sessions, now, &key.cluster)
-                            || self.may_have_unknown_machines(&key.cluster)
-                            || self.awaits_held_hosts(now)
-                    })
-            }
+        let is_admitted =
+            self.restrictions.failures.admits(now, action, machine) || self.drains_dead_node(action);
+        deny_if(!is_admitted, "a breaker is open")?;
+        match (action.kind, &action.cluster) {
+            (ActionKind::Provision, Some(cluster)) => self.check_provision(now, machine, action, cluster),
+            (ActionKind::Bootstrap, Some(cluster)) => self.check_bootstrap(now, record, cluster),
+            (ActionKind::Reclaim, Some(cluster)) => self.check_reclaim(now, machine, cluster),
+            (ActionKind::Preempt, Some(cluster)) => self.check_preempt(now, machine, action, cluster),
+            (ActionKind::Delete, _) | (_, None) => Ok(()),
         }
     }
 
-    /// Machines that are being looked up, or that may have joined, may already meet the cluster's demand or its floor.
-    fn may_have_unknown_machines(&self, cluster: &ClusterId) -> bool {
-        self.ownership.evidence.may_have_grown.contains(cluster)
-            || self.ownership.unverified_claims().any(|claimant| claimant == cluster)
-            // A Get has found its machines at another shard, and the next List ends its session.
-            || self.ownership.is_served_elsewhere(self.inventory, cluster)
+    fn check_provision(
+        &self,
+        now: UnixNanos,
+        slot: &Machine,
+        action: &Action,
+        cluster: &ClusterId,
+    ) -> Result<(), Denial> {
+        if self.awaits_held_hosts(now) {
+            return Err(Denial::AwaitsHeldHosts);
+        }
+        deny_if(self.has_unseen_taints(cluster, slot), UNSEEN_TAINTS)?;
+        deny_if(self.restrictions.is_out_of_stock(slot, now), "the offering is out of stock")?;
+        deny_if(!self.ownership.may_buy(action, slot), "the quota is used up")?;
+        let is_kept = self.restrictions.fleet_limit.keeps_room_from(self.ctx, action, slot);
+        deny_if(is_kept, "the room under the fleet's limit is kept for a higher priority")
+    }
+
+    fn check_bootstrap(&self, now: UnixNanos, record: &Record, cluster: &ClusterId) -> Result<(), Denial> {
+        deny_if(self.has_unseen_taints(cluster, &record.machine), UNSEEN_TAINTS)?;
+        deny_if(self.operators.bootstraps.is_paused(cluster, now), "the operator does not answer")?;
+        let booted_at = record.booted_at(self.ctx.settings.configure_delay);
+        deny_if(booted_at.is_some_and(|at| now < at), "the host is booting")
+    }
+
+    fn check_reclaim(&self, now: UnixNanos, machine: &Machine, cluster: &ClusterId) -> Result<(), Denial> {
+        let waits = self.sessions.of(cluster).is_some()
+            && self.placement.reclaim_step(self.ctx, self.sessions, now, cluster, &machine.id)
+                == ReclaimStep::Wait;
+        deny_if(waits, "the operator has not emptied the node")
+    }
+
+    fn check_preempt(
+        &self,
+        now: UnixNanos,
+        victim: &Machine,
+        action: &Action,
+        cluster: &ClusterId,
+    ) -> Result<(), Denial> {
+        let is_protected = self.restrictions.is_protected(self.ctx, self.ownership, now, cluster);
+        deny_if(is_protected, "the victim's cluster is silent")?;
+        deny_if(
+            !PolicyGuard!(self).may_lose(now, victim, &[]),
+            "the victim's floor or preemption rate is reached",
+        )?;
+        let Some(key) = &action.need_key else { return Ok(()) };
+        if self.awaits_held_hosts(now) {
+            return Err(Denial::AwaitsHeldHosts);
+        }
+        // A Preempt must not evict pods for a cluster that cannot take the machine.
+        let cannot_join = self.operators.cannot_join(self.ctx, self.sessions, now, &key.cluster);
+        deny_if(cannot_join, "no machine can join the preemptor's cluster")
+    }
+
+    fn cluster_view(&self, now: UnixNanos, cluster: &ClusterId) -> ClusterView {
+        let (ownership, evidence) = (self.ownership, &self.ownership.evidence);
+        let gets = ownership.unverified_claims().filter(|claimant| *claimant == cluster).count();
+        if evidence.is_released(cluster) {
+            ClusterView::Released
+        } else if ownership.is_unverified(cluster) {
+            ClusterView::Unverified
+        } else if ownership.is_served_elsewhere(self.inventory, cluster) {
+            ClusterView::Elsewhere
+        } else if evidence.clusters.get(cluster).is_some_and(|known| known.may_have_grown) {
+            ClusterView::MayHaveGrown
+        } else if gets > 0 {
+            ClusterView::Reconciling { gets }
+        } else if !self.restrictions.protection.silent_since.contains_key(cluster) {
+            ClusterView::Unheard
+        } else if self.restrictions.awaits_rollup(self.sessions, now, cluster) {
+            ClusterView::Reconnecting
+        } else {
+            ClusterView::Known
+        }
+    }
+
+    /// See `Settings::reconnect_wait`.
+    fn awaits_clusters(&self, now: UnixNanos) -> bool {
+        let is_early = |started| now.since(started) < self.ctx.settings.reconnect_wait;
+        !self.ownership.absent.is_empty() && self.restrictions.protection.started.is_some_and(is_early)
     }
 
     /// Whether Idle hosts are held for a cluster that may still be reconnecting after the shard's start. A drain just
@@ -141,7 +206,9 @@ impl Admission<'_> {
         let (evidence, protection) = (&self.ownership.evidence, &self.restrictions.protection);
         evidence.holds_idle_hosts
             && protection.started.is_some_and(|started| now.since(started) < ABSENT_AFTER)
-            && evidence.unaccounted.iter().any(|cluster| !protection.silent_since.contains_key(cluster))
+            && evidence
+                .with_account(Account::Unaccounted)
+                .any(|cluster| !protection.silent_since.contains_key(cluster))
     }
 
     /// Rows exclude only the taints that their operator knows of, so a machine with new ones waits for the next roll-up.
@@ -160,8 +227,12 @@ impl Admission<'_> {
     fn drains_dead_node(&self, action: &Action) -> bool {
         let node_use = |cluster| self.placement.reports.node_use(cluster, &action.machine);
         let is_dead = |cluster| {
-            node_use(cluster) == Some(NodeUse::Failed) || self.ownership.evidence.released.contains(cluster)
+            node_use(cluster) == Some(NodeUse::Failed) || self.ownership.evidence.is_released(cluster)
         };
         action.kind == ActionKind::Reclaim && action.cluster.as_ref().is_some_and(is_dead)
     }
+}
+
+fn deny_if(condition: bool, reason: &'static str) -> Result<(), Denial> {
+    if condition { Err(Denial::Restricted(reason)) } else { Ok(()) }
 }

@@ -16,7 +16,7 @@ use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
     Sessions, Tombstones,
 };
-use crate::io::{Mutation, Output};
+use crate::io::Mutation;
 
 handler! {
     /// Sends or abandons the lifecycle calls of in-flight operations.
@@ -78,39 +78,46 @@ impl CallSender<'_> {
                 continue;
             };
             let Some(record) = self.inventory.get(&machine) else { continue };
-            let rejection = if now > latest {
-                "the action took too long"
-            } else if HostGuard!(self).forbids(record, operation) {
-                "a cluster has a node on this host"
-            } else if self.providers.all[at].is_halted(self.ctx)
-                || !self.providers.all[at].breaker.allows(&machine, now)
-            {
-                "halted"
-            } else if operation == Operation::Drain
-                && record.extra().dispute.is_some_and(|one| !one.is_rebound)
-            {
-                if let Some(work) =
-                    record.in_flight.as_ref().and_then(|one| one.work.clone()).filter(|_| !reissued)
-                {
-                    let detail = "no Drain was sent, because the provider has the machine in no cluster";
-                    ActionRecorder!(self).record_outcome(&work, "success", detail, "");
+            let provider = &self.providers.all[at];
+            let is_halted = provider.is_halted(self.ctx) || !provider.breaker.allows(&machine, now);
+            let rejection = match HostGuard!(self).permit(record, operation) {
+                _ if now > latest => "the action took too long".to_owned(),
+                Err(denial) => denial.to_string(),
+                Ok(_) if is_halted => "halted".to_owned(),
+                Ok(_) if operation == Operation::Drain && record.host.is_forgotten() => {
+                    self.skip_drain(now, &machine);
+                    continue;
                 }
-                PollScheduler!(self).start_polling(&machine, now, None);
-                continue;
-            } else {
-                let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete);
-                self.providers.all[at].calls.open_as(call, Call::Mutate { id: machine.clone(), is_release });
-                self.providers.all[at].failover.sent(now, true);
-                self.effects.outputs.push_back(Output::Mutate { call, machine, mutation });
-                debug_assert!(self.providers.all[at].calls.mutations() <= workers, "every call has a worker");
-                continue;
+                Ok(permit) => {
+                    let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete);
+                    self.providers.all[at]
+                        .calls
+                        .open_as(call, Call::Mutate { id: machine.clone(), is_release });
+                    self.providers.all[at].failover.sent(now, true);
+                    self.effects.mutate(permit, call, machine, mutation);
+                    debug_assert!(
+                        self.providers.all[at].calls.mutations() <= workers,
+                        "every call has a worker"
+                    );
+                    continue;
+                }
             };
             if reissued {
                 PollScheduler!(self).start_polling(&machine, now, None);
             } else {
-                RollbackHandler!(self).abandon(now, &machine, "ctx_canceled", rejection);
+                RollbackHandler!(self).abandon(now, &machine, "ctx_canceled", &rejection);
             }
         }
+    }
+
+    /// Ends the Drain of a machine that the provider has in no cluster. The next Get says whether it still has the host.
+    fn skip_drain(&mut self, now: UnixNanos, id: &MachineId) {
+        let in_flight = self.inventory.in_flight_mut(id).filter(|in_flight| !in_flight.reissued);
+        if let Some(work) = in_flight.and_then(|in_flight| in_flight.work.clone()) {
+            let detail = "no Drain was sent, because the provider has the machine in no cluster";
+            ActionRecorder!(self).record_outcome(&work, "success", detail, "");
+        }
+        PollScheduler!(self).start_polling(id, now, None);
     }
 
     /// Abandons every action that has not reached its provider, at one provider or at all.

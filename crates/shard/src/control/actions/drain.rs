@@ -65,7 +65,7 @@ impl DrainHandler<'_> {
             ProposalHandler!(self).end_proposal(&cluster, id, ProposalEnd::Preempted, "");
             return self.instruct(now, session, work);
         }
-        if self.ownership.evidence.released.contains(&cluster) {
+        if self.ownership.evidence.is_released(&cluster) {
             return self.instruct(now, None, work);
         }
         let Some(session) = session else {
@@ -211,7 +211,7 @@ impl DrainHandler<'_> {
             ActionKind::Preempt => self.restrictions.fleet_limit.is_victim(id),
             _ => cluster.is_some_and(|cluster| {
                 self.placement.reports.is_retiring(cluster, id)
-                    || self.ownership.evidence.released.contains(cluster)
+                    || self.ownership.evidence.is_released(cluster)
             }),
         };
         let purpose = match (&work.action.need_key, work.kind()) {

@@ -115,9 +115,7 @@ impl Executor<'_> {
             self.ctx.metrics.actions_deduped.inc();
             return;
         }
-        if self.dispatch.pacing.is_outdated(&work.action)
-            || Admission!(self).is_blocked(now, record, &work.action)
-        {
+        if self.dispatch.pacing.is_outdated(&work.action) || !Admission!(self).admits(now, &work.action) {
             return;
         }
         if work.kind() == ActionKind::Bootstrap

@@ -57,7 +57,7 @@ impl Dispatcher<'_> {
         // machines of a released cluster have no pods for the cap to protect.
         let mut drains: Vec<&Action> = Vec::new();
         self.dispatch.suppressed = Default::default();
-        let halted = self.ctx.superseded.is_some() || self.awaits_clusters(now);
+        let halted = self.ctx.superseded.is_some();
         let for_room = self.restrictions.fleet_limit.preempts.iter().filter(|action| {
             let is_waiting =
                 |record: &Record| record.state() == MachineState::Configured && record.in_flight.is_none();
@@ -79,7 +79,7 @@ impl Dispatcher<'_> {
         }
         self.order_proposals(now, &mut actions);
         let is_admitted = |action: &&Action| {
-            !halted && self.reaches_provider(now, action) && Admission!(self).admits_release(now, action)
+            !halted && self.reaches_provider(now, action) && Admission!(self).admits(now, action)
         };
         actions.extend(releases.iter().filter(is_admitted));
         drains.extend(of_released_clusters.iter().filter(is_admitted));
@@ -124,12 +124,6 @@ impl Dispatcher<'_> {
             && self.providers.are_several()
             && (provider.outage.is_some() || provider.is_avoided());
         !provider.is_blocked(now) && !would_stall
-    }
-
-    /// See `Settings::reconnect_wait`.
-    fn awaits_clusters(&self, now: UnixNanos) -> bool {
-        let is_early = |started| now.since(started) < self.ctx.settings.reconnect_wait;
-        !self.ownership.absent.is_empty() && self.restrictions.protection.started.is_some_and(is_early)
     }
 
     /// Queues nothing, for a pause or dry run. Each action is counted and audited in the first cycle that

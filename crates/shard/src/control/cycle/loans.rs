@@ -10,6 +10,7 @@ use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::inputs::lending::victim_rank;
 use crate::control::state::inventory::record::Record;
+use crate::control::state::ownership::evidence::Account;
 use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Providers};
 use crate::ownership::{Stage, State};
 
@@ -80,7 +81,7 @@ impl LoanReviewer<'_> {
             for id in lending.machines.keys().filter(|id| self.was_unbound_at_start(id)) {
                 let has_node = evidence.claims.contains_key(&MachineId::trusted(id.as_str()))
                     || evidence.hashed_claims.contains_key(&keys::machine_hash(id));
-                let is_unknown = !evidence.unaccounted.is_empty();
+                let is_unknown = evidence.with_account(Account::Unaccounted).next().is_some();
                 if has_node || (is_unknown && is_over) {
                     spared.insert(id.clone());
                 } else if is_unknown {

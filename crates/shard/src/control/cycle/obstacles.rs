@@ -11,17 +11,20 @@ use bigfleet_engine::{Action, ActionKind, Decisions, Shortfall};
 use bigfleet_types::{Fingerprint, Machine, Need, NeedKey, Resources, UnixNanos, duration};
 
 use crate::cause::Cause;
+use crate::control::actions::admission::Admission;
 use crate::control::cycle::provider_faults::FaultFinder;
 use crate::control::handler::handler;
+use crate::control::state::denial::Denial;
 use crate::control::state::inventory::operation::{InFlight, Poll, Stage, Unconfirmed};
 use crate::control::state::inventory::record::Record;
 use crate::control::state::obstacle::{Obstacle, describe_offering};
 use crate::control::state::restrictions::failures::FailureScope;
 use crate::control::state::restrictions::shapes::has_no_host_yet;
 use crate::control::state::{
-    BufferedEngine, Context, CycleResults, Demand, Inventory, Operators, Ownership, Providers, Reconcile,
-    Restrictions, Sessions,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Operators, Ownership, Placement, Providers,
+    Reconcile, Restrictions, Sessions,
 };
+use crate::frames::note_kind;
 use crate::io::Note;
 
 /// Notes on the verdicts of one cycle.
@@ -49,6 +52,7 @@ handler! {
             engine: BufferedEngine,
             ownership: Ownership,
             sessions: Sessions,
+            placement: Placement,
             operators: Operators,
             providers: Providers,
             demand: Demand,
@@ -86,14 +90,14 @@ impl ObstacleFinder<'_> {
                 Restraint::Uncounted => finder.uncounted(now, None),
                 _ => None,
             };
-            (
-                key.clone(),
-                of_provider.unwrap_or_else(|| Obstacle::new(Cause::PolicyLimit, restraint.to_string(), now)),
-            )
+            let of_policy = || Obstacle {
+                kind: note_kind(restraint),
+                ..Obstacle::new(Cause::PolicyLimit, restraint.to_string(), now)
+            };
+            (key.clone(), of_provider.unwrap_or_else(of_policy))
         };
-        for (key, obstacle) in
-            limits.into_iter().map(restrained).chain(supply).chain(rules.into_iter().map(restrained))
-        {
+        let (limits, rules) = (limits.into_iter().map(restrained), rules.into_iter().map(restrained));
+        for (key, obstacle) in limits.chain(supply).chain(rules).chain(self.denials(now, decisions)) {
             let note = Note { cause: obstacle.message.clone(), missing: None };
             notes.by_need.entry(key.clone()).or_insert(note);
             obstacles.entry(key).or_insert(obstacle);
@@ -120,6 +124,18 @@ impl ObstacleFinder<'_> {
         );
         self.results.obstacles = obstacles;
         notes
+    }
+
+    /// The Needs whose next action waits for knowledge. They may be met already, so this adds no shortfall.
+    fn denials(&self, now: UnixNanos, decisions: &Decisions) -> Vec<(NeedKey, Obstacle)> {
+        let denial = |action: &Action| {
+            let key = action.need_key.as_ref()?;
+            let denial = Admission!(self).check(now, self.inventory.get(&action.machine)?, action).err()?;
+            denial.is_doubt().then(|| (key.clone(), Obstacle::of_denial(&denial, now)))
+        };
+        let alike =
+            decisions.actions.chunk_by(|one, next| one.kind == next.kind && one.need_key == next.need_key);
+        alike.filter_map(|actions| denial(actions.first()?)).collect()
     }
 
     /// By Need, the capacity of the chosen and in-flight machines that an obstacle delays.
@@ -244,6 +260,8 @@ impl ObstacleFinder<'_> {
                 format!("the fleet policy limits dollars, and {} has no price", describe_offering(offering));
             (machine, Obstacle::new(Cause::PolicyLimit, message, now))
         });
+        let orphaned = self.inventory.orphaned().iter().filter_map(|id| self.inventory.get(id));
+        let orphaned = orphaned.map(|record| (&record.machine, Obstacle::of_denial(&Denial::Orphaned, now)));
         let unavailable = &self.restrictions.unavailable;
         let classes = self.inventory.capacity_counts().from(0).take_while(|_| !unavailable.is_empty());
         let offerings: Vec<_> = classes
@@ -252,6 +270,7 @@ impl ObstacleFinder<'_> {
             .chain(self.restrictions.cooldowns.stock_outs(now))
             .chain(self.ownership.withheld_offerings())
             .chain(unpriced)
+            .chain(orphaned)
             .collect();
         // With few slots, too few machines fail to open a breaker, and the pods must still learn why they wait.
         let is_lost = |id| {
@@ -268,11 +287,11 @@ impl ObstacleFinder<'_> {
                 Some((cluster, streak.machine.clone(), streak.obstacle(scope)))
             })
             .collect();
-        let held = self.ownership.evidence.holds_idle_hosts.then(|| {
-            let message = "Idle hosts are not used, because they may run the pods of a cluster whose machines the provider \
-                           has lost; see `bigfleet ctl doctor`";
-            Obstacle::new(Cause::SilentClusterProtected, message, now)
-        });
+        let held = self
+            .ownership
+            .evidence
+            .holds_idle_hosts
+            .then(|| Obstacle::of_denial(&Denial::IdleHostsHeld, now));
         let of_shard = self.ownership.lack_of_domains(now).or(held);
         let mut by_profile: BTreeMap<Fingerprint, Option<Obstacle>> = BTreeMap::new();
         let mut found = Vec::new();

@@ -10,6 +10,7 @@ use tracing::warn;
 use crate::control::handler::handler;
 use crate::control::machines::accounting::OwnershipAccounting;
 use crate::control::machines::engine_sync::EngineSync;
+use crate::control::state::ownership::evidence::{Account, Cluster, Proof};
 use crate::control::state::{
     BufferedEngine, Context, Demand, Effects, Inventory, Ownership, Providers, Reconcile, Restrictions,
     Sessions,
@@ -34,9 +35,13 @@ handler! {
 impl RecordKeeper<'_> {
     /// Holds the Idle hosts of unknown history while a cluster has fewer machines than were stored.
     pub(crate) fn review_unaccounted(&mut self, now: UnixNanos) {
-        let mut unaccounted = std::mem::take(&mut self.ownership.evidence.unaccounted);
+        let unaccounted = self.ownership.evidence.with_account(Account::Unaccounted).cloned();
+        let (unaccounted, found): (Vec<_>, Vec<_>) =
+            unaccounted.partition(|cluster| self.lacks_machines(cluster));
+        for cluster in &found {
+            self.ownership.evidence.cluster_mut(cluster).account = Account::Accounted;
+        }
         let is_complete = self.reconcile.is_complete();
-        unaccounted.retain(|cluster| self.lacks_machines(cluster));
         // Without evidence, only the Lists of all providers show that machines are missing.
         let holds = unaccounted.iter().any(|cluster| is_complete || self.ownership.has_evidence(cluster))
             && self.inventory.gauges().in_state(MachineState::Idle) > 0;
@@ -44,8 +49,11 @@ impl RecordKeeper<'_> {
             let had = self.ownership.record_of(cluster).map_or(0, |record| record.machines);
             usize::try_from(had - self.inventory.gauges().of_cluster(cluster).0).unwrap_or(0)
         };
-        let unlisted =
-            unaccounted.iter().map(missing).sum::<usize>() + self.ownership.unverified_claims().count();
+        let orphans = self.inventory.orphaned().len()
+            + self.ownership.evidence.leftovers.values().filter(|leftover| leftover.is_unlisted).count();
+        let unlisted = unaccounted.iter().map(missing).sum::<usize>()
+            + self.ownership.unverified_claims().count()
+            + orphans;
         if std::mem::replace(&mut self.ownership.evidence.unlisted, unlisted) != unlisted {
             OwnershipAccounting!(self).count_lent_quota();
         }
@@ -57,7 +65,6 @@ impl RecordKeeper<'_> {
                  until those clusters have reported their nodes, and purchases and preemptions wait up to a minute"
             );
         }
-        evidence.unaccounted = unaccounted;
         if std::mem::replace(&mut evidence.holds_idle_hosts, holds) != holds {
             EngineSync!(self).refresh_where(now, |record| record.state() == MachineState::Idle);
         }
@@ -86,7 +93,7 @@ impl RecordKeeper<'_> {
     /// Whether its operator has sent a roll-up and no evidence, which comes first.
     fn is_without_evidence(&self, cluster: &ClusterId) -> bool {
         self.restrictions.protection.silent_since.get(cluster) == Some(&None)
-            && self.ownership.evidence.operators.get(cluster).is_some_and(|operator| !operator.has_answered)
+            && self.ownership.evidence.operator(cluster).is_some_and(|operator| !operator.has_answered)
     }
 
     /// Brings the records up to date: once in a cycle interval, and at once for a new cluster or the first dispute.
@@ -103,13 +110,18 @@ impl RecordKeeper<'_> {
         let is_complete = self.reconcile.is_complete();
         let Ownership { state, version, evidence, .. } = &mut *self.ownership;
         let stored = &mut state.extension;
-        let idle_hosts = if evidence.unaccounted.is_empty() { idle_hosts } else { stored.idle_hosts };
+        let are_all_accounted = evidence.with_account(Account::Unaccounted).next().is_none();
+        let idle_hosts = if are_all_accounted { idle_hosts } else { stored.idle_hosts };
         evidence.stored = Some((now, outline));
-        evidence.released.retain(|cluster| !is_complete || bound.contains_key(cluster.as_str()));
-        evidence.operators.retain(|cluster, _| {
-            self.sessions.of(cluster).is_some()
-                || bound.contains_key(cluster.as_str())
-                || self.demand.has_rows(cluster)
+        evidence.clusters.retain(|cluster, known| {
+            if bound.contains_key(cluster.as_str()) {
+                return true;
+            }
+            if known.account == Account::Released && is_complete {
+                known.account = Account::Accounted;
+            }
+            known.operator.take_if(|_| self.sessions.of(cluster).is_none() && !self.demand.has_rows(cluster));
+            *known != Cluster::default()
         });
         if (&stored.bound, stored.idle_hosts, &stored.usage) != (&bound, idle_hosts, &usage) {
             (stored.bound, stored.idle_hosts, stored.usage) = (bound, idle_hosts, usage);
@@ -126,15 +138,17 @@ impl RecordKeeper<'_> {
             *counts.entry(cluster).or_default() += 1;
         }
         for (cluster, machines) in counts.into_iter().filter(|(one, _)| ownership.serves(one)) {
-            let proven =
-                evidence.operators.get(cluster).filter(|one| one.is_proven && !one.identity.is_empty());
+            let proven = evidence
+                .operator(cluster)
+                .filter(|one| one.proof == Proof::Shown && !one.identity.is_empty());
             let stored = ownership.record_of(cluster).map(|record| &record.identity);
             let record = ClusterRecord {
                 machines,
                 identity: proven.map(|operator| &operator.identity).or(stored).cloned().unwrap_or_default(),
                 has_evidence: ownership.has_evidence(cluster) && !self.is_without_evidence(cluster),
                 is_disputed: false,
-                is_released: evidence.released.contains(cluster),
+                is_released: evidence.is_released(cluster),
+                is_unverified: ownership.is_unverified(cluster),
             };
             records.insert(cluster.to_string(), record);
         }
@@ -145,7 +159,8 @@ impl RecordKeeper<'_> {
         }
         for (cluster, stored) in &ownership.state.extension.bound {
             let is_unlisted = !self.reconcile.is_complete() && !records.contains_key(cluster);
-            if is_unlisted || evidence.unaccounted.contains(&ClusterId::trusted(cluster.as_str())) {
+            if is_unlisted || evidence.account(&ClusterId::trusted(cluster.as_str())) == Account::Unaccounted
+            {
                 records.insert(cluster.clone(), stored.clone());
             }
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bigfleet_engine::{ActionKind, Packing};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
-use bigfleet_proto::v1alpha1::{PlacementUpdate, RowVerdict, ShardMessage};
+use bigfleet_proto::v1alpha1::{NoteKind, PlacementUpdate, RowVerdict, ShardMessage};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
 use prost::Message as _;
 
@@ -17,8 +17,8 @@ use crate::control::state::{
     Restrictions, SentCaches, Sessions,
 };
 use crate::convert::count;
-use crate::frames::{reason, row_verdict};
-use crate::io::{Lane, Note, Output, PlacementView};
+use crate::frames::{note_kind, reason, row_verdict};
+use crate::io::{Lane, Output, PlacementView};
 use crate::metrics::UNSERVED_REASONS;
 
 /// The most bytes of verdicts in one update. A frame above the transport's limit would end the session
@@ -44,8 +44,9 @@ handler! {
 }
 
 impl VerdictPublisher<'_> {
-    /// Publishes the packings of the current decision. Call it before any of its actions has started.
-    pub(crate) fn publish_verdicts(&mut self, now: UnixNanos, notes: &BTreeMap<NeedKey, Note>) {
+    /// Publishes the packings of the current decision. Call it after its obstacles were found, and before any of its
+    /// actions has started.
+    pub(crate) fn publish_verdicts(&mut self, now: UnixNanos) {
         let mut view = PlacementView {
             pending: self.demand.pending().clone(),
             verdicts: BTreeMap::new(),
@@ -57,18 +58,26 @@ impl VerdictPublisher<'_> {
             let key = &packing.key;
             let undelivered = self.undelivered(packing);
             let is_unserved = packing.units.iter().any(|unit| unit.unserved > 0);
-            let note = match (notes.get(key), self.engine.decided().replacement_limit(key)) {
-                (Some(note), _) => note.cause.to_string(),
-                (None, Some(limit)) if is_unserved => limit.to_string(),
-                (None, _) => self.delay(now, &key.cluster, &undelivered).unwrap_or_default(),
-            };
+            let (note, kind) =
+                match (self.results.obstacle(key), self.engine.decided().replacement_limit(key)) {
+                    (Some(obstacle), _) => (obstacle.message.to_string(), obstacle.kind),
+                    (None, Some(limit)) if is_unserved => (limit.to_string(), note_kind(limit)),
+                    (None, _) => self
+                        .delay(now, &key.cluster, &undelivered)
+                        .map(|note| (note, NoteKind::Other))
+                        .unwrap_or_default(),
+                };
             let profiles = self.demand.get(&key.cluster).map(|demand| &demand.rows.profiles);
             let used = profiles.and_then(|profiles| profiles.get(&key.fingerprint));
             let unavailable = used
                 .map(|used| self.restrictions.avoidance.unavailable(&key.cluster, &used.profile))
                 .unwrap_or_default();
-            let verdict =
-                RowVerdict { note, unavailable, ..row_verdict(packing, |id| self.inventory.machine(id)) };
+            let verdict = RowVerdict {
+                note,
+                note_kind: kind.into(),
+                unavailable,
+                ..row_verdict(packing, |id| self.inventory.machine(id))
+            };
             view.verdicts.insert(key.clone(), verdict);
             match undelivered.len() {
                 0 => view.undelivered.remove(key),

@@ -9,6 +9,7 @@ use crate::control::machines::accounting::OwnershipAccounting;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::inventory::operation::Stage;
+use crate::control::state::ownership::evidence::Account;
 use crate::control::state::sessions::Position;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
@@ -56,6 +57,7 @@ impl ClusterHandler<'_> {
         self.forget_record(cluster);
         self.ownership.evidence.claims.retain(|_, claimant| claimant != cluster);
         self.ownership.evidence.hashed_claims.retain(|_, claimant| claimant != cluster);
+        self.ownership.evidence.leftovers.retain(|_, leftover| leftover.cluster != *cluster);
         self.sessions.gone.remove(cluster);
         self.sessions.providers.remove(cluster);
         self.restrictions.protection.silent_since.remove(cluster);
@@ -71,9 +73,12 @@ impl ClusterHandler<'_> {
     pub(crate) fn forget_record(&mut self, cluster: &ClusterId) {
         let Ownership { state, version, evidence, .. } = &mut *self.ownership;
         *version += u64::from(state.extension.bound.remove(cluster.as_str()).is_some());
-        evidence.unaccounted.remove(cluster);
-        evidence.conflicts.remove(cluster);
-        evidence.operators.retain(|other, _| other != cluster || self.sessions.of(cluster).is_some());
+        let known = evidence.cluster_mut(cluster);
+        if known.account == Account::Unaccounted {
+            known.account = Account::Accounted;
+        }
+        known.conflict = None;
+        known.operator.take_if(|_| self.sessions.of(cluster).is_none());
         evidence.stored = None;
         self.effects.needs_cycle = true;
     }
@@ -82,7 +87,7 @@ impl ClusterHandler<'_> {
     pub(crate) fn release(&mut self, now: UnixNanos, cluster: &ClusterId) {
         self.expel(now, cluster);
         OwnershipAccounting!(self).mark_served(cluster);
-        self.ownership.evidence.released.insert(cluster.clone());
+        self.ownership.evidence.cluster_mut(cluster).account = Account::Released;
     }
 
     /// Decides about the clusters that connected before the first List.

@@ -11,6 +11,7 @@ use crate::control::handler::handler;
 use crate::control::machines::accounting::OwnershipAccounting;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::rollback::RollbackHandler;
+use crate::control::state::ownership::evidence::Account;
 use crate::control::state::ownership::has_open_call;
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Operators, Ownership, Placement, Providers, Reconcile,
@@ -81,16 +82,17 @@ impl OwnershipHandler<'_> {
             state.extension.providers_in_use = Some(Default::default());
         }
         let former: Vec<ShardId> = state.former_ids.iter().map(|id| ShardId::trusted(id.as_str())).collect();
-        let own_ids = OwnIds::new(former.iter().chain(&settings.adopt_machines_of).chain([&settings.id]));
+        let identities = state.extension.bound.values().map(|record| &record.identity);
+        let own_ids = OwnIds::new(former.iter().chain(&settings.adopt_machines_of).chain([&settings.id]))
+            .with_identities(identities.chain(&state.extension.former_identities).map(String::as_str));
         let ownership = &mut *self.ownership;
         // A new id has to be on disk even if nothing else changes, or the next rename would forget it.
         ownership.version = u64::from(stored.is_some_and(|bytes| bytes != state.encode()));
         (ownership.own_ids, ownership.settings) = (Some(own_ids), settings);
         ownership.absent = state.clusters.iter().cloned().collect();
         for (cluster, record) in &state.extension.bound {
-            let evidence = &mut ownership.evidence;
-            let set = if record.is_released { &mut evidence.released } else { &mut evidence.unaccounted };
-            set.insert(ClusterId::trusted(cluster.as_str()));
+            let account = if record.is_released { Account::Released } else { Account::Unaccounted };
+            ownership.evidence.cluster_mut(&ClusterId::trusted(cluster.as_str())).account = account;
         }
         (ownership.durable, ownership.state) = ((0, state.clone()), state);
         OwnershipAccounting!(self).recount_quotas();

@@ -18,6 +18,7 @@ use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::observe::Observer;
 use crate::control::state::config::SETTLED_FOR;
 use crate::control::state::inventory::record::Record;
+use crate::control::state::ownership::evidence::Account;
 use crate::control::state::restrictions::unavailable::covers;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Providers,
@@ -131,6 +132,10 @@ impl ListHandler<'_> {
         if is_delta && self.reconcile.sources[at].removals.is_holding() {
             self.reconcile.sources[at].lists.at = Some(now);
         }
+        self.ownership
+            .evidence
+            .foreign
+            .retain(|id, _| self.providers.position(id) != at || known.contains(id));
         self.reconcile.sources[at].lists.known = known;
         self.review_ownership_after_list();
         if self.reconcile.sources[at].lists.needs_whole {
@@ -293,7 +298,7 @@ impl ListHandler<'_> {
                     || self.inventory.of(&cluster).next().is_some()
                     || self.demand.has_rows(&cluster)
                     // The List may have omitted its machines.
-                    || ownership.evidence.unaccounted.contains(&cluster)
+                    || ownership.evidence.account(&cluster) == Account::Unaccounted
             });
         }
         ownership.version += u64::from(ownership.state.clusters.len() < clusters);
@@ -303,6 +308,6 @@ impl ListHandler<'_> {
 fn contradicts(record: &Record, theirs: &Machine) -> bool {
     // A record that is overruled anyway is not worth a Get after every List.
     let is_overruled =
-        record.is_disputed() && matches!(theirs.state, MachineState::Idle | MachineState::Speculative);
+        record.host.is_disputed() && matches!(theirs.state, MachineState::Idle | MachineState::Speculative);
     !is_overruled && (theirs.state != record.state() || theirs.cluster != record.machine.cluster)
 }

@@ -9,7 +9,7 @@ use crate::control::actions::drain::DrainHandler;
 use crate::control::effects::acks::AckSender;
 use crate::control::effects::messages::OperatorSender;
 use crate::control::handler::handler;
-use crate::control::inputs::evidence::EvidenceHandler;
+use crate::control::inputs::identity::IdentityHandler;
 use crate::control::machines::proposals::ProposalHandler;
 use crate::control::machines::protection::ProtectionHandler;
 use crate::control::machines::rollback::RollbackHandler;
@@ -57,10 +57,10 @@ impl SessionHandler<'_> {
         if let Some(refusal) = self.ownership.refusal(cluster) {
             return self.refuse(now, session, cluster, refusal);
         }
-        if let Err(refusal) = EvidenceHandler!(self).check_identity(now, (cluster, uid), self.demand) {
+        if let Err(refusal) = IdentityHandler!(self).check_identity(now, cluster, uid) {
             return self.close(session, refusal);
         }
-        EvidenceHandler!(self).on_admitted(cluster, uid);
+        IdentityHandler!(self).on_admitted(cluster, uid);
         // The move of a cluster is complete when the coordinator learns of this session.
         self.ownership.reporting.has_news |= self.ownership.has_adopted(cluster);
         self.sessions.set_providers(cluster, providers);

@@ -1,22 +1,20 @@
 //! The health rules. `ctl doctor`, the dashboard and the alerts all show their results.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::ShardProblem;
-use bigfleet_types::{ClusterId, MachineId, ResourceName, UnixNanos, keys};
+use bigfleet_types::{ResourceName, UnixNanos, keys};
 
 use crate::control::handler::handler;
+use crate::control::inspect::doubts::DoubtView;
 use crate::control::state::sessions::ABSENT_AFTER;
 use crate::control::state::{
     Context, Demand, Inventory, Ownership, Placement, Reconcile, Restrictions, Sessions,
 };
 use crate::convert::{count, dollars};
-use crate::problem::{Kind, counted, problem};
+use crate::problem::{Kind, counted, of_cluster, problem};
 
 const MAX_PROBLEMS: usize = 1000;
-/// A refused operator tries again sooner.
-const CONFLICT_LIFETIME: Duration = Duration::from_secs(120);
 
 handler! {
     /// Finds what will cost pods or money unless somebody acts.
@@ -40,9 +38,11 @@ impl HealthView<'_> {
         let mut found = self.ctx.shell_problems.clone();
         found.extend(self.of_storage());
         found.extend(self.of_provider_records());
-        found.extend(self.of_evidence(now));
+        found.extend(DoubtView!(self).problems(now));
         found.extend(self.disconnected(now));
         found.extend(self.of_pools());
+        found.extend(self.of_deleted_pools());
+        found.extend(self.of_operator_states());
         found.extend(self.of_system_nodes());
         found.extend(self.of_policy());
         found.extend(self.of_simulation());
@@ -73,7 +73,7 @@ impl HealthView<'_> {
         silent.into_iter().map(move |cluster| {
             let (machines, price) = self.inventory.gauges().of_cluster(cluster);
             let bill = format!("{} for ${:.2} an hour", counted(machines, "machine"), dollars(price));
-            if self.ownership.evidence.released.contains(cluster) {
+            if self.ownership.evidence.is_released(cluster) {
                 let (title, cause) =
                     (format!("Cluster {cluster} is being released"), format!("it still has {bill}"));
                 return of_cluster(
@@ -104,69 +104,12 @@ impl HealthView<'_> {
         })
     }
 
-    fn of_evidence(&self, now: UnixNanos) -> Vec<ShardProblem> {
-        let (evidence, mut found) = (&self.ownership.evidence, Vec::new());
-        for (cluster, _) in evidence.conflicts.iter().filter(|(_, at)| now.since(**at) < CONFLICT_LIFETIME) {
-            let remedy = format!(
-                "give it a --cluster-id of its own; if it replaces the first, run `bigfleet ctl release-cluster \
-                 --cluster {cluster}`"
-            );
-            let title = format!("Two clusters use the id {cluster}");
-            found.push(of_cluster(
-                cluster,
-                problem(Kind::DuplicateCluster, title, "the second one is refused", remedy),
-            ));
-        }
-        let disputed = self.inventory.disputed().iter();
-        for (cluster, (machines, example)) in
-            by_cluster(disputed.filter_map(|id| Some((id, self.inventory.machine(id)?.cluster.as_ref()?))))
-        {
-            let title = format!("The provider denies {} of cluster {cluster}", counted(machines, "machine"));
-            let cause = format!(
-                "{example}, for example, was not drained, so it is kept and counted while it may run pods"
-            );
-            let remedy = "restore the provider's store, or replace the nodes; run the provider with a persistent store";
-            found.push(of_cluster(cluster, problem(Kind::MachinesDisputed, title, cause, remedy)));
-        }
-        let unmatched =
-            evidence.claims.iter().take_while(|_| self.reconcile.is_complete() && !self.ctx.config.dry_run);
-        for (cluster, (nodes, example)) in by_cluster(unmatched) {
-            let title = format!(
-                "Cluster {cluster} has {} that this shard cannot account for",
-                counted(nodes, "node")
-            );
-            let cause = format!(
-                "machine {example}, for example, is not listed, or belongs to another cluster or shard"
-            );
-            let remedy =
-                "their hosts may be billed; check the provider's store, or remove the nodes and their hosts";
-            found.push(of_cluster(cluster, problem(Kind::NodesUnaccounted, title, cause, remedy)));
-        }
-        for cluster in evidence.unaccounted.iter().take_while(|_| evidence.holds_idle_hosts) {
-            let had = self.ownership.record_of(cluster).map_or(0, |record| record.machines);
-            let (has, _) = self.inventory.gauges().of_cluster(cluster);
-            let cause = format!(
-                "it had {} and the provider lists {has}, so Idle hosts may run its pods",
-                counted(had, "machine")
-            );
-            let remedy = format!(
-                "connect its operator, or restore the provider's store; if no Idle host runs pods, run `bigfleet ctl \
-                 release-cluster --cluster {cluster} --keep-machines`"
-            );
-            found.push(of_cluster(
-                cluster,
-                problem(Kind::HostsHeld, format!("Idle hosts are held for cluster {cluster}"), cause, remedy),
-            ));
-        }
-        found
-    }
-
     fn of_provider_records(&self) -> Vec<ShardProblem> {
         let (gauges, mut found) = (self.inventory.gauges(), Vec::new());
         let absent = self.reconcile.sources.iter().flat_map(|source| &source.removals.absent);
         let hosts = absent.filter_map(|id| self.inventory.get(id));
         let hosts = Vec::from_iter(
-            hosts.filter(|one| one.is_billed() && one.in_flight.is_none() && !one.is_disputed()),
+            hosts.filter(|one| one.is_billed() && one.in_flight.is_none() && !one.host.is_disputed()),
         );
         if let Some(first) = hosts.first() {
             let price = dollars(hosts.iter().map(|record| i128::from(record.machine.price.nano())).sum());
@@ -211,6 +154,39 @@ impl HealthView<'_> {
                 let remedy = format!("correct it with `kubectl edit capacitypool {name}`");
                 of_cluster(cluster, problem(Kind::PoolNotReady, title, &**why, remedy))
             })
+        })
+    }
+
+    fn of_deleted_pools(&self) -> Vec<ShardProblem> {
+        let mut found = Vec::new();
+        for (cluster, known) in self.placement.reports.iter() {
+            let mut nodes = BTreeMap::new();
+            for name in
+                known.report.pool_of.values().filter(|name| !known.report.usage.pools.contains_key(*name))
+            {
+                *nodes.entry(name).or_insert(0) += 1;
+            }
+            for (name, nodes) in nodes {
+                let title =
+                    format!("Pool {name} of cluster {cluster} is gone, and has {}", counted(nodes, "node"));
+                let cause = "the operator sees no pool that they match, so they count against no pool's limit, and neither \
+                             expire nor drift";
+                let remedy = format!(
+                    "create a pool that matches them, or drain them: `kubectl get nodes -l {}={name}`",
+                    keys::POOL
+                );
+                found.push(of_cluster(cluster, problem(Kind::PoolDeleted, title, cause, remedy)));
+            }
+        }
+        found
+    }
+
+    fn of_operator_states(&self) -> impl Iterator<Item = ShardProblem> {
+        self.placement.reports.iter().filter(|(_, known)| known.report.state_unread).map(|(cluster, _)| {
+            let title = format!("The operator of cluster {cluster} cannot read its stored state");
+            let cause = "it saves nothing, and replaces no node for a change of the bootstrap data";
+            let remedy = "let it get the ConfigMap bigfleet-operator-state; its log has the error";
+            of_cluster(cluster, problem(Kind::OperatorStateUnread, title, cause, remedy))
         })
     }
 
@@ -267,17 +243,4 @@ impl HealthView<'_> {
         });
         state.into_iter().chain(audit)
     }
-}
-
-fn of_cluster(cluster: &ClusterId, problem: ShardProblem) -> ShardProblem {
-    ShardProblem { cluster_id: cluster.to_string(), ..problem }
-}
-
-/// The number of each cluster's machines, and the first one.
-fn by_cluster<'a>(
-    machines: impl Iterator<Item = (&'a MachineId, &'a ClusterId)>,
-) -> BTreeMap<&'a ClusterId, (i64, &'a MachineId)> {
-    let mut clusters = BTreeMap::new();
-    machines.for_each(|(id, cluster)| clusters.entry(cluster).or_insert((0, id)).0 += 1);
-    clusters
 }

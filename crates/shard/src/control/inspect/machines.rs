@@ -10,7 +10,7 @@ use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, NeedKey,
 
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::{BufferedEngine, Context, Inventory, Placement};
+use crate::control::state::{BufferedEngine, Context, Inventory, Ownership, Placement};
 
 /// The cost limit of one slice. Skipping one machine by its state costs 1.
 const SLICE_BUDGET: usize = 65_536;
@@ -54,6 +54,8 @@ pub(crate) struct MachineStanding {
     pub(crate) pool: Option<Arc<str>>,
     /// It is Creating, and the provider has not accepted that yet.
     pub(crate) unaccepted: bool,
+    /// Why it may not be acquired, or may not leave its cluster.
+    pub(crate) denial: Option<String>,
 }
 
 /// One machine of a scan.
@@ -98,6 +100,7 @@ impl Scanned<'_> {
             node_reason,
             pool: scanner.placement.reports.pool(machine),
             unaccepted: record.extra().unaccepted,
+            denial: scanner.ownership.evidence.denial(record).map(|denial| denial.to_string()),
         }
     }
 
@@ -153,7 +156,7 @@ impl Scanned<'_> {
 handler! {
     /// Reads machines for inspection.
     struct MachineScanner {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, ownership: Ownership, placement: Placement }
     }
 }
 

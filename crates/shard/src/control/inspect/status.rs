@@ -174,6 +174,7 @@ impl StatusView<'_> {
             cause: obstacle.cause.label().to_owned(),
             message: obstacle.message.to_string(),
             since_unix_nanos: obstacle.since.0,
+            kind: obstacle.kind.into(),
         })
     }
 

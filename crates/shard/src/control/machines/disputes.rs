@@ -13,13 +13,16 @@ use tracing::warn;
 use crate::control::effects::messages::OperatorSender;
 use crate::control::handler::handler;
 use crate::control::machines::update::MachineUpdater;
-use crate::control::state::inventory::record::{Dispute, Record};
+use crate::control::state::inventory::host::{Concession, Dispute, Host};
+use crate::control::state::inventory::record::Record;
 use crate::control::state::{
     BufferedEngine, Context, Effects, Inventory, Ownership, Placement, Restrictions, Sessions, Tombstones,
 };
 
 /// How long after its Configure a host may get a Ready Node.
 pub(crate) const MAY_JOIN_WITHIN: Duration = Duration::from_secs(120);
+/// How long after the loss of its host a Node may still be Ready. One that fails later may only be cut off.
+pub(crate) const NODE_FAILS_WITHIN: Duration = Duration::from_secs(120);
 
 handler! {
     /// Opens and closes disputes.
@@ -43,19 +46,15 @@ impl DisputeHandler<'_> {
         else {
             return false;
         };
-        let before = record.extra().dispute;
         let is_rebound = reported.is_some_and(|theirs| theirs.cluster.is_some());
-        let after = self.is_in_doubt(record, reported).then(|| Dispute {
-            is_rebound,
-            ..before.unwrap_or(Dispute {
-                since: now,
-                is_rebound,
-                is_conceded: false,
-                concede_at: None,
-                is_unreported: false,
-            })
-        });
-        if after != before {
+        let before = record.host.dispute();
+        let after = match (self.is_in_doubt(record, reported), before) {
+            (true, _) => record.host.contradicted(now, is_rebound),
+            (false, Some(_)) => Host::Serving,
+            (false, None) => return false,
+        };
+        let is_overruled = after.is_disputed();
+        if after != record.host {
             if before.is_none() {
                 warn!(
                     machine = %id, cluster = record.machine.cluster.as_ref().map_or("", ClusterId::as_str),
@@ -64,10 +63,10 @@ impl DisputeHandler<'_> {
                      there while its node may run pods. Check whether the provider has lost its store"
                 );
             }
-            MachineUpdater!(self).change(now, id, |record| record.extra_mut().dispute = after);
+            MachineUpdater!(self).change(now, id, |record| record.host = after);
             self.tell_operator(id);
         }
-        after.is_some_and(|dispute| !dispute.is_conceded)
+        is_overruled
     }
 
     fn is_in_doubt(&self, record: &Record, reported: Option<&Machine>) -> bool {
@@ -98,54 +97,43 @@ impl DisputeHandler<'_> {
             let machine = Arc::make_mut(&mut record.machine);
             (machine.state, machine.cluster) = (MachineState::Configured, Some(cluster.clone()));
             machine.last_error = Arc::default();
-            record.extra_mut().dispute = Some(Dispute {
-                since: now,
-                is_rebound: false,
-                is_conceded: false,
-                concede_at: None,
-                is_unreported: true,
-            });
+            record.host = Host::restored(now);
         });
     }
 
-    /// Lets restored machines be preempted or reclaimed once the engine knows what runs on them.
+    /// Lets restored machines be preempted or reclaimed once the engine knows what runs on them, or their cluster is
+    /// released.
     pub(crate) fn review_unreported(&mut self, now: UnixNanos) {
         let reports = &self.placement.reports;
         let is_reported = |id: &&MachineId| {
             let record =
-                self.inventory.get(id).filter(|one| one.extra().dispute.is_some_and(|it| it.is_unreported));
+                self.inventory.get(id).filter(|one| one.host.dispute().is_some_and(|it| it.is_unreported));
             record.and_then(|record| record.machine.cluster.as_ref()).is_some_and(|cluster| {
                 match reports.applied.get(cluster) {
+                    _ if self.ownership.evidence.is_released(cluster) => true,
                     Some(report) => report.nodes.contains_key(*id),
                     None => self.restrictions.protection.silent_since.get(cluster) == Some(&None),
                 }
             })
         };
         for id in Vec::from_iter(self.inventory.disputed().iter().filter(is_reported).cloned()) {
-            MachineUpdater!(self).change(now, &id, |record| {
-                record.extra_mut().dispute.iter_mut().for_each(|dispute| dispute.is_unreported = false)
-            });
+            self.edit(now, &id, |dispute| dispute.is_unreported = false);
         }
     }
 
-    /// Sets or clears the time of a concession.
-    pub(crate) fn concede_at(&mut self, now: UnixNanos, id: &MachineId, at: Option<UnixNanos>) {
-        if self
-            .inventory
-            .get(id)
-            .and_then(|record| record.extra().dispute)
-            .is_some_and(|one| one.concede_at != at)
-        {
-            MachineUpdater!(self).change(now, id, |record| {
-                record.extra_mut().dispute.iter_mut().for_each(|dispute| dispute.concede_at = at)
-            });
+    /// Records whether the cluster agrees with the provider's record.
+    pub(crate) fn set_concession(&mut self, now: UnixNanos, id: &MachineId, concession: Concession) {
+        let dispute = self.inventory.get(id).and_then(|record| record.host.dispute());
+        if dispute.is_some_and(|dispute| dispute.concession != concession) {
+            self.edit(now, id, |dispute| dispute.concession = concession);
         }
     }
 
-    /// Lets the provider's next record apply.
-    pub(crate) fn concede(&mut self, now: UnixNanos, id: &MachineId) {
+    fn edit(&mut self, now: UnixNanos, id: &MachineId, edit: impl FnOnce(&mut Dispute)) {
         MachineUpdater!(self).change(now, id, |record| {
-            record.extra_mut().dispute.iter_mut().for_each(|dispute| dispute.is_conceded = true)
+            if let Host::Disputed(dispute) = &mut record.host {
+                edit(dispute);
+            }
         });
     }
 

@@ -72,10 +72,12 @@ impl FactsView<'_> {
                 && has(Operation::Delete)
                 && self.ctx.config.policy.idle_hold(capacity).is_some()
         };
+        let is_denied = self.ownership.evidence.denial(record).is_some();
         match record.state() {
             _ if record.extra().withheld => Eligibility::WITHHELD,
             MachineState::Speculative
                 if cooling
+                    || is_denied
                     || !has(Operation::Create)
                     || self.restrictions.is_out_of_stock(&record.machine, now)
                     || self.restrictions.failures.withholds(&record.offering())
@@ -84,7 +86,7 @@ impl FactsView<'_> {
             {
                 Eligibility::WITHHELD
             }
-            MachineState::Idle if cooling || self.ownership.evidence.holds(record) => Eligibility::WITHHELD,
+            MachineState::Idle if cooling || is_denied => Eligibility::WITHHELD,
             MachineState::Idle => Eligibility {
                 acquirable: has(Operation::Configure)
                     && !record.extra().node_failed
@@ -95,8 +97,7 @@ impl FactsView<'_> {
                 ..Eligibility::ALL
             },
             MachineState::Configured => {
-                let is_unreported = record.extra().dispute.is_some_and(|dispute| dispute.is_unreported);
-                let may_leave = !cooling && !is_unreported && has(Operation::Drain);
+                let may_leave = !cooling && !is_denied && has(Operation::Drain);
                 let protected = record.machine.cluster.as_ref().is_some_and(|cluster| {
                     self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
                 });

@@ -45,7 +45,7 @@ impl ProtectionHandler<'_> {
         self.restrictions.protection.samples.remove(cluster);
         if reporting {
             self.ownership.absent.remove(cluster.as_str());
-            self.ownership.evidence.may_have_grown.remove(cluster);
+            self.ownership.evidence.cluster_mut(cluster).may_have_grown = false;
             // Only a List shows whether the cluster's machines are another shard's.
             if self.restrictions.protection.started.is_some() {
                 OwnershipAccounting!(self).mark_served(cluster);

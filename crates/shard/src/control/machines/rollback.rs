@@ -1,7 +1,7 @@
 //! Ends in-flight operations that will not complete: rolls them back, or removes their machine.
 
 use bigfleet_engine::Event;
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
 use crate::control::effects::messages::OperatorSender;
 use crate::control::effects::recorder::ActionRecorder;
@@ -79,6 +79,14 @@ impl RollbackHandler<'_> {
     pub(crate) fn disown(&mut self, now: UnixNanos, id: &MachineId) {
         self.remove(now, id);
         self.inventory.mark_verified(id);
+    }
+
+    /// Removes a machine of another installation, and reports it while its host may run.
+    pub(crate) fn disown_foreign(&mut self, now: UnixNanos, machine: &Machine) {
+        self.disown(now, &machine.id);
+        if let Some(cluster) = machine.cluster.clone().filter(|_| machine.state != MachineState::Failed) {
+            self.ownership.evidence.foreign.insert(machine.id.clone(), cluster);
+        }
     }
 
     /// Removes the machines that this shard no longer owns, except those with an open call.

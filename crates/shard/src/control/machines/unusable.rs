@@ -9,6 +9,7 @@ use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::{Record, Release};
+use crate::control::state::ownership::evidence::Account;
 use crate::control::state::{Context, Inventory, Ownership, Placement, Sessions};
 
 /// How long a provider has to release a Failed machine before it is called again.
@@ -30,7 +31,11 @@ impl UnusableMachines<'_> {
 
     /// The Reclaims for the clusters that an administrator has released.
     pub(crate) fn of_released_clusters(&self) -> Vec<Action> {
-        let ids = self.ownership.evidence.released.iter().flat_map(|cluster| self.inventory.of(cluster));
+        let ids = self
+            .ownership
+            .evidence
+            .with_account(Account::Released)
+            .flat_map(|cluster| self.inventory.of(cluster));
         let is_due =
             |record: &&Record| record.state() == MachineState::Configured && record.in_flight.is_none();
         let records = ids.filter_map(|id| self.inventory.get(id)).filter(is_due);
@@ -72,7 +77,7 @@ impl UnusableMachines<'_> {
             return None;
         }
         match &record.machine.cluster {
-            Some(cluster) if !self.ownership.evidence.released.contains(cluster) => {
+            Some(cluster) if !self.ownership.evidence.is_released(cluster) => {
                 self.step_in_cluster(now, record, cluster)
             }
             _ => Some(ActionKind::Delete),

@@ -13,6 +13,7 @@ use crate::control::machines::accounting::OwnershipAccounting;
 use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::proposals::ProposalHandler;
 use crate::control::state::effects::timers::Timer;
+use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::placement::reports::binding;
@@ -199,34 +200,36 @@ impl MachineUpdater<'_> {
         &mut self,
         now: UnixNanos,
         id: &MachineId,
-        cluster: Option<ClusterId>,
+        cluster: ClusterId,
         until: UnixNanos,
     ) {
         let failures = self.inventory.get(id).map_or(1, |record| record.extra().failures_in_a_row);
         self.cool_down(now, id, failures, until);
-        self.change(now, id, |record| record.extra_mut().may_have_joined = cluster);
+        self.change(now, id, |record| record.host = Host::MayHaveJoined(cluster));
     }
 
     /// Ends the machine's cooldown if it has expired.
     pub(crate) fn end_cooldown(&mut self, now: UnixNanos, id: &MachineId) {
         let over = |record: &Record| record.extra().cooldown_until.is_some_and(|until| until <= now);
-        let Some(extra) = self.inventory.get(id).filter(|record| over(record)).map(Record::extra) else {
+        let Some(record) = self.inventory.get(id).filter(|record| over(record)) else {
             return;
         };
         // Only the cluster can tell whether the host has joined it.
         let silence =
-            extra.may_have_joined.as_ref().and_then(|of| self.restrictions.protection.silent_since.get(of));
+            record.host.may_have_joined().and_then(|of| self.restrictions.protection.silent_since.get(of));
         if silence.is_some_and(Option::is_some) {
             return self.cool_down(
                 now,
                 id,
-                extra.failures_in_a_row,
+                record.extra().failures_in_a_row,
                 now.after(self.ctx.config.cycle_interval),
             );
         }
         self.change(now, id, |record| {
             record.extra_mut().cooldown_until = None;
-            record.extra_mut().may_have_joined = None;
+            if record.host.may_have_joined().is_some() {
+                record.host = Host::Unknown;
+            }
         });
         self.effects.needs_cycle = true;
     }

@@ -8,12 +8,14 @@ use std::collections::{BTreeSet, VecDeque};
 
 use bigfleet_proto::v1alpha1::ShardMessage;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
+use bigfleet_types::MachineId;
 use bigfleet_types::chance::Rng;
 
 use self::audit_trail::AuditTrail;
 use self::log_limiter::LogLimiter;
 use self::timers::Timers;
-use crate::io::{Lane, Output, SessionId};
+use crate::control::state::inventory::host::Permit;
+use crate::io::{CallId, Lane, Mutation, Output, SessionId};
 
 /// What handlers have asked for and has not happened yet.
 pub(crate) struct Effects {
@@ -43,6 +45,11 @@ impl Effects {
 
     pub(crate) fn new_request_id(&mut self) -> String {
         format!("{:016x}", self.rng.next_u64())
+    }
+
+    /// Sends a lifecycle call to its provider.
+    pub(crate) fn mutate(&mut self, _permit: Permit, call: CallId, machine: MachineId, mutation: Mutation) {
+        self.outputs.push_back(Output::Mutate { call, machine, mutation });
     }
 
     /// Sends a message in the FIFO lane, which never drops one.

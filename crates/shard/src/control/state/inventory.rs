@@ -2,6 +2,7 @@
 
 pub(crate) mod capacity_counts;
 pub(crate) mod gauges;
+pub(crate) mod host;
 pub(crate) mod operation;
 pub(crate) mod record;
 
@@ -16,6 +17,7 @@ use hashbrown::HashMap;
 
 use self::capacity_counts::CapacityCounts;
 use self::gauges::InventoryGauges;
+use self::host::Host;
 use self::operation::{InFlight, Operation, Stage, Work};
 use self::record::Record;
 use crate::metrics::Metrics;
@@ -42,6 +44,8 @@ struct Indexes {
     unusable: BTreeSet<MachineId>,
     disputed: BTreeSet<MachineId>,
     may_have_joined: BTreeSet<MachineId>,
+    unverified_hosts: BTreeSet<MachineId>,
+    orphaned: BTreeSet<MachineId>,
     capacity_counts: CapacityCounts,
     gauges: InventoryGauges,
     /// Kept only while there is a fleet policy.
@@ -150,13 +154,23 @@ impl Inventory {
 
     /// For each Idle host whose Configure the provider has undone, the cluster that it may have joined.
     pub(crate) fn possibly_joined_clusters(&self) -> impl Iterator<Item = &ClusterId> {
-        self.indexes.may_have_joined.iter().filter_map(|id| self.get(id)?.extra().may_have_joined.as_ref())
+        self.indexes.may_have_joined.iter().filter_map(|id| self.get(id)?.host.may_have_joined())
+    }
+
+    /// The machines that were bound to a cluster identity which this shard has not verified, by id.
+    pub(crate) fn unverified_hosts(&self) -> impl Iterator<Item = &Record> {
+        self.indexes.unverified_hosts.iter().filter_map(|id| self.get(id))
+    }
+
+    /// The slots whose previous host still runs.
+    pub(crate) fn orphaned(&self) -> &BTreeSet<MachineId> {
+        &self.indexes.orphaned
     }
 
     /// Records that the provider has begun to configure the machine, so that it may have pods whatever follows.
     pub(crate) fn mark_joining(&mut self, id: &MachineId) {
-        if let Some(record) = self.records.get_mut(id) {
-            record.is_emptied = false;
+        if let Some(record) = self.records.get_mut(id).filter(|record| record.host == Host::Empty) {
+            record.host = Host::Unknown;
         }
     }
 
@@ -323,8 +337,10 @@ impl Indexes {
         }
         for (is_member, set) in [
             (record.is_unusable(), &mut self.unusable),
-            (record.is_disputed(), &mut self.disputed),
-            (record.extra().may_have_joined.is_some(), &mut self.may_have_joined),
+            (record.host.is_disputed(), &mut self.disputed),
+            (record.host.may_have_joined().is_some(), &mut self.may_have_joined),
+            (matches!(record.host, Host::Unverified(_)), &mut self.unverified_hosts),
+            (record.host == Host::Orphaned, &mut self.orphaned),
         ] {
             if is_member && sign > 0 {
                 set.insert(id.clone());

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use bigfleet_proto::v1alpha1::NoteKind;
 use bigfleet_types::UnixNanos;
 
 use crate::cause::Cause;
+use crate::control::state::denial::Denial;
 use crate::control::state::inventory::record::{Named, Offering};
 
 /// The most characters quoted from a peer's message.
@@ -14,6 +16,7 @@ const QUOTED_CHARS: usize = 400;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Obstacle {
     pub(crate) cause: Cause,
+    pub(crate) kind: NoteKind,
     /// Human-readable. It contains no age, because every change of it is sent to the operator and becomes an
     /// Event.
     pub(crate) message: Arc<str>,
@@ -22,7 +25,12 @@ pub(crate) struct Obstacle {
 
 impl Obstacle {
     pub(crate) fn new(cause: Cause, message: impl Into<Arc<str>>, since: UnixNanos) -> Self {
-        Self { cause, message: message.into(), since }
+        let kind = if cause == Cause::PolicyLimit { NoteKind::PolicyRule } else { NoteKind::Other };
+        Self { cause, kind, message: message.into(), since }
+    }
+
+    pub(crate) fn of_denial(denial: &Denial, since: UnixNanos) -> Self {
+        Self::new(Cause::RecordsUnconfirmed, denial.to_string(), since)
     }
 }
 

@@ -1,7 +1,9 @@
 //! The shard's ownership state: in memory, being written, and on disk.
 
+pub(crate) mod cluster_view;
 pub(crate) mod clusters;
 pub(crate) mod evidence;
+pub(crate) mod identities;
 pub(crate) mod loans;
 pub(crate) mod quotas;
 pub(crate) mod reporting;

@@ -31,7 +31,7 @@ impl Ownership {
 
     /// Whether the cluster's operator will say if the provider is right about a machine.
     pub(crate) fn has_evidence(&self, cluster: &ClusterId) -> bool {
-        self.evidence.operators.get(cluster).is_some_and(|operator| operator.has_answered)
+        self.evidence.operator(cluster).is_some_and(|operator| operator.has_answered)
             || self.record_of(cluster).is_some_and(|record| record.has_evidence)
     }
 
