@@ -13,7 +13,8 @@ use crate::query::ShardQuery;
 pub(crate) const MAX_CLUSTERS: usize = 100;
 /// The breakers that concern a whole shard. The messages of the others may name any cluster.
 const SHARD_WIDE: [&str; 4] = ["paused", "dry_run", "fenced", "provider_down"];
-/// How a shard begins to state a limit of the fleet. The limit and the fleet's use follow.
+/// How a shard begins to state a limit of the fleet. The limit and the fleet's use follow. Older shards, and the
+/// operators' messages that quote a shard, have no `NoteKind`.
 const FLEET_LIMIT: &str = "the fleet policy limits this shard";
 
 /// The ids of the clusters that a reader may see.
@@ -117,10 +118,15 @@ impl ScopedQuery for wire::ListNeedsRequest {
     fn redact(&self, answer: &mut wire::ListNeedsResponse, scope: &Scope) {
         let is_search = !self.text.is_empty() && self.fingerprint_prefix.is_empty();
         answer.needs.retain_mut(|row| {
-            let messages = row.obstacle.iter_mut().map(|obstacle| &mut obstacle.message);
+            let messages = row.obstacle.iter_mut().map(|obstacle| (obstacle.kind(), &mut obstacle.message));
             let mut is_whole = true;
-            for text in messages.chain(row.view.iter_mut().map(|view| &mut view.note)) {
+            for (kind, text) in
+                messages.chain(row.view.iter_mut().map(|view| (view.note_kind(), &mut view.note)))
+            {
                 let whole = text.clone();
+                if kind == wire::NoteKind::FleetLimit {
+                    FLEET_LIMIT.clone_into(text);
+                }
                 scope.redact(text);
                 is_whole &= whole == *text;
             }

@@ -218,7 +218,10 @@ impl World {
         let mut rows: BTreeMap<&ClusterId, Vec<_>> = BTreeMap::new();
         for packing in engine.packings().iter().filter(|packing| !packing.units.is_empty()) {
             let mut row = frames::row_verdict(packing, machine);
-            row.note = engine.restraints().get(&packing.key).map(ToString::to_string).unwrap_or_default();
+            if let Some(restraint) = engine.restraints().get(&packing.key) {
+                row.note = restraint.to_string();
+                row.set_note_kind(frames::note_kind(restraint));
+            }
             rows.entry(&packing.key.cluster).or_default().push(row);
         }
         for (id, cluster) in &mut self.clusters {

@@ -8,7 +8,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::replacement_request::ReplacementRequest;
 use crate::placement::model::listing::UnitKey;
 use crate::placement::model::reason::Reason;
-use crate::placement::model::supply::{LIMIT, Supply};
+use crate::placement::model::supply::Supply;
 
 /// A request without a machine is withdrawn after this time.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
@@ -76,7 +76,8 @@ impl Purchase {
         }
         // The machine of the previous replacement counts until it is drained, so a limit is no reason to give up.
         let refused = verdicts().map(|(_, verdict)| verdict).find(|verdict| verdict.unserved > 0);
-        let limit = refused.map(|verdict| &verdict.note).filter(|note| note.starts_with(LIMIT));
+        let limit =
+            refused.filter(|verdict| verdict.note_kind.is_policy_limit()).map(|verdict| &verdict.note);
         self.limit = limit.filter(|_| reason.is_due()).cloned();
         if self.limit.is_some() {
             self.answered = now;

@@ -5,18 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
-use bigfleet_proto::v1alpha1::{MachineComing, PlacementUpdate};
+use bigfleet_proto::v1alpha1::{MachineComing, NoteKind, PlacementUpdate};
 use bigfleet_types::{Fingerprint, Group, MachineId, Resources, UnixNanos};
 use hashbrown::HashMap;
 
 use super::listing::{UnitKey, without_part};
 use super::prices::Prices;
 use super::quantities::parse;
-
-/// How the shard begins a note about a limit.
-pub(crate) const LIMIT: &str = "the fleet policy limits this ";
-/// The same for the limit of a pool.
-pub(crate) const POOL_LIMIT: &str = "the pool ";
 
 /// A unit that could not be served is tried again after this time, unless its pods are served elsewhere.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(60);
@@ -33,11 +28,17 @@ pub(crate) struct Verdict {
     pub(crate) machines: Vec<MachineComing>,
     /// Why the machines are not being delivered; empty when they are.
     pub(crate) note: String,
+    pub(crate) note_kind: NoteKind,
     /// Which machines cannot be created, and why; empty when none is known.
     pub(crate) unavailable: String,
 }
 
 impl Verdict {
+    /// Whether the note names a limit of the fleet policy or of a pool.
+    pub(crate) fn is_at_limit(&self) -> bool {
+        self.note_kind.is_policy_limit() || self.note_kind == NoteKind::PoolLimit
+    }
+
     /// Whether the fleet has no machine for such a pod, free or not.
     pub(crate) fn is_hopeless(&self) -> bool {
         matches!(self.reason, Reason::NoMatchingMachine | Reason::TooLarge)
@@ -74,6 +75,7 @@ impl Supply {
         for row in update.rows {
             let Some(fingerprint) = Fingerprint::parse(&row.profile_fingerprint) else { continue };
             let group = Group::new(without_part(&row.group));
+            let note_kind = row.note_kind().or_of_text(&row.note);
             for answer in row.units {
                 let reason = answer.reason();
                 let Some(unit) = answer.unit else { continue };
@@ -87,6 +89,7 @@ impl Supply {
                 verdict.unserved = verdict.unserved.saturating_add(unserved);
                 verdict.machines.extend(answer.machines);
                 verdict.note.clone_from(&row.note);
+                verdict.note_kind = note_kind;
                 verdict.unavailable.clone_from(&row.unavailable);
                 if unserved > 0 {
                     verdict.reason = reason;
@@ -125,7 +128,7 @@ impl Supply {
 
     /// Whether a unit lacks machines because the cluster or the fleet is at a limit of the fleet policy.
     pub(crate) fn is_limited(&self, key: &UnitKey) -> bool {
-        self.verdict(key).is_some_and(|verdict| verdict.unserved > 0 && verdict.note.starts_with(LIMIT))
+        self.verdict(key).is_some_and(|verdict| verdict.unserved > 0 && verdict.note_kind.is_policy_limit())
     }
 
     /// How many pods of a unit can be served; `None` when no shortage is known.

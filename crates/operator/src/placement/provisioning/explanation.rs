@@ -12,7 +12,7 @@ use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::devices::CLASS_RESOURCE;
 use crate::placement::model::io::Config;
 use crate::placement::model::listing::{Listing, Row, UnitKey};
-use crate::placement::model::supply::{LIMIT, POOL_LIMIT, Supply, Verdict};
+use crate::placement::model::supply::{Supply, Verdict};
 
 /// Messages are truncated to this many bytes.
 const MAX_MESSAGE_BYTES: usize = 1024;
@@ -83,8 +83,9 @@ impl<'a> Wait<'a> {
                 }
                 let machine = machine_at(&verdict.machines, *position);
                 // A limit holds back the row's other pods, and delays no machine that was chosen.
-                let is_limit = [LIMIT, POOL_LIMIT].iter().any(|start| verdict.note.starts_with(start));
-                if !verdict.note.is_empty() && !is_limit && (machine.is_some() || *position < verdict.served)
+                if !verdict.note.is_empty()
+                    && !verdict.is_at_limit()
+                    && (machine.is_some() || *position < verdict.served)
                 {
                     return Wait::Delayed(machine, verdict);
                 }
@@ -135,7 +136,7 @@ impl<'a> Wait<'a> {
                 (Reason::NoMatchingMachine, note) => format!("No machine is coming for this pod: {note}."),
                 // More machines or a higher priority would not help.
                 (Reason::OutOfCapacity | Reason::NoDomain, note)
-                    if note.starts_with("the fleet policy ") || note.starts_with("the pool ") =>
+                    if verdict.is_at_limit() || verdict.note_kind.is_policy_rule() =>
                 {
                     format!("No machine is coming for this pod: {note}.")
                 }
