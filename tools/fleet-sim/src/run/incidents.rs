@@ -72,9 +72,6 @@ impl Run<'_> {
             }
             Incident::LoseStore => {
                 self.count("lost stores");
-                if self.world.provider_machines().any(|machine| machine.cluster.is_some()) {
-                    self.count("lost stores with bound hosts");
-                }
                 self.world.lose_provider_store();
             }
             Incident::Duplicate { cluster, seconds: time } => {

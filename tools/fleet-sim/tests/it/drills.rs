@@ -5,6 +5,7 @@ use bigfleet_fleet_sim::Incident::{Freeze, LoseDisk, Move, Runaway, SetPolicy, T
 use bigfleet_fleet_sim::{Action, Defect, Drill, Incident, Outcome, Policy, Rule, run_drill};
 
 use crate::simulation::script;
+use crate::stored::read;
 
 pub(crate) fn passes(drill: &Drill) -> Outcome {
     let outcome = run_drill(drill, true);
@@ -43,67 +44,11 @@ fn the_guarantees_hold_on_random_drills_with_every_kind_of_fault() {
 }
 
 #[test]
-fn a_restore_keeps_a_finished_move() {
-    passes(&Drill::truthful(15));
-}
-
-#[test]
-fn a_shard_that_lost_its_disk_does_not_take_back_a_cluster_that_it_gave_up() {
-    passes(&Drill::truthful(29));
-}
-
-#[test]
-fn a_new_leader_does_not_end_a_move_on_a_report_that_lacks_an_unwritten_record() {
-    passes(&Drill::random(1_798_804_435));
-}
-
-#[test]
-fn a_restore_keeps_the_quota_of_a_shard_that_had_not_received_it() {
-    passes(&Drill::random(1_798_806_141));
-}
-
-#[test]
-fn a_shard_that_lost_its_disk_gets_the_loans_that_a_restored_backup_lacks() {
-    for seed in [1_798_813_018, 1_798_815_371] {
-        passes(&Drill::random(seed));
+fn the_guarantees_hold_on_random_drills_with_every_kind_of_wrong_answer() {
+    let outcomes = [4, 55, 378].map(|seed| passes(&Drill::random(seed)));
+    for name in ["lies", "lost stores", "duplicate clusters", "interruptions"] {
+        assert!(outcomes.iter().any(|outcome| outcome.counts.contains_key(name)), "no seed has {name}");
     }
-}
-
-#[test]
-fn a_preemption_ends_with_its_evictions_although_the_operator_has_restarted() {
-    passes(&Drill::random(1_798_810_802));
-}
-
-#[test]
-fn a_redirect_follows_the_new_address_of_a_shard() {
-    passes(&Drill::truthful(233));
-}
-
-#[test]
-fn a_lost_answer_does_not_hide_a_connected_cluster_from_the_leader() {
-    passes(&Drill::truthful(2845));
-    passes(&Drill::truthful(4119));
-}
-
-#[test]
-fn a_deposed_leader_does_not_hide_a_connected_cluster_from_the_new_one() {
-    passes(&Drill::truthful(2891));
-}
-
-#[test]
-fn a_shard_stops_buying_for_a_cluster_that_has_moved_without_machines() {
-    passes(&Drill::truthful(3142));
-    passes(&Drill::truthful(3277));
-}
-
-#[test]
-fn a_move_that_is_reversed_is_not_reported_as_done_too_early() {
-    passes(&Drill::truthful(707));
-}
-
-#[test]
-fn a_recovery_under_a_new_leader_waits_for_the_records_of_other_shards() {
-    passes(&Drill::truthful(1258));
 }
 
 #[test]
@@ -112,64 +57,6 @@ fn a_loan_counts_against_the_quota_after_both_shards_have_lost_their_disks() {
     let mut drill = drill(&[(0, Scale { shard: 0, pods: 5 }), (70, Scale { shard: 1, pods: 2 })], &losses);
     (drill.scenario.elastic, drill.scenario.racks, drill.scenario.slices) = (true, vec![3, 4], vec![3, 3]);
     assert_eq!(counts(&passes(&drill), ["creates"]), [6]);
-    passes(&Drill::truthful(1162));
-}
-
-#[test]
-fn a_twin_waits_after_a_restore_from_before_the_first_assignment() {
-    passes(&Drill::truthful(1299));
-}
-
-#[test]
-fn a_shard_at_its_share_borrows_no_slots() {
-    passes(&Drill::truthful(541));
-}
-
-#[test]
-fn a_cluster_at_its_limit_causes_no_early_reports() {
-    passes(&Drill::truthful(167));
-}
-
-#[test]
-fn a_twin_of_a_silent_shard_gives_away_no_machine_domain_or_cluster() {
-    for seed in [5241, 9160, 9182] {
-        passes(&Drill::truthful(seed));
-    }
-}
-
-#[test]
-fn a_twin_does_not_replace_a_shard_that_was_just_sent_its_set() {
-    passes(&Drill::truthful(5033));
-}
-
-#[test]
-fn a_recovery_waits_for_the_shard_to_which_a_connected_cluster_is_bound() {
-    passes(&Drill::truthful(7182));
-}
-
-#[test]
-fn a_machine_whose_drain_ends_as_its_cluster_moves_keeps_an_owner() {
-    passes(&Drill::truthful(4514));
-}
-
-#[test]
-fn old_demand_is_dropped_when_another_shard_serves_the_cluster() {
-    passes(&Drill::truthful(2921));
-}
-
-#[test]
-fn a_machine_is_drained_for_another_shard_by_the_priority_of_its_present_pods() {
-    passes(&Drill::truthful(3584));
-}
-
-#[test]
-fn a_new_leader_prefers_a_provisional_shard_to_a_blank_twin() {
-    passes(&Drill::truthful(7457));
-}
-
-#[test]
-fn a_node_that_empties_while_pods_wait_is_not_preempted_by_a_lower_priority() {
-    passes(&Drill::truthful(3013));
 }
 
 #[test]
@@ -204,7 +91,11 @@ fn a_recovery_that_forgets_loans_is_caught() {
     (drill.scenario.elastic, drill.scenario.racks, drill.scenario.slices) = (true, vec![3, 4], vec![3, 3]);
     assert_ne!(counts(&passes(&drill), ["restored loans"]), [0]);
     // A lender counts the bound machines of a forgotten loan by itself, so its quota does not show the defect.
-    catches(Defect::ForgetLoans, Rule::DemandIsServed, &Drill::random(144));
+    catches(
+        Defect::ForgetLoans,
+        Rule::DemandIsServed,
+        &read("a_shard_that_lost_its_disk_gets_its_loans_back"),
+    );
 }
 
 #[test]

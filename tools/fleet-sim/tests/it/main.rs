@@ -4,4 +4,4 @@
 mod drills;
 mod model;
 mod simulation;
-mod wrong_answers;
+mod stored;

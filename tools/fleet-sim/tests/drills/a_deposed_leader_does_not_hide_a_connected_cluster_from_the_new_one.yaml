@@ -1,0 +1,27 @@
+timing: 2891
+fleet: {clusters: 3, elastic: true, has_two_providers: false, is_spot: false, loss: 15, nested: false, racks: [1, 2, 2, 2], shards: 3, slices: [1, 0, 2]}
+policy: {clusters: [{floor: 1}, {ceiling: 1500, floor: 0}, {floor: 1, limit: 2}, {floor: 0}], measure: Dollars}
+steps:
+  - [11, {Scale: {pods: 0, shard: 1}}]
+  - [18, {Scale: {pods: 0, shard: 2}}]
+  - [20, {Scale: {pods: 1, shard: 0}}]
+  - [28, {Twin: {ahead: 58, seconds: 2, shard: 2}}]
+  - [38, {Freeze: {seconds: 7, shard: 1}}]
+  - [49, AbortTransfer]
+  - [66, {CrashShard: {seconds: 15, shard: 1}}]
+  - [89, {Runaway: {cluster: 2, pods: 8}}]
+  - [146, {Scale: {pods: 3, shard: 2}}]
+  - [157, {Scale: {pods: 1, shard: 1}}]
+  - [165, AbortTransfer]
+  - [177, {Runaway: {cluster: 1, pods: 8}}]
+  - [189, {Move: {cluster: 2, shard: 0}}]
+  - [191, {Repoint: {cluster: 2, shard: 0}}]
+  - [199, {CrashOperator: {seconds: 6, shard: 0}}]
+  - [207, {Move: {cluster: 2, shard: 1}}]
+  - [207, {Move: {cluster: 1, shard: 2}}]
+  - [215, {Move: {cluster: 2, shard: 2}}]
+  - [219, {ChangeLeader: {deposed_seconds: 25}}]
+  - [222, {Repoint: {cluster: 1, shard: 2}}]
+  - [224, {ChangeLeader: {deposed_seconds: 16}}]
+  - [233, {Partition: {seconds: 19, shard: 2}}]
+  - [243, {Runaway: {cluster: 1, pods: 0}}]

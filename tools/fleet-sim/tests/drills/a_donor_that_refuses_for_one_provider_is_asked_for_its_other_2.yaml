@@ -1,0 +1,26 @@
+timing: 1798868451
+fleet: {clusters: 3, elastic: false, has_two_providers: true, is_spot: false, loss: 0, nested: true, racks: [2, 3, 2], shards: 2, slices: []}
+policy: {clusters: [{floor: 1, rate: [1, 30]}, {floor: 0, limit: 0, rate: [1, 32]}, {floor: 0}, {floor: 0}], measure: Machines}
+steps:
+  - [6, {Scale: {pods: 3, shard: 2}}]
+  - [13, {Scale: {pods: 6, shard: 0}}]
+  - [19, {Scale: {pods: 1, shard: 1}}]
+  - [20, {Runaway: {cluster: 1, pods: 8}}]
+  - [43, {Runaway: {cluster: 1, pods: 0}}]
+  - [61, {ChangeLeader: {deposed_seconds: 18}}]
+  - [76, {ChangeLeader: {deposed_seconds: 15}}]
+  - [82, Backup]
+  - [87, {CrashShard: {seconds: 29, shard: 0}}]
+  - [92, {Scale: {pods: 5, shard: 0}}]
+  - [121, {FillDisk: {seconds: 27, shard: 1}}]
+  - [130, {RaiseQuota: {shard: 0}}]
+  - [143, {CrashOperator: {seconds: 15, shard: 0}}]
+  - [143, {Duplicate: {cluster: 0, seconds: 820}}]
+  - [161, {CrashShard: {seconds: 23, shard: 0}}]
+  - [209, {CrashShard: {seconds: 14, shard: 1}}]
+  - [222, {Scale: {pods: 8, shard: 1}}]
+  - [235, {SetPolicy: {clusters: [{ceiling: 500, floor: 2, limit: 2, rate: [2, 32]}, {floor: 1}, {ceiling: 3500, floor: 0, limit: 1}, {floor: 0}], measure: Dollars}}]
+  - [236, {CrashShard: {seconds: 6, shard: 1}}]
+  - [237, {FillDisk: {seconds: 31, shard: 0}}]
+  - [237, LoseStore]
+  - [238, {CrashShard: {seconds: 19, shard: 0}}]

@@ -1,0 +1,26 @@
+timing: 1798809048
+fleet: {clusters: 3, elastic: true, has_two_providers: false, is_spot: false, loss: 8, nested: false, racks: [3, 1, 2], shards: 2, slices: [2, 0]}
+policy: {clusters: [{ceiling: 4000, floor: 0, limit: 1}, {ceiling: 1000, floor: 0, limit: 4, rate: [1, 55]}, {ceiling: 4000, floor: 0, rate: [2, 65]}, {floor: 0}], measure: Machines}
+steps:
+  - [8, {Scale: {pods: 2, shard: 2}}]
+  - [20, {Scale: {pods: 1, shard: 0}}]
+  - [26, {Scale: {pods: 4, shard: 1}}]
+  - [37, Backup]
+  - [38, {Partition: {seconds: 25, shard: 1}}]
+  - [42, {Runaway: {cluster: 2, pods: 7}}]
+  - [44, LoseStore]
+  - [45, {CrashShard: {seconds: 10, shard: 0}}]
+  - [45, {CrashOperator: {seconds: 10, shard: 2}}]
+  - [74, {RaiseQuota: {shard: 0}}]
+  - [82, {Runaway: {cluster: 2, pods: 0}}]
+  - [119, {CrashShard: {seconds: 10, shard: 0}}]
+  - [132, {SetPolicy: {clusters: [{floor: 0, limit: 0}, {floor: 0, limit: 4, rate: [1, 58]}, {ceiling: 500, floor: 0, limit: 1}, {floor: 0}], measure: Cpus}}]
+  - [162, {Partition: {seconds: 20, shard: 0}}]
+  - [164, {ChangeLeader: {deposed_seconds: 10}}]
+  - [176, {Lie: {lie: Prices(100), seconds: 73}}]
+  - [179, {Scale: {pods: 4, shard: 1}}]
+  - [187, {Partition: {seconds: 1, shard: 0}}]
+  - [206, {Lie: {lie: EmptyList, seconds: 76}}]
+  - [212, {Scale: {pods: 0, shard: 1}}]
+  - [213, {ChangeLeader: {deposed_seconds: 24}}]
+  - [223, {Partition: {seconds: 9, shard: 0}}]

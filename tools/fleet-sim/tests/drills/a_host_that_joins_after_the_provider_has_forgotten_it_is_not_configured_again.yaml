@@ -1,0 +1,23 @@
+timing: 9
+fleet: {clusters: 3, elastic: true, has_two_providers: false, is_spot: true, loss: 15, nested: true, racks: [1, 3, 1], shards: 2, slices: [3, 0]}
+steps:
+  - [6, {Scale: {pods: 4, shard: 1}}]
+  - [13, {Scale: {pods: 1, shard: 2}}]
+  - [24, {Scale: {pods: 2, shard: 0}}]
+  - [34, {Scale: {pods: 2, shard: 0}}]
+  - [37, LoseStore]
+  - [43, {ChangeLeader: {deposed_seconds: 21}}]
+  - [50, {CrashShard: {seconds: 1, shard: 0}}]
+  - [80, {CrashShard: {seconds: 29, shard: 1}}]
+  - [106, {Freeze: {seconds: 2, shard: 1}}]
+  - [107, {Interrupt: {cluster: 1, has_notice: true}}]
+  - [109, {Partition: {seconds: 4, shard: 0}}]
+  - [113, {CrashShard: {seconds: 21, shard: 1}}]
+  - [116, {CrashShard: {seconds: 5, shard: 0}}]
+  - [118, {ChangeLeader: {deposed_seconds: 4}}]
+  - [120, {Partition: {seconds: 30, shard: 1}}]
+  - [178, {FillDisk: {seconds: 17, shard: 1}}]
+  - [210, {Partition: {seconds: 3, shard: 1}}]
+  - [219, {CrashOperator: {seconds: 4, shard: 0}}]
+  - [223, {Lie: {lie: PartialList, seconds: 81}}]
+  - [231, {Partition: {seconds: 27, shard: 0}}]

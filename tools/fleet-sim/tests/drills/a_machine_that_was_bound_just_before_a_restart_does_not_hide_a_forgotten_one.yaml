@@ -1,0 +1,20 @@
+timing: 1798831605
+fleet: {clusters: 4, elastic: true, has_two_providers: false, is_spot: true, loss: 6, nested: false, racks: [1, 1, 2], shards: 3, slices: [1, 1, 0]}
+steps:
+  - [11, {Scale: {pods: 1, shard: 0}}]
+  - [15, {Scale: {pods: 1, shard: 0}}]
+  - [22, {Scale: {pods: 2, shard: 2}}]
+  - [25, {Scale: {pods: 2, shard: 3}}]
+  - [26, {Scale: {pods: 4, shard: 1}}]
+  - [44, {Freeze: {seconds: 28, shard: 2}}]
+  - [58, {Scale: {pods: 4, shard: 0}}]
+  - [80, Backup]
+  - [82, LoseStore]
+  - [88, {CrashShard: {seconds: 27, shard: 1}}]
+  - [117, {CrashOperator: {seconds: 5, shard: 0}}]
+  - [123, {CrashShard: {seconds: 17, shard: 0}}]
+  - [167, {Freeze: {seconds: 2, shard: 0}}]
+  - [184, {Scale: {pods: 3, shard: 2}}]
+  - [221, {CrashShard: {seconds: 36, shard: 0}}]
+  - [223, {ChangeLeader: {deposed_seconds: 13}}]
+  - [237, {RaiseQuota: {shard: 1}}]

@@ -1,0 +1,28 @@
+timing: 707
+fleet: {clusters: 2, elastic: true, has_two_providers: false, is_spot: false, loss: 0, nested: true, racks: [3, 1], shards: 2, slices: []}
+policy: {clusters: [{floor: 0, limit: 1}, {floor: 0, limit: 4, rate: [2, 59]}, {floor: 0}, {floor: 0}], measure: Cpus}
+steps:
+  - [13, {Scale: {pods: 4, shard: 1}}]
+  - [25, {CrashShard: {seconds: 38, shard: 1}}]
+  - [28, {Scale: {pods: 4, shard: 0}}]
+  - [53, {HandOver: {rack: 0, shard: 1}}]
+  - [77, {Runaway: {cluster: 0, pods: 5}}]
+  - [80, {ChangeLeader: {deposed_seconds: 17}}]
+  - [80, {HandOver: {rack: 0, shard: 1}}]
+  - [84, {Partition: {seconds: 33, shard: 1}}]
+  - [86, {ChangeLeader: {deposed_seconds: 40}}]
+  - [89, AbortTransfer]
+  - [108, {SetPolicy: {clusters: [{floor: 0, rate: [1, 43]}, {floor: 0, limit: 0, rate: [1, 35]}, {floor: 0}, {floor: 0}], measure: Dollars}}]
+  - [113, {Twin: {ahead: 0, seconds: 46, shard: 0}}]
+  - [140, {ChangeLeader: {deposed_seconds: 3}}]
+  - [148, {SetPolicy: {clusters: [{ceiling: 2500, floor: 0, limit: 0}, {floor: 0, limit: 0}, {floor: 0}, {floor: 0}], measure: Cpus}}]
+  - [166, {Partition: {seconds: 23, shard: 1}}]
+  - [190, {ChangeLeader: {deposed_seconds: 16}}]
+  - [190, {Move: {cluster: 1, shard: 0}}]
+  - [196, {HandOver: {rack: 0, shard: 0}}]
+  - [205, {Repoint: {cluster: 1, shard: 1}}]
+  - [209, {Move: {cluster: 1, shard: 1}}]
+  - [210, {Move: {cluster: 1, shard: 0}}]
+  - [211, {CrashShard: {seconds: 9, shard: 0}}]
+  - [211, {ChangeLeader: {deposed_seconds: 23}}]
+  - [238, {Twin: {ahead: 84, seconds: 36, shard: 1}}]

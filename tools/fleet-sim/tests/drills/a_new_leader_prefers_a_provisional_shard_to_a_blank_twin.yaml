@@ -1,0 +1,23 @@
+timing: 7457
+fleet: {clusters: 2, elastic: true, has_two_providers: false, is_spot: false, loss: 5, nested: false, racks: [3, 2], shards: 2, slices: []}
+steps:
+  - [12, {LoseDisk: {seconds: 25, shard: 1}}]
+  - [13, {Scale: {pods: 0, shard: 1}}]
+  - [19, {Scale: {pods: 3, shard: 0}}]
+  - [32, {Move: {cluster: 1, shard: 0}}]
+  - [33, {Scale: {pods: 1, shard: 1}}]
+  - [33, {Move: {cluster: 1, shard: 1}}]
+  - [35, {Move: {cluster: 1, shard: 0}}]
+  - [38, {Freeze: {seconds: 10, shard: 0}}]
+  - [47, {CrashShard: {seconds: 7, shard: 1}}]
+  - [120, {ChangeLeader: {deposed_seconds: 7}}]
+  - [121, AbortTransfer]
+  - [124, {HandOver: {rack: 0, shard: 0}}]
+  - [125, {Twin: {ahead: 0, seconds: 58, shard: 1}}]
+  - [127, {CrashOperator: {seconds: 22, shard: 0}}]
+  - [128, {Scale: {pods: 1, shard: 1}}]
+  - [150, {CrashShard: {seconds: 19, shard: 1}}]
+  - [150, {HandOver: {rack: 1, shard: 1}}]
+  - [187, {HandOver: {rack: 1, shard: 0}}]
+  - [198, {MoveQuota: {shard: 1}}]
+  - [209, AbortTransfer]

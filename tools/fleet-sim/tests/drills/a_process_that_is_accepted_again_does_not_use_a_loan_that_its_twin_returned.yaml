@@ -1,0 +1,21 @@
+timing: 1798867932
+fleet: {clusters: 2, elastic: true, has_two_providers: false, is_spot: false, loss: 3, nested: false, racks: [2, 2], shards: 2, slices: [0, 3]}
+steps:
+  - [11, {Repoint: {cluster: 0, shard: 0}}]
+  - [16, {Move: {cluster: 0, shard: 1}}]
+  - [19, {Scale: {pods: 2, shard: 0}}]
+  - [19, {Move: {cluster: 0, shard: 0}}]
+  - [27, {Scale: {pods: 4, shard: 1}}]
+  - [27, {Move: {cluster: 0, shard: 1}}]
+  - [28, {Scale: {pods: 1, shard: 1}}]
+  - [30, {Scale: {pods: 4, shard: 0}}]
+  - [79, {Scale: {pods: 4, shard: 0}}]
+  - [82, {CrashShard: {seconds: 37, shard: 1}}]
+  - [90, {Twin: {ahead: 76, seconds: 224, shard: 1}}]
+  - [132, {ChangeLeader: {deposed_seconds: 2}}]
+  - [149, {Scale: {pods: 1, shard: 1}}]
+  - [186, {Scale: {pods: 1, shard: 0}}]
+  - [207, {Partition: {seconds: 25, shard: 0}}]
+  - [217, {FillDisk: {seconds: 29, shard: 0}}]
+  - [224, {ChangeLeader: {deposed_seconds: 36}}]
+  - [232, {Scale: {pods: 4, shard: 1}}]

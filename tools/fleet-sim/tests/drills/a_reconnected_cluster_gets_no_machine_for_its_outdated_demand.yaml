@@ -1,0 +1,23 @@
+timing: 1798914552
+fleet: {clusters: 3, elastic: false, has_two_providers: true, is_spot: false, loss: 15, nested: false, racks: [3, 2, 3], shards: 3, slices: []}
+steps:
+  - [16, {Scale: {pods: 4, shard: 2}}]
+  - [18, {Scale: {pods: 5, shard: 1}}]
+  - [29, {Scale: {pods: 2, shard: 0}}]
+  - [38, LoseStore]
+  - [39, {CrashOperator: {seconds: 27, shard: 0}}]
+  - [42, {FillDisk: {seconds: 1, shard: 0}}]
+  - [58, {RaiseQuota: {shard: 1}}]
+  - [66, {ChangeLeader: {deposed_seconds: 18}}]
+  - [74, {Scale: {pods: 1, shard: 0}}]
+  - [91, Backup]
+  - [99, {Partition: {seconds: 46, shard: 0}}]
+  - [99, {Partition: {seconds: 46, shard: 1}}]
+  - [99, {Partition: {seconds: 46, shard: 2}}]
+  - [126, {Partition: {seconds: 16, shard: 2}}]
+  - [171, {CrashOperator: {seconds: 12, shard: 0}}]
+  - [176, {ChangeLeader: {deposed_seconds: 7}}]
+  - [181, {CrashShard: {seconds: 18, shard: 0}}]
+  - [209, {Lie: {lie: Prices(100), seconds: 14}}]
+  - [222, {Partition: {seconds: 14, shard: 2}}]
+  - [234, {Freeze: {seconds: 20, shard: 1}}]

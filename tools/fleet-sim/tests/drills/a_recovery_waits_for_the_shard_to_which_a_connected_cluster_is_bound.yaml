@@ -1,0 +1,27 @@
+timing: 7182
+fleet: {clusters: 2, elastic: false, has_two_providers: false, is_spot: false, loss: 11, nested: false, racks: [2, 3], shards: 2, slices: []}
+policy: {clusters: [{floor: 0, limit: 2, rate: [1, 51]}, {floor: 0, limit: 3}, {floor: 0}, {floor: 0}], measure: Cpus}
+steps:
+  - [1, {Scale: {pods: 4, shard: 0}}]
+  - [13, {HandOver: {rack: 0, shard: 1}}]
+  - [21, {Scale: {pods: 4, shard: 1}}]
+  - [21, {Freeze: {seconds: 30, shard: 0}}]
+  - [52, {HandOver: {rack: 1, shard: 0}}]
+  - [54, {Move: {cluster: 0, shard: 1}}]
+  - [61, {Move: {cluster: 0, shard: 0}}]
+  - [62, {LoseDisk: {seconds: 17, shard: 1}}]
+  - [79, {Move: {cluster: 0, shard: 1}}]
+  - [84, {LoseDisk: {seconds: 5, shard: 0}}]
+  - [85, {Repoint: {cluster: 0, shard: 1}}]
+  - [98, {Partition: {seconds: 24, shard: 0}}]
+  - [110, {Move: {cluster: 0, shard: 1}}]
+  - [119, Backup]
+  - [121, {ChangeLeader: {deposed_seconds: 3}}]
+  - [121, {Move: {cluster: 0, shard: 0}}]
+  - [123, {Partition: {seconds: 31, shard: 1}}]
+  - [130, AbortTransfer]
+  - [135, {Repoint: {cluster: 0, shard: 0}}]
+  - [136, {Move: {cluster: 0, shard: 1}}]
+  - [151, {Repoint: {cluster: 0, shard: 1}}]
+  - [156, {Scale: {pods: 1, shard: 0}}]
+  - [229, {Restore: {trust_shards: true}}]

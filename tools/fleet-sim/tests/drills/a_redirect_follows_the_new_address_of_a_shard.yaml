@@ -1,0 +1,27 @@
+timing: 233
+fleet: {clusters: 4, elastic: true, has_two_providers: false, is_spot: false, loss: 11, nested: false, racks: [3, 2, 1, 3], shards: 3, slices: []}
+policy: {clusters: [{floor: 1, limit: 2, rate: [1, 55]}, {ceiling: 1500, floor: 0, rate: [2, 58]}, {ceiling: 1500, floor: 0, limit: 2}, {ceiling: 3500, floor: 0, limit: 0}], measure: Dollars}
+steps:
+  - [10, {Scale: {pods: 4, shard: 2}}]
+  - [17, Backup]
+  - [22, {Scale: {pods: 1, shard: 1}}]
+  - [23, {Scale: {pods: 1, shard: 0}}]
+  - [27, {Move: {cluster: 2, shard: 0}}]
+  - [30, {Scale: {pods: 1, shard: 3}}]
+  - [31, {Partition: {seconds: 30, shard: 1}}]
+  - [32, {Restore: {trust_shards: true}}]
+  - [32, {Scale: {pods: 10, shard: 2}}]
+  - [42, {Move: {cluster: 2, shard: 2}}]
+  - [49, {Move: {cluster: 3, shard: 1}}]
+  - [50, {Partition: {seconds: 10, shard: 1}}]
+  - [53, {SetPolicy: {clusters: [{floor: 0}, {ceiling: 1500, floor: 0, limit: 4, rate: [1, 63]}, {ceiling: 1500, floor: 1}, {ceiling: 2000, floor: 0}], measure: Dollars}}]
+  - [64, {ChangeLeader: {deposed_seconds: 4}}]
+  - [85, {CrashOperator: {seconds: 9, shard: 0}}]
+  - [133, {Scale: {pods: 7, shard: 0}}]
+  - [159, {RaiseQuota: {shard: 1}}]
+  - [174, {Runaway: {cluster: 3, pods: 10}}]
+  - [191, {CrashShard: {seconds: 32, shard: 2}}]
+  - [206, {Twin: {ahead: 0, seconds: 22, shard: 2}}]
+  - [207, {Move: {cluster: 1, shard: 2}}]
+  - [235, {CrashShard: {seconds: 34, shard: 1}}]
+  - [242, {Runaway: {cluster: 3, pods: 0}}]

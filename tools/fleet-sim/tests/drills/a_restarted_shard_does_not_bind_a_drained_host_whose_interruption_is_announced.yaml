@@ -1,0 +1,27 @@
+timing: 1798966414
+fleet: {clusters: 2, elastic: true, has_two_providers: false, is_spot: true, loss: 1, nested: false, racks: [2, 2], shards: 2, slices: [3, 1]}
+policy: {clusters: [{ceiling: 4000, floor: 0, rate: [2, 70]}, {ceiling: 1500, floor: 2, limit: 2}, {floor: 0}, {floor: 0}], measure: Cpus}
+steps:
+  - [6, {Scale: {pods: 2, shard: 1}}]
+  - [15, {Scale: {pods: 3, shard: 1}}]
+  - [19, {Scale: {pods: 1, shard: 0}}]
+  - [24, {Scale: {pods: 1, shard: 1}}]
+  - [26, {ChangeLeader: {deposed_seconds: 2}}]
+  - [47, {Partition: {seconds: 27, shard: 0}}]
+  - [47, {SetPolicy: {clusters: [{floor: 0, limit: 1, rate: [1, 30]}, {floor: 0, limit: 1, rate: [2, 39]}, {floor: 0}, {floor: 0}], measure: Dollars, share: 1}}]
+  - [50, LoseStore]
+  - [66, {Interrupt: {cluster: 1, has_notice: true}}]
+  - [67, {CrashShard: {seconds: 23, shard: 1}}]
+  - [82, {CrashShard: {seconds: 25, shard: 0}}]
+  - [92, {Duplicate: {cluster: 1, seconds: 140}}]
+  - [99, {ChangeLeader: {deposed_seconds: 38}}]
+  - [100, {Scale: {pods: 1, shard: 0}}]
+  - [100, {CrashShard: {seconds: 17, shard: 1}}]
+  - [136, {Scale: {pods: 1, shard: 1}}]
+  - [150, {Scale: {pods: 4, shard: 0}}]
+  - [164, {MoveQuota: {shard: 0}}]
+  - [169, {CrashShard: {seconds: 21, shard: 1}}]
+  - [177, {CrashOperator: {seconds: 19, shard: 0}}]
+  - [192, {Scale: {pods: 2, shard: 1}}]
+  - [225, {CrashShard: {seconds: 19, shard: 1}}]
+  - [236, {CrashShard: {seconds: 18, shard: 1}}]

@@ -1,0 +1,23 @@
+timing: 1798806141
+fleet: {clusters: 3, elastic: true, has_two_providers: false, is_spot: false, loss: 12, nested: false, racks: [3, 2, 1], shards: 3, slices: [0, 1, 0]}
+steps:
+  - [0, {Scale: {pods: 3, shard: 0}}]
+  - [7, {Scale: {pods: 4, shard: 1}}]
+  - [7, Backup]
+  - [15, {Restore: {trust_shards: true}}]
+  - [21, {FillDisk: {seconds: 27, shard: 2}}]
+  - [24, {Scale: {pods: 4, shard: 2}}]
+  - [29, {Partition: {seconds: 12, shard: 1}}]
+  - [80, {Move: {cluster: 1, shard: 0}}]
+  - [88, {Freeze: {seconds: 9, shard: 0}}]
+  - [124, {Lie: {lie: Prices(100), seconds: 65}}]
+  - [140, {Move: {cluster: 0, shard: 2}}]
+  - [144, {Move: {cluster: 1, shard: 2}}]
+  - [159, {HandOver: {rack: 1, shard: 0}}]
+  - [171, {Repoint: {cluster: 1, shard: 0}}]
+  - [173, {Move: {cluster: 1, shard: 0}}]
+  - [176, AbortTransfer]
+  - [192, {Repoint: {cluster: 1, shard: 1}}]
+  - [199, {Move: {cluster: 1, shard: 1}}]
+  - [214, {CrashShard: {seconds: 29, shard: 1}}]
+  - [217, {Interrupt: {cluster: 1, has_notice: false}}]

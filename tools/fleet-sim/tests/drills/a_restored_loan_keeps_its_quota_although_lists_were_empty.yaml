@@ -1,0 +1,20 @@
+timing: 1798964405
+fleet: {clusters: 4, elastic: true, has_two_providers: false, is_spot: false, loss: 3, nested: false, racks: [2, 3, 1], shards: 3, slices: [3, 0, 0]}
+steps:
+  - [5, {Scale: {pods: 3, shard: 0}}]
+  - [9, {Scale: {pods: 5, shard: 1}}]
+  - [17, {Scale: {pods: 4, shard: 2}}]
+  - [18, {Repoint: {cluster: 2, shard: 0}}]
+  - [24, {Move: {cluster: 2, shard: 0}}]
+  - [29, {Scale: {pods: 2, shard: 3}}]
+  - [34, {Move: {cluster: 2, shard: 1}}]
+  - [36, {ChangeLeader: {deposed_seconds: 23}}]
+  - [36, {Move: {cluster: 2, shard: 2}}]
+  - [58, {Twin: {ahead: 83, seconds: 78, shard: 0}}]
+  - [66, {Duplicate: {cluster: 1, seconds: 480}}]
+  - [68, {Move: {cluster: 2, shard: 1}}]
+  - [134, {Scale: {pods: 4, shard: 2}}]
+  - [141, {LoseDisk: {seconds: 27, shard: 2}}]
+  - [141, {Lie: {lie: EmptyList, seconds: 72}}]
+  - [190, {Lie: {lie: EmptyList, seconds: 71}}]
+  - [231, {Scale: {pods: 4, shard: 2}}]

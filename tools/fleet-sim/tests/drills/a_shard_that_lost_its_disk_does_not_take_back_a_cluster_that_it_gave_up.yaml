@@ -1,0 +1,25 @@
+timing: 29
+fleet: {clusters: 2, elastic: true, has_two_providers: false, is_spot: false, loss: 10, nested: false, racks: [3, 1, 1], shards: 2, slices: []}
+policy: {clusters: [{ceiling: 1000, floor: 0}, {floor: 0, limit: 3}, {floor: 0}, {floor: 0}], measure: Dollars}
+steps:
+  - [6, {Scale: {pods: 4, shard: 1}}]
+  - [9, {Scale: {pods: 4, shard: 0}}]
+  - [14, {Scale: {pods: 1, shard: 1}}]
+  - [21, {Scale: {pods: 3, shard: 0}}]
+  - [29, {Scale: {pods: 4, shard: 1}}]
+  - [58, {Runaway: {cluster: 1, pods: 6}}]
+  - [63, {Scale: {pods: 1, shard: 0}}]
+  - [84, {Scale: {pods: 1, shard: 1}}]
+  - [96, {Freeze: {seconds: 20, shard: 1}}]
+  - [119, {Move: {cluster: 1, shard: 0}}]
+  - [121, {Scale: {pods: 6, shard: 0}}]
+  - [124, {SetPolicy: {clusters: [{floor: 0, limit: 1}, {ceiling: 2500, floor: 0, limit: 4, rate: [2, 30]}, {floor: 0}, {floor: 0}], measure: Dollars, share: 1}}]
+  - [126, {Partition: {seconds: 18, shard: 0}}]
+  - [148, {Move: {cluster: 0, shard: 1}}]
+  - [150, {LoseDisk: {seconds: 11, shard: 1}}]
+  - [166, {Move: {cluster: 0, shard: 0}}]
+  - [173, {Partition: {seconds: 9, shard: 0}}]
+  - [192, {Repoint: {cluster: 1, shard: 0}}]
+  - [193, {Move: {cluster: 0, shard: 1}}]
+  - [198, {Move: {cluster: 1, shard: 0}}]
+  - [203, {ChangeLeader: {deposed_seconds: 3}}]

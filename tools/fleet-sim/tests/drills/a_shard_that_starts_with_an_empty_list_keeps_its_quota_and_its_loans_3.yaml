@@ -1,0 +1,23 @@
+timing: 873
+fleet: {clusters: 4, elastic: true, has_two_providers: false, is_spot: true, loss: 9, nested: false, racks: [3, 3, 1, 2], shards: 3, slices: [0, 1, 1]}
+steps:
+  - [0, {Scale: {pods: 2, shard: 0}}]
+  - [8, {Scale: {pods: 2, shard: 3}}]
+  - [23, {Scale: {pods: 3, shard: 1}}]
+  - [30, {Scale: {pods: 6, shard: 2}}]
+  - [44, {ChangeLeader: {deposed_seconds: 25}}]
+  - [57, Backup]
+  - [68, {Freeze: {seconds: 5, shard: 2}}]
+  - [86, {ChangeLeader: {deposed_seconds: 35}}]
+  - [88, {Lie: {lie: StaleList, seconds: 59}}]
+  - [97, {CrashShard: {seconds: 1, shard: 0}}]
+  - [114, {FillDisk: {seconds: 19, shard: 1}}]
+  - [146, LoseStore]
+  - [147, {CrashShard: {seconds: 6, shard: 0}}]
+  - [154, {ChangeLeader: {deposed_seconds: 25}}]
+  - [161, {Scale: {pods: 7, shard: 2}}]
+  - [166, {Lie: {lie: EmptyList, seconds: 37}}]
+  - [168, {CrashShard: {seconds: 9, shard: 0}}]
+  - [168, {CrashOperator: {seconds: 9, shard: 3}}]
+  - [196, {Scale: {pods: 5, shard: 0}}]
+  - [232, {RaiseQuota: {shard: 0}}]

@@ -1,0 +1,22 @@
+timing: 2288
+fleet: {clusters: 3, elastic: false, has_two_providers: false, is_spot: false, loss: 14, nested: false, racks: [3, 2, 1], shards: 3, slices: []}
+steps:
+  - [1, {Scale: {pods: 2, shard: 2}}]
+  - [5, {Scale: {pods: 4, shard: 0}}]
+  - [10, {Scale: {pods: 0, shard: 1}}]
+  - [35, {Scale: {pods: 4, shard: 1}}]
+  - [96, {CrashShard: {seconds: 39, shard: 2}}]
+  - [101, {Scale: {pods: 5, shard: 1}}]
+  - [111, {Scale: {pods: 3, shard: 0}}]
+  - [113, {Lie: {lie: EmptyList, seconds: 56}}]
+  - [115, {Duplicate: {cluster: 1, seconds: 80}}]
+  - [126, {CrashOperator: {seconds: 13, shard: 1}}]
+  - [138, {CrashOperator: {seconds: 40, shard: 0}}]
+  - [152, {ChangeLeader: {deposed_seconds: 4}}]
+  - [158, {Scale: {pods: 4, shard: 2}}]
+  - [171, {Lie: {lie: PartialList, seconds: 22}}]
+  - [175, {ChangeLeader: {deposed_seconds: 20}}]
+  - [176, {CrashShard: {seconds: 10, shard: 1}}]
+  - [176, {CrashOperator: {seconds: 10, shard: 1}}]
+  - [214, {Scale: {pods: 5, shard: 2}}]
+  - [223, {Partition: {seconds: 35, shard: 1}}]

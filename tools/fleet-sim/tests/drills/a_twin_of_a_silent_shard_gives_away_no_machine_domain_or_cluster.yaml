@@ -1,0 +1,25 @@
+timing: 5241
+fleet: {clusters: 3, elastic: true, has_two_providers: false, is_spot: false, loss: 1, nested: false, racks: [1, 2, 3], shards: 2, slices: [0, 2]}
+policy: {clusters: [{floor: 0, limit: 0}, {floor: 0}, {ceiling: 3500, floor: 0}, {floor: 0}], measure: Dollars}
+steps:
+  - [2, Backup]
+  - [6, {Scale: {pods: 1, shard: 2}}]
+  - [9, {Scale: {pods: 5, shard: 0}}]
+  - [12, {SetPolicy: {clusters: [{floor: 1, limit: 4}, {floor: 0, limit: 4, rate: [1, 34]}, {ceiling: 1500, floor: 0, limit: 2, rate: [2, 49]}, {floor: 0}], measure: Cpus}}]
+  - [25, {Partition: {seconds: 16, shard: 1}}]
+  - [26, {Twin: {ahead: 68, seconds: 54, shard: 1}}]
+  - [27, {Scale: {pods: 0, shard: 1}}]
+  - [36, {Scale: {pods: 5, shard: 0}}]
+  - [45, {SetPolicy: {clusters: [{floor: 0, limit: 3}, {floor: 0}, {floor: 0, limit: 3}, {floor: 0}], measure: Machines}}]
+  - [62, {Partition: {seconds: 22, shard: 1}}]
+  - [69, {Restore: {trust_shards: false}}]
+  - [86, {Partition: {seconds: 12, shard: 0}}]
+  - [112, {Scale: {pods: 4, shard: 0}}]
+  - [125, {Freeze: {seconds: 13, shard: 1}}]
+  - [148, {LoseDisk: {seconds: 39, shard: 0}}]
+  - [151, {CrashShard: {seconds: 28, shard: 0}}]
+  - [177, {Partition: {seconds: 14, shard: 1}}]
+  - [178, {ChangeLeader: {deposed_seconds: 36}}]
+  - [188, {Freeze: {seconds: 20, shard: 0}}]
+  - [215, {CrashShard: {seconds: 38, shard: 1}}]
+  - [224, {ChangeLeader: {deposed_seconds: 38}}]

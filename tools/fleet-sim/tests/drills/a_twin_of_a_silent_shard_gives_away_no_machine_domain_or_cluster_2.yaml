@@ -1,0 +1,21 @@
+timing: 9160
+fleet: {clusters: 3, elastic: true, has_two_providers: false, is_spot: false, loss: 13, nested: false, racks: [3, 1, 2, 2], shards: 3, slices: [3, 0, 2]}
+steps:
+  - [6, {Scale: {pods: 2, shard: 0}}]
+  - [12, {Scale: {pods: 1, shard: 2}}]
+  - [23, {Scale: {pods: 7, shard: 1}}]
+  - [33, {HandOver: {rack: 0, shard: 0}}]
+  - [43, {ChangeLeader: {deposed_seconds: 36}}]
+  - [53, {Partition: {seconds: 24, shard: 0}}]
+  - [60, {LoseDisk: {seconds: 11, shard: 0}}]
+  - [91, {ChangeLeader: {deposed_seconds: 2}}]
+  - [109, {LoseDisk: {seconds: 26, shard: 1}}]
+  - [137, {Twin: {ahead: 21, seconds: 60, shard: 0}}]
+  - [154, {Partition: {seconds: 18, shard: 2}}]
+  - [157, {Partition: {seconds: 19, shard: 0}}]
+  - [162, {HandOver: {rack: 3, shard: 2}}]
+  - [176, {MoveQuota: {shard: 0}}]
+  - [178, {Scale: {pods: 0, shard: 1}}]
+  - [207, {Partition: {seconds: 18, shard: 2}}]
+  - [217, {RaiseQuota: {shard: 0}}]
+  - [229, {HandOver: {rack: 2, shard: 1}}]

@@ -1,0 +1,26 @@
+timing: 1227
+fleet: {clusters: 3, elastic: false, has_two_providers: true, is_spot: false, loss: 7, nested: false, racks: [1, 3, 1], shards: 3, slices: []}
+policy: {clusters: [{floor: 0, rate: [2, 48]}, {floor: 0, limit: 1, rate: [2, 32]}, {floor: 1, rate: [2, 55]}, {floor: 0}], measure: Cpus}
+steps:
+  - [14, {Scale: {pods: 3, shard: 1}}]
+  - [17, {Scale: {pods: 4, shard: 2}}]
+  - [24, {Scale: {pods: 3, shard: 0}}]
+  - [26, {Runaway: {cluster: 2, pods: 6}}]
+  - [67, {HandOver: {rack: 1, shard: 2}}]
+  - [87, {Runaway: {cluster: 2, pods: 0}}]
+  - [106, {Move: {cluster: 1, shard: 2}}]
+  - [116, {Partition: {seconds: 12, shard: 0}}]
+  - [128, {Move: {cluster: 1, shard: 1}}]
+  - [134, {Repoint: {cluster: 1, shard: 1}}]
+  - [137, {RaiseQuota: {shard: 2}}]
+  - [163, {Move: {cluster: 1, shard: 0}}]
+  - [171, {Move: {cluster: 1, shard: 2}}]
+  - [172, {CrashShard: {seconds: 19, shard: 2}}]
+  - [173, {RaiseQuota: {shard: 0}}]
+  - [190, {Lie: {lie: EmptyList, seconds: 43}}]
+  - [191, {Move: {cluster: 0, shard: 2}}]
+  - [195, {Partition: {seconds: 3, shard: 2}}]
+  - [211, {Twin: {ahead: 44, seconds: 18, shard: 2}}]
+  - [220, {Move: {cluster: 0, shard: 1}}]
+  - [225, {Duplicate: {cluster: 0, seconds: 190}}]
+  - [232, {CrashShard: {seconds: 18, shard: 0}}]

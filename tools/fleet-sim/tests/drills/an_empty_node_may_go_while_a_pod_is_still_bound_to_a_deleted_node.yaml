@@ -1,0 +1,27 @@
+timing: 1700001385
+fleet: {clusters: 3, elastic: false, has_two_providers: true, is_spot: false, loss: 15, nested: false, racks: [3, 3, 1], shards: 2, slices: []}
+policy: {clusters: [{floor: 0, limit: 3, rate: [1, 58]}, {ceiling: 3000, floor: 0, limit: 0}, {ceiling: 1000, floor: 0, limit: 0}, {floor: 0}], measure: Cpus}
+steps:
+  - [1, Backup]
+  - [5, {Scale: {pods: 3, shard: 2}}]
+  - [12, {Scale: {pods: 2, shard: 1}}]
+  - [14, {Scale: {pods: 1, shard: 1}}]
+  - [24, {Scale: {pods: 2, shard: 0}}]
+  - [25, {Scale: {pods: 1, shard: 1}}]
+  - [33, {CrashShard: {seconds: 21, shard: 0}}]
+  - [41, {Partition: {seconds: 22, shard: 0}}]
+  - [54, {Interrupt: {cluster: 0, has_notice: false}}]
+  - [57, {CrashShard: {seconds: 15, shard: 0}}]
+  - [75, {CrashShard: {seconds: 21, shard: 1}}]
+  - [78, LoseStore]
+  - [91, {Lie: {lie: EmptyList, seconds: 70}}]
+  - [101, {CrashShard: {seconds: 25, shard: 0}}]
+  - [106, {Scale: {pods: 8, shard: 1}}]
+  - [139, {Partition: {seconds: 37, shard: 1}}]
+  - [139, {RaiseQuota: {shard: 1}}]
+  - [151, {Scale: {pods: 4, shard: 1}}]
+  - [162, {Partition: {seconds: 41, shard: 0}}]
+  - [162, {Partition: {seconds: 41, shard: 1}}]
+  - [168, {Runaway: {cluster: 0, pods: 8}}]
+  - [231, {Runaway: {cluster: 0, pods: 0}}]
+  - [238, {Partition: {seconds: 35, shard: 1}}]

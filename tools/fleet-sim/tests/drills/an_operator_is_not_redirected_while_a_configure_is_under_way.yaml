@@ -1,0 +1,22 @@
+timing: 1798945340
+fleet: {clusters: 2, elastic: false, has_two_providers: false, is_spot: false, loss: 9, nested: false, racks: [2, 3], shards: 2, slices: []}
+steps:
+  - [11, {RaiseQuota: {shard: 0}}]
+  - [22, {Scale: {pods: 3, shard: 0}}]
+  - [24, {Move: {cluster: 0, shard: 1}}]
+  - [25, {Scale: {pods: 1, shard: 1}}]
+  - [30, {RaiseQuota: {shard: 1}}]
+  - [35, {Freeze: {seconds: 21, shard: 1}}]
+  - [36, {Move: {cluster: 0, shard: 0}}]
+  - [38, {EmptyCoordinator: {seconds: 3}}]
+  - [44, {CrashShard: {seconds: 29, shard: 0}}]
+  - [57, {HandOver: {rack: 0, shard: 1}}]
+  - [74, {Partition: {seconds: 36, shard: 0}}]
+  - [74, {Partition: {seconds: 36, shard: 1}}]
+  - [79, {LoseDisk: {seconds: 22, shard: 1}}]
+  - [84, {CrashShard: {seconds: 28, shard: 1}}]
+  - [90, {CrashShard: {seconds: 4, shard: 1}}]
+  - [117, {CrashShard: {seconds: 17, shard: 1}}]
+  - [166, {Partition: {seconds: 17, shard: 1}}]
+  - [175, {FillDisk: {seconds: 6, shard: 1}}]
+  - [176, {FillDisk: {seconds: 6, shard: 1}}]

@@ -1,0 +1,25 @@
+timing: 1798873675
+fleet: {clusters: 3, elastic: false, has_two_providers: false, is_spot: false, loss: 5, nested: false, racks: [3, 1, 3], shards: 3, slices: []}
+policy: {clusters: [{ceiling: 500, floor: 2, rate: [2, 47]}, {floor: 2, limit: 2}, {floor: 0, limit: 4, rate: [2, 52]}, {floor: 0}], measure: Dollars}
+steps:
+  - [6, {Scale: {pods: 4, shard: 2}}]
+  - [7, {Scale: {pods: 2, shard: 1}}]
+  - [29, {Scale: {pods: 2, shard: 0}}]
+  - [79, {SetPolicy: {clusters: [{ceiling: 1000, floor: 0, limit: 4}, {ceiling: 2500, floor: 1, limit: 1, rate: [2, 46]}, {floor: 0, limit: 0, rate: [1, 65]}, {floor: 0}], measure: Machines}}]
+  - [80, {CrashShard: {seconds: 28, shard: 2}}]
+  - [80, {CrashOperator: {seconds: 28, shard: 2}}]
+  - [83, {CrashShard: {seconds: 3, shard: 1}}]
+  - [85, {SetPolicy: {clusters: [{floor: 0, rate: [2, 59]}, {floor: 0, limit: 1}, {ceiling: 3500, floor: 2}, {floor: 0}], measure: Cpus}}]
+  - [85, {Duplicate: {cluster: 2, seconds: 730}}]
+  - [96, {EmptyCoordinator: {seconds: 33}}]
+  - [119, {CrashShard: {seconds: 33, shard: 2}}]
+  - [206, {Lie: {lie: EmptyList, seconds: 74}}]
+  - [214, {ChangeLeader: {deposed_seconds: 37}}]
+  - [232, {Move: {cluster: 2, shard: 0}}]
+  - [234, {Repoint: {cluster: 2, shard: 0}}]
+  - [238, {CrashShard: {seconds: 34, shard: 1}}]
+  - [243, {LoseDisk: {seconds: 22, shard: 2}}]
+  - [252, {Move: {cluster: 2, shard: 2}}]
+  - [262, {Move: {cluster: 2, shard: 0}}]
+  - [274, {Partition: {seconds: 23, shard: 2}}]
+  - [279, {Repoint: {cluster: 2, shard: 0}}]

@@ -1,0 +1,22 @@
+timing: 2921
+fleet: {clusters: 2, elastic: true, has_two_providers: false, is_spot: false, loss: 13, nested: false, racks: [2, 3, 2], shards: 2, slices: [0, 3]}
+steps:
+  - [6, {Scale: {pods: 4, shard: 1}}]
+  - [25, {Scale: {pods: 2, shard: 0}}]
+  - [26, Backup]
+  - [29, {HandOver: {rack: 2, shard: 0}}]
+  - [77, {Restore: {trust_shards: true}}]
+  - [83, {Repoint: {cluster: 0, shard: 1}}]
+  - [88, {Move: {cluster: 0, shard: 1}}]
+  - [99, {Freeze: {seconds: 13, shard: 1}}]
+  - [108, {Move: {cluster: 0, shard: 0}}]
+  - [115, {RaiseQuota: {shard: 0}}]
+  - [191, Backup]
+  - [193, {Twin: {ahead: 0, seconds: 10, shard: 0}}]
+  - [211, {HandOver: {rack: 1, shard: 0}}]
+  - [220, {Restore: {trust_shards: true}}]
+  - [221, {CrashShard: {seconds: 34, shard: 0}}]
+  - [228, {Move: {cluster: 0, shard: 1}}]
+  - [231, {Freeze: {seconds: 26, shard: 1}}]
+  - [245, {Move: {cluster: 0, shard: 0}}]
+  - [245, {Repoint: {cluster: 0, shard: 0}}]
