@@ -59,12 +59,17 @@ fn a_rollout_stops_when_pods_fail_after_they_were_ready() {
 }
 
 #[test]
-fn expiry_stops_for_a_bad_image_too() {
-    let mut sim = install(&json!({"template": {"spec": {"expireAfter": "1h"}}}));
-    sim.run(&large("web", 8), 8);
-    sim.world.set_flags("provider", "--image=pods-crash-after-10s").unwrap();
-    sim.wait(3600 + 1800);
-    sim.expect("running==7 evictions==1");
+fn expiry_stops_for_a_bad_image_also_when_nodes_expire_one_by_one() {
+    for gap in [0, 300] {
+        let mut sim = install(&json!({"template": {"spec": {"expireAfter": "1h"}}}));
+        for number in 1..=4 {
+            sim.run(&large(&format!("app{number}"), 1), number);
+            sim.wait(gap);
+        }
+        sim.world.set_flags("provider", "--image=pods-crash-after-10s").unwrap();
+        sim.wait(3600 + 900 - 2 * gap);
+        sim.expect("running==3 evictions==1");
+    }
 }
 
 #[test]

@@ -296,7 +296,8 @@ impl DisruptionController {
     ) {
         let has_node = |reason: &Reason| context.due.nodes.values().any(|(own, _)| own == reason);
         for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due() && !has_node(reason)) {
-            self.lifecycle.offers.end_rollout(reason);
+            self.lifecycle.offers.restart_slowly(reason);
+            self.lifecycle.offers.successors.finish_rollout(context.now, reason);
         }
         let Self { lifecycle, label_keys, backlog, queue, next_pass, .. } = self;
         let offers = &mut lifecycle.offers;

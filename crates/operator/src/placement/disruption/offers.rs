@@ -106,10 +106,9 @@ impl Offers {
     }
 
     /// Forgets how replacements for a reason have fared, because their cause has changed or ended.
-    pub(super) fn end_rollout(&mut self, reason: Reason) {
+    pub(super) fn restart_slowly(&mut self, reason: Reason) {
         self.budgets.restart_slowly(reason);
         self.holds.end_backoff(reason);
-        self.successors.end_rollout(reason);
     }
 
     /// Records why a node stays.

@@ -206,6 +206,17 @@ impl Successors {
         }
     }
 
+    /// Ends the rollout of a reason for which no node is due. Nodes expire one by one with gaps between them, so that
+    /// rollout keeps its failed and recent successors.
+    pub(super) fn finish_rollout(&mut self, now: UnixNanos, reason: Reason) {
+        for (workload, Record { evicted, .. }) in &mut self.records {
+            let is_recent = now.since(UnixNanos(evicted.at_unix_nanos)) < FOLLOW_FOR;
+            if reason != Reason::Expired || !(is_recent || self.lacking.contains_key(workload)) {
+                evicted.rollouts.remove(&reason);
+            }
+        }
+    }
+
     pub(super) fn follows(&self, workload: &str) -> bool {
         self.records.contains_key(workload)
     }

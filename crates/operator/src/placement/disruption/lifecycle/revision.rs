@@ -13,7 +13,8 @@ impl Lifecycle {
         self.free_budgets(context);
         self.evictions.end_waits(context.cluster);
         for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due()) {
-            self.offers.end_rollout(reason);
+            self.offers.restart_slowly(reason);
+            self.offers.successors.end_rollout(reason);
         }
         // These workloads stay protected by their successors, which let a node with an unready pod go.
         self.offers.holds.end_for_revision(|workload| self.offers.successors.follows(workload));
