@@ -59,6 +59,9 @@ impl<'a> DisruptionContext<'a> {
             self.cluster.nodes.get(node).and_then(|node| self.consolidates_at(node)),
         );
         let why = match waits.filter(|until| self.now < *until) {
+            _ if self.is_irreplaceable(node, pool) => {
+                "needs it for its minimum of nodes, and can buy no other"
+            }
             _ if reason.is_due() || (reason == Reason::Empty && self.due.reason(node).is_some()) => {
                 return Ok(());
             }
@@ -76,6 +79,13 @@ impl<'a> DisruptionContext<'a> {
             None => return Ok(()),
         };
         Err(Obstacle::Protected(format!("its pool {pool} {why}")))
+    }
+
+    /// Whether a working node is due and belongs to the minimum of a pool that can buy nothing, as after a misspelt requirement.
+    fn is_irreplaceable(&self, node: &str, pool: &str) -> bool {
+        self.pools.minimum.contains(node)
+            && matches!(self.due.reason(node), Some(Reason::Drifted | Reason::Expired))
+            && self.pools.get(Some(pool)).is_some_and(|pool| pool.problem.is_some())
     }
 
     /// Whether a pod of a node is deleted if its eviction is refused.
