@@ -9,7 +9,7 @@ use crate::coverage::Coverage;
 const MAX_EXCUSED_PERCENT: usize = 2;
 /// The share of its check, in percent, that an excuse may have, if that is more than [`MAX_EXCUSED_PERCENT`]. Most of these
 /// measure how often the scenarios contain something that BigFleet must respect.
-const EXCUSED_PERCENT: [(&str, u64); 14] = [
+const EXCUSED_PERCENT: [(&str, u64); 17] = [
     ("a pod is protected", 33),
     ("a pod has a preference", 8),
     ("a replica has just left a due node", 15),
@@ -23,6 +23,9 @@ const EXCUSED_PERCENT: [(&str, u64); 14] = [
     ("a new pod took its room", 40),
     ("the buffer needs it", 3),
     ("its pool was deleted", 12),
+    ("it is part of its pool's minimum", 12),
+    ("the successor of a drifted node is bought after it", 20),
+    ("the user asked for the node's replacement", 5),
     ("the first machines of a type that is smaller than declared", 12),
 ];
 

@@ -17,6 +17,14 @@ use crate::world::World;
 
 pub(super) const KIND: &str = "CapacityPool";
 
+/// Why a node may be due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Renewal {
+    None,
+    Requested,
+    Drifted,
+}
+
 /// The cluster whose pools a step changes.
 pub(super) fn changed_by(step: &Step) -> Option<usize> {
     match step {
@@ -61,7 +69,7 @@ impl<'a> Pool<'a> {
     }
 
     /// Its machines, except those that are leaving or whose node someone has cordoned.
-    pub(super) fn staying_machines(self, world: &World, at: usize) -> usize {
+    fn staying_machines(self, world: &World, at: usize) -> usize {
         let is_cordoned = |slot: &Slot| {
             slot.joined_node()
                 .and_then(|node| world.sites[at].cluster.nodes.get(node))
@@ -69,6 +77,28 @@ impl<'a> Pool<'a> {
         };
         let own = world.provider.bound_to(at).filter(|slot| name_of(world, slot) == Some(self.name));
         own.filter(|slot| slot.machine.state != MachineState::Draining && !is_cordoned(slot)).count()
+    }
+
+    /// Whether a machine may be one of those that make up the minimum. The operator prefers nodes that have pods, and then
+    /// cheap ones. It counts due nodes last.
+    pub(super) fn may_keep(
+        self,
+        world: &World,
+        at: usize,
+        slot: &Slot,
+        is_due: impl Fn(&str) -> bool,
+    ) -> bool {
+        let cluster = &world.sites[at].cluster;
+        let rank = |slot: &Slot| {
+            let node =
+                slot.joined_node().filter(|node| cluster.nodes.get(*node).is_some_and(Node::is_ready))?;
+            let is_empty = !cluster.pods_on(node).any(|pod| pod.is_workload() && !pod.is_overdue(world.now));
+            Some((is_empty, slot.machine.price))
+        };
+        let own = world.provider.bound_to(at).filter(|other| name_of(world, other) == Some(self.name));
+        let current = own.filter(|other| !other.joined_node().is_some_and(&is_due));
+        self.minimum() > 0
+            && current.filter_map(rank).filter(|other| Some(*other) < rank(slot)).count() < self.minimum()
     }
 
     /// Whether a working node whose pool was deleted meets this pool's requirements, labels and taints, and no other pool's
@@ -171,14 +201,23 @@ pub(super) fn judge_purchase(
 /// of nodes that the user has cordoned, which may count too.
 pub(super) fn judge_minimum(
     world: &World,
-    at: usize,
     slot: &Slot,
     by_user: usize,
+    renewal: Renewal,
     old: [Excuse; 2],
 ) -> Result<(), Violation> {
-    let Some(pool) = Pool::of(world, slot).filter(|pool| pool.minimum() > 0) else { return Ok(()) };
+    let Some((pool, at)) = Pool::of(world, slot).filter(|pool| pool.minimum() > 0).zip(slot.cluster()) else {
+        return Ok(());
+    };
     let left = pool.staying_machines(world, at) + by_user;
-    Rule::ScaleDownIsHarmless.require("a pool keeps its minimum", left >= pool.minimum(), &old, || {
+    let can_buy = world.provider.slots.values().any(|other| pool.allows(other));
+    let excuses = [
+        (renewal == Renewal::Requested, "the user asked for the node's replacement"),
+        (renewal == Renewal::Drifted && can_buy, "the successor of a drifted node is bought after it"),
+        old[0],
+        old[1],
+    ];
+    Rule::ScaleDownIsHarmless.require("a pool keeps its minimum", left >= pool.minimum(), &excuses, || {
         format!(
             "{} is removed, which leaves {left} of the {} nodes of {}",
             slot.machine.id,

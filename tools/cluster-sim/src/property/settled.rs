@@ -325,8 +325,9 @@ fn check_needed<'a>(
         (!cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open), "the periodic Job needs it"),
         (!pods.is_empty() && pools::is_orphan(world, site, slot), "its pool was deleted"),
         (
-            Pool::of(world, slot).is_some_and(|pool| pool.staying_machines(world, site) <= pool.minimum()),
-            "its pool is at its minimum",
+            Pool::of(world, slot)
+                .is_some_and(|pool| pool.may_keep(world, site, slot, |node| renewals.may_be_due(node))),
+            "it is part of its pool's minimum",
         ),
         (may_hold_buffer, "the buffer needs it"),
         (pods.iter().any(is_protected), "a pod is protected"),

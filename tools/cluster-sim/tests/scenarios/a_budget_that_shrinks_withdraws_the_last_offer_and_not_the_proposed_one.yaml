@@ -1,5 +1,5 @@
 expect:
-  reaches: ["the budget holds"]
+  reaches: ["being replaced (cheaper"]
 seed: 1798907865
 clusters: 2
 boot_seconds: 10

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is bound to"]
+  reaches: ["being replaced (requested"]
 seed: 671
 clusters: 2
 boot_seconds: 2

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["BigFleetScaleDownCancelled"]
+  reaches: ["being replaced (drifted", "BigFleetScaleDownCancelled"]
 seed: 1798871747
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["operator: evicts"]
+  reaches: ["being replaced (drifted", "operator: evicts"]
 seed: 2003
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is bound to"]
+  reaches: ["kubelet-off=yes"]
 seed: 1798823396
 clusters: 2
 boot_seconds: 2

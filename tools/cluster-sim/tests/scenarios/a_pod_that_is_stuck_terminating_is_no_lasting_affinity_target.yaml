@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is bound to"]
+  reaches: ["no machine at half the price"]
 seed: 1798878061
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is bound to"]
+  reaches: ["being replaced (cheaper"]
 seed: 1798915652
 clusters: 3
 boot_seconds: 45

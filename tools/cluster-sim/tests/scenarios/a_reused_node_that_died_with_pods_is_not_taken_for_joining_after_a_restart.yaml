@@ -1,5 +1,5 @@
 expect:
-  reaches: ["kill Operator"]
+  reaches: ["kubelet-off=yes", "kill Operator"]
 seed: 1798866743
 clusters: 2
 boot_seconds: 10

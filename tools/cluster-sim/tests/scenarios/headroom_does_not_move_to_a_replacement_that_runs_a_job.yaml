@@ -1,5 +1,5 @@
 expect:
-  reaches: ["CapacityIsProvisioned on CapacityBuffer"]
+  reaches: ["CapacityIsProvisioned on CapacityBuffer", "being replaced (cheaper"]
 seed: 1798877969
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["CapacityIsProvisioned on CapacityBuffer", "operator: evicts"]
+  reaches: ["CapacityIsProvisioned on CapacityBuffer"]
 seed: 2929
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is Unschedulable"]
+  reaches: ["is Unschedulable", "BigFleetNoMachine"]
 seed: 1918
 clusters: 3
 boot_seconds: 45

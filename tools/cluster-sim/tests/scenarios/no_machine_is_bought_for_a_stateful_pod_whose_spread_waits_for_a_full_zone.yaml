@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is bound to"]
+  reaches: ["provider: Drain"]
 seed: 1798909167
 clusters: 3
 boot_seconds: 45

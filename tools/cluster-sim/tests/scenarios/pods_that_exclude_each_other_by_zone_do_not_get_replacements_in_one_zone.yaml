@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is bound to"]
+  reaches: ["being replaced (cheaper"]
 seed: 1798785017
 clusters: 2
 boot_seconds: 45

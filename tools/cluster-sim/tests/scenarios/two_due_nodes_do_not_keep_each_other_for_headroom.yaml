@@ -1,5 +1,5 @@
 expect:
-  reaches: ["CapacityIsProvisioned on CapacityBuffer"]
+  reaches: ["CapacityIsProvisioned on CapacityBuffer", "being replaced (drifted"]
 seed: 2609
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["is bound to"]
+  reaches: ["being replaced (drifted"]
 seed: 803
 clusters: 3
 boot_seconds: 2

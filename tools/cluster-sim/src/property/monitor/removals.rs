@@ -2,7 +2,8 @@
 
 use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
 use crate::kube::objects::Pod;
-use crate::property::{Rule, Violation, pools};
+use crate::property::pools::{self, Renewal};
+use crate::property::{Rule, Violation};
 use crate::provider::Slot;
 use crate::world::World;
 
@@ -22,8 +23,13 @@ impl Monitor {
         })?;
         let old = self.pools_may_be_old(world, at);
         let by_user = self.cordoned_by_user.iter().filter(|node| cluster.nodes.contains_key(*node)).count();
-        pools::judge_minimum(world, at, slot, by_user, old)?;
-        if self.renewals.may_be_due(node) { Ok(()) } else { pools::judge_orphan(world, at, slot, old) }
+        let renewal = match self.renewals.may_be_due(node) {
+            true if self.renewals.requested.contains(node) => Renewal::Requested,
+            true => Renewal::Drifted,
+            false => Renewal::None,
+        };
+        pools::judge_minimum(world, slot, by_user, renewal, old)?;
+        if renewal == Renewal::None { pools::judge_orphan(world, at, slot, old) } else { Ok(()) }
     }
 
     /// A forced drain is acceptable only for a broken or empty node, or if a higher-priority pod is waiting.
