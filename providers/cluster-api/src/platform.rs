@@ -51,6 +51,19 @@ impl ClusterApi {
         Ok(self.api.list(resource, self.namespace.as_deref(), &selector, keep).await?)
     }
 
+    /// The number of Machines of each other provider name. They are another installation's, or this one was renamed.
+    pub(crate) async fn other_providers(&self) -> Result<BTreeMap<String, usize>, Error> {
+        let other = |it: &Value| {
+            let name = it["metadata"]["labels"][tags::PROVIDER].as_str()?;
+            (name != self.provider).then(|| name.to_owned())
+        };
+        let (machines, mut counts) = (Resource::core("machines"), BTreeMap::new());
+        for name in self.api.list(&machines, self.namespace.as_deref(), tags::PROVIDER, other).await? {
+            *counts.entry(name).or_default() += 1;
+        }
+        Ok(counts)
+    }
+
     /// Adds the MachineDeployment's templates to `recipe`, up to the first that cannot be read.
     async fn read_templates(&self, recipe: &mut Recipe, discovery: &mut Discovery) -> Result<(), Error> {
         for pointer in REFERENCES {
@@ -198,6 +211,14 @@ impl Platform for ClusterApi {
     }
 
     async fn watch(&self, _events: Events) {
+        // The kit reports it if Machines cannot be listed.
+        for (provider, machines) in self.other_providers().await.unwrap_or_default() {
+            tracing::warn!(
+                provider,
+                machines,
+                "ignoring the Machines of another provider name; if this provider was renamed, they stay billed until providerName is set back"
+            );
+        }
         loop {
             if let Err(error) = self.sweep().await {
                 tracing::warn!(%error, "cannot delete the objects of unfinished launches; trying again later");

@@ -346,6 +346,17 @@ async fn the_sweep_deletes_only_its_own_old_clones_without_a_machine() {
 }
 
 #[tokio::test]
+async fn the_machines_of_a_former_name_are_counted_and_not_adopted() {
+    let rig = Rig::new();
+    for operation in ["op-1", "op-2"] {
+        rig.launch(operation).await.unwrap();
+    }
+    rig.set(MACHINE, "metadata labels bigfleet-provider", "former");
+    assert_eq!(rig.platform.other_providers().await.unwrap(), [("former".to_owned(), 1)].into());
+    assert_eq!(rig.platform.hosts().await.unwrap().len(), 1);
+}
+
+#[tokio::test]
 async fn five_hundred_hosts_are_listed_with_two_requests() {
     let rig = Rig::new();
     for n in 0..501 {
