@@ -29,8 +29,6 @@ const POLICY_LAG: Duration = Duration::from_secs(35);
 const LIST_LAG: Duration = Duration::from_secs(8);
 
 const SEEMS_NEW: &str = "the cluster changed its shard at its first binding";
-const LOAN_IS_LOST: &str = "two records of a loan may be lost";
-pub(crate) const HAS_MOVED: &str = "a hand-over, abort or restore has moved machines";
 
 /// A guarantee of the fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

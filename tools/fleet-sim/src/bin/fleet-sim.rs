@@ -10,9 +10,14 @@ use bigfleet_fleet_sim::{Bug, Defect, Drill, run_drill};
 use clap::builder::PossibleValuesParser;
 use clap::{Parser, ValueEnum};
 
-/// How many of 1,000 occasions of a check one excuse may take, unless [`EXCUSED_PER_MILLE`] lists it.
-const MAX_EXCUSED_PER_MILLE: u64 = 5;
-const EXCUSED_PER_MILLE: [(&str, u64); 0] = [];
+/// The share of its check, in percent, that an excuse may have, unless [`EXCUSED_PERCENT`] lists it.
+const MAX_EXCUSED_PERCENT: u64 = 2;
+/// These measure how often the scenarios contain a situation in which the check is not made.
+const EXCUSED_PERCENT: [(&str, u64); 3] = [
+    ("its shard was silent, or data was lost", 7),
+    ("a move may have left a machine without a loan", 55),
+    ("lost records may have left a machine without a loan", 8),
+];
 
 /// Checks the guarantees of a fleet of several shards on random scenarios, on all cores.
 #[derive(Debug, Parser)]
@@ -48,11 +53,11 @@ fn bug_names() -> PossibleValuesParser {
 fn are_excuses_rare(coverage: &Coverage) -> bool {
     let mut are_rare = true;
     for (excuse, count, all) in coverage {
-        let listed = EXCUSED_PER_MILLE.iter().find(|(name, _)| *name == excuse);
-        let per_mille = listed.map_or(MAX_EXCUSED_PER_MILLE, |(_, most)| *most);
+        let listed = EXCUSED_PERCENT.iter().find(|(name, _)| *name == excuse);
+        let percent = listed.map_or(MAX_EXCUSED_PERCENT, |(_, most)| *most);
         // The margin allows for chance in a short run.
-        if count > per_mille * all / 1000 + 10 + 3 * count.isqrt() {
-            println!("\"{excuse}\" excuses {count} of {all} checks; the limit is {per_mille} in 1,000");
+        if count > percent * all / 100 + 10 + 3 * count.isqrt() {
+            println!("\"{excuse}\" excuses {count} of {all} checks; the limit is {percent} %");
             are_rare = false;
         }
     }

@@ -6,10 +6,7 @@ use bigfleet_cluster_sim::coverage::Excuse;
 use bigfleet_cluster_sim::{Attempt, Call, World};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
-use super::{
-    Buyer, Checks, HAS_MOVED, LOAN_IS_LOST, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host,
-    machines_of,
-};
+use super::{Buyer, Checks, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::link::Link;
 use crate::scenario::{index_of, shard_id};
@@ -20,6 +17,8 @@ const UNCORDON_LAG: Duration = Duration::from_secs(3);
 /// The most machines of one replacement.
 const MAX_REPLACEMENT: usize = 4;
 
+const HAS_MOVED: &str = "a hand-over, abort or restore has moved machines";
+const LOAN_IS_LOST: &str = "two records of a loan may be lost";
 const VANISHED: &str = "a List may have omitted a vanished host";
 const OVERLOOKED: &str = "a List hid a host without a cluster from a restarted shard";
 const WRONG_PRICE: &str = "a wrong price made a replacement seem cheaper";

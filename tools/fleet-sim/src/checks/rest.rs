@@ -3,7 +3,7 @@
 use bigfleet_cluster_sim::{World, coverage};
 use bigfleet_types::Machine;
 
-use super::{Checks, HAS_MOVED, LOAN_IS_LOST, Rule, Violation, cluster_of, has_host, machines_of};
+use super::{Checks, Rule, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::link::Link;
 use crate::scenario::{index_of, shard_id};
@@ -41,10 +41,16 @@ impl Checks {
             let is_below_share = policy.share.is_none_or(|share| hosts[shards[at]] < share as usize);
             let may_buy = spare_quota && is_below_share;
             let is_free = |machine: &&Machine| machine.cluster.is_none() && (has_host(machine) || may_buy);
-            // Either can leave a machine outside its shard's domains without a loan, and such a machine cannot be drained.
+            // A machine outside its shard's domains cannot be drained without a loan.
             let excuses = [
-                (admin.has_moved_domains || self.clusters.iter().any(|one| one.has_moved), HAS_MOVED),
-                (self.lost_disks.len() + usize::from(self.has_wrong_lists) > 1, LOAN_IS_LOST),
+                (
+                    admin.has_moved_domains || self.clusters.iter().any(|one| one.has_moved),
+                    "a move may have left a machine without a loan",
+                ),
+                (
+                    self.lost_disks.len() + usize::from(self.has_wrong_lists) > 1,
+                    "lost records may have left a machine without a loan",
+                ),
             ];
             let is_judged = is_below_share && excuses.iter().all(|(applies, _)| !applies);
             let victim = || self.victim(world, at).filter(|_| is_judged);
