@@ -76,3 +76,14 @@ fn nothing_is_bought_for_pods_that_fit_elsewhere_or_have_no_controller() {
     sim.wait(120);
     assert_eq!(sim.count(is_launch), 2);
 }
+
+#[test]
+fn the_notice_for_an_on_demand_host_counts_too() {
+    let mut sim = install_on(machines(), Duration::from_secs(40), &json!({}));
+    sim.run(&large("web", 2).budget(1), 2);
+    sim.wait(30);
+    let nodes = sim.world.nodes(0);
+    nodes.iter().for_each(|node| sim.world.announce_interruption(node));
+    sim.reach(120, "evictions==2 running==2");
+    assert_eq!(sim.count(is_launch), 4);
+}

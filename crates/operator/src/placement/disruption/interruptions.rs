@@ -1,4 +1,4 @@
-//! Drains spot machines that their provider is about to take back. Nothing protects their pods, and no budget applies.
+//! Drains machines that their provider is about to take back. Nothing protects their pods, and no budget applies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,11 +62,12 @@ impl Interruptions {
             self.notices.entry(id.clone()).or_insert(Notice { deadline, is_draining: false });
         }
         self.counts.0 += announced.len() as u64;
-        let mut spot = machines.all.iter().filter(|(_, machine)| machine.is_spot() && machine.was_used);
+        let spot = || machines.all.iter().filter(|(_, machine)| machine.is_spot() && machine.was_used);
         if !announced.is_empty()
             && !self.is_mass
             && self.notices.len() >= MASS
-            && spot.all(|(id, _)| self.notices.contains_key(id))
+            && spot().next().is_some()
+            && spot().all(|(id, _)| self.notices.contains_key(id))
         {
             (self.is_mass, self.counts.1) = (true, self.counts.1 + 1);
             tracing::error!(

@@ -23,7 +23,7 @@ use crate::io::{Node, UpcomingNode};
 use crate::node_annotations::{interruption_deadline, is_our_cordon};
 use crate::node_labels::{machine_label, type_key};
 
-/// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
+/// A provider announces an interruption by raising a machine's probability to this, in billionths, or more.
 const NOTICE: u32 = 900_000_000;
 
 /// The state of a machine's binding to this cluster.
@@ -121,9 +121,14 @@ impl Machine {
         self.label(keys::CAPACITY_TYPE) == Some("spot")
     }
 
+    /// Whether its probability can announce an interruption. A platform also retires hosts that are not spot.
+    fn gets_notices(&self) -> bool {
+        self.is_spot() || self.labels.contains_key(keys::SINGLE_USE)
+    }
+
     /// Whether its provider expects to take it back soon.
     pub(crate) fn is_about_to_be_interrupted(&self) -> bool {
-        self.is_spot() && self.cost.is_some_and(|(_, probability)| probability.nano() >= NOTICE)
+        self.gets_notices() && self.cost.is_some_and(|(_, probability)| probability.nano() >= NOTICE)
     }
 
     /// Stores a new price and probability. Returns whether that announces an interruption. Only a rise does, because a
@@ -218,15 +223,15 @@ impl Machines {
         self.all.insert(view.id.clone(), machine);
     }
 
-    /// The spot machines with a high probability of interruption, by which the next process tells a rise that it has not
-    /// seen. `None` without spot machines.
+    /// The machines with a high probability of interruption, by which the next process tells a rise that it has not
+    /// seen. `None` if no machine gets notices.
     pub(crate) fn at_risk(&self) -> Option<BTreeSet<String>> {
-        let spot = || self.all.iter().filter(|(_, machine)| machine.is_spot());
+        let noticed = || self.all.iter().filter(|(_, machine)| machine.gets_notices());
         let is_known =
             |id: &MachineId| self.known_at_risk.as_ref().is_none_or(|(_, known)| known.contains(id.as_str()));
-        let at_risk = spot()
+        let at_risk = noticed()
             .filter(|(id, one)| one.is_about_to_be_interrupted() || (one.cost.is_none() && is_known(id)));
-        spot().next().map(|_| at_risk.map(|(id, _)| id.to_string()).collect())
+        noticed().next().map(|_| at_risk.map(|(id, _)| id.to_string()).collect())
     }
 
     /// Forgets a machine whose binding has ended, so that its next one starts as joining.
