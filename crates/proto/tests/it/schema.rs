@@ -21,6 +21,7 @@ const OURS: [&str; 37] = [
     "bigfleet.v1alpha1.NodeReport",
     "bigfleet.v1alpha1.NodeUsage",
     "bigfleet.v1alpha1.NodeUsage.Use",
+    "bigfleet.v1alpha1.NoteKind",
     "bigfleet.v1alpha1.OpenTransfer",
     "bigfleet.v1alpha1.OpenTransfer.Role",
     "bigfleet.v1alpha1.OpenTransfer.State",
