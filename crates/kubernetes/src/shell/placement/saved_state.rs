@@ -24,8 +24,8 @@ const NAME: &str = names::STATE_CONFIG_MAP;
 const KEY: &str = "placement";
 /// How long the first roll-up waits for the state. Pending pods get no machine meanwhile.
 const LONGEST_WAIT: Duration = Duration::from_secs(120);
-/// The same if the permission is missing, which waiting rarely changes.
-const WAIT_IF_FORBIDDEN: Duration = Duration::from_secs(2);
+/// The same if the permission is missing or the answer is no ConfigMap, which waiting rarely changes.
+const WAIT_IF_LASTING: Duration = Duration::from_secs(2);
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest pause between two reads while the first roll-up waits.
 const READ_RETRY: Duration = Duration::from_secs(5);
@@ -48,7 +48,7 @@ pub(super) fn waiting_reason(inner: &Inner) -> String {
 /// A read that has failed.
 struct Unread {
     error: String,
-    is_forbidden: bool,
+    is_lasting: bool,
 }
 
 /// The saved state; `None` if there is none.
@@ -56,11 +56,12 @@ async fn read(inner: &Inner) -> Result<Option<String>, Unread> {
     match tokio::time::timeout(READ_TIMEOUT, api(inner).get_opt(NAME)).await {
         Ok(Ok(found)) => Ok(found.and_then(|object| object.data?.remove(KEY))),
         Ok(Err(error)) => Err(Unread {
-            is_forbidden: matches!(&error, kube::Error::Api(status) if status.code == 403),
+            is_lasting: matches!(&error, kube::Error::Api(status) if status.code == 403)
+                || matches!(error, kube::Error::SerdeError(_)),
             error: explain(&error, "get"),
         }),
         Err(_) => {
-            Err(Unread { error: "the API server did not answer in time".to_owned(), is_forbidden: false })
+            Err(Unread { error: "the API server did not answer in time".to_owned(), is_lasting: false })
         }
     }
 }
@@ -77,11 +78,11 @@ async fn send(sink: &Sink, state: Option<String>) -> Result<(), Closed> {
 pub(super) async fn load(inner: &Arc<Inner>, sink: &Sink) -> Result<Option<AbortOnDropHandle<()>>, Closed> {
     let (began, mut backoff) = (Instant::now(), Backoff::new(FIRST_RETRY, READ_RETRY));
     loop {
-        let Unread { error, is_forbidden } = match read(inner).await {
+        let Unread { error, is_lasting } = match read(inner).await {
             Ok(state) => return send(sink, state).await.map(|()| None),
             Err(unread) => unread,
         };
-        if began.elapsed() >= if is_forbidden { WAIT_IF_FORBIDDEN } else { LONGEST_WAIT } {
+        if began.elapsed() >= if is_lasting { WAIT_IF_LASTING } else { LONGEST_WAIT } {
             warn_of_unread(inner, &error);
             break;
         }
