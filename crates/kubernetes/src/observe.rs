@@ -49,6 +49,8 @@ pub fn node(object: &Node) -> Option<Observation> {
     let since =
         |condition: &NodeCondition| condition.last_transition_time.as_ref().map_or(created, unix_nanos);
     observed.ready_changed = conditions().find(|condition| condition.type_ == "Ready").map(since);
+    observed.heartbeat =
+        conditions().filter_map(|one| one.last_heartbeat_time.as_ref()).map(unix_nanos).max();
     let others = conditions().filter(|condition| condition.type_ != "Ready");
     observed.conditions = others.map(|one| (one.type_.clone(), one.status.clone(), since(one))).collect();
     // The order in which agents write their conditions may vary.

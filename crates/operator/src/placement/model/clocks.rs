@@ -19,6 +19,8 @@ struct Dated {
 /// The last transitions of one Node's conditions.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Transitions {
+    /// Whether this process has seen the Node before.
+    is_known: bool,
     /// With whether the Node is Ready.
     ready: Option<(bool, Dated)>,
     /// With the condition's type and status.
@@ -28,7 +30,14 @@ pub(super) struct Transitions {
 impl Transitions {
     /// Replaces the times in a new `status` of the Node, and returns its transitions.
     pub(super) fn date(&self, now: UnixNanos, is_ready: bool, status: &mut NodeStatus) -> Self {
-        let mut next = Self::default();
+        let mut next = Self { is_known: true, ..Self::default() };
+        // It is taken, so that a heartbeat alone does not count as a change.
+        let (heartbeat, created) = (status.heartbeat.take(), status.created);
+        // A condition that is older than this process has lasted until the heartbeat, whatever that clock's offset.
+        let estimate = |reported: UnixNanos| {
+            let lasted = heartbeat.unwrap_or(now).0.saturating_sub(reported.0);
+            UnixNanos(now.0.saturating_sub(lasted)).max(created).min(now)
+        };
         if let Some(reported) = status.ready_changed {
             let own = match self.ready {
                 Some((was_ready, known)) if was_ready == is_ready && known.reported == reported => known.own,
@@ -42,7 +51,8 @@ impl Transitions {
         for (kind, state, since) in &mut status.conditions {
             let mut known = self.conditions.iter();
             let known = known.find(|one| one.0 == *kind && one.1 == *state && one.2.reported == *since);
-            let dated = known.map_or(Dated { reported: *since, own: now }, |one| one.2);
+            let own = if self.is_known { now } else { estimate(*since) };
+            let dated = known.map_or(Dated { reported: *since, own }, |one| one.2);
             *since = dated.own;
             next.conditions.push((kind.clone(), state.clone(), dated));
         }
@@ -76,7 +86,7 @@ mod tests {
     #[test]
     fn a_condition_lasts_from_when_it_was_seen_whatever_its_clock_says() {
         for skew in [-HOUR, HOUR] {
-            let mut transitions = Transitions::default();
+            let mut transitions = Transitions::default().date(at(0), true, &mut NodeStatus::default());
             let mut see = |now: i64, reported: i64| {
                 let conditions = vec![("KernelDeadlock".to_owned(), "True".to_owned(), at(reported + skew))];
                 let mut status = NodeStatus { conditions, ..NodeStatus::default() };
@@ -85,6 +95,18 @@ mod tests {
             };
             // The third report shows that the condition has ended and begun again.
             assert_eq!([see(10, 0), see(20, 0), see(30, 25)], [at(10), at(10), at(30)]);
+        }
+    }
+
+    #[test]
+    fn after_a_restart_a_condition_has_lasted_until_the_hosts_last_heartbeat() {
+        for skew in [-HOUR, 0, HOUR] {
+            let conditions = vec![("KernelDeadlock".to_owned(), "True".to_owned(), at(100 + skew))];
+            let heartbeat = Some(at(400 + skew));
+            let mut status =
+                NodeStatus { conditions, heartbeat, created: at(-2 * HOUR), ..NodeStatus::default() };
+            Transitions::default().date(at(410), true, &mut status);
+            assert_eq!((status.conditions[0].2, status.heartbeat), (at(110), None));
         }
     }
 

@@ -242,6 +242,8 @@ pub struct NodeStatus {
     pub kubelet_version: String,
     /// The conditions other than Ready: type, status, and since when it has had that status.
     pub conditions: Vec<(String, String, UnixNanos)>,
+    /// The latest heartbeat of any condition, by the host's clock.
+    pub heartbeat: Option<UnixNanos>,
 }
 
 /// A PodDisruptionBudget.
