@@ -127,6 +127,7 @@ fn bill(scene: &mut Scene, source: Source, seed: u64) -> Bill {
 /// The table has one spot price for each type, so two further zones cost 3 % and 10 % more. The same slots are not spread
 /// if they are on demand. `--nocapture` shows the figures.
 #[test]
+#[allow(clippy::disallowed_macros, reason = "prints the figures that the manual gives")]
 fn on_ec2_the_spread_costs_under_three_percent_and_lowers_the_largest_share() {
     let mut all = offerings();
     all.retain(|one| one.capacity_type == "spot");
