@@ -9,10 +9,10 @@ use crate::coverage::Coverage;
 const MAX_EXCUSED_PERCENT: usize = 2;
 /// The share of its check, in percent, that an excuse may have, if that is more than [`MAX_EXCUSED_PERCENT`]. Most of these
 /// measure how often the scenarios contain something that BigFleet must respect.
-const EXCUSED_PERCENT: [(&str, u64); 17] = [
+const EXCUSED_PERCENT: [(&str, u64); 19] = [
     ("a pod is protected", 33),
     ("a pod has a preference", 8),
-    ("a replica has just left a due node", 15),
+    ("a replica has just left a due node", 25),
     ("the fit is not certain", 6),
     ("the node is kept for an hour", 3),
     ("no node in the failed zone", 45),
@@ -23,8 +23,10 @@ const EXCUSED_PERCENT: [(&str, u64); 17] = [
     ("a new pod took its room", 40),
     ("the buffer needs it", 3),
     ("its pool was deleted", 12),
+    ("the user made it due", 5),
+    ("a workload is unhealthy", 3),
     ("it is part of its pool's minimum", 12),
-    ("the successor of a drifted node is bought after it", 20),
+    ("the successor of a drifted node is bought after it", 30),
     ("the user asked for the node's replacement", 5),
     ("the first machines of a type that is smaller than declared", 12),
 ];

@@ -111,8 +111,8 @@ pub(super) struct Monitor {
     /// The number of history entries already checked.
     seen: usize,
     clusters: Vec<Memory>,
-    /// The machines that are being preempted.
-    preempted: BTreeSet<String>,
+    /// The machines that are being preempted, each with its node. A single-use machine loses that name with its host.
+    preempted: BTreeMap<String, String>,
     /// The time of the last activity, or the end of the last hold on a node.
     pub(super) busy_until: UnixNanos,
     /// When the last process that was killed started again.
@@ -129,7 +129,7 @@ impl Monitor {
         Self {
             seen: 0,
             clusters: vec![Memory::default(); clusters],
-            preempted: BTreeSet::new(),
+            preempted: BTreeMap::new(),
             busy_until: START,
             down_until: START,
             paused_since: None,
@@ -237,7 +237,9 @@ impl Monitor {
     fn look(&mut self, world: &World, at: usize) -> Result<(), Violation> {
         self.renewals.apply_pools(world, at);
         let (now, cluster, memory) = (world.now, &world.sites[at].cluster, &mut self.clusters[at]);
-        let doomed = self.renewals.interrupted.iter().flat_map(|node| cluster.pods_on(node));
+        // The pods of a node with a deadline are demand before they are evicted.
+        let forced = self.preempted.values().chain(&self.renewals.interrupted);
+        let doomed = forced.flat_map(|node| cluster.pods_on(node));
         let unbound =
             (world.pending_pods(at).filter(|pod| pod.node().is_none() && !pod.name().starts_with(HOPELESS)))
                 .chain(doomed.filter(|pod| pod.is_workload() && pod.is_active()));
@@ -383,7 +385,9 @@ impl Monitor {
                 self.preempted.remove(machine);
                 self.judge_purchase(world, at, machine)
             }
-            Event::Instructed { machine, proposal: false } if self.preempted.insert(machine.clone()) => {
+            Event::Instructed { machine, proposal: false } if !self.preempted.contains_key(machine) => {
+                let node = world.provider.slots.get(machine.as_str()).and_then(Slot::node);
+                self.preempted.insert(machine.clone(), node.unwrap_or_default());
                 self.judge_preemption(world, at, machine)
             }
             Event::Told { object, reason: "CapacityIsProvisioned" | "CapacityIsFound", .. }
@@ -392,9 +396,9 @@ impl Monitor {
             {
                 reservations::check_provisioned(&world.sites[at].cluster)
             }
-            Event::Cordoned { node } if !self.is_forced(world, node) => self.judge_cordon(world, at, node),
+            Event::Cordoned { node } if !self.is_forced(node) => self.judge_cordon(world, at, node),
             Event::Evicted { pod, node } | Event::GraceCut { pod, node } | Event::Killed { pod, node }
-                if !self.is_forced(world, node) =>
+                if !self.is_forced(node) =>
             {
                 coverage::judges(Rule::ScaleDownIsHarmless, "a pod ends gracefully", &[]);
                 match event {
@@ -407,9 +411,8 @@ impl Monitor {
     }
 
     /// Whether a node is preempted or interrupted.
-    fn is_forced(&self, world: &World, node: &str) -> bool {
-        self.renewals.interrupted.contains(node)
-            || slot_of(world, node).is_some_and(|slot| self.preempted.contains(slot.machine.id.as_str()))
+    fn is_forced(&self, node: &str) -> bool {
+        self.renewals.interrupted.contains(node) || self.preempted.values().any(|name| name == node)
     }
 
     /// While a process is down, the others act on its last messages.

@@ -111,4 +111,5 @@ scenarios! {
     a_replica_in_a_sold_out_zone_does_not_use_up_the_only_try_of_its_workload,
     a_node_that_a_spread_over_hosts_keeps_is_not_counted_as_excused_waste,
     a_misspelt_requirement_does_not_take_a_pool_below_its_minimum,
+    the_pods_of_a_preempted_single_use_machine_are_demand_until_its_host_ends,
 }
