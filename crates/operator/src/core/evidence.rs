@@ -119,7 +119,9 @@ impl Core {
     fn unbound_machines(&self) -> Unbound {
         let machine_of = |node: &Node| {
             let labelled = || MachineId::parse(node.labels.get(keys::MACHINE_ID)?).ok();
-            self.owners.get(&node.name).cloned().or_else(labelled).or_else(|| node_annotations::machine(node))
+            let released = || self.leftovers.machine_of(&node.name).filter(|_| is_our_cordon(node)).cloned();
+            let named = || labelled().or_else(|| node_annotations::machine(node));
+            self.owners.get(&node.name).cloned().or_else(named).or_else(released)
         };
         let is_described = |id: &MachineId| {
             self.machines.get(id).is_some_and(|machine| matches!(machine.frame, Some((_, Verdict::Put(_)))))

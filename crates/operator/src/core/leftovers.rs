@@ -82,7 +82,16 @@ pub(super) struct Leftovers {
 
 const AT_ONCE: UnixNanos = UnixNanos(i64::MIN);
 
+/// Whether the Node itself says which machine it belongs to.
+fn is_named(node: &Node) -> bool {
+    node.labels.contains_key(keys::MACHINE_ID) || node_annotations::machine(node).is_some()
+}
+
 impl Leftovers {
+    pub(super) fn machine_of(&self, node: &str) -> Option<&MachineId> {
+        self.nodes.get(node)?.machine.as_ref()
+    }
+
     pub(super) fn contains(&self, node: &str) -> bool {
         self.nodes.contains_key(node)
     }
@@ -307,7 +316,10 @@ impl Core {
         let is_replaced = leftover.replaced_until.is_some();
         // A write is dropped when the session ends, so the check is repeated until the watch shows its result.
         let again = Some(now.after(ASK_EVERY));
-        if leftover.must_cordon && !node.unschedulable && !is_replaced {
+        let lacks_cordon = leftover.must_cordon && !node.unschedulable;
+        // While it is Ready, its host may have outlived the machine, and a later process must be able to report that.
+        let lacks_name = node.ready && is_our_cordon(node) && leftover.machine.is_some() && !is_named(node);
+        if (lacks_cordon || lacks_name) && !is_replaced {
             self.cordon_leftover(now, node, leftover);
             leftover.due = again;
         }
@@ -376,9 +388,7 @@ impl Core {
 
     /// Asks the shard whether the host has stopped, and tells the user if that takes long.
     fn await_host(&mut self, now: UnixNanos, node: &Node, leftover: &mut Leftover) {
-        let is_named =
-            node.labels.contains_key(keys::MACHINE_ID) || node_annotations::machine(node).is_some();
-        if !is_named {
+        if !is_named(node) {
             self.cordon_leftover(now, node, leftover);
         }
         if let Some(machine) = leftover.machine.as_ref().filter(|_| leftover.ask_at <= now) {

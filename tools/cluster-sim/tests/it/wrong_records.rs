@@ -203,7 +203,7 @@ fn the_hosts_that_a_renamed_provider_has_forgotten_stay_reported_until_they_end(
     sim.kubectl("scale deployment web --replicas=2");
     sim.wait(300);
     sim.expect("running==1 creates==4");
-    assert!(sim.warnings("Pod/").contains("terminate it at the platform"), "{}", sim.warnings("Pod/"));
+    assert!(sim.warnings("web-").contains("terminate it at the platform"));
     nodes.iter().for_each(|node| sim.kill_kubelet(node));
     sim.wait(120);
     assert!(!sim.problems().contains(&"hosts_orphaned".to_owned()));
