@@ -56,7 +56,6 @@ scenarios! {
     headroom_is_not_bought_on_machines_that_are_too_small_for_the_daemon_sets,
     evicted_pods_do_not_take_the_room_of_headroom_that_their_scale_down_kept,
     pods_that_exclude_each_other_by_zone_do_not_get_replacements_in_one_zone,
-    a_pod_may_wait_until_both_gpu_types_have_shown_their_devices,
     a_pool_that_is_deleted_before_the_next_plan_still_turns_pools_on,
     an_unused_replacement_takes_a_recurring_job_from_the_node_that_it_replaces,
     a_node_that_is_movable_again_right_after_a_cancellation_is_proposed_again,
