@@ -157,6 +157,8 @@ stored! {
         ["shard restarts under wrong lists"],
     nothing_is_bought_for_a_cluster_whose_machine_a_get_finds_at_another_shard: ["wrong lists"],
     a_new_host_is_not_drained_because_the_ready_node_of_the_previous_one_is_empty: ["interruptions"],
+    the_notice_for_a_host_does_not_apply_to_the_next_host_of_its_machine:
+        ["notices", "operator restarts", "takeovers"],
     an_operator_is_not_redirected_while_a_configure_is_under_way: ["moves"],
     a_get_decides_between_two_clusters_with_a_ready_node_on_one_machine: ["wrong lists"],
     a_restored_loan_keeps_its_quota_although_lists_were_empty: ["loans", "restored loans", "wrong lists"],

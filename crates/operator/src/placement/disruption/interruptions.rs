@@ -47,7 +47,8 @@ impl Interruptions {
     /// Returns the drains to start, given the machines that were `announced` since the last call.
     pub(super) fn update(&mut self, context: DisruptionContext<'_>, announced: &[MachineId]) -> Vec<Command> {
         let DisruptionContext { now, machines, .. } = context;
-        self.notices.retain(|_, notice| now < notice.deadline);
+        // A notice ends with its binding, because the machine may return with another host.
+        self.notices.retain(|id, notice| now < notice.deadline && machines.all.contains_key(id));
         self.is_mass &= !self.notices.is_empty();
         let is_heeded = |id: &&MachineId| {
             context
