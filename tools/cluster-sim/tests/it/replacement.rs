@@ -46,14 +46,20 @@ impl Sim {
 
     /// How many nodes were cordoned and not yet drained, after each cordon.
     fn cordoned_at_once(&self) -> Vec<usize> {
-        let (mut now, mut counts) = (0, Vec::new());
+        let (mut now, mut counts, mut cordoned) = (0, Vec::new(), Vec::new());
         for entry in self.world.history() {
-            match entry.event {
-                Event::Cordoned { .. } => {
+            match &entry.event {
+                // The operator repeats the cordon of a released node to name its machine.
+                Event::Cordoned { node } if !cordoned.contains(&node) => {
+                    cordoned.push(node);
                     now += 1;
                     counts.push(now);
                 }
-                Event::Uncordoned { .. } | Event::Told { reason: "BigFleetDrained", .. } => now -= 1,
+                Event::Uncordoned { node } => {
+                    cordoned.retain(|other| *other != node);
+                    now -= 1;
+                }
+                Event::Told { reason: "BigFleetDrained", .. } => now -= 1,
                 _ => {}
             }
         }
