@@ -32,7 +32,7 @@ fn an_interrupted_pod_gets_a_dearer_offering_and_is_told_why() {
         "{warnings}"
     );
 
-    // The pause has ended, so the dearer node is replaced as usual.
+    // The pause has ended, so the more expensive node is replaced as usual.
     sim.wait(1800);
     sim.expect("running==2 creates==4 cents==200");
 }
