@@ -126,7 +126,14 @@ pub struct Host {
     /// a launch, which can time out.
     #[serde(default)]
     pub has_node: bool,
-    /// The tags of its launch. Additional ones are ignored.
+    /// Whether it should be replaced, if the platform decides that. By default its node class's revision does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outdated: Option<bool>,
+    /// When the platform will end it because of its age, in Unix seconds. It is replaced a tenth of its lifetime
+    /// earlier: at least two minutes, and at most a day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deadline: Option<u64>,
+    /// The tags of its launch, or those of [`tags::of_existing`]. Additional ones are ignored.
     pub tags: Tags,
 }
 
@@ -142,6 +149,8 @@ impl Host {
             reason: String::new(),
             interrupted: false,
             has_node: false,
+            outdated: None,
+            deadline: None,
             tags,
         }
     }
@@ -170,6 +179,11 @@ pub enum HostState {
     Terminating,
     /// It has ended. Such a host may also be omitted.
     Terminated,
+    /// The platform is evicting its pods, and will then end it. BigFleet buys room for them, and evicts none.
+    Leaving,
+    /// Something else manages it now. BigFleet forgets it, and leaves its pods running. List it until it ends, because
+    /// an omitted host counts as lost. Any other state takes it back.
+    Disowned,
 }
 
 /// Passes a platform's events to the kit.
@@ -181,6 +195,7 @@ pub(crate) enum Event {
     /// A host's id, and for a lost host the reason.
     Notice(String, Option<String>),
     Changed,
+    HostsChanged,
 }
 
 impl Events {
@@ -197,6 +212,11 @@ impl Events {
     /// Makes the kit read the catalogue and the hosts now.
     pub fn changed(&self) {
         self.send(Event::Changed);
+    }
+
+    /// Makes the kit read the hosts now, which costs less than [`Self::changed`].
+    pub fn hosts_changed(&self) {
+        self.send(Event::HostsChanged);
     }
 
     fn send(&self, event: Event) {

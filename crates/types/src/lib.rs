@@ -3,6 +3,7 @@
 //!
 //! This crate performs no I/O and reads no clock.
 
+mod host_notice;
 mod id;
 mod machine;
 mod money;
@@ -21,6 +22,7 @@ pub mod placement;
 pub mod pool;
 pub mod provider;
 
+pub use host_notice::HostNotice;
 pub use id::{ClusterId, Fingerprint, Group, IdError, MachineId, ShardId};
 pub use machine::{Attribution, CapacityType, Host, Labels, Machine};
 pub use money::{EffectiveCost, NanoDollars, Probability, StampedPenalty};

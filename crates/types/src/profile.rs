@@ -65,6 +65,8 @@ pub mod keys {
     pub const ONLY_CLUSTER: &str = "bigfleet.lucy.sh/only-cluster";
     /// `true` on a machine whose node class would now launch a different host. No node has it.
     pub const OUTDATED: &str = "bigfleet.lucy.sh/outdated";
+    /// The [`crate::HostNotice`] of a machine that has one. No node has it.
+    pub const HOST_NOTICE: &str = "bigfleet.lucy.sh/host-notice";
     /// The labels whose values come from a machine's own fields.
     pub const OF_FIELDS: &[&str] =
         &[INSTANCE_TYPE, INSTANCE_TYPE_BETA, ZONE, ZONE_BETA, CAPACITY_TYPE, CAPACITY_TYPE_KARPENTER];

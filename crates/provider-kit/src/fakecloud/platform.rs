@@ -72,6 +72,7 @@ impl FakePlatform {
                     resources: it.resources,
                     allocatable: it.allocatable,
                     labels: it.labels,
+                    free_slots: None,
                 });
             }
             class.free_slots = Some(class.max_machines.div_ceil(class.offerings.len()));

@@ -228,9 +228,9 @@ impl Backend for Driver {
             };
             match host.state {
                 HostState::Starting => self.note_detail(launch, &host.reason),
-                HostState::Ready => return Ok(()),
+                HostState::Ready | HostState::Leaving | HostState::Disowned => return Ok(()),
                 HostState::Refused if self.is_own(&self.provider()?, host) => {
-                    self.terminate(launch, Duration::ZERO, Scope::Own).await;
+                    self.terminate(launch, Duration::ZERO, Scope::Own).await?;
                     return Err(refused(hosts::describe(host, "did not start")));
                 }
                 // The shard that it belongs to releases it.
@@ -244,8 +244,7 @@ impl Backend for Driver {
         let launch =
             self.launch_of(operation.id).ok_or_else(|| Error::new("the machine has no launch on record"))?;
         let scope = if operation.operation_id == adopted_drain(&launch) { Scope::Own } else { Scope::All };
-        self.terminate(&launch, Duration::from_secs(operation.grace_seconds.unsigned_abs()), scope).await;
-        Ok(())
+        self.terminate(&launch, Duration::from_secs(operation.grace_seconds.unsigned_abs()), scope).await
     }
 
     fn can_delete(&self, _machine: &pb::Machine) -> bool {

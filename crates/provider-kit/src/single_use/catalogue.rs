@@ -84,6 +84,9 @@ pub struct Offering {
     /// Node labels, which override those of the node class.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
+    /// Overrides the `free_slots` of the node class. An offering that is rarely bought needs only one.
+    #[serde(default)]
+    pub free_slots: Option<usize>,
 }
 
 /// A Kubernetes node taint.
@@ -104,6 +107,17 @@ impl NodeClass {
     #[must_use]
     pub fn new(name: impl Into<String>, max_machines: usize) -> Self {
         Self { name: name.into(), max_machines, ..Self::default() }
+    }
+
+    /// The offerings within `max_instance_types`.
+    pub(crate) fn offered(&self) -> impl Iterator<Item = &Offering> {
+        let mut types = BTreeSet::new();
+        self.offerings.iter().filter(move |offering| {
+            if types.len() < self.max_instance_types.unwrap_or(100) {
+                types.insert(offering.instance_type.as_str());
+            }
+            types.contains(offering.instance_type.as_str())
+        })
     }
 
     /// One slot of each offering, without an id.
@@ -133,13 +147,8 @@ impl NodeClass {
             }
             taints.push(pb::MachineTaint { key, value, effect });
         }
-        let (mut types, mut slots) = (BTreeSet::new(), Vec::new());
-        for offering in &self.offerings {
-            if types.len() < self.max_instance_types.unwrap_or(100) {
-                types.insert(&offering.instance_type);
-            } else if !types.contains(&offering.instance_type) {
-                continue;
-            }
+        let mut slots = Vec::new();
+        for offering in self.offered() {
             let offering = offering.clone();
             let instance = Instance {
                 id: name.clone(),

@@ -10,8 +10,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_proto::validate::machine::{IDENTITY_KEY, OWNER_KEY};
+use bigfleet_types::keys;
 use prost::Message as _;
 
+use super::NodeClass;
 use crate::backend::Operation;
 
 /// Tag values by key.
@@ -39,14 +41,37 @@ const PART_BYTES: usize = 192;
 const MOST_PARTS: usize = 23;
 
 pub(crate) fn of_launch(provider: &str, operation: Operation<'_>, revision: &str) -> Tags {
-    let mut machine = pb::Machine { host: None, ..operation.machine.clone() };
+    encode(provider, operation.machine, operation.operation_id, revision, now().as_secs())
+}
+
+/// The tags under which the kit adopts a host that this provider did not launch. `class` needs an `only_cluster`, and
+/// the host as its only offering. `id` must never be used for another host, and `launched` is in Unix seconds.
+///
+/// # Errors
+/// The node class is invalid, or does not describe one host.
+pub fn of_existing(provider: &str, class: &NodeClass, id: &str, launched: u64) -> Result<Tags, String> {
+    let slots = class.slots()?;
+    let ([slot], false) = (&slots[..], class.only_cluster.is_empty()) else {
+        return Err(format!("node class {}: give it a cluster and exactly one offering", class.name));
+    };
+    let machine = pb::Machine {
+        id: format!("{}-{}", class.name, &keys::machine_hash(id)[..12]),
+        cluster: class.only_cluster.clone(),
+        ..slot.clone()
+    };
+    // The suffix keeps it apart from the ids that the kit issues, which end in a number.
+    Ok(encode(provider, &machine, &format!("{id}-existing"), &class.revision, launched))
+}
+
+fn encode(provider: &str, machine: &pb::Machine, operation: &str, revision: &str, launched: u64) -> Tags {
+    let mut machine = pb::Machine { host: None, ..machine.clone() };
     let named = [
         (PROVIDER, provider.to_owned()),
         (MACHINE, std::mem::take(&mut machine.id)),
         (CLUSTER, std::mem::take(&mut machine.cluster)),
-        (OPERATION, operation.operation_id.to_owned()),
+        (OPERATION, operation.to_owned()),
         (REVISION, revision.to_owned()),
-        (LAUNCHED, now().as_secs().to_string()),
+        (LAUNCHED, launched.to_string()),
     ];
     let identity =
         identity(&machine).filter(|it| it.len() <= MOST_VALUE_BYTES).map(|it| (IDENTITY, it.clone()));
@@ -76,6 +101,15 @@ pub(crate) fn identity(machine: &pb::Machine) -> Option<&String> {
 /// The time since the launch; `None` if the tag is damaged.
 pub(crate) fn age(tags: &Tags) -> Option<Duration> {
     Some(now().saturating_sub(Duration::from_secs(tags.get(LAUNCHED)?.parse().ok()?)))
+}
+
+/// Whether a host with this [`super::Host::deadline`] should be replaced now.
+pub(crate) fn is_expiring(tags: &Tags, deadline: u64) -> bool {
+    let left = Duration::from_secs(deadline).saturating_sub(now());
+    let lifetime = left.saturating_add(age(tags).unwrap_or_default());
+    let notice = (lifetime / 10).clamp(Duration::from_mins(2), Duration::from_hours(24));
+    // Otherwise the successor of a short-lived host would be due on arrival.
+    left <= notice.min(lifetime / 2)
 }
 
 fn now() -> Duration {

@@ -188,6 +188,7 @@ mod tests {
             node_class: "n".into(),
             taints: vec![pb::MachineTaint { key: "k".into(), value: "v".into(), effect: "NoExecute".into() }],
             outdated: true,
+            host_notice: 2,
         }
     }
 

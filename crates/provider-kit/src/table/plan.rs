@@ -341,6 +341,11 @@ impl Table {
             let ack = Ack { operation_id: operation.to_owned(), machine };
             return Ok(Verdict::Repeat(ack));
         }
+        if record.is_disowned() {
+            let last_error = "but its host was handed back, and something else manages it".to_owned();
+            let (machine, origin, state) = (id.clone(), kind.origin(), record.state);
+            return Err(Refusal::Position { kind, machine, origin, state, last_error });
+        }
         if kind == Kind::Delete && !checks.can_delete(&machine) {
             return Err(Refusal::CannotDelete(id.clone()));
         }

@@ -114,6 +114,7 @@ impl Record {
         machine.shard_metadata.clear();
         machine.last_error.clear();
         (machine.refused, machine.outdated) = (false, false);
+        machine.set_host_notice(pb::HostNotice::Unspecified);
         if machine.single_use
             && let Some(host) = &mut machine.host
         {

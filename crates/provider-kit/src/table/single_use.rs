@@ -30,6 +30,19 @@ impl Table {
         (record.machine() != before).then(|| self.change(record, None))
     }
 
+    /// Plans to end whatever a bound machine was doing, because something else manages its host now.
+    pub(crate) fn plan_disowning(&mut self, id: &MachineId, host: Option<pb::HostRef>) -> Option<Change> {
+        let mut record = self.records.get(id).filter(|record| !record.is_disowned())?.clone();
+        record.operations =
+            record.operations.into_iter().filter(|(kind, _)| *kind == Kind::Configure).collect();
+        record.enter(MachineState::Configured);
+        let machine = record.edit();
+        machine.set_host_notice(pb::HostNotice::Disowned);
+        machine.last_error.clear();
+        machine.host = host.or(machine.host.take());
+        Some(self.change(record, None))
+    }
+
     /// Plans a new slot. Returns `None` if its id is taken.
     pub(crate) fn plan_slot(&mut self, slot: pb::Machine) -> Option<Change> {
         let is_new = !self.records.contains_key(slot.id.as_str());
@@ -55,6 +68,10 @@ impl Table {
 }
 
 impl Record {
+    pub(crate) fn is_disowned(&self) -> bool {
+        self.machine().host_notice() == pb::HostNotice::Disowned
+    }
+
     /// The id of the Configure that launched the host of a bound single-use machine.
     pub(crate) fn launch(&self) -> Option<&str> {
         self.operation(Kind::Configure).filter(|_| self.encoded().facts.bound)

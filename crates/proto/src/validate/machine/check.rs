@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use bigfleet_types::{
-    Attribution, CapacityType, ClusterId, Host, Labels, Machine, MachineId, MachineState, NanoDollars,
-    Probability, Resources, is_extended, keys, provider,
+    Attribution, CapacityType, ClusterId, Host, HostNotice, Labels, Machine, MachineId, MachineState,
+    NanoDollars, Probability, Resources, is_extended, keys, provider,
 };
 
 use super::owner::{IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY};
@@ -126,6 +126,7 @@ fn labels(wire: &View<'_>, texts: &mut Texts) -> Result<Labels, Refused> {
         (keys::NODE_CLASS, wire.node_class),
         (keys::TAINTS, taints.as_str()),
         (keys::OUTDATED, flag(wire.outdated)),
+        (keys::HOST_NOTICE, HostNotice::from_number(wire.host_notice).map_or("", HostNotice::label)),
     ];
     let mut set = fields.into_iter().filter(|(_, value)| !value.is_empty()).peekable();
     if set.peek().is_none() {

@@ -32,6 +32,7 @@ pub(super) struct View<'a> {
     pub(super) node_class: &'a str,
     pub(super) taints: Vec<wire::MachineTaint>,
     pub(super) outdated: bool,
+    pub(super) host_notice: i32,
 }
 
 impl<'a> View<'a> {
@@ -60,6 +61,7 @@ impl<'a> View<'a> {
             node_class,
             taints,
             outdated,
+            host_notice,
         } = machine;
         let mut vector = |vector: &Option<wire::Resources>| {
             let entries = vector.as_ref()?.resources.iter();
@@ -90,6 +92,7 @@ impl<'a> View<'a> {
             node_class,
             taints: taints.clone(),
             outdated: *outdated,
+            host_notice: *host_notice,
         }
     }
 }

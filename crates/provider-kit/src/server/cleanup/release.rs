@@ -129,7 +129,7 @@ impl Provider {
                 let grace = Duration::from_secs(request.grace_seconds.into());
                 let limit = self.shared.options.timeouts.drain + grace;
                 let terminated = timeout(limit, driver.terminate(launch, grace, scope)).await;
-                terminated.map_err(|_| timed_out(Kind::Drain, limit))?;
+                terminated.map_err(|_| timed_out(Kind::Drain, limit))?.map_err(|error| error.to_string())?;
             }
             let plan = |table: &mut Table| {
                 table.has_same_failure(id, failed).then(|| table.plan_release(id, None))?

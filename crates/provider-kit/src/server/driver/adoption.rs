@@ -11,6 +11,7 @@ use bigfleet_proto::v1alpha1 as pb;
 use bigfleet_types::{MachineId, MachineState};
 
 use super::Driver;
+use super::hosts::host_notice;
 use super::snapshot::{Snapshot, has_joined, is_ending};
 use crate::backend::Error;
 use crate::server::{DescribeError, NotStored, Provider};
@@ -94,7 +95,7 @@ impl Driver {
         let mut state = match host.state {
             HostState::Terminated => return Ok(None),
             HostState::Terminating => MachineState::Draining,
-            HostState::Ready => MachineState::Configured,
+            HostState::Ready | HostState::Leaving | HostState::Disowned => MachineState::Configured,
             HostState::Starting if may_have_joined => MachineState::Configured,
             _ => MachineState::Configuring,
         };
@@ -125,6 +126,7 @@ impl Driver {
             reference => reference.to_owned(),
         };
         machine.host = Some(pb::HostRef { provider: self.name.clone(), r#ref });
+        machine.set_host_notice(host_notice(host));
         self.note_launch(launch, String::new());
         if !provider.change_one(id.as_str(), |table| table.plan_adoption(machine, state, launch)).await? {
             return Ok(None);

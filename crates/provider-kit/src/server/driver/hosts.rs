@@ -27,6 +27,15 @@ pub(super) fn describe(host: &Host, what: &str) -> String {
     scrub(&format!("host {} {what}{separator}{}", host.id, host.reason), None)
 }
 
+pub(super) fn host_notice(host: &Host) -> pb::HostNotice {
+    match (host.state, host.deadline) {
+        (HostState::Disowned, _) => pb::HostNotice::Disowned,
+        (HostState::Leaving, _) => pb::HostNotice::Leaving,
+        (_, Some(deadline)) if tags::is_expiring(&host.tags, deadline) => pb::HostNotice::Expiring,
+        _ => pb::HostNotice::Unspecified,
+    }
+}
+
 fn not_stored(error: &NotStored) -> DescribeError {
     Error::new(format!("cannot store them: {error}")).into()
 }
@@ -60,6 +69,7 @@ impl Driver {
                     match event {
                         Event::Notice(host, lost) => driver.notice(&provider, host, lost).await,
                         Event::Changed => changed.notify_one(),
+                        Event::HostsChanged => driver.wanted.notify_one(),
                     }
                 }
             };
@@ -243,6 +253,9 @@ impl Driver {
         let (serves, joins) =
             (record.state() == MachineState::Configured, record.state() == MachineState::Configuring);
         let launch = record.launch()?.to_owned();
+        if record.is_disowned() && self.has_ended(snapshot, &launch) {
+            return table.plan_release(id, None);
+        }
         match self.hosts_of(snapshot, &launch) {
             Some([]) if serves => {
                 self.state.lock().lost.insert(launch);
@@ -253,6 +266,11 @@ impl Driver {
             _ => {}
         }
         let host = snapshot.last_known(&launch).first()?;
+        let reference = Some(host.reference.clone()).filter(|reference| !reference.is_empty());
+        let reference = reference.map(|r#ref| pb::HostRef { provider: self.name.clone(), r#ref });
+        if host.state == HostState::Disowned {
+            return table.plan_disowning(id, reference);
+        }
         let mut state = self.state.lock();
         let notice = state.notices.get(&host.id).map(|(_, lost)| lost.clone());
         if let Some(Some(reason)) = &notice
@@ -273,14 +291,14 @@ impl Driver {
             state.lost.remove(&launch);
         }
         table.plan_edit(id, |machine| {
-            if !host.reference.is_empty() {
-                machine.host =
-                    Some(pb::HostRef { provider: self.name.clone(), r#ref: host.reference.clone() });
-            }
+            machine.host = reference.or(machine.host.take());
+            machine.set_host_notice(host_notice(host));
             if host.interrupted || notice.is_some() || (serves && host.state == HostState::Terminating) {
                 machine.interruption_probability = ANNOUNCED;
             }
-            if let Some(class) = state.classes.get(&machine.node_class)
+            if let Some(is_outdated) = host.outdated {
+                machine.outdated = is_outdated;
+            } else if let Some(class) = state.classes.get(&machine.node_class)
                 && !class.revision.is_empty()
                 && !host.tag(tags::REVISION).is_empty()
             {

@@ -109,7 +109,8 @@ impl Driver {
         let State { only_clusters, unlisted, .. } = &mut *state;
         only_clusters.retain(|_, cluster| unlisted.iter().any(|part| part.cluster == *cluster));
         for (class, slots) in node_classes.into_iter().zip(slots) {
-            let (name, size) = (class.name, class.free_slots.unwrap_or(FREE_SLOTS));
+            let sizes = class.offered().map(|one| one.free_slots.or(class.free_slots).unwrap_or(FREE_SLOTS));
+            let (sizes, name) = (Vec::from_iter(sizes), class.name);
             let twice = state
                 .classes
                 .contains_key(&name)
@@ -121,7 +122,7 @@ impl Driver {
                     continue;
                 }
             };
-            for mut slot in slots {
+            for (mut slot, size) in slots.into_iter().zip(sizes) {
                 let key = key(&slot);
                 let window = match windows.remove(&key) {
                     Some(old) => {

@@ -37,7 +37,8 @@ pub(super) fn is_ending(host: &Host) -> bool {
 
 /// Whether pods may be running on the host.
 pub(super) fn has_joined(host: &Host) -> bool {
-    host.state == HostState::Ready || (host.state == HostState::Starting && host.has_node)
+    matches!(host.state, HostState::Ready | HostState::Leaving)
+        || (host.state == HostState::Starting && host.has_node)
 }
 
 impl Snapshot {
@@ -85,7 +86,9 @@ impl Snapshot {
             return true;
         };
         let Cause::Omitted { since, is_repeated } = *cause else { return false };
-        let was_ending = is_terminating || (!last.is_empty() && last.iter().all(is_ending));
+        let was_ending = is_terminating
+            || (!last.is_empty()
+                && last.iter().all(|host| is_ending(host) || host.state == HostState::Leaving));
         was_ending || (is_repeated && self.began >= since + lag)
     }
 }

@@ -6,7 +6,9 @@ use bigfleet_net::backoff::Backoff;
 use bigfleet_types::MachineId;
 
 use super::Driver;
+use super::hosts::describe;
 use super::snapshot::{has_joined, is_ending};
+use crate::backend::Error;
 use crate::server::Provider;
 use crate::single_use::{Host, HostState};
 
@@ -24,13 +26,24 @@ pub(in crate::server) enum Scope {
 
 impl Driver {
     /// Terminates the hosts of `launch`, and waits until they are gone.
-    pub(in crate::server) async fn terminate(&self, launch: &str, grace: Duration, scope: Scope) {
+    ///
+    /// # Errors
+    /// A host was disowned meanwhile, and keeps running.
+    pub(in crate::server) async fn terminate(
+        &self,
+        launch: &str,
+        grace: Duration,
+        scope: Scope,
+    ) -> Result<(), Error> {
         let mut asked = Vec::new();
         let mut backoff = Backoff::new(self.platform.poll_interval(), Duration::from_secs(30));
         let mut snapshot = self.latest();
         loop {
             // A host that is missing from the latest listing may still run.
             let hosts = self.hosts_of(&snapshot, launch).unwrap_or_else(|| snapshot.last_known(launch));
+            if let Some(host) = hosts.iter().find(|host| host.state == HostState::Disowned) {
+                return Err(Error::new(describe(host, "was handed back")));
+            }
             let mut is_accepted = true;
             for host in hosts {
                 if is_ending(host) || asked.contains(&host.id) {
@@ -54,7 +67,7 @@ impl Driver {
             if self.has_ended(&snapshot, launch) {
                 self.terminating.send_if_modified(|launches| launches.insert(launch.to_owned()));
                 self.state.lock().ended.insert(launch.to_owned(), Instant::now());
-                return;
+                return Ok(());
             }
         }
     }

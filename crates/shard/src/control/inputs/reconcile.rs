@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::validate::machine::other_owner;
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
+use bigfleet_types::{ClusterId, HostNotice, Machine, MachineId, MachineState, UnixNanos};
 use tracing::warn;
 
 use crate::control::effects::messages::OperatorSender;
@@ -132,10 +132,9 @@ impl ListHandler<'_> {
         if is_delta && self.reconcile.sources[at].removals.is_holding() {
             self.reconcile.sources[at].lists.at = Some(now);
         }
-        self.ownership
-            .evidence
-            .foreign
-            .retain(|id, _| self.providers.position(id) != at || known.contains(id));
+        let is_listed = |id: &MachineId| self.providers.position(id) != at || known.contains(id);
+        self.ownership.evidence.foreign.retain(|id, _| is_listed(id));
+        self.ownership.evidence.disowned.retain(|id, _| is_listed(id));
         self.reconcile.sources[at].lists.known = known;
         self.review_ownership_after_list();
         if self.reconcile.sources[at].lists.needs_whole {
@@ -203,6 +202,11 @@ impl ListHandler<'_> {
         theirs: Result<&Arc<Machine>, &Refused>,
         violations: &[&'static str],
     ) {
+        // An operation in flight may be evicting pods, and must stop at once.
+        if let Some(machine) = theirs.ok().filter(|theirs| theirs.host_notice() == Some(HostNotice::Disowned))
+        {
+            return Observer!(self).adopt(now, machine);
+        }
         if let Some((id, record)) = id.and_then(|id| Some((id, self.inventory.get(id)?))) {
             // Polling is fresher than a List. The next List applies once the operation has ended.
             if record.in_flight.is_some() {

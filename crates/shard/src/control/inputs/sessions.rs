@@ -90,6 +90,10 @@ impl SessionHandler<'_> {
         for (machine, state) in self.tombstones.of(now, cluster) {
             OperatorSender!(self).send_node_state(cluster, &machine, state);
         }
+        let disowned = self.ownership.evidence.disowned.values();
+        for machine in Vec::from_iter(disowned.filter(|one| one.cluster.as_ref() == Some(cluster)).cloned()) {
+            OperatorSender!(self).send_node_state(cluster, &machine, MachineState::Speculative);
+        }
         // Before the first List the replay is incomplete, so the marker is sent after that List.
         if self.reconcile.is_ready() {
             AckSender!(self).send_resync_marker(session, self.reconcile.is_complete());

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_proto::validate::machine::{other_identity, other_owner, without_identity};
 use bigfleet_types::{
-    Attribution, ClusterId, Machine, MachineId, MachineState, Observed, Resources, UnixNanos,
+    Attribution, ClusterId, HostNotice, Machine, MachineId, MachineState, Observed, Resources, UnixNanos,
 };
 use tracing::warn;
 
@@ -60,6 +60,10 @@ impl Observer<'_> {
         let reported = &self.ownership.regard(reported);
         let id = &reported.id;
         self.ownership.evidence.foreign.remove(id);
+        if reported.host_notice() == Some(HostNotice::Disowned) {
+            return RollbackHandler!(self).hand_back(now, reported);
+        }
+        self.ownership.evidence.disowned.remove(id);
         let is_known = self.inventory.get(id).is_some();
         if other_owner(reported).is_some() || !(is_known || self.ownership.owns(reported)) {
             self.ownership.skip(reported);

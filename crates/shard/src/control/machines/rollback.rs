@@ -1,7 +1,10 @@
 //! Ends in-flight operations that will not complete: rolls them back, or removes their machine.
 
+use std::sync::Arc;
+
 use bigfleet_engine::Event;
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
+use tracing::info;
 
 use crate::control::effects::messages::OperatorSender;
 use crate::control::effects::recorder::ActionRecorder;
@@ -86,6 +89,27 @@ impl RollbackHandler<'_> {
         self.disown(now, &machine.id);
         if let Some(cluster) = machine.cluster.clone().filter(|_| machine.state != MachineState::Failed) {
             self.ownership.evidence.foreign.insert(machine.id.clone(), cluster);
+        }
+    }
+
+    /// Forgets a machine whose host something else manages now, and lets the operator remove its marks from the Node.
+    pub(crate) fn hand_back(&mut self, now: UnixNanos, machine: &Arc<Machine>) {
+        let id = &machine.id;
+        if self.inventory.get(id).is_some() {
+            info!(machine = %id, "the provider has handed the machine's host back; forgetting it");
+            // Without the notice, the operator would take the end of the binding for the end of the host.
+            MachineUpdater!(self)
+                .change(now, id, |record| Arc::make_mut(&mut record.machine).labels = machine.labels.clone());
+        }
+        self.disown(now, id);
+        let evidence = &mut self.ownership.evidence;
+        evidence.claims.remove(id);
+        evidence.leftovers.remove(id);
+        evidence.disowned.insert(id.clone(), machine.clone());
+        if let Some(cluster) = &machine.cluster {
+            // The notices that are replayed come from `disowned`, which is as current as the provider's List.
+            self.tombstones.forget(cluster, id);
+            OperatorSender!(self).send_node_state(cluster, machine, MachineState::Speculative);
         }
     }
 

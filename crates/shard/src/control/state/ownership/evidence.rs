@@ -2,8 +2,9 @@
 //! host may be drained, deleted or given to another cluster.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, MachineId, MachineState, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 
 use crate::control::state::denial::Denial;
 use crate::control::state::inventory::host::Reports;
@@ -76,6 +77,8 @@ pub(crate) struct Evidence {
     pub(crate) leftovers: BTreeMap<MachineId, Leftover>,
     /// The machines of another installation, with the cluster id that it uses. They are not in the inventory.
     pub(crate) foreign: BTreeMap<MachineId, ClusterId>,
+    /// The machines whose hosts their provider has handed over to something else. They are not in the inventory.
+    pub(crate) disowned: BTreeMap<MachineId, Arc<Machine>>,
     /// How many hosts clusters had, or have nodes on, that the provider has not shown. These count against limits.
     pub(crate) unlisted: usize,
     /// Whether the machines of an unaccounted cluster may be among the Idle hosts.
