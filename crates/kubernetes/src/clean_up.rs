@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::clock::SystemClock;
-use bigfleet_operator::clean_up::{Marks, is_awaited};
+use bigfleet_operator::clean_up::{Marks, is_awaited, membership};
 use bigfleet_operator::io;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Node;
@@ -61,6 +61,31 @@ pub async fn run(client: Client, namespace: &str, wait: Duration) -> Result<Summ
         leadership.release().await;
     }
     result
+}
+
+/// Removes all marks of the operator from a Node that is handed back while no operator does that. Returns whether it had any.
+///
+/// # Errors
+/// The patch failed, as it does if the Node has changed since it was read.
+pub async fn hand_back(client: &Client, object: &Node) -> Result<bool, Error> {
+    let node = convert::node(object);
+    let (marks, (labels, annotations)) = (Marks::of(&node), membership(&node));
+    if marks.is_none() && labels.is_empty() && annotations.is_empty() {
+        return Ok(false);
+    }
+    let mut patch = removal(object, &marks.unwrap_or_default());
+    for (field, keys) in [("labels", labels), ("annotations", annotations)] {
+        keys.into_iter().for_each(|key| patch["metadata"][field][key] = Value::Null);
+    }
+    match Api::<Node>::all(client.clone())
+        .patch(&node.name, &PatchParams::default(), &Patch::Merge(patch))
+        .await
+    {
+        Err(error) if !matches!(&error, kube::Error::Api(status) if status.code == 404) => {
+            Err(failed(&format!("patch the Node {}", node.name), &error))
+        }
+        _ => Ok(true),
+    }
 }
 
 fn failed(what: &str, error: &kube::Error) -> Error {

@@ -2,8 +2,8 @@
 
 use crate::io::{Node, Phase, UpcomingNode};
 use crate::node_annotations::{
-    CORDONED_BY, DEADLINE, INSTRUCTION, NO_LOAD_BALANCERS, OUR_EXCLUSION, is_excluded, is_our_cordon,
-    is_our_exclusion,
+    ADOPTED, CORDONED_BY, DEADLINE, INSTRUCTION, KEEP_UNTIL, NO_LOAD_BALANCERS, OUR_EXCLUSION, is_excluded,
+    is_our_cordon, is_our_exclusion,
 };
 use crate::node_labels;
 use crate::placement::{CANDIDATE_TAINT, SHUTDOWN_TAINT, STEERING_TAINT};
@@ -39,6 +39,15 @@ impl Marks {
         }
         (marks != Self::default()).then_some(marks)
     }
+}
+
+/// The keys of the labels, and those of the annotations, that the operator puts on every Node that it manages. They go
+/// when the Node is handed back, and stay after an uninstallation.
+#[must_use]
+pub fn membership(node: &Node) -> (Vec<&str>, Vec<&str>) {
+    let labels = node.labels.keys().map(String::as_str).filter(|key| key.starts_with("bigfleet.lucy.sh/"));
+    let annotations = [ADOPTED, KEEP_UNTIL].into_iter().filter(|key| node.annotations.contains_key(*key));
+    (labels.collect(), annotations.collect())
 }
 
 /// Whether a machine's Node has yet to register. It may do so with a taint from its bootstrap data.

@@ -13,6 +13,7 @@ mod counters;
 mod demand;
 mod drain;
 mod evidence;
+mod hand_back;
 mod hints;
 mod leftovers;
 mod linking;
@@ -127,6 +128,8 @@ pub struct Core {
     /// The machine of each node, by node name.
     owners: HashMap<String, MachineId>,
     leftovers: Leftovers,
+    /// The Nodes whose machines were disowned.
+    disowned: BTreeSet<String>,
     unmatched: unmatched::Unmatched,
     hints: BTreeMap<String, Hint>,
     writes: Writes,
@@ -192,6 +195,7 @@ impl Core {
             machines: BTreeMap::new(),
             owners: HashMap::new(),
             leftovers: Leftovers::default(),
+            disowned: BTreeSet::new(),
             unmatched: unmatched::Unmatched::default(),
             hints: BTreeMap::new(),
             writes: Writes::default(),
@@ -453,6 +457,7 @@ impl Core {
             self.find_leftovers(now);
             self.report_unmatched(now);
         }
+        self.review_disowned(now);
         self.sweep_hints(now);
     }
 

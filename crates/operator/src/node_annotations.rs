@@ -17,8 +17,13 @@ const US: &str = "bigfleet-operator";
 pub(crate) const OUR_EXCLUSION: &str = "bigfleet.lucy.sh/excluded-from-load-balancers";
 /// The service controller ignores cordons and readiness, and removes a node from load balancers only for this label.
 pub(crate) const NO_LOAD_BALANCERS: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+/// Marks the Node of a machine that was bought for another pool. Its value is the time of the machine's binding, because a
+/// reused host may get its old Node back.
+pub(crate) const ADOPTED: &str = "bigfleet.lucy.sh/adopted-binding";
+/// Until this time, in RFC 3339, a node that has pods is not scaled down. Set after a scale-down failed.
+pub(crate) const KEEP_UNTIL: &str = "bigfleet.lucy.sh/keep-until";
 
-/// The value that the operator gives that label.
+/// The value that the operator gives [`NO_LOAD_BALANCERS`].
 pub(crate) const EXCLUDED_BY_US: &str = "bigfleet";
 
 /// Whether a node has the label that takes it out of load balancers.

@@ -4,7 +4,7 @@ use sha2::{Digest as _, Sha256};
 
 use std::collections::BTreeMap;
 
-use bigfleet_types::{keys, provider};
+use bigfleet_types::{HostNotice, keys, provider};
 
 use crate::io::Node;
 
@@ -52,6 +52,11 @@ pub(crate) fn machine_label(node: &Node) -> Option<MachineLabel> {
 /// The provider of a machine with these labels.
 pub(crate) fn provider(labels: &BTreeMap<String, String>) -> &str {
     labels.get(keys::PROVIDER).map_or(provider::DEFAULT, String::as_str)
+}
+
+/// What the platform does with the host of a machine with these labels.
+pub(crate) fn host_notice(labels: &BTreeMap<String, String>) -> Option<HostNotice> {
+    HostNotice::from_label(labels.get(keys::HOST_NOTICE)?)
 }
 
 /// The label whose value tells a machine's instance type from those of all providers.
@@ -110,6 +115,12 @@ pub(crate) fn is_subdomain(text: &str) -> bool {
 /// Whether the node belongs to the control plane. Such a node is never drained.
 pub(crate) fn is_control_plane(node: &Node) -> bool {
     CONTROL_PLANE_KEYS.iter().any(|key| node.labels.contains_key(*key))
+}
+
+/// The NodePool of a node that Karpenter has launched. BigFleet's other nodes have only the first of these labels.
+pub(crate) fn node_pool(node: &Node) -> Option<&str> {
+    let name = node.labels.get(keys::POOL_KARPENTER)?;
+    node.labels.contains_key("karpenter.sh/registered").then_some(name)
 }
 
 /// The labels that every kubelet sets, with their usual values.

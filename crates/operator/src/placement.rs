@@ -454,6 +454,10 @@ impl Placement {
             && self.cluster.misannotated.is_empty())
     }
 
+    pub(crate) fn patch_node(&mut self, patch: NodePatch) {
+        self.effects.push(Effect::PatchNode(patch));
+    }
+
     pub(crate) fn drain_effects(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.effects)
     }

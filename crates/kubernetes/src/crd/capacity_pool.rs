@@ -185,7 +185,7 @@ fn spec() -> Value {
             "weight": number("A pod uses the pool with the highest weight that can serve it.", 1, 100),
             "replicas": number("A fixed number of nodes. Pods then add none.", 0, 100_000),
             "minNodes": number("The number of nodes that the pool keeps without pods.", 0, 100_000),
-            "accelerators": word("With OnRequest, only pods that ask for an accelerator get a machine with one.", &["Always", "OnRequest"]),
+            "accelerators": word("With OnRequest, only pods that ask for an accelerator get a machine with one. With LastResort, other pods get one, or a metal type, if nothing else fits.", &["Always", "OnRequest", "LastResort"]),
             "limits": limits,
             "template": template(),
             "disruption": disruption(),

@@ -127,7 +127,9 @@ impl Core {
             self.machines.get(id).is_some_and(|machine| matches!(machine.frame, Some((_, Verdict::Put(_)))))
         };
         let mut unbound = Unbound::default();
-        for node in self.nodes.all().filter(|node| !is_control_plane(node)) {
+        for node in
+            self.nodes.all().filter(|node| !is_control_plane(node) && !self.disowned.contains(&node.name))
+        {
             let Some(id) = machine_of(node).filter(|id| !is_described(id)) else { continue };
             if !self.may_run_pods(node, Some(&id)) {
                 if node.ready {

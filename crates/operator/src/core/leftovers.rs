@@ -244,7 +244,10 @@ impl Core {
     /// Finds the leftovers of releases that this process has not seen. Call it only after a complete replay.
     pub(super) fn find_leftovers(&mut self, now: UnixNanos) {
         self.leftovers.released.retain(|_, released| now.since(released.at) < RELEASE_MEMORY);
-        let unowned = self.nodes.all().filter(|node| !self.owners.contains_key(&node.name));
+        let unowned = self
+            .nodes
+            .all()
+            .filter(|node| !self.owners.contains_key(&node.name) && !self.disowned.contains(&node.name));
         for node in unowned.filter(|node| !node_labels::is_control_plane(node)) {
             let (label, was_drained) = (machine_label(node), is_our_cordon(node));
             if self.leftovers.contains(&node.name) || !(was_drained || (label.is_some() && !node.ready)) {

@@ -131,6 +131,7 @@ impl Core {
         });
         if let Some(node) = node.as_ref().filter(|_| is_bound) {
             self.forget_leftover(node);
+            self.disowned.remove(node);
         }
         let Some(machine) = self.machines.get_mut(id).filter(|machine| machine.node != node) else {
             return false;
@@ -179,8 +180,9 @@ impl Core {
         let is_missing = |(key, value): &(&String, &String)| {
             // Nodes that joined under an older release lack Karpenter's label.
             (node_labels::is_set_by_operator(key, value)
-                || (is_single_use && node_labels::is_set_by_kubelet(key, value) && *key != keys::OUTDATED)
+                || (is_single_use && node_labels::is_set_by_kubelet(key, value))
                 || [keys::CAPACITY_TYPE_KARPENTER, keys::PROVIDER].contains(&key.as_str()))
+                && ![keys::OUTDATED, keys::HOST_NOTICE].contains(&key.as_str())
                 && !node.labels.contains_key(*key)
         };
         let mut labels: BTreeMap<String, String> =

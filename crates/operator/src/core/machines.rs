@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::NodeStateUpdate;
 use bigfleet_types::{
-    MachineId, MachineState, NanoDollars, Probability, Quantity, UnixNanos, is_extended, keys,
+    HostNotice, MachineId, MachineState, NanoDollars, Probability, Quantity, UnixNanos, is_extended, keys,
 };
 
 use super::Core;
@@ -15,6 +15,7 @@ use super::drain::{DEADLINE_EXCEEDED, Outcome};
 use super::phase::{Belongs, Verdict, verdict};
 use super::writes::Key;
 use crate::io::{Phase, UpcomingNode, Write};
+use crate::node_labels;
 
 /// Error messages are truncated to this many bytes.
 const ERROR_BYTES: usize = 1024;
@@ -76,6 +77,9 @@ impl Core {
             id if id == self.config.cluster.as_str() => Belongs::Us,
             _ => Belongs::Another,
         };
+        if node_labels::host_notice(&update.labels) == Some(HostNotice::Disowned) {
+            return self.on_disowned(now, &id);
+        }
         let stored = self.upcoming(&id).map(|object| object.phase);
         // A shard with placement sends these states only to end a binding, and repeats them after a
         // reconnect. Other shards also send them for a machine that is about to join.
@@ -259,7 +263,7 @@ impl Core {
         }
     }
 
-    fn forget_machine(&mut self, id: &MachineId) {
+    pub(super) fn forget_machine(&mut self, id: &MachineId) {
         self.machine_gone(id);
         self.to_resolve.remove(id);
         if let Some(node) = self.machines.remove(id).and_then(|machine| machine.node)
@@ -386,7 +390,7 @@ impl Machine {
             .as_ref()
             .map(|(frame, _)| &frame.labels)
             .or(self.stored.as_ref().map(|object| &object.labels));
-        labels.map_or(bigfleet_types::provider::DEFAULT, crate::node_labels::provider)
+        labels.map_or(bigfleet_types::provider::DEFAULT, node_labels::provider)
     }
 
     fn new(confirmed: Duration) -> Self {

@@ -167,12 +167,20 @@ impl Placement {
         let changed = if tick || checks_all {
             self.due.update(now, pools, cluster, machines)
         } else {
-            self.due.update_some(now, pools, cluster, settled.iter().filter_map(|id| machines.all.get(id)))
+            let noticed = machines.changed.iter().filter_map(|id| machines.all.get(id));
+            let settled = settled.iter().filter_map(|id| machines.all.get(id));
+            self.due.update_some(
+                now,
+                pools,
+                cluster,
+                settled.chain(noticed.filter(|one| one.notice.is_some())),
+            )
         };
         for node in changed {
             self.machines.touch(&node);
             self.disruption.invalidate();
         }
+        self.pending.deadlines.observe_machines(&self.machines);
         self.outages.update(now, &self.machines, &self.cluster);
         let mass_failure = self.outages.mass_failure != MassFailure::None;
         if mass_failure && !self.stats.mass_failure {

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{HostNotice, UnixNanos};
 
 use super::protection::{self, is_requested};
 use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
-use crate::node_labels::is_control_plane;
+use crate::node_labels::{is_control_plane, node_pool};
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::machines::{Health, Machine, Machines};
 use crate::placement::model::outages::is_mass;
@@ -25,6 +25,8 @@ pub(crate) struct Due {
     pub(super) nodes: ByNode<(Reason, UnixNanos)>,
     /// Those that have been due for their pool's `terminationGracePeriod`.
     overdue: BTreeSet<Arc<str>>,
+    /// The nodes that only their platform may remove, each with the reason. No grace period ends that.
+    left_alone: ByNode<&'static str>,
     /// Whether so many nodes are unhealthy or unready that the cause is probably not in the machines.
     pub(super) is_mass_failure: bool,
 }
@@ -33,6 +35,15 @@ pub(crate) struct Due {
 fn minor_version(text: &str) -> Option<(u32, u32)> {
     let mut numbers = text.trim_start_matches('v').split(|c: char| !c.is_ascii_digit());
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+fn reason_to_leave_alone(pools: &Pools, machine: &Machine, node: &Node) -> Option<&'static str> {
+    if machine.notice == Some(HostNotice::Leaving) {
+        return Some("its platform is removing it");
+    }
+    // The operator sees this some seconds before the provider's word arrives.
+    let is_unparked = node_pool(node).is_some_and(|name| pools.node_pools.contains_key(name));
+    is_unparked.then_some("its NodePool is not parked, so Karpenter manages it")
 }
 
 impl Due {
@@ -54,8 +65,16 @@ impl Due {
         self.is_overdue(&node.name) || node.object.as_deref().is_some_and(is_requested)
     }
 
+    /// Why only its platform may remove a node.
+    pub(super) fn left_alone(&self, node: &str) -> Option<&'static str> {
+        self.left_alone.get(node).copied()
+    }
+
     /// The protection of a node itself, unless it has ended.
     pub(super) fn node_protection(&self, node: &Node) -> Option<String> {
+        if let Some(why) = self.left_alone(&node.name) {
+            return Some(why.to_owned());
+        }
         protection::of_node(node).filter(|_| !self.is_overdue(&node.name) || is_control_plane(node))
     }
 
@@ -81,6 +100,7 @@ impl Due {
         let is_gone = |node: &Arc<str>| machines.of_node(node).is_none() || cluster.node(node).is_none();
         changed.extend(self.nodes.extract_if(.., |node, _| is_gone(node)).map(|(node, _)| node));
         self.overdue.retain(|node| self.nodes.contains_key(node));
+        self.left_alone.retain(|node, _| !is_gone(node));
         let with_node =
             machines.all.values().filter_map(|one| Some((one, cluster.node(one.node.as_deref()?)?.0)));
         let failing = with_node
@@ -105,7 +125,15 @@ impl Due {
             let Some((node, object)) = machine.node.as_deref().and_then(|name| cluster.node(name)) else {
                 continue;
             };
-            let reason = self.check(now, pools, machine, node, object);
+            let why = reason_to_leave_alone(pools, machine, object);
+            let before = match why {
+                Some(why) => self.left_alone.insert(node.name.clone(), why),
+                None => self.left_alone.remove(&node.name),
+            };
+            if before != why {
+                changed.push(node.name.clone());
+            }
+            let reason = self.check(now, pools, machine, node, object).filter(|_| why.is_none());
             if reason != self.reason(&node.name) {
                 let since = self.nodes.remove(&node.name).map_or(now, |(_, since)| since);
                 self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, since))));
@@ -146,9 +174,11 @@ impl Due {
         };
         let is_drifted = || {
             let versions = minor_version(&node.status.kubelet_version).zip(self.server);
+            let has_old_recipe = self.revisions.is_outdated(machine.bound_at)
+                || versions.is_some_and(|(own, server)| own < server);
             machine.is_outdated
-                || self.revisions.is_outdated(machine.bound_at)
-                || versions.is_some_and(|(own, server)| own < server)
+                // Karpenter chooses the image and the bootstrap data, so a new node would be the same.
+                || (has_old_recipe && node_pool(object).is_none())
                 || pool.is_some_and(|pool| pool.is_drifted(&machine.labels, object))
         };
         if machine.health != Health::Healthy || interruption_deadline(object).is_some() {
@@ -159,6 +189,8 @@ impl Due {
             Some(Reason::Requested)
         } else if policy.drift && is_drifted() {
             Some(Reason::Drifted)
+        } else if machine.notice == Some(HostNotice::Expiring) {
+            Some(Reason::Expired)
         } else {
             policy.expire_after.filter(|limit| age >= *limit).map(|_| Reason::Expired)
         }

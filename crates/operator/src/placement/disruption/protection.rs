@@ -6,14 +6,13 @@ use bigfleet_types::{PenaltyBucket, UnixNanos, keys};
 
 use super::rollouts;
 use crate::io::Node;
+use crate::node_annotations::KEEP_UNTIL;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::matching::{selects, tolerates_cordon};
 use crate::placement::model::objects::{Budget, PodSpec, Readiness};
 use crate::placement::model::workloads::serves;
 use crate::placement::scheduling::device_needs::DeviceNeeds;
 
-/// Until this time, in RFC 3339, a node that has pods is not scaled down. Set after a scale-down failed.
-pub(super) const KEEP_UNTIL: &str = "bigfleet.lucy.sh/keep-until";
 /// With `"true"`, the node is replaced in spite of its own protections.
 pub(super) const REPLACE: &str = "bigfleet.lucy.sh/replace";
 const NODE_ANNOTATIONS: [&str; 2] =

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{
-    MachineId, NanoDollars, PenaltyBucket, Probability, Resources, UnixNanos, is_extended, keys,
+    HostNotice, MachineId, NanoDollars, PenaltyBucket, Probability, Resources, UnixNanos, is_extended, keys,
 };
 use hashbrown::HashMap;
 
@@ -21,7 +21,7 @@ use super::quantities::parse;
 use super::zones;
 use crate::io::{Node, UpcomingNode};
 use crate::node_annotations::{interruption_deadline, is_our_cordon};
-use crate::node_labels::{machine_label, type_key};
+use crate::node_labels::{host_notice, machine_label, type_key};
 
 /// A provider announces an interruption by raising a machine's probability to this, in billionths, or more.
 const NOTICE: u32 = 900_000_000;
@@ -82,6 +82,7 @@ pub(crate) struct Machine {
     pub(crate) was_used: bool,
     /// Whether its provider would now launch a different host.
     pub(crate) is_outdated: bool,
+    pub(crate) notice: Option<HostNotice>,
     /// Whether a Node was seen that registered for this binding.
     had_node: bool,
     configured_at: Option<UnixNanos>,
@@ -188,6 +189,7 @@ impl Machines {
             self.by_node.extend(machine.node.clone().map(|node| (node, view.id.clone())));
         }
         machine.is_outdated = view.object.labels.contains_key(keys::OUTDATED);
+        machine.notice = host_notice(&view.object.labels).filter(|_| view.binding == Binding::Configured);
         if machine.labels != view.object.labels || is_new {
             // Another pool may have adopted it since.
             if let Some(pool) = view.object.labels.get(keys::POOL)
@@ -197,6 +199,7 @@ impl Machines {
             }
             machine.labels.clone_from(&view.object.labels);
             machine.labels.remove(keys::OUTDATED);
+            machine.labels.remove(keys::HOST_NOTICE);
             if !view.object.taints.is_empty() {
                 let taints = Vec::from_iter(view.object.taints.iter().map(print_taint));
                 machine.labels.insert(keys::TAINTS.to_owned(), taints.join(","));
@@ -386,6 +389,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         recovered_at: None,
         was_used: is_old,
         is_outdated: false,
+        notice: None,
         // Its Node may have been deleted while the operator was down.
         had_node: view.object.node.is_some() && view.node.is_none(),
         configured_at: None,

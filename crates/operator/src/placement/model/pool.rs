@@ -90,8 +90,20 @@ impl CapacityPool {
         &self,
         pods: impl IntoIterator<Item = &'p PodSpec>,
     ) -> Result<Vec<Option<String>>, String> {
+        self.rejections_given(pods, false)
+    }
+
+    /// [`Self::rejections`] for machines that have all of a cloud's labels if `has_cloud_labels`, as Karpenter's do.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn rejections_given<'p>(
+        &self,
+        pods: impl IntoIterator<Item = &'p PodSpec>,
+        has_cloud_labels: bool,
+    ) -> Result<Vec<Option<String>>, String> {
         let pool = Pool::parse(self, &DisruptionPolicy::default())?;
-        Ok(pods.into_iter().map(|pod| pool.admits(pod, false).err()).collect())
+        Ok(pods.into_iter().map(|pod| pool.admits(pod, has_cloud_labels).err()).collect())
     }
 
     /// A test of machines against the pool's requirements. It is given a function that reads a machine's label or
@@ -128,6 +140,20 @@ impl CapacityPool {
     }
 }
 
+/// Which pods get a machine with an accelerator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum Accelerators {
+    #[default]
+    Always,
+    /// Those that ask for one.
+    OnRequest,
+    /// Those for which no other machine can be had. The same applies to metal types.
+    LastResort,
+}
+
+/// The attribute that tells metal types from others.
+pub(crate) const SIZE: &str = "bigfleet.lucy.sh/instance-size";
+
 /// A valid pool.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pool {
@@ -147,8 +173,7 @@ pub(crate) struct Pool {
     pub(crate) min_nodes: usize,
     /// It has `replicas`, so pods add no machine to it.
     pub(crate) is_static: bool,
-    /// Only pods that ask for an accelerator get a machine with one.
-    pub(crate) reserves_accelerators: bool,
+    pub(crate) accelerators: Accelerators,
     pub(crate) policy: DisruptionPolicy,
     /// Changes with everything that the template puts on a Node.
     pub(crate) revision: String,

@@ -13,7 +13,9 @@ use super::io::{Config, PoolMode};
 use super::matching::{Taint, holds, parse_taints};
 use super::objects::Labels;
 use super::policy::DisruptionPolicy;
-use super::pool::{CapacityPool, Pool, REVISION, describe, implied_value, is_machine_key};
+use super::pool::{
+    Accelerators, CapacityPool, Pool, REVISION, SIZE, describe, implied_value, is_machine_key,
+};
 use super::prices::Prices;
 use super::supply::Supply;
 use super::zones::Zones;
@@ -52,6 +54,8 @@ pub(crate) struct PoolState {
     pub(crate) conditions: Vec<NodeCondition>,
     /// The keys of its requirements that no machine declares. As in Karpenter, the pool gives its nodes a value.
     pub(crate) chosen_keys: BTreeSet<String>,
+    /// With [`Accelerators::LastResort`], the conditions that exclude its accelerator and metal types, if it has any.
+    pub(crate) ordinary: Vec<NodeCondition>,
     pub(crate) problem: Option<Problem>,
     /// Behind a mutex, because the public `Core` is `Sync`.
     estimates: Mutex<Estimates>,
@@ -75,6 +79,9 @@ impl PoolState {
         let chosen_keys = chosen.into_iter().map(|one| one.key.clone()).collect();
         let conditions = on_machines.into_iter().map(|one| for_row(one, catalogue)).collect();
         let mut this = Self { spec, kinds, conditions, chosen_keys, problem, ..Self::default() };
+        if this.spec.accelerators == Accelerators::LastResort {
+            this.ordinary = ordinary(&this.kinds);
+        }
         if catalogue.listed() == 0 {
             this.problem =
                 Some(("NoMatchingMachine", "the shard's providers have listed no machine".to_owned()));
@@ -157,6 +164,20 @@ impl PoolState {
         };
         by_demand.entry(demand).or_insert_with_key(estimate).clone()
     }
+}
+
+fn ordinary(kinds: &Prices) -> Vec<NodeCondition> {
+    let excluding = |key: &str, is_special: fn(&str) -> bool| {
+        let values = kinds.values(key).into_iter().flatten().filter(|value| is_special(value));
+        let values = Vec::from_iter(values.map(str::to_owned));
+        (!values.is_empty()).then(|| NodeCondition {
+            key: key.to_owned(),
+            operator: "NotIn".to_owned(),
+            values,
+        })
+    };
+    let accelerators = excluding(attributes::ACCELERATOR, |value| value == "true");
+    accelerators.into_iter().chain(excluding(SIZE, |size| size.contains("metal"))).collect()
 }
 
 /// Rows have neither `Gt` and `Lt` nor implied values, so such a requirement lists the catalogue's values.
@@ -365,6 +386,9 @@ fn catalogue_keys(
     invalid: &mut BTreeMap<String, String>,
 ) -> BTreeSet<String> {
     let mut keys = BTreeSet::from([attributes::ARCH, attributes::ACCELERATOR].map(str::to_owned));
+    if valid.iter().any(|pool| pool.accelerators == Accelerators::LastResort) {
+        keys.insert(SIZE.to_owned());
+    }
     let required = |pool: &Pool| {
         BTreeSet::from_iter(
             pool.requirements

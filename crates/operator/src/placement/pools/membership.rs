@@ -10,7 +10,7 @@ use bigfleet_types::attributes::Hardware;
 use bigfleet_types::{MachineId, UnixNanos, keys};
 
 use crate::io::Node;
-use crate::node_annotations::print_time;
+use crate::node_annotations::{ADOPTED, print_time};
 use crate::node_labels;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::instance_types::InstanceTypes;
@@ -23,9 +23,8 @@ use crate::placement::model::pools::{PoolState, Pools};
 
 /// A patch is sent again if the watch has not shown it after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
-/// Marks the Node of a machine that was bought for another pool. Its value is the time of the machine's binding, because a
-/// reused host may get its old Node back.
-const ADOPTED: &str = "bigfleet.lucy.sh/adopted-binding";
+/// Karpenter's manual has users put this taint into their user data, because Karpenter removes it once it has labelled the Node.
+const UNREGISTERED_TAINT: &str = "karpenter.sh/unregistered";
 
 /// Adds what a machine's pool and provider declare to its request for bootstrap data.
 ///
@@ -96,6 +95,10 @@ fn matching_pool<'p>(
 
 /// The pool of a machine that has a node: its present one, the one that has adopted the node earlier, or one that does so now.
 fn pool_of(pools: &Pools, machine: &Machine, node: &Node, types: &InstanceTypes) -> Option<Arc<str>> {
+    // A host that Karpenter has launched stays in the pool of its NodePool, whatever template it has.
+    if let Some(name) = node_labels::node_pool(node) {
+        return machine.pool.clone().filter(|own| **own == *name).or_else(|| Some(name.into()));
+    }
     let labelled = node.labels.get(keys::POOL).map(String::as_str);
     let exists = |name: &&str| !pools.is_deleted(name);
     let adopted =
@@ -122,8 +125,15 @@ fn patch(
     let (pool, revision) = (&pool.spec, node.labels.get(REVISION));
     let is_complete =
         revision.is_some() && node.labels.get(keys::POOL).is_some_and(|name| **name == *pool.name);
+    let unregistered =
+        Vec::from_iter(node.taints.iter().filter(|taint| taint.0 == UNREGISTERED_TAINT).cloned());
     if is_complete && (machine.health != Health::Joining || has_pods || revision != Some(&pool.revision)) {
-        return None;
+        return (!unregistered.is_empty()).then(|| NodePatch {
+            node: node.name.clone(),
+            uid: node.uid.clone(),
+            removed_taints: unregistered,
+            ..NodePatch::default()
+        });
     }
     let mut labels =
         if machine.label(keys::POOL).is_some() { machine.labels.clone() } else { attributes(machine, node) };
@@ -144,7 +154,9 @@ fn patch(
     if machine.label(keys::POOL).is_some_and(|name| *name != *pool.name) {
         annotations.insert(ADOPTED.to_owned(), binding_time(machine));
     }
-    (!patch.labels.is_empty() || !added_taints.is_empty()).then(|| NodePatch {
+    let has_changes = !patch.labels.is_empty() || !added_taints.is_empty() || !unregistered.is_empty();
+    patch.removed_taints.extend(unregistered);
+    has_changes.then(|| NodePatch {
         node: node.name.clone(),
         uid: node.uid.clone(),
         annotations,

@@ -6,9 +6,10 @@ use bigfleet_types::{PenaltyBucket, is_extended};
 
 use super::requirements::{Conditions, RequirementBuilder};
 use super::search::Search;
-use super::target::wants_accelerator;
+use super::target::{requests_device, wants_accelerator};
 use crate::io::NodeCondition;
 use crate::placement::model::objects::PodSpec;
+use crate::placement::model::pool::Accelerators;
 use crate::placement::model::pools::PoolState;
 use crate::placement::model::prices::Prices;
 
@@ -107,20 +108,35 @@ impl<'a> RequirementBuilder<'a> {
             return Err(why.clone());
         }
         let (mut usable, mut lowest) = (Vec::new(), Err(String::new()));
-        let wants_accelerator =
-            batch.shares_accelerator || (pool.spec.reserves_accelerators && wants_accelerator(spec));
+        let wants_accelerator = batch.shares_accelerator
+            || (pool.spec.accelerators == Accelerators::OnRequest && wants_accelerator(spec));
         // Sizes that are close share an estimate.
         let pods = (batch.pods as u64).next_power_of_two();
-        for conditions in self.alternatives(spec, search, more, may_probe)? {
-            let estimate = self.resolve(&conditions, wants_accelerator).and_then(|(on_machine, _)| {
-                pool.estimate((on_machine, spec.requests.clone(), batch.penalty, pods), &self.types.zones)
-            });
+        let estimate_for = |conditions: &Conditions| {
+            let (on_machine, _) = self.resolve(conditions, wants_accelerator)?;
+            pool.estimate((on_machine, spec.requests.clone(), batch.penalty, pods), &self.types.zones)
+        };
+        let mut alternatives = self.alternatives(spec, search, more, may_probe)?;
+        let mut last_resort = Vec::new();
+        if !pool.ordinary.is_empty() && !batch.shares_accelerator && !requests_device(spec) {
+            let ordinary = alternatives.iter().map(|one| [&one[..], &pool.ordinary].concat());
+            let ordinary = Vec::from_iter(ordinary.filter(|one| estimate_for(one).is_ok()));
+            if !ordinary.is_empty() {
+                last_resort = std::mem::replace(&mut alternatives, ordinary);
+            }
+        }
+        for conditions in alternatives {
+            let estimate = estimate_for(&conditions);
             usable.extend(estimate.is_ok().then_some(conditions));
             lowest = match (lowest, estimate) {
                 (Ok(known), Ok(cost)) => Ok(cost.min(known)),
                 (Ok(cost), Err(_)) | (Err(_), Ok(cost)) => Ok(cost),
                 (Err(first), Err(why)) => Err(if first.is_empty() { why } else { first }),
             };
+        }
+        // The ordinary types may be sold out. A replacement is one request, and can wait for them.
+        if may_probe {
+            usable.extend(last_resort.into_iter().filter(|one| estimate_for(one).is_ok()));
         }
         Ok((lowest?, usable))
     }
@@ -144,7 +160,7 @@ impl<'a> RequirementBuilder<'a> {
             .find(|pool| pool.spec.admits(spec, true).is_ok() && !is_too_small(pool))
         {
             Some(pool) => Err(format!(
-                "Karpenter's NodePool {} serves it; to move that pool to BigFleet, set its limits to zero",
+                "Karpenter's NodePool {} serves it; to move that pool to BigFleet, run `bigfleet migrate take-over`",
                 pool.spec.name
             )),
             None => Ok(()),

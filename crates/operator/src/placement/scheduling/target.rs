@@ -14,7 +14,7 @@ use crate::io::NodeCondition;
 use crate::placement::model::listing::Row;
 use crate::placement::model::matching::{self, holds, parse_taints, print_taint};
 use crate::placement::model::objects::{Labels, PodSpec};
-use crate::placement::model::pool::{canonical, choose_value, describe};
+use crate::placement::model::pool::{Accelerators, canonical, choose_value, describe};
 use crate::placement::model::requests::Penalties;
 
 /// What a row is for, apart from its conditions.
@@ -35,9 +35,13 @@ pub(crate) fn wants_accelerator(spec: &PodSpec) -> bool {
             && (key == keys::INSTANCE_TYPE
                 || ["gpu", "accelerator", "-family", "-category"].iter().any(|part| key.contains(part)))
     };
-    spec.resource_claims
-        || spec.requests.iter().any(|(name, _)| is_extended(name.as_str()))
-        || matching::label_terms(spec).iter().flatten().any(names_hardware)
+    requests_device(spec) || matching::label_terms(spec).iter().flatten().any(names_hardware)
+}
+
+/// Network interfaces are requested like devices, and ordinary machines have them.
+pub(super) fn requests_device(spec: &PodSpec) -> bool {
+    let is_device = |name: &str| is_extended(name) && !name.starts_with("vpc.amazonaws.com/");
+    spec.resource_claims || spec.requests.iter().any(|(name, _)| is_device(name.as_str()))
 }
 
 impl RequirementBuilder<'_> {
@@ -67,7 +71,7 @@ impl RequirementBuilder<'_> {
                 choose_value(&all).ok_or_else(|| all.last().map(|one| refuse(one)).unwrap_or_default())?;
             chosen.extend(value.map(|value| (key.clone(), value)));
         }
-        if pool.spec.reserves_accelerators && !wants_accelerator {
+        if pool.spec.accelerators == Accelerators::OnRequest && !wants_accelerator {
             rest.push(condition(attributes::ACCELERATOR, "In", ["false"]));
         }
         Ok((rest, chosen))

@@ -1,8 +1,9 @@
 //! Ends the waits of the previous rollout when there is a new revision, which may be the fix for what they wait for.
 
 use super::Lifecycle;
+use crate::node_annotations::KEEP_UNTIL;
 use crate::placement::disruption::context::DisruptionContext;
-use crate::placement::disruption::protection::{self, KEEP_UNTIL};
+use crate::placement::disruption::protection;
 use crate::placement::disruption::record::{Move, Stage};
 use crate::placement::model::io::{Effect, NodePatch};
 use crate::placement::model::reason::Reason;

@@ -63,7 +63,7 @@ fn reason_to_keep(
     } else if !is_confirmed && may_be_elsewhere {
         Some("over 20 % of the nodes are unready".to_owned())
     } else if let Some(object) = object {
-        protection::of_node(object)
+        context.due.left_alone(&object.name).map(str::to_owned).or_else(|| protection::of_node(object))
     } else {
         unmatched_node(context, machine)
             .map(|name| format!("the node {name} may be this machine; check its providerID"))

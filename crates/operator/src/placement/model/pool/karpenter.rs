@@ -29,6 +29,8 @@ pub struct Conversion {
     pub changes: Vec<String>,
     /// The name of its node class, which is the provider's matter in BigFleet.
     pub node_class: Option<String>,
+    /// The labels that it selects by and that BigFleet does not derive, each after its field.
+    underived: Vec<(String, String)>,
 }
 
 /// Whether BigFleet knows a label's value for machines whose provider does not declare it.
@@ -54,8 +56,14 @@ impl Conversion {
     /// Converts a NodePool of `karpenter.sh/v1` or `v1beta1`. [`CapacityPool::check`] tells whether the result is valid.
     #[must_use]
     pub fn of(node_pool: &Value) -> Self {
-        let (losses, changes, node_class) = Default::default();
-        let mut this = Self { object: Value::Null, losses, changes, node_class };
+        Self::for_provider(node_pool, |_| false)
+    }
+
+    /// [`Self::of`] for a provider that is known to declare some labels.
+    #[must_use]
+    pub fn for_provider(node_pool: &Value, declares: impl Fn(&str) -> bool) -> Self {
+        let (losses, changes, node_class, underived) = Default::default();
+        let mut this = Self { object: Value::Null, losses, changes, node_class, underived };
         let mut old = this.members("spec", Some(node_pool["spec"].clone()));
         let mut spec = Map::from_iter(UNCHANGED.into_iter().filter_map(|field| old.remove_entry(field)));
         spec.values_mut().for_each(unquote);
@@ -68,6 +76,16 @@ impl Conversion {
         spec.insert("template".to_owned(), this.template(template, disruption.remove("expireAfter")));
         spec.insert("disruption".to_owned(), this.disruption(disruption));
         this.drop_all("spec", &old);
+        // Karpenter makes no difference between types if it has to keep a choice of them.
+        let mut requirements = spec["template"]["spec"]["requirements"].as_array().into_iter().flatten();
+        if requirements.all(|one| one["minValues"].is_null()) {
+            this.or_default(&mut spec, ("spec", "accelerators"), "LastResort".into());
+        }
+        for (path, key) in this.underived.iter().filter(|(_, key)| !declares(key)) {
+            this.losses.push(format!(
+                "{path}: {key} is kept, but BigFleet does not derive it; unless the provider declares it, no machine has it"
+            ));
+        }
         let metadata = this.metadata(&node_pool["metadata"]);
         let kind = "CapacityPool";
         this.object = json!({"apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
@@ -195,13 +213,11 @@ impl Conversion {
         self.check_key(path, key);
     }
 
-    /// Reports a label that one of Karpenter's providers knows for each machine, and BigFleet does not.
+    /// Records a label that one of Karpenter's providers knows for each machine, and BigFleet does not.
     fn check_key(&mut self, path: &str, key: &str) {
         let canonical = attributes::canonical(key);
         if is_machine_key(&canonical) && !is_derived(&canonical) {
-            self.losses.push(format!(
-                "{path}: {key} is kept, but BigFleet does not derive it; unless the provider declares it, no machine has it"
-            ));
+            self.underived.push((path.to_owned(), key.to_owned()));
         }
     }
 

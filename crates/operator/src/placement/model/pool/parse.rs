@@ -7,7 +7,7 @@ use bigfleet_input::{Node, Refused, shown};
 use bigfleet_proto::validate::rollup::{MAX_POOL_LIMITS, MAX_VALUES};
 use bigfleet_types::{Quantity, Resources, Rounding, attributes, is_resource_name, keys, pool};
 
-use super::{CapacityPool, Pool, REVISION, canonical, choose_value, is_machine_key};
+use super::{Accelerators, CapacityPool, Pool, REVISION, canonical, choose_value, is_machine_key};
 use crate::io::NodeCondition;
 use crate::node_labels::{self, short_hash};
 use crate::placement::model::matching::{EFFECTS, Taint};
@@ -47,7 +47,8 @@ impl Pool {
             |node: Node<'_>| node.integer(0, 100_000).map(|count| usize::try_from(count).unwrap_or(0));
         let weight = spec.take("weight", |node| node.integer(1, 100));
         let (replicas, min_nodes) = (spec.take("replicas", count), spec.take("minNodes", count));
-        let accelerators = spec.take("accelerators", |node| one_of(node, &["Always", "OnRequest"]));
+        let accelerators =
+            spec.take("accelerators", |node| one_of(node, &["Always", "OnRequest", "LastResort"]));
         self.limits = spec.take("limits", limits).unwrap_or_default();
         spec.take("disruption", |node| self.policy.read_pool(node));
         spec.take("template", |node| {
@@ -57,7 +58,12 @@ impl Pool {
             template.finish()
         });
         spec.finish()?;
-        (self.weight, self.reserves_accelerators) = (weight.unwrap_or(0), accelerators == Some("OnRequest"));
+        self.weight = weight.unwrap_or(0);
+        self.accelerators = match accelerators {
+            Some("OnRequest") => Accelerators::OnRequest,
+            Some("LastResort") => Accelerators::LastResort,
+            _ => Accelerators::Always,
+        };
         (self.min_nodes, self.is_static) = (replicas.or(min_nodes).unwrap_or(0), replicas.is_some());
         if self.is_static && (weight.is_some() || min_nodes.is_some()) {
             return Err(Refused::at("replicas", "cannot be combined with weight or minNodes; remove one"));
