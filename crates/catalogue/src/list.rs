@@ -2,14 +2,19 @@
 //!
 //! The fake cloud's classes, a plain list and a table are one format: entries whose keys have several spellings.
 
+mod columns;
+mod table;
+
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bigfleet_input::{Limits, Node, Refused, shown, some_of};
-use bigfleet_operator::placement::Labels;
-use bigfleet_types::{CapacityType, NanoDollars, Probability, Resources, Rounding};
+use bigfleet_types::attributes::{self, Hardware};
+use bigfleet_types::{CapacityType, NanoDollars, Probability, Resources, Rounding, keys};
 
-use super::columns::{self, Columns, KEYS, key};
-use super::{labels, table};
+use self::columns::{Columns, KEYS, key};
+use crate::karpenter::{AUTO_MODE_PREFIX, AWS_PREFIX};
+use crate::{Labels, parse_capacity_type};
 
 const MAX_ENTRIES: usize = 50_000;
 /// No machine has less; a smaller amount of memory lacks its unit.
@@ -42,8 +47,22 @@ pub struct Entry {
 }
 
 impl Entry {
-    pub(super) fn is_in(&self, zone: &str) -> bool {
+    /// Whether the entry applies in a zone. Every entry does in an empty one.
+    #[must_use]
+    pub fn is_in(&self, zone: &str) -> bool {
         zone.is_empty() || self.zones.is_empty() || self.zones.iter().any(|own| own == zone)
+    }
+
+    /// The value of a label that depends only on the instance type, under any of its keys.
+    #[must_use]
+    pub fn label(&self, key: &str) -> Option<Cow<'_, str>> {
+        let declared = |key: &str| self.labels.get(key).map(String::as_str);
+        let key = attributes::canonical(key);
+        if [keys::INSTANCE_TYPE, keys::INSTANCE_TYPE_BETA].contains(&&*key) {
+            return Some(self.instance_type.as_str().into());
+        }
+        let attribute = Hardware::new(&self.instance_type, &self.resources).get(&key, declared);
+        attribute.or_else(|| declared(&key.replace(AUTO_MODE_PREFIX, AWS_PREFIX)).map(Cow::Borrowed))
     }
 }
 
@@ -59,8 +78,7 @@ pub struct Catalogue {
     unpriced: Vec<String>,
     /// The rows of AWS's price list for other systems, tenancies and terms.
     other_rows: usize,
-    /// For the built-in list: its region, and where its prices are from.
-    pub(super) source: Option<(&'static str, &'static str)>,
+    source: Option<(&'static str, &'static str)>,
 }
 
 /// An entry while it is read.
@@ -83,7 +101,7 @@ impl Catalogue {
     pub fn built_in() -> Result<Self, String> {
         let source = "EC2 in us-east-1: on-demand as of July 2026 (from aws/karpenter-provider-aws), and spot less the \
                       Spot Advisor's discounts of June 2025 (from alexei-led/spotinfo)";
-        let catalogue = Self::read(include_str!("../../data/aws-us-east-1.csv"))?;
+        let catalogue = Self::read(include_str!("../data/aws-us-east-1.csv"))?;
         Ok(Self { source: Some(("us-east-1", source)), ..catalogue })
     }
 
@@ -139,7 +157,8 @@ impl Catalogue {
     }
 
     /// What was left out of the file, in sentences.
-    pub(super) fn omissions(&self) -> Vec<String> {
+    #[must_use]
+    pub fn omissions(&self) -> Vec<String> {
         let Self { ignored_columns: columns, unpriced, other_rows, .. } = self;
         let named = some_of(unpriced, MAX_NAMED);
         let all = [
@@ -227,20 +246,30 @@ impl Catalogue {
         self.types.values().flatten()
     }
 
-    pub(super) fn has_arm64(&self) -> bool {
-        self.entries().any(|entry| {
-            let declared = labels::architecture(&entry.labels);
-            declared.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type)) == labels::ARM64
-        })
+    pub(crate) fn entries_mut(&mut self, instance_type: &str) -> &mut [Entry] {
+        self.types.get_mut(instance_type).map_or(&mut [], Vec::as_mut_slice)
+    }
+
+    /// One entry of each instance type: the on-demand one, if there is one.
+    pub fn types(&self) -> impl Iterator<Item = &Entry> {
+        self.types.values().filter_map(|entries| representative(entries))
+    }
+
+    /// The entry of [`Self::types`] for a name in any case.
+    #[must_use]
+    pub fn get(&self, instance_type: &str) -> Option<&Entry> {
+        representative(self.types.get(&instance_type.to_lowercase())?)
+    }
+
+    /// For a built-in list: its region, and where its prices are from.
+    #[must_use]
+    pub fn source(&self) -> Option<(&'static str, &'static str)> {
+        self.source
     }
 
     /// The entry of a node. One without a capacity type is on-demand, or else of any type but spot.
-    pub(super) fn find(
-        &self,
-        instance_type: &str,
-        capacity: Option<CapacityType>,
-        zone: &str,
-    ) -> Option<&Entry> {
+    #[must_use]
+    pub fn find(&self, instance_type: &str, capacity: Option<CapacityType>, zone: &str) -> Option<&Entry> {
         let suits = |entry: &&Entry| {
             entry.is_in(zone)
                 && capacity.map_or(entry.capacity_type != CapacityType::Spot, |it| it == entry.capacity_type)
@@ -250,6 +279,10 @@ impl Catalogue {
             (entry.capacity_type != CapacityType::OnDemand, entry.zones.is_empty(), entry.price)
         })
     }
+}
+
+fn representative(entries: &[Entry]) -> Option<&Entry> {
+    entries.iter().min_by_key(|entry| entry.capacity_type != CapacityType::OnDemand)
 }
 
 impl Draft {
@@ -310,7 +343,7 @@ impl Draft {
             "price" => self.price = table::dollars(text)?,
             "spot_price" => self.spot_price = table::dollars(text)?,
             "capacity_type" => {
-                entry.capacity_type = labels::parse_capacity_type(text)
+                entry.capacity_type = parse_capacity_type(text)
                     .ok_or_else(|| wrong("a capacity type; use on-demand, spot, reserved or bare-metal"))?;
             }
             "zones" => {
@@ -319,7 +352,7 @@ impl Draft {
             }
             "arch" => {
                 let name = columns::architecture(text)?;
-                entry.labels.extend(name.map(|name| (labels::ARCH.to_owned(), name.to_owned())));
+                entry.labels.extend(name.map(|name| ("kubernetes.io/arch".to_owned(), name.to_owned())));
             }
             "count" => entry.count = Some(text.parse().map_err(|_| wrong("a whole number of 0 or more"))?),
             "interruption_probability" => {

@@ -97,17 +97,17 @@ pub(crate) fn read(
     })
 }
 
-/// One pod of a workload such as a Deployment, before admission. `None` for a Pod, a DaemonSet, a kind without pods, and
+/// One pod of a workload such as a Deployment, before admission. `None` for a Pod, a kind without pods, and
 /// the ReplicaSets and Jobs that another workload has made.
 pub(crate) fn template(kind: &str, node: Node<'_>) -> Result<Option<Workload>, Refused> {
-    if ["Pod", "PodTemplate", "DaemonSet"].contains(&kind) {
+    if ["Pod", "PodTemplate"].contains(&kind) {
         return Ok(None);
     }
     let controller = Controller::read(kind, node, 0)?.filter(|one| !one.is_generated());
     Ok(controller.and_then(|controller| {
         let (namespace, _, name) = controller.key();
         let name = objects::display(kind, Some(&format!("{namespace}/{name}")));
-        Workload::of(name.into(), &controller.pod("template")).filter(|one| !one.spec.daemon)
+        Workload::of(name.into(), &controller.pod("template"))
     }))
 }
 

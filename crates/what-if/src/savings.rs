@@ -3,24 +3,21 @@
 //! [`report`] prices today's nodes from a [`Catalogue`]. It then gives the same pods to the production operator and
 //! engine, with an empty cluster and the catalogue's machines, and prices what they buy.
 
-mod catalogue;
 mod cluster;
-mod columns;
 mod groups;
 mod labels;
 mod offers;
 mod preferences;
 mod report;
-mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub use bigfleet_catalogue::{Catalogue, Entry};
 use bigfleet_decide::State;
 use bigfleet_operator::placement::{Claim, Observation, Volume};
 use bigfleet_types::{CapacityType, ClusterId, Machine, keys};
 
-pub use self::catalogue::{Catalogue, Entry};
 pub use self::cluster::Cluster;
 use self::cluster::Pod;
 use self::groups::{GROUP, Priced, Today};
@@ -72,7 +69,8 @@ pub fn report(cluster: &Cluster, catalogue: &Catalogue, options: &Options) -> Re
     let has_spot =
         !options.spot && catalogue.entries().any(|entry| entry.capacity_type == CapacityType::Spot);
     let spot = has_spot.then(|| further(Options { spot: true, ..*options })).transpose()?;
-    let arm64 = catalogue.has_arm64().then(|| further(Options { arm64: true, ..*options })).transpose()?;
+    let arm64 =
+        labels::has_arm64(catalogue).then(|| further(Options { arm64: true, ..*options })).transpose()?;
     (report.spot_saving, report.arm64_saving) = (spot, arm64);
     report.prices = report::prices(catalogue, &today);
     Ok(report)

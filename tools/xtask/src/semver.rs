@@ -16,9 +16,12 @@ const RUSTDOC_FLAGS: &str = "-Zunstable-options --output-format=json --document-
 /// The lints that generated wire messages are exempt from: they may gain fields and variants.
 const WIRE_GROWTH: [&str; 2] = ["constructible_struct_adds_field", "enum_variant_added"];
 const WIRE_FILE: &str = "/bigfleet.v1alpha1.rs:";
-/// The items of this file are now re-exported from another crate, which the tool reports as missing.
-/// `crates/decide/tests/it/released_api.rs` checks their signatures instead.
-const MOVED_FILE: &str = "previously in file crates/decide/src/json.rs:";
+/// The items of these files are now re-exported from another crate, which the tool reports as missing. Each crate's
+/// `tests/it/released_api.rs` checks their signatures instead.
+const MOVED_FILES: [&str; 2] = [
+    "previously in file crates/decide/src/json.rs:",
+    "previously in file crates/what-if/src/savings/catalogue.rs:",
+];
 
 /// Checks every library of these releases, and fails with the changes that would break a user's program.
 pub(crate) fn run(releases: &[String]) -> Result<()> {
@@ -82,7 +85,8 @@ fn compare(old: &Path, new: &Path) -> Result<Vec<String>> {
 }
 
 fn is_exempt(lint: &str, item: &str) -> bool {
-    WIRE_GROWTH.contains(&lint) && item.contains(WIRE_FILE) || item.contains(MOVED_FILE)
+    WIRE_GROWTH.contains(&lint) && item.contains(WIRE_FILE)
+        || MOVED_FILES.iter().any(|file| item.contains(file))
 }
 
 /// The lint and the item of each failure in a report.

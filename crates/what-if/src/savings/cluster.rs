@@ -104,6 +104,14 @@ impl Cluster {
         })
     }
 
+    /// The pods of DaemonSets.
+    pub(crate) fn daemons(&self) -> impl Iterator<Item = &Workload> {
+        self.pods
+            .values()
+            .filter(|pod| pod.daemon.is_some() && !pod.workload.spec.mirror)
+            .map(|pod| &pod.workload)
+    }
+
     /// Adds a line to the report's assumptions, such as a kind that could not be read.
     pub fn assume(&mut self, text: String) {
         self.assumptions.push(text);

@@ -11,9 +11,9 @@ use bigfleet_types::{CapacityType, ResourceName, Resources};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::catalogue::{Catalogue, Entry};
 use super::cluster::{Cluster, Node, Pod};
 use super::labels::{self, Scope};
+use super::{Catalogue, Entry};
 use crate::objects;
 
 /// A node that counts on neither side, together with its pods.

@@ -1,5 +1,6 @@
 //! What the labels of a node say, on the common clouds.
 
+use bigfleet_catalogue::{Catalogue, parse_capacity_type};
 use bigfleet_operator::placement::Labels;
 use bigfleet_types::attributes::{self, Hardware};
 use bigfleet_types::{CapacityType, Resources, keys};
@@ -84,22 +85,17 @@ pub(super) fn capacity_type(labels: &Labels) -> Option<CapacityType> {
     is_spot.then_some(CapacityType::Spot).or_else(named)
 }
 
-/// Reads the clouds' words, such as `ON_DEMAND`, `regular` and `preemptible`.
-pub(super) fn parse_capacity_type(text: &str) -> Option<CapacityType> {
-    match &*text.to_ascii_lowercase().replace(['-', '_', ' '], "") {
-        "ondemand" | "regular" | "standard" | "normal" => Some(CapacityType::OnDemand),
-        "spot" | "preemptible" | "ec2spot" => Some(CapacityType::Spot),
-        "reserved" => Some(CapacityType::Reserved),
-        "baremetal" => Some(CapacityType::BareMetal),
-        _ => None,
-    }
-}
-
 /// The architecture that the name of an instance type implies. Price lists write names in any case.
 pub(super) fn architecture_of_name(name: &str) -> &'static str {
     let (name, none) = (name.to_ascii_lowercase(), Resources::EMPTY);
     let architecture = Hardware::new(&name, &none).get(attributes::ARCH, |_| None);
     if architecture.as_deref() == Some(ARM64) { ARM64 } else { AMD64 }
+}
+
+pub(super) fn has_arm64(catalogue: &Catalogue) -> bool {
+    catalogue.entries().any(|entry| {
+        architecture(&entry.labels).unwrap_or_else(|| architecture_of_name(&entry.instance_type)) == ARM64
+    })
 }
 
 pub(super) fn is_burstable(instance_type: &str) -> bool {

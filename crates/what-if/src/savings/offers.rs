@@ -12,10 +12,10 @@ use bigfleet_types::{
 };
 
 use super::Options;
-use super::catalogue::{Catalogue, Entry};
 use super::cluster::Pod;
 use super::groups::{GROUP, Group, Priced, Today};
 use super::labels::{self, Scope};
+use super::{Catalogue, Entry};
 
 /// The most machines on offer. Above it every type has fewer, which can only raise BigFleet's cost.
 const MAX_MACHINES: u64 = 500_000;

@@ -195,7 +195,7 @@ impl Report {
 
 /// The source of the built-in prices, and whether the cluster is in their region.
 pub(super) fn prices(catalogue: &Catalogue, today: &Today<'_>) -> Option<String> {
-    let (region, source) = catalogue.source?;
+    let (region, source) = catalogue.source()?;
     let other = today.nodes().find_map(|node| node.labels.get(keys::REGION).filter(|own| *own != region));
     let other = other.map(|own| {
         format!(". This cluster is {}; give its prices with --prices", objects::display("in", Some(own)))
@@ -252,7 +252,7 @@ pub(super) fn assumptions(
         if today.groups.len() == 1 { "is 1".to_owned() } else { format!("are {}", today.groups.len()) }
     ));
     all.push(
-        match catalogue.has_arm64() {
+        match labels::has_arm64(catalogue) {
             true => "The saving with arm64 needs images for it. Only pods that select amd64 stay there.",
             false => "The catalogue has no arm64 type; add some to see what they would save.",
         }

@@ -129,3 +129,97 @@ fn workloads_that_fit_no_pool_are_named_with_each_pools_reason() {
     items.push(json!({ "kind": "CapacityPool", "metadata": { "name": "any" }, "spec": {} }));
     assert_eq!(migrate(&items).misfits, []);
 }
+
+fn on_aws(name: &str, class: &str, requirement: Value) -> Value {
+    let mut pool = node_pool(name);
+    let class = json!({ "group": "karpenter.k8s.aws", "kind": "EC2NodeClass", "name": class });
+    pool["spec"]["template"]["spec"] = json!({ "nodeClassRef": class, "requirements": [requirement] });
+    pool
+}
+
+fn family(names: &[&str]) -> Value {
+    json!({ "key": "karpenter.k8s.aws/instance-family", "operator": "In", "values": names })
+}
+
+fn workload(kind: &str, name: &str, selector: Value, limits: Value) -> Value {
+    let spec = json!({ "nodeSelector": selector, "containers": [{ "name": "c", "resources": { "requests": limits } }] });
+    json!({ "kind": kind, "metadata": { "name": name }, "spec": { "template": { "spec": spec } } })
+}
+
+fn in_place(items: &[Value]) -> Migration {
+    let mut input = Input::default();
+    input.read("in.json", &json!({ "kind": "List", "items": items }).to_string()).unwrap();
+    input.convert_in_place("prod")
+}
+
+fn required_classes(migration: &Migration) -> Vec<&Value> {
+    let all = migration
+        .pools
+        .iter()
+        .map(|pool| &pool.conversion.object["spec"]["template"]["spec"]["requirements"]);
+    all.map(|requirements| &requirements[1]["values"][0]).collect()
+}
+
+#[test]
+fn pools_of_different_node_classes_each_require_their_own() {
+    let pools =
+        [on_aws("backend", "internal", family(&["m6i"])), on_aws("ingress", "edge", family(&["m6i"]))];
+    assert_eq!(required_classes(&migrate(&pools)), ["internal", "edge"]);
+    assert_eq!(required_classes(&migrate(&pools[..1])), [&Value::Null]);
+    assert_eq!(required_classes(&in_place(&pools)), ["prod.backend", "prod.ingress"]);
+}
+
+#[test]
+fn a_node_class_is_lost_field_by_field_unless_karpenter_launches_the_hosts() {
+    let spec =
+        json!({ "amiSelectorTerms": [{ "alias": "bottlerocket@latest" }], "kubelet": { "maxPods": 110 } });
+    let class = json!({ "kind": "EC2NodeClass", "metadata": { "name": "hardened" }, "spec": spec });
+    let nvme = json!({ "key": "karpenter.k8s.aws/instance-local-nvme", "operator": "Gt", "values": ["99"] });
+    let items = [on_aws("web", "hardened", nvme), class];
+    let losses = migrate(&items).pools[0].conversion.losses.concat();
+    assert!(
+        ["Bottlerocket", "kubelet.maxPods", "local-nvme"].iter().all(|it| losses.contains(it)),
+        "{losses}"
+    );
+    assert_eq!(in_place(&items).pools[0].conversion.losses, [""; 0]);
+}
+
+#[test]
+fn an_overlay_is_a_loss_of_the_pools_whose_types_it_changes() {
+    let spec = json!({ "requirements": [family(&["m6i"])], "priceAdjustment": "-30%" });
+    let overlay = json!({ "kind": "NodeOverlay", "metadata": { "name": "plan" }, "spec": spec });
+    let pools =
+        in_place(&[on_aws("a", "c", family(&["c6i"])), on_aws("b", "c", family(&["m6i"])), overlay]).pools;
+    assert_eq!(pools[0].conversion.losses, [""; 0]);
+    assert!(pools[1].conversion.losses[0].contains("NodeOverlay plan is not applied"));
+}
+
+#[test]
+fn workloads_that_need_a_label_or_resource_of_the_cloud_are_named() {
+    let items = [
+        on_aws("a", "c", family(&["i4i"])),
+        workload("DaemonSet", "disks", json!({ "karpenter.k8s.aws/instance-local-nvme": "468" }), json!({})),
+        workload("Deployment", "billing", json!({}), json!({ "vpc.amazonaws.com/pod-eni": "1" })),
+        workload("Deployment", "fuse", json!({}), json!({ "smarter-devices/fuse": "1" })),
+    ];
+    let (elsewhere, in_place) = (migrate(&items), in_place(&items));
+    let dependents = Vec::from_iter(elsewhere.dependents.iter().map(|(name, _)| &**name));
+    assert_eq!(dependents, ["DaemonSet default/disks", "Deployment default/billing"]);
+    assert_eq!((in_place.dependents.len(), in_place.misfits.len()), (0, 1));
+    assert!(in_place.misfits[0].reasons[0].1.ends_with("enough smarter-devices/fuse"));
+}
+
+#[test]
+fn a_pod_whose_only_pool_allows_no_type_is_named() {
+    let migration =
+        in_place(&[on_aws("a", "c", family(&["m0"])), workload("Deployment", "web", json!({}), json!({}))]);
+    assert!(migration.misfits[0].reasons[0].1.contains("instance-family In m0"), "{:?}", migration.misfits);
+}
+
+#[test]
+fn a_parked_pool_is_converted_with_the_limit_that_it_had() {
+    let mut pool = node_pool("a");
+    pool["spec"]["limits"] = json!({ "cpu": "64" });
+    let parked = bigfleet_catalogue::karpenter::NodePool::new(&pool).parked("prod");
+    assert_eq!(in_place(&[parked]).pools[0].conversion.object, in_place(&[pool]).pools[0].conversion.object);
+}

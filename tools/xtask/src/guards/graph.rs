@@ -11,7 +11,7 @@ use crate::workspace;
 const LEVELS: &[&[&str]] = &[
     &["bigfleet-types", "bigfleet-harness"],
     &["bigfleet-proto", "bigfleet-input", "bigfleet-engine", "bigfleet-real-data", "bigfleet-case-file"],
-    &["bigfleet-net", "bigfleet-oracle", "bigfleet-decide"],
+    &["bigfleet-net", "bigfleet-oracle", "bigfleet-decide", "bigfleet-catalogue"],
     &["bigfleet-provider-kit", "bigfleet-shard", "bigfleet-operator", "bigfleet-consensus"],
     &["bigfleet-coordinator-client", "bigfleet-inspect"],
     &["bigfleet-coordinator", "bigfleet-kubernetes"],
