@@ -20,7 +20,7 @@ podDemand: false
 steering: false
 # What new machines boot with. See docs/joining.md.
 bootstrap:
-  # kubeadm, k3s, eks or cluster-api: uses the shipped template. The first two mint tokens in that distribution's group.
+  # kubeadm, k3s, eks, cluster-api or karpenter: uses the shipped template. The first two mint tokens in that distribution's group.
   distribution: ""
   # Required for eks, with apiServerEndpoint. `aws eks describe-cluster` prints all three.
   eks:

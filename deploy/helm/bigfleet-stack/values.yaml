@@ -48,7 +48,7 @@ operator:
   enabled: true
   podDemand: true
   bootstrap:
-    # kubeadm, k3s, eks or cluster-api. A real provider's machines need this or bootstrapTemplate to join. See docs/joining.md.
+    # kubeadm, k3s, eks, cluster-api or karpenter. A real provider's machines need this or bootstrapTemplate to join. See docs/joining.md.
     distribution: ""
 
 # The values of the chart bigfleet-dashboard. This chart sets its addresses and tls.enabled.

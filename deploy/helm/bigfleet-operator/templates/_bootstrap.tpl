@@ -22,7 +22,7 @@
 
 {{/* The group of minted tokens; empty when none are minted. kubeadm and k3s grant their own groups what joining needs. */}}
 {{- define "bigfleet.tokenGroup" -}}
-{{- if has .Values.bootstrap.distribution (list "eks" "cluster-api") }}
+{{- if has .Values.bootstrap.distribution (list "eks" "cluster-api" "karpenter") }}
 {{- else if .Values.bootstrap.distribution }}system:bootstrappers:{{ .Values.bootstrap.distribution }}:default-node-token
 {{- else if .Values.bootstrap.mintTokens }}system:bootstrappers:bigfleet
 {{- end }}

@@ -19,6 +19,9 @@
 {{- if and .Values.bootstrap.mintTokens (eq (toString .Values.bootstrap.distribution) "cluster-api") }}
   {{- fail "bootstrap.mintTokens is set, but Cluster API mints its own tokens: unset it" }}
 {{- end }}
+{{- if and .Values.bootstrap.mintTokens (eq (toString .Values.bootstrap.distribution) "karpenter") }}
+  {{- fail "bootstrap.mintTokens is set, but Karpenter joins its nodes itself: unset it" }}
+{{- end }}
 {{- range $provider, $_ := .Values.bootstrap.cloud }}
   {{- if or $.Values.bootstrapTemplate (ne (toString $.Values.bootstrap.distribution) "kubeadm") }}
     {{- fail "bootstrap.cloud is set, but only the shipped kubeadm template uses it: remove it, and set the kubelet's flags in bootstrapTemplate" }}

@@ -26,6 +26,9 @@ rules:
   - apiGroups: [bigfleet.lucy.sh]
     resources: [upcomingnodes]
     verbs: [list]
+  - apiGroups: [karpenter.sh]
+    resources: [nodepools]
+    verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [bigfleet-operator]
@@ -52,6 +55,10 @@ subjects:
 {{- /* Every node may have one of the marks that it removes. */}}
 {{- range list "node.kubernetes.io/unschedulable" "bigfleet.lucy.sh/planned-pods" "bigfleet.lucy.sh/shutting-down" }}
   {{- $_ := set $pod "tolerations" (append ($pod.tolerations | default list) (dict "key" . "operator" "Exists")) }}
+{{- end }}
+{{- /* Helm then prints the warning about NodePools that are still parked. */}}
+{{- if eq (toString .Values.bootstrap.distribution) "karpenter" }}
+  {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" }}
 {{- end }}
 apiVersion: batch/v1
 kind: Job

@@ -4,7 +4,7 @@
 {{- $hub := $parts.bigfleet.Values }}
 {{- $_ := include "bigfleet.image" $parts.bigfleet }}
 {{- if and $parts.operator.Values.enabled (not $hub.shard.dryRun) (not $hub.fakecloud.enabled) (not (include "bigfleet.bootstrapTemplate" $parts.operator)) }}
-  {{- fail "shard.dryRun is false, but machines that are bought could not join this cluster: set operator.bootstrap.distribution to kubeadm, k3s, eks or cluster-api, or set operator.bootstrapTemplate" }}
+  {{- fail "shard.dryRun is false, but machines that are bought could not join this cluster: set operator.bootstrap.distribution to kubeadm, k3s, eks, cluster-api or karpenter, or set operator.bootstrapTemplate" }}
 {{- end }}
 {{- range $name := list "operator" "dashboard" }}
   {{- if and $hub.tls.enabled (not (get $.Values $name).tls.enabled) }}
