@@ -66,6 +66,13 @@ pub trait Platform: Send + Sync + 'static {
         Duration::from_secs(120)
     }
 
+    /// How long a launch in `node_class` may take until its Node is Ready. It can only lengthen the usual limit, and
+    /// applies while all [`crate::Timeouts`] are at their defaults.
+    fn launch_timeout(&self, node_class: &str) -> Duration {
+        let _ = node_class;
+        Duration::ZERO
+    }
+
     /// A Configure with a larger blob is `INVALID_ARGUMENT`, and changes nothing. Default 4 MiB, the kit's own limit.
     fn max_blob_bytes(&self) -> usize {
         crate::validate::MAX_BLOB_BYTES

@@ -114,6 +114,10 @@ impl Driver {
         self.platform.max_blob_bytes()
     }
 
+    pub(super) fn launch_timeout(&self, machine: &pb::Machine) -> Duration {
+        self.platform.launch_timeout(&machine.node_class)
+    }
+
     fn launch_of(&self, id: &MachineId) -> Option<String> {
         self.provider().ok()?.shared.journal.read().record(id.as_str())?.launch().map(str::to_owned)
     }

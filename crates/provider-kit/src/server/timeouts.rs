@@ -64,18 +64,18 @@ impl Timeouts {
         }
     }
 
-    /// The timeout of one operation.
-    pub(super) fn of_work(&self, work: &Work) -> Duration {
+    /// The timeout of one operation. `launch` is what the platform asks for a launch of the machine.
+    pub(super) fn of_work(&self, work: &Work, launch: Duration) -> Duration {
         if work.machine.single_use && work.kind == Kind::Configure {
-            return self.of_launch(&work.machine);
+            return self.of_launch(&work.machine, launch);
         }
         self.limit(work.kind, work.machine.capacity_type(), work.grace_seconds)
     }
 
     /// The timeout of a single-use machine's Configure.
-    pub(super) fn of_launch(&self, machine: &pb::Machine) -> Duration {
+    pub(super) fn of_launch(&self, machine: &pb::Machine, asked: Duration) -> Duration {
         let limit = self.limit(Kind::Configure, machine.capacity_type(), 0);
-        if *self == Self::default() { limit.max(LAUNCH) } else { limit }
+        if *self == Self::default() { limit.max(LAUNCH).max(asked) } else { limit }
     }
 
     /// A back end may use the whole grace period of a Drain, so the limit always exceeds it.
@@ -117,5 +117,12 @@ mod tests {
             |timeouts: Timeouts| Kind::ALL.map(|kind| timeouts.limit(kind, BareMetal, 7200).as_secs() / 60);
         assert_eq!(minutes(Timeouts::default()), [360, 60, 180, 60]);
         assert_eq!(minutes(Timeouts::all(Duration::from_secs(300))), [5, 5, 121, 5]);
+    }
+
+    #[test]
+    fn a_platform_can_lengthen_a_launch_unless_a_limit_is_set() {
+        let of = |timeouts: Timeouts, asked| timeouts.of_launch(&pb::Machine::default(), asked);
+        assert_eq!([Duration::ZERO, HOUR].map(|asked| of(Timeouts::default(), asked)), [LAUNCH, HOUR]);
+        assert_eq!(of(Timeouts::all(HOUR / 2), HOUR), HOUR / 2);
     }
 }

@@ -72,7 +72,8 @@ impl Provider {
     pub(super) async fn work(&self, work: Work, begin: Begin, cancel: CancellationToken) {
         let shared = &self.shared;
         shared.metrics.transition(work.kind, "started");
-        let limit = shared.options.timeouts.of_work(&work);
+        let launch = shared.driver.as_ref().map(|driver| driver.launch_timeout(&work.machine));
+        let limit = shared.options.timeouts.of_work(&work, launch.unwrap_or_default());
         let rejoins = work.kind == Kind::Configure && matches!(begin, Begin::Resumed { .. });
         // Outlives the operation, so that a graceful stop also waits until the result is stored.
         let token = Mutex::new(None);

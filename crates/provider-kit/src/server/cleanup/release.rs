@@ -168,7 +168,7 @@ impl Provider {
             machine: Arc::new(pb::Machine { state, last_error: String::new(), ..machine.clone() }),
             grace_seconds: request.grace_seconds.into(),
         };
-        let limit = options.timeouts.of_work(&work);
+        let limit = options.timeouts.of_work(&work, Duration::ZERO);
         let step = async {
             if kind == Kind::Drain {
                 backend.drain(work.operation()).await

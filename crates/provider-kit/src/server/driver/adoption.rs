@@ -90,7 +90,7 @@ impl Driver {
     async fn adopt(&self, provider: &Provider, host: &Host) -> Result<Option<MachineId>, NotStored> {
         let (launch, mut machine) = (host.tag(tags::OPERATION), tags::machine(&host.tags));
         // No launch lasts longer than this, so an older host may have joined, even if the platform cannot read its Node.
-        let limit = provider.shared.options.timeouts.of_launch(&machine);
+        let limit = provider.shared.options.timeouts.of_launch(&machine, self.launch_timeout(&machine));
         let may_have_joined = host.has_node || tags::age(&host.tags).is_none_or(|age| age > limit);
         let mut state = match host.state {
             HostState::Terminated => return Ok(None),
