@@ -10,7 +10,7 @@ imagePullSecrets: []
 providerName: ""
 # Restricts the provider and its role to one namespace of Cluster API objects.
 watchNamespace: ""
-# A Machine without a provider ID after this time is deleted, and counts as sold out.
+# A Machine without a provider ID after this time is deleted, and counts as sold out. A node class can set its own.
 provisioningTimeout: 5m
 # How often MachineDeployments and templates are read.
 reconcileInterval: 15s

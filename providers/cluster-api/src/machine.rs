@@ -8,13 +8,16 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::api::{CORE, Resource, entries, items, names, text};
-use crate::node_class::digest;
+use crate::node_class::{self, digest};
 
 /// Where a Machine's spec refers to its infrastructure and to its bootstrap configuration.
 pub(crate) const REFERENCES: [&str; 2] = ["/infrastructureRef", "/bootstrap/configRef"];
 
+/// A Machine keeps its node class's provisioning timeout, which then holds even if the node class is removed.
+const TIMEOUT: &str = "bigfleet-provisioning-timeout";
+
 /// A MachineDeployment with its templates.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Recipe {
     pub(crate) deployment: Value,
     /// In the order of [`REFERENCES`], each with the resource of its clones. The second is absent if the
@@ -32,6 +35,10 @@ pub(crate) fn cloned_kind(template_kind: &str) -> &str {
 }
 
 impl Recipe {
+    pub(crate) fn provisioning_timeout(&self) -> Option<Duration> {
+        node_class::provisioning_timeout(&self.deployment).ok()?
+    }
+
     /// Changes whenever a new host would differ.
     pub(crate) fn revision(&self) -> String {
         let spec = &self.deployment["spec"]["template"]["spec"];
@@ -86,6 +93,9 @@ impl Recipe {
             clones.push((resource, clone));
         }
         let mut metadata = metadata(&Value::Null, tags);
+        if let Some(timeout) = self.provisioning_timeout() {
+            metadata["annotations"][TIMEOUT] = json!(bigfleet_types::duration::print(timeout));
+        }
         // As a MachineSet does: a Machine that is deleted before its first reconciliation still removes its clones.
         metadata["finalizers"] = json!(["machine.cluster.x-k8s.io"]);
         (clones, json!({"apiVersion": CORE, "kind": "Machine", "metadata": metadata, "spec": machine}))
@@ -100,7 +110,7 @@ pub(crate) fn is_older(object: &Value, age: Duration) -> bool {
 }
 
 /// Returns `None` for a Machine that only has a copy of another's annotations.
-pub(crate) fn host(machine: &Value, provisioning_timeout: Duration) -> Option<Host> {
+pub(crate) fn host(machine: &Value, usual_timeout: Duration) -> Option<Host> {
     let tags: Tags = entries(&machine["metadata"]["annotations"])
         .filter(|(key, _)| key.starts_with("bigfleet-"))
         .collect();
@@ -115,8 +125,8 @@ pub(crate) fn host(machine: &Value, provisioning_timeout: Duration) -> Option<Ho
     let (state, cause) = if !machine["metadata"]["deletionTimestamp"].is_null() {
         (HostState::Terminating, "Deleting")
     } else if provider_id.is_empty() {
-        let state =
-            if is_older(machine, provisioning_timeout) { HostState::Refused } else { HostState::Starting };
+        let timeout = tags.get(TIMEOUT).and_then(|it| node_class::timeout(it).ok()).unwrap_or(usual_timeout);
+        let state = if is_older(machine, timeout) { HostState::Refused } else { HostState::Starting };
         // Without bootstrap data the infrastructure only says that it waits.
         (
             state,

@@ -19,14 +19,9 @@ struct Flags {
     /// Use only the MachineDeployments and Machines of this namespace
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
-    /// A Machine without a provider ID after this time is deleted, and counts as sold out
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = timeout)]
+    /// A Machine without a provider ID after this time is deleted, and counts as sold out. A node class can set its own
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = node_class::timeout)]
     provisioning_timeout: Duration,
-}
-
-fn timeout(text: &str) -> Result<Duration, &'static str> {
-    let parsed = bigfleet_types::duration::parse(text).ok();
-    parsed.filter(|it| it.as_secs() >= 10).ok_or("expected a duration of at least 10s, such as 5m")
 }
 
 fn main() -> ExitCode {

@@ -1,6 +1,7 @@
 //! Reads a node class from a MachineDeployment.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bigfleet_provider_kit::single_use::{NodeClass, Offering, Taint};
 use bigfleet_types::{CapacityType, Quantity};
@@ -14,6 +15,7 @@ const PRICE: &str = "bigfleet.lucy.sh/price-per-hour";
 pub(crate) const CLUSTER_ID: &str = "bigfleet.lucy.sh/cluster-id";
 const CAPACITY_TYPE: &str = "bigfleet.lucy.sh/capacity-type";
 const INTERRUPTION: &str = "bigfleet.lucy.sh/interruption-probability";
+const TIMEOUT: &str = "bigfleet.lucy.sh/provisioning-timeout";
 const CAPACITY: &str = "capacity.cluster-autoscaler.kubernetes.io";
 const AUTOSCALER: &str = "cluster.x-k8s.io/cluster-api-autoscaler-node-group-max-size";
 const PAUSED: &str = "cluster.x-k8s.io/paused";
@@ -95,6 +97,16 @@ fn parsed<T>(
 
 fn missing(key: &str) -> String {
     format!("the MachineDeployment lacks the annotation {key}; add it")
+}
+
+pub(crate) fn timeout(text: &str) -> Result<Duration, &'static str> {
+    let parsed = bigfleet_types::duration::parse(text).ok();
+    parsed.filter(|it| it.as_secs() >= 10).ok_or("expected a duration of at least 10s, such as 5m")
+}
+
+/// The node class's own provisioning timeout.
+pub(crate) fn provisioning_timeout(deployment: &Value) -> Result<Option<Duration>, String> {
+    parsed(deployment, TIMEOUT, "a duration of at least 10s, such as 45m", |it| timeout(it).ok())
 }
 
 /// Reads the node class, without its revision. `status` is that of the infrastructure template.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_provider_kit::backend::Error;
-use bigfleet_provider_kit::single_use::{Catalogue, Events, Host, Platform, Tags, tags};
+use bigfleet_provider_kit::single_use::{Catalogue, Events, Host, HostState, Platform, Tags, tags};
 use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -13,6 +13,9 @@ use serde_json::{Value, json};
 use crate::api::{Api, Resource, items, names, text};
 use crate::machine::{self, REFERENCES, Recipe};
 use crate::node_class::{self, CLUSTER_ID};
+
+/// How long a provisioned host may take until its Node is Ready.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The kinds of each API group.
 type Discovery = BTreeMap<String, Vec<(String, Resource)>>;
@@ -24,6 +27,8 @@ pub(crate) struct ClusterApi {
     provisioning_timeout: Duration,
     /// By node class, as of the latest catalogue.
     recipes: Mutex<BTreeMap<String, Arc<Recipe>>>,
+    /// As of the latest catalogue.
+    discovery: Mutex<Discovery>,
 }
 
 impl ClusterApi {
@@ -39,6 +44,7 @@ impl ClusterApi {
             namespace,
             provisioning_timeout,
             recipes: Mutex::default(),
+            discovery: Mutex::default(),
         }
     }
 
@@ -94,6 +100,26 @@ impl ClusterApi {
         Ok(())
     }
 
+    /// Spares the overdue hosts whose infrastructure machine has a provider ID. They exist, but Cluster API copies
+    /// the ID to the Machine only once they are provisioned. Each host comes with its infrastructure's resource.
+    async fn spare_started(&self, hosts: &mut [(Host, Option<Resource>)]) {
+        let with_id = |it: &Value| {
+            let (namespace, name) = names(it);
+            (!text(&it["spec"]["providerID"]).is_empty()).then(|| format!("{namespace}/{name}"))
+        };
+        let mut started = BTreeMap::new();
+        for (host, resource) in hosts.iter_mut().filter(|(host, _)| host.state == HostState::Refused) {
+            let Some(resource) = resource else { continue };
+            if !started.contains_key(resource) {
+                started.insert(resource.clone(), self.list_own(resource, with_id).await);
+            }
+            // If that is unknown the host stays too, because the launch's timeout still ends it.
+            if started[resource].as_ref().ok().is_none_or(|ids| ids.contains(&host.id)) {
+                host.state = HostState::Starting;
+            }
+        }
+    }
+
     /// Deletes the clones of launches that ended before their Machine was created. They have no host, because
     /// controllers ignore a clone until a Machine owns it.
     pub(crate) async fn sweep(&self) -> Result<(), Error> {
@@ -120,6 +146,12 @@ impl ClusterApi {
     }
 }
 
+/// The preferred resource of the kind that `reference` names.
+fn resource_of(discovery: &Discovery, reference: &Value) -> Option<Resource> {
+    let kinds = discovery.get(text(&reference["apiGroup"]))?;
+    kinds.iter().find(|(kind, _)| kind == text(&reference["kind"])).map(|(_, it)| it.clone())
+}
+
 /// Clusters of one name in two namespaces would get each other's machines.
 fn ambiguity(deployment: &Value, all: &[Value]) -> Option<String> {
     let (id, cluster) = (node_class::cluster_id(deployment), node_class::cluster(deployment));
@@ -141,7 +173,7 @@ impl Platform for ClusterApi {
         let (mut catalogue, mut recipes, mut discovery) =
             (Catalogue::default(), BTreeMap::new(), Discovery::new());
         for deployment in &deployments {
-            let mut recipe = Recipe { deployment: deployment.clone(), templates: Vec::new() };
+            let mut recipe = Recipe { deployment: deployment.clone(), ..Recipe::default() };
             let unreadable = self.read_templates(&mut recipe, &mut discovery).await.err();
             let class = node_class::read(
                 deployment,
@@ -151,7 +183,8 @@ impl Platform for ClusterApi {
             let problem = node_class::obstacle(deployment, cluster)
                 .or_else(|| ambiguity(deployment, &deployments))
                 .or_else(|| unreadable.map(|error| error.to_string()))
-                .or_else(|| class.as_ref().err().cloned());
+                .or_else(|| class.as_ref().err().cloned())
+                .or_else(|| node_class::provisioning_timeout(deployment).err());
             // A node class with a problem keeps its slots, so that the pods that would fit are told. It has no revision,
             // because its hosts could not be replaced.
             if let Ok(mut class) = class {
@@ -166,11 +199,18 @@ impl Platform for ClusterApi {
                 .extend(problem.map(|reason| Unavailable::node_class(node_class::name(deployment), reason)));
         }
         *self.recipes.lock() = recipes;
+        *self.discovery.lock() = discovery;
         Ok(catalogue)
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, Error> {
-        self.list_own(&Resource::core("machines"), |it| machine::host(it, self.provisioning_timeout)).await
+        let read = |it: &Value| {
+            let infrastructure = resource_of(&self.discovery.lock(), &it["spec"]["infrastructureRef"]);
+            Some((machine::host(it, self.provisioning_timeout)?, infrastructure))
+        };
+        let mut hosts = self.list_own(&Resource::core("machines"), read).await?;
+        self.spare_started(&mut hosts).await;
+        Ok(hosts.into_iter().map(|(host, _)| host).collect())
     }
 
     /// The blob is not used, because Cluster API makes its own bootstrap data.
@@ -225,6 +265,11 @@ impl Platform for ClusterApi {
             }
             tokio::time::sleep(self.provisioning_timeout).await;
         }
+    }
+
+    fn launch_timeout(&self, node_class: &str) -> Duration {
+        let own = self.recipes.lock().get(node_class).and_then(|it| it.provisioning_timeout());
+        own.unwrap_or(self.provisioning_timeout).saturating_add(JOIN_TIMEOUT)
     }
 
     /// The API server's lists are consistent.

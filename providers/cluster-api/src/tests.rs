@@ -1,5 +1,7 @@
 //! The platform against an API server in memory, which can lose responses. `e2e/story.py` uses the real one.
 
+mod launches;
+
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -202,6 +204,7 @@ async fn a_wrong_annotation_is_named_with_its_value() {
         ("bigfleet.lucy.sh/price-per-hour", "0,19"),
         ("bigfleet.lucy.sh/price-per-hour", "NaN"),
         ("bigfleet.lucy.sh/capacity-type", "cheap"),
+        ("bigfleet.lucy.sh/provisioning-timeout", "45"),
         ("capacity/memory", "500mb"),
         ("capacity/labels", "a=$(reboot)"),
         ("capacity/taints", "gpu=true"),
