@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_provider_kit::single_use::{NodeClass, Offering, Taint};
-use bigfleet_types::{CapacityType, Quantity};
+use bigfleet_types::{CapacityType, Quantity, is_resource_name};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -15,6 +15,7 @@ const PRICE: &str = "bigfleet.lucy.sh/price-per-hour";
 pub(crate) const CLUSTER_ID: &str = "bigfleet.lucy.sh/cluster-id";
 const CAPACITY_TYPE: &str = "bigfleet.lucy.sh/capacity-type";
 const INTERRUPTION: &str = "bigfleet.lucy.sh/interruption-probability";
+const RESOURCES: &str = "bigfleet.lucy.sh/resources";
 const TIMEOUT: &str = "bigfleet.lucy.sh/provisioning-timeout";
 const CAPACITY: &str = "capacity.cluster-autoscaler.kubernetes.io";
 const AUTOSCALER: &str = "cluster.x-k8s.io/cluster-api-autoscaler-node-group-max-size";
@@ -148,6 +149,15 @@ fn resources(deployment: &Value, status: &Value) -> Result<BTreeMap<String, Stri
         // A quantity may be a JSON number.
         resources.insert(name.clone(), amount.as_str().map_or_else(|| amount.to_string(), str::to_owned));
     }
+    let quantity = |it: &str| it.parse::<Quantity>().is_ok_and(|it| !it.is_negative()).then(|| it.to_owned());
+    let resource = |it: &str| {
+        let (name, amount) = it.split_once('=').filter(|(name, _)| is_resource_name(name))?;
+        Some((name.to_owned(), quantity(amount)?))
+    };
+    let expected = "NAME=QUANTITY, such as example.com/device=2, with commas between resources";
+    let further =
+        parsed(deployment, RESOURCES, expected, |it| list(it).map(resource).collect::<Option<Vec<_>>>())?;
+    resources.extend(further.unwrap_or_default());
     let gpu = annotation(deployment, &format!("{CAPACITY}/gpu-type")).unwrap_or("nvidia.com/gpu");
     for (key, name) in [
         ("cpu", "cpu"),
@@ -157,8 +167,6 @@ fn resources(deployment: &Value, status: &Value) -> Result<BTreeMap<String, Stri
         ("gpu-count", gpu),
     ] {
         let key = format!("{CAPACITY}/{key}");
-        let quantity =
-            |it: &str| it.parse::<Quantity>().is_ok_and(|it| !it.is_negative()).then(|| it.to_owned());
         if let Some(amount) = parsed(deployment, &key, "a quantity, such as 4 or 16Gi", quantity)? {
             resources.insert(name.to_owned(), amount);
         } else if ["cpu", "memory"].contains(&name) && !resources.contains_key(name) {

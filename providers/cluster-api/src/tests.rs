@@ -198,6 +198,17 @@ async fn annotations_override_the_templates_capacity() {
 }
 
 #[tokio::test]
+async fn a_node_class_declares_further_resources() {
+    let rig = Rig::new();
+    rig.annotate("bigfleet.lucy.sh/resources", "vpc.amazonaws.com/pod-eni=9, hugepages-2Mi=1Gi");
+    let resources = rig.class().await.slots().unwrap().remove(0).resources.unwrap().resources;
+    assert_eq!(
+        ["vpc.amazonaws.com/pod-eni", "hugepages-2Mi", "cpu"].map(|it| &resources[it]),
+        ["9", "1Gi", "4"]
+    );
+}
+
+#[tokio::test]
 async fn a_wrong_annotation_is_named_with_its_value() {
     for (key, value) in [
         ("bigfleet.lucy.sh/max-machines", "-1"),
@@ -205,6 +216,8 @@ async fn a_wrong_annotation_is_named_with_its_value() {
         ("bigfleet.lucy.sh/price-per-hour", "NaN"),
         ("bigfleet.lucy.sh/capacity-type", "cheap"),
         ("bigfleet.lucy.sh/provisioning-timeout", "45"),
+        ("bigfleet.lucy.sh/resources", "pod-eni=9"),
+        ("bigfleet.lucy.sh/resources", "example.com/device=-1"),
         ("capacity/memory", "500mb"),
         ("capacity/labels", "a=$(reboot)"),
         ("capacity/taints", "gpu=true"),
