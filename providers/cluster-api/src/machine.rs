@@ -23,6 +23,8 @@ pub(crate) struct Recipe {
     /// In the order of [`REFERENCES`], each with the resource of its clones. The second is absent if the
     /// MachineDeployment names a Secret with bootstrap data.
     pub(crate) templates: Vec<(Resource, Value)>,
+    /// By zone. Empty if the provider does not choose the failure domain.
+    pub(crate) failure_domains: BTreeMap<String, String>,
 }
 
 /// The name of all objects of a launch.

@@ -6,6 +6,7 @@ mod node_class;
 mod platform;
 #[cfg(test)]
 mod tests;
+mod zones;
 
 use std::process::ExitCode;
 use std::sync::Arc;

@@ -22,7 +22,7 @@ const AUTOSCALER: &str = "cluster.x-k8s.io/cluster-api-autoscaler-node-group-max
 const PAUSED: &str = "cluster.x-k8s.io/paused";
 /// With the kit's suffix, a machine id is then a valid label value.
 const MOST_NAME_BYTES: usize = 50;
-/// A node class has one offering, so it can afford a slot for every machine of a large burst.
+/// A node class has one offering in each zone, so it can afford a slot for every machine of a large burst.
 const FREE_SLOTS: usize = 250;
 
 pub(crate) const NAME_RULE: &str = "use 1 to 63 letters and digits, with - _ . between them";
@@ -40,7 +40,7 @@ pub(crate) fn digest(text: &str) -> String {
     hex::encode(&Sha256::digest(text)[..6])
 }
 
-fn annotation<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
+pub(crate) fn annotation<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
     object["metadata"]["annotations"][key].as_str().map(str::trim)
 }
 
@@ -85,7 +85,7 @@ pub(crate) fn obstacle(deployment: &Value, cluster: Option<&Value>) -> Option<St
 }
 
 /// Parses an annotation if it is present. `expected` describes a valid value.
-fn parsed<T>(
+pub(crate) fn parsed<T>(
     deployment: &Value,
     key: &str,
     expected: &str,
@@ -176,7 +176,7 @@ fn resources(deployment: &Value, status: &Value) -> Result<BTreeMap<String, Stri
     Ok(resources)
 }
 
-fn list(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 

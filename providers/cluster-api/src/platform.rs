@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use crate::api::{Api, Resource, items, names, text};
 use crate::machine::{self, REFERENCES, Recipe};
 use crate::node_class::{self, CLUSTER_ID};
+use crate::zones;
 
 /// How long a provisioned host may take until its Node is Ready.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(600);
@@ -175,15 +176,19 @@ impl Platform for ClusterApi {
         for deployment in &deployments {
             let mut recipe = Recipe { deployment: deployment.clone(), ..Recipe::default() };
             let unreadable = self.read_templates(&mut recipe, &mut discovery).await.err();
-            let class = node_class::read(
+            let mut class = node_class::read(
                 deployment,
                 recipe.templates.first().map_or(&Value::Null, |(_, it)| &it["status"]),
             );
             let cluster = clusters.iter().find(|it| names(it) == node_class::cluster(deployment));
+            let spread = class
+                .as_mut()
+                .map_or(Ok(None), |class| zones::spread(class, &mut recipe, cluster.unwrap_or(&Value::Null)));
             let problem = node_class::obstacle(deployment, cluster)
                 .or_else(|| ambiguity(deployment, &deployments))
                 .or_else(|| unreadable.map(|error| error.to_string()))
                 .or_else(|| class.as_ref().err().cloned())
+                .or_else(|| spread.as_ref().err().cloned())
                 .or_else(|| node_class::provisioning_timeout(deployment).err());
             // A node class with a problem keeps its slots, so that the pods that would fit are told. It has no revision,
             // because its hosts could not be replaced.
@@ -197,6 +202,7 @@ impl Platform for ClusterApi {
             catalogue
                 .unavailable
                 .extend(problem.map(|reason| Unavailable::node_class(node_class::name(deployment), reason)));
+            catalogue.unavailable.extend(spread.unwrap_or_default());
         }
         *self.recipes.lock() = recipes;
         *self.discovery.lock() = discovery;
@@ -219,7 +225,10 @@ impl Platform for ClusterApi {
         let recipe = self.recipes.lock().get(class).cloned();
         let recipe =
             recipe.ok_or_else(|| Error::untouched(format!("node class {class} is no longer available")))?;
-        let (clones, machine) = recipe.objects(&self.provider, operation.operation_id, tags);
+        let (clones, mut machine) = recipe.objects(&self.provider, operation.operation_id, tags);
+        if let Some(domain) = recipe.failure_domains.get(&operation.machine.zone) {
+            machine["spec"]["failureDomain"] = json!(domain);
+        }
         let error = 'refused: {
             for (resource, clone) in &clones {
                 if let Err(error) = self.api.create(resource, clone).await {

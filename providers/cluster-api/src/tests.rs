@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::single_use::{HostState, NodeClass, Platform as _, Tags, tags};
-use bigfleet_provider_kit::{Blob, MachineId, Operation, pb};
+use bigfleet_provider_kit::{Blob, MachineId, Operation};
 use kube::client::Body;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -158,8 +158,9 @@ impl Rig {
         self.platform.catalogue().await.unwrap().unavailable.remove(0).reason
     }
 
+    /// Launches the last offering.
     async fn launch(&self, operation_id: &str) -> Result<(), Error> {
-        let machine = &pb::Machine { node_class: self.class().await.name, ..pb::Machine::default() };
+        let machine = &self.class().await.slots().unwrap().pop().unwrap();
         let operation = Operation { id: &MachineId::trusted("m"), machine, operation_id, grace_seconds: 0 };
         let tags = Tags::from([(tags::OPERATION.to_owned(), operation_id.to_owned())]);
         self.platform.launch(operation, &tags, &Blob::default()).await

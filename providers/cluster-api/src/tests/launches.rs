@@ -1,6 +1,7 @@
 //! Where a Machine is launched, with which taints, and how long it may take.
 
 use super::*;
+use crate::api::text;
 
 #[tokio::test]
 async fn a_node_class_sets_its_own_timeout_and_that_of_the_launch_follows() {
@@ -30,4 +31,64 @@ async fn an_overdue_machine_stays_if_its_infrastructure_has_a_provider_id() {
     rig.set("vms/bigfleet-op-1", "spec providerID", "lab://1");
     let hosts = rig.platform.hosts().await.unwrap();
     assert_eq!([hosts[0].state, hosts[1].state], [HostState::Starting, HostState::Refused]);
+}
+
+const DOMAINS: &str = "bigfleet.lucy.sh/failure-domains";
+
+impl Rig {
+    /// The Cluster has these failure domains, and the MachineDeployment has none.
+    fn with_domains(domains: [&str; 2]) -> Self {
+        let rig = Self::new();
+        rig.set("clusters/prod", "status failureDomains", domains.map(|name| json!({"name": name})));
+        rig.set(DEPLOYMENT, "spec template spec failureDomain", Value::Null);
+        rig
+    }
+
+    async fn zones(&self) -> Vec<String> {
+        self.class().await.offerings.into_iter().map(|it| it.zone).collect()
+    }
+
+    async fn launched_domain(&self) -> Value {
+        self.launch("op-1").await.unwrap();
+        self.server.lock().objects[MACHINE]["spec"]["failureDomain"].clone()
+    }
+}
+
+#[tokio::test]
+async fn a_node_class_without_a_failure_domain_offers_each_of_the_clusters() {
+    let rig = Rig::with_domains(["a", "b"]);
+    assert_eq!(rig.zones().await, ["a", "b"]);
+    assert_eq!(rig.launched_domain().await, "b");
+    let revision = rig.class().await.revision;
+    rig.annotate(DOMAINS, "");
+    assert_eq!(rig.zones().await, [""]);
+    assert_eq!(rig.class().await.revision, revision);
+}
+
+#[tokio::test]
+async fn a_node_class_that_is_tied_to_a_place_is_not_spread() {
+    for (key, path, value, zone) in [
+        (DEPLOYMENT, "spec template spec failureDomain", json!("a"), "a"),
+        ("vmtemplates/t", "spec template spec subnet", json!({"id": "subnet-1"}), ""),
+    ] {
+        let rig = Rig::with_domains(["a", "b"]);
+        rig.set(key, path, value);
+        assert_eq!(rig.zones().await, [zone]);
+        assert_eq!(text(&rig.launched_domain().await), zone);
+    }
+}
+
+#[tokio::test]
+async fn numbered_failure_domains_are_offered_once_their_zones_are_named() {
+    let rig = Rig::with_domains(["1", "2"]);
+    let catalogue = rig.platform.catalogue().await.unwrap();
+    let [slot] = &catalogue.node_classes[0].slots().unwrap()[..] else { panic!("expected one offering") };
+    assert!(catalogue.unavailable[0].reason.contains(DOMAINS) && !catalogue.unavailable[0].covers(slot));
+    rig.annotate(DOMAINS, "1=eastus-1, 2=eastus-2");
+    assert_eq!(rig.zones().await, ["eastus-1", "eastus-2"]);
+    assert_eq!(rig.launched_domain().await, "2");
+    rig.set(DEPLOYMENT, "spec template spec failureDomain", "1");
+    assert!(rig.problem().await.ends_with("remove one"));
+    rig.annotate(DOMAINS, "3=eastus-3");
+    assert!(rig.problem().await.ends_with("the Cluster's failure domains are [1, 2]"));
 }
