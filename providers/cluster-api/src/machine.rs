@@ -8,7 +8,8 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::api::{CORE, Resource, entries, items, names, text};
-use crate::node_class::{self, digest};
+use crate::node_class;
+use crate::revision::{self, Revision};
 
 /// Where a Machine's spec refers to its infrastructure and to its bootstrap configuration.
 pub(crate) const REFERENCES: [&str; 2] = ["/infrastructureRef", "/bootstrap/configRef"];
@@ -39,17 +40,6 @@ pub(crate) fn cloned_kind(template_kind: &str) -> &str {
 impl Recipe {
     pub(crate) fn provisioning_timeout(&self) -> Option<Duration> {
         node_class::provisioning_timeout(&self.deployment).ok()?
-    }
-
-    /// Changes whenever a new host would differ.
-    pub(crate) fn revision(&self) -> String {
-        let spec = &self.deployment["spec"]["template"]["spec"];
-        let fields = ["version", "failureDomain", "infrastructureRef", "bootstrap", "taints"]
-            .map(|field| &spec[field]);
-        let templates = Vec::from_iter(self.templates.iter().map(|(_, it)| &it["spec"]["template"]["spec"]));
-        let mut all = json!([fields, templates]);
-        all.sort_all_objects();
-        digest(&all.to_string())
     }
 
     /// The templates' clones, and the Machine that refers to them.
@@ -95,6 +85,7 @@ impl Recipe {
             clones.push((resource, clone));
         }
         let mut metadata = metadata(&Value::Null, tags);
+        metadata["annotations"][revision::SOURCE] = json!(Revision::of(self).source);
         if let Some(timeout) = self.provisioning_timeout() {
             metadata["annotations"][TIMEOUT] = json!(bigfleet_types::duration::print(timeout));
         }

@@ -4,6 +4,7 @@ mod api;
 mod machine;
 mod node_class;
 mod platform;
+mod revision;
 #[cfg(test)]
 mod tests;
 mod zones;

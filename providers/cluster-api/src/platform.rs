@@ -10,9 +10,10 @@ use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::api::{Api, Resource, items, names, text};
+use crate::api::{Api, Resource, entries, items, names, text};
 use crate::machine::{self, REFERENCES, Recipe};
 use crate::node_class::{self, CLUSTER_ID};
+use crate::revision::Revision;
 use crate::zones;
 
 /// How long a provisioned host may take until its Node is Ready.
@@ -121,6 +122,24 @@ impl ClusterApi {
         }
     }
 
+    fn revisions(&self) -> Vec<Revision> {
+        self.recipes.lock().values().map(|it| Revision::of(it)).collect()
+    }
+
+    /// Stores both digests on the up-to-date Machines that have only one, so that the other may change next.
+    pub(crate) async fn renew_revisions(&self) -> Result<(), Error> {
+        let (machines, revisions) = (Resource::core("machines"), self.revisions());
+        let renewal = |it: &Value| {
+            let ((namespace, name), own) = (names(it), entries(&it["metadata"]["annotations"]).collect());
+            let renewed = revisions.iter().find_map(|it| it.renewal(namespace, &own))?;
+            Some((namespace.to_owned(), name.to_owned(), json!({"metadata": {"annotations": renewed}})))
+        };
+        for (namespace, name, patch) in self.list_own(&machines, renewal).await? {
+            self.api.patch(&machines, (&namespace, &name), &patch).await?;
+        }
+        Ok(())
+    }
+
     /// Deletes the clones of launches that ended before their Machine was created. They have no host, because
     /// controllers ignore a clone until a Machine owns it.
     pub(crate) async fn sweep(&self) -> Result<(), Error> {
@@ -194,7 +213,7 @@ impl Platform for ClusterApi {
             // because its hosts could not be replaced.
             if let Ok(mut class) = class {
                 if problem.is_none() {
-                    class.revision = recipe.revision();
+                    class.revision = Revision::of(&recipe).content;
                     recipes.insert(class.name.clone(), Arc::new(recipe));
                 }
                 catalogue.node_classes.push(class);
@@ -216,7 +235,15 @@ impl Platform for ClusterApi {
         };
         let mut hosts = self.list_own(&Resource::core("machines"), read).await?;
         self.spare_started(&mut hosts).await;
-        Ok(hosts.into_iter().map(|(host, _)| host).collect())
+        // The kit compares only the content, and `renew_revisions` may not have stored that yet.
+        let revisions = self.revisions();
+        let renewed = |(mut host, _): (Host, _)| {
+            let (namespace, _) = host.id.split_once('/').unwrap_or_default();
+            let renewed = revisions.iter().find_map(|it| it.renewal(namespace, &host.tags));
+            host.tags.extend(renewed.unwrap_or_default());
+            host
+        };
+        Ok(hosts.into_iter().map(renewed).collect())
     }
 
     /// The blob is not used, because Cluster API makes its own bootstrap data.
@@ -269,6 +296,9 @@ impl Platform for ClusterApi {
             );
         }
         loop {
+            if let Err(error) = self.renew_revisions().await {
+                tracing::warn!(%error, "cannot renew the Machines' revisions; trying again later");
+            }
             if let Err(error) = self.sweep().await {
                 tracing::warn!(%error, "cannot delete the objects of unfinished launches; trying again later");
             }

@@ -1,6 +1,7 @@
 //! The platform against an API server in memory, which can lose responses. `e2e/story.py` uses the real one.
 
 mod launches;
+mod upgrades;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -14,7 +15,7 @@ use kube::client::Body;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::api::names;
+use crate::api::{entries, names};
 use crate::platform::ClusterApi;
 
 const DEPLOYMENT: &str = "machinedeployments/web";
@@ -72,6 +73,13 @@ impl Server {
                     (None, Some(code)) => Err((code, "timeout")),
                     (None, None) => Ok(json!({})),
                 }
+            }
+            ("PATCH", [.., plural, name]) => {
+                let object = self.objects.get_mut(&format!("{plural}/{name}")).ok_or(missing)?;
+                for (key, value) in entries(&body["metadata"]["annotations"]) {
+                    object["metadata"]["annotations"][key] = json!(value);
+                }
+                Ok(json!({}))
             }
             ("DELETE", [.., plural, name]) => self.objects.remove(&format!("{plural}/{name}")).ok_or(missing),
             (_, [.., plural, name]) => self.objects.get(&format!("{plural}/{name}")).cloned().ok_or(missing),
@@ -160,9 +168,13 @@ impl Rig {
 
     /// Launches the last offering.
     async fn launch(&self, operation_id: &str) -> Result<(), Error> {
-        let machine = &self.class().await.slots().unwrap().pop().unwrap();
+        let class = self.class().await;
+        let machine = &class.slots().unwrap().pop().unwrap();
         let operation = Operation { id: &MachineId::trusted("m"), machine, operation_id, grace_seconds: 0 };
-        let tags = Tags::from([(tags::OPERATION.to_owned(), operation_id.to_owned())]);
+        let tags = Tags::from([
+            (tags::OPERATION.to_owned(), operation_id.to_owned()),
+            (tags::REVISION.to_owned(), class.revision),
+        ]);
         self.platform.launch(operation, &tags, &Blob::default()).await
     }
 
