@@ -148,7 +148,7 @@ def bad_input(lab: Infrastructure) -> None:
     is_told("no-template", "LabMachineTemplate no-template does not exist")
     is_told("sold-out", "the lab has no hosts left")
     rules = api(ROLE)["rules"]
-    api(ROLE, "PATCH", {"rules": [rules[0], {**rules[1], "verbs": ["get", "list"]}, rules[2]]})
+    api(ROLE, "PATCH", {"rules": [rules[0], {**rules[1], "verbs": ["get", "list"]}, *rules[2:]]})
     demand("denied", "denied", 1)
     is_told("denied", "may not create machines.cluster.x-k8s.io")
     api(ROLE, "PATCH", {"rules": rules})

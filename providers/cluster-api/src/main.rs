@@ -7,6 +7,7 @@ mod platform;
 mod revision;
 #[cfg(test)]
 mod tests;
+mod versions;
 mod zones;
 
 use std::process::ExitCode;

@@ -10,11 +10,11 @@ use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::api::{Api, Resource, entries, items, names, text};
+use crate::api::{self, Api, Resource, entries, items, names, text};
 use crate::machine::{self, REFERENCES, Recipe};
 use crate::node_class::{self, CLUSTER_ID};
 use crate::revision::Revision;
-use crate::zones;
+use crate::{versions, zones};
 
 /// How long a provisioned host may take until its Node is Ready.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(600);
@@ -31,6 +31,8 @@ pub(crate) struct ClusterApi {
     recipes: Mutex<BTreeMap<String, Arc<Recipe>>>,
     /// As of the latest catalogue.
     discovery: Mutex<Discovery>,
+    /// The kinds of control plane whose denial has been logged.
+    unreadable_kinds: Mutex<BTreeSet<Resource>>,
 }
 
 impl ClusterApi {
@@ -47,6 +49,7 @@ impl ClusterApi {
             provisioning_timeout,
             recipes: Mutex::default(),
             discovery: Mutex::default(),
+            unreadable_kinds: Mutex::default(),
         }
     }
 
@@ -72,6 +75,31 @@ impl ClusterApi {
         Ok(counts)
     }
 
+    async fn discover(&self, group: &str, discovery: &mut Discovery) -> Result<(), api::Error> {
+        if !discovery.contains_key(group) {
+            discovery.insert(group.to_owned(), self.api.discover(group).await?);
+        }
+        Ok(())
+    }
+
+    /// Returns null if the Cluster has none, or the provider may not read it.
+    async fn control_plane(&self, cluster: &Value, discovery: &mut Discovery) -> Result<Value, api::Error> {
+        let reference = &cluster["spec"]["controlPlaneRef"];
+        let Some(group) = reference["apiGroup"].as_str() else { return Ok(Value::Null) };
+        self.discover(group, discovery).await?;
+        let Some(resource) = resource_of(discovery, reference) else { return Ok(Value::Null) };
+        match self.api.get(&resource, (names(cluster).0, text(&reference["name"]))).await {
+            // A role that was written for an earlier release must keep working.
+            Err(error) if error.is_rejection() => {
+                if self.unreadable_kinds.lock().insert(resource) {
+                    tracing::warn!(%error, "launching without comparing versions with the control plane");
+                }
+                Ok(Value::Null)
+            }
+            result => result.map(Option::unwrap_or_default),
+        }
+    }
+
     /// Adds the MachineDeployment's templates to `recipe`, up to the first that cannot be read.
     async fn read_templates(&self, recipe: &mut Recipe, discovery: &mut Discovery) -> Result<(), Error> {
         for pointer in REFERENCES {
@@ -79,9 +107,7 @@ impl ClusterApi {
                 break;
             };
             let [group, kind, name] = ["apiGroup", "kind", "name"].map(|field| text(&reference[field]));
-            if !discovery.contains_key(group) {
-                discovery.insert(group.to_owned(), self.api.discover(group).await?);
-            }
+            self.discover(group, discovery).await?;
             let of_kind = |kind| discovery[group].iter().filter(move |(it, _)| it == kind).map(|(_, it)| it);
             // A template's spec is valid only for a clone of the same version.
             let resources = of_kind(kind).find_map(|templates| {
@@ -192,6 +218,12 @@ impl Platform for ClusterApi {
             self.api.list(&Resource::core("clusters"), namespace, "", |it| Some(it.clone())).await?;
         let (mut catalogue, mut recipes, mut discovery) =
             (Catalogue::default(), BTreeMap::new(), Discovery::new());
+        let mut control_planes = BTreeMap::new();
+        for cluster in &clusters {
+            if deployments.iter().any(|it| node_class::cluster(it) == names(cluster)) {
+                control_planes.insert(names(cluster), self.control_plane(cluster, &mut discovery).await);
+            }
+        }
         for deployment in &deployments {
             let mut recipe = Recipe { deployment: deployment.clone(), ..Recipe::default() };
             let unreadable = self.read_templates(&mut recipe, &mut discovery).await.err();
@@ -208,7 +240,11 @@ impl Platform for ClusterApi {
                 .or_else(|| unreadable.map(|error| error.to_string()))
                 .or_else(|| class.as_ref().err().cloned())
                 .or_else(|| spread.as_ref().err().cloned())
-                .or_else(|| node_class::provisioning_timeout(deployment).err());
+                .or_else(|| node_class::provisioning_timeout(deployment).err())
+                .or_else(|| match control_planes.get(&node_class::cluster(deployment))? {
+                    Ok(control_plane) => versions::obstacle(&recipe, cluster?, control_plane),
+                    Err(error) => Some(error.to_string()),
+                });
             // A node class with a problem keeps its slots, so that the pods that would fit are told. It has no revision,
             // because its hosts could not be replaced.
             if let Ok(mut class) = class {

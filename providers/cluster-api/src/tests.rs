@@ -41,8 +41,19 @@ impl Server {
                 Ok(json!({"versions": [{"groupVersion": "lab/v2"}, {"groupVersion": "lab/v1"}]}))
             }
             ("GET", ["lab", version]) => {
-                let kinds: &[&str] =
-                    if *version == "v2" { &["Vm"] } else { &["Vm", "VmTemplate", "Boot", "BootTemplate"] };
+                let kinds: &[&str] = if *version == "v2" {
+                    &["Vm"]
+                } else {
+                    &[
+                        "Vm",
+                        "VmTemplate",
+                        "Boot",
+                        "BootTemplate",
+                        "KubeadmConfig",
+                        "KubeadmConfigTemplate",
+                        "Plane",
+                    ]
+                };
                 Ok(
                     json!({"resources": Vec::from_iter(kinds.iter().map(|it| json!({"kind": it, "name": it.to_lowercase() + "s"})))}),
                 )
@@ -81,6 +92,7 @@ impl Server {
                 }
                 Ok(json!({}))
             }
+            ("GET", [.., "planes", "denied"]) => Err((403, "User \"u\" cannot get resource")),
             ("DELETE", [.., plural, name]) => self.objects.remove(&format!("{plural}/{name}")).ok_or(missing),
             (_, [.., plural, name]) => self.objects.get(&format!("{plural}/{name}")).cloned().ok_or(missing),
             _ => Err(missing),
@@ -110,6 +122,8 @@ impl Rig {
             (DEPLOYMENT, deployment),
             ("vmtemplates/t", template),
             ("boottemplates/t", json!({})),
+            ("kubeadmconfigtemplates/t", json!({})),
+            ("planes/prod", json!({})),
             ("clusters/prod", json!({})),
         ] {
             object["metadata"]["namespace"] = json!("ns");
@@ -156,6 +170,10 @@ impl Rig {
     fn annotate(&self, key: &str, value: &str) {
         let key = key.replace("capacity/", "capacity.cluster-autoscaler.kubernetes.io/");
         self.set(DEPLOYMENT, &format!("metadata annotations {key}"), value);
+    }
+
+    fn use_kubeadm(&self) {
+        self.set(DEPLOYMENT, "spec template spec bootstrap configRef kind", "KubeadmConfigTemplate");
     }
 
     async fn class(&self) -> NodeClass {

@@ -22,6 +22,10 @@ rules:
   - apiGroups: {{ toJson .Values.rbac.apiGroups }}
     resources: {{ toJson .Values.rbac.resources }}
     verbs: [get, list, create, delete]
+  # For the control plane's version. Its kind depends on the provider.
+  - apiGroups: [controlplane.cluster.x-k8s.io]
+    resources: ["*"]
+    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}Binding
