@@ -38,6 +38,15 @@ pub(crate) fn cloned_kind(template_kind: &str) -> &str {
 }
 
 impl Recipe {
+    /// Why its templates cannot work for a Machine that no MachineSet owns.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        let (_, template) = self.templates.first().filter(|(_, it)| it["spec"]["nodeReuse"] == true)?;
+        Some(format!(
+            "the infrastructure template {} has nodeReuse, with which a Machine outside a MachineSet cannot be deleted; turn it off",
+            names(template).1
+        ))
+    }
+
     pub(crate) fn provisioning_timeout(&self) -> Option<Duration> {
         node_class::provisioning_timeout(&self.deployment).ok()?
     }

@@ -238,6 +238,7 @@ impl Platform for ClusterApi {
             let problem = node_class::obstacle(deployment, cluster)
                 .or_else(|| ambiguity(deployment, &deployments))
                 .or_else(|| unreadable.map(|error| error.to_string()))
+                .or_else(|| recipe.obstacle())
                 .or_else(|| class.as_ref().err().cloned())
                 .or_else(|| spread.as_ref().err().cloned())
                 .or_else(|| node_class::provisioning_timeout(deployment).err())

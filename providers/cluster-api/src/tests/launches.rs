@@ -33,6 +33,14 @@ async fn an_overdue_machine_stays_if_its_infrastructure_has_a_provider_id() {
     assert_eq!([hosts[0].state, hosts[1].state], [HostState::Starting, HostState::Refused]);
 }
 
+#[tokio::test]
+async fn a_template_with_node_reuse_launches_nothing() {
+    let rig = Rig::new();
+    rig.set("vmtemplates/t", "spec nodeReuse", true);
+    assert!(rig.problem().await.contains("template t has nodeReuse"));
+    assert!(rig.launch("op-1").await.unwrap_err().is_untouched());
+}
+
 const DOMAINS: &str = "bigfleet.lucy.sh/failure-domains";
 
 impl Rig {
