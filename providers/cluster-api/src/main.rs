@@ -5,6 +5,7 @@ mod machine;
 mod node_class;
 mod platform;
 mod revision;
+mod taints;
 #[cfg(test)]
 mod tests;
 mod versions;

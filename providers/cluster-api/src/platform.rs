@@ -14,7 +14,7 @@ use crate::api::{self, Api, Resource, entries, items, names, text};
 use crate::machine::{self, REFERENCES, Recipe};
 use crate::node_class::{self, CLUSTER_ID};
 use crate::revision::Revision;
-use crate::{versions, zones};
+use crate::{taints, versions, zones};
 
 /// How long a provisioned host may take until its Node is Ready.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(600);
@@ -283,13 +283,16 @@ impl Platform for ClusterApi {
         Ok(hosts.into_iter().map(renewed).collect())
     }
 
-    /// The blob is not used, because Cluster API makes its own bootstrap data.
-    async fn launch(&self, operation: Operation<'_>, tags: &Tags, _blob: &Blob) -> Result<(), Error> {
+    /// The blob supplies only taints, because Cluster API makes its own bootstrap data.
+    async fn launch(&self, operation: Operation<'_>, tags: &Tags, blob: &Blob) -> Result<(), Error> {
         let class = &operation.machine.node_class;
         let recipe = self.recipes.lock().get(class).cloned();
         let recipe =
             recipe.ok_or_else(|| Error::untouched(format!("node class {class} is no longer available")))?;
-        let (clones, mut machine) = recipe.objects(&self.provider, operation.operation_id, tags);
+        let (mut clones, mut machine) = recipe.objects(&self.provider, operation.operation_id, tags);
+        if let Some((_, bootstrap)) = clones.get_mut(1) {
+            taints::add(bootstrap, &taints::read(blob.expose()));
+        }
         if let Some(domain) = recipe.failure_domains.get(&operation.machine.zone) {
             machine["spec"]["failureDomain"] = json!(domain);
         }

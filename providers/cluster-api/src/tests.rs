@@ -184,8 +184,12 @@ impl Rig {
         self.platform.catalogue().await.unwrap().unavailable.remove(0).reason
     }
 
-    /// Launches the last offering.
     async fn launch(&self, operation_id: &str) -> Result<(), Error> {
+        self.launch_with(operation_id, "").await
+    }
+
+    /// Launches the last offering.
+    async fn launch_with(&self, operation_id: &str, blob: &'static str) -> Result<(), Error> {
         let class = self.class().await;
         let machine = &class.slots().unwrap().pop().unwrap();
         let operation = Operation { id: &MachineId::trusted("m"), machine, operation_id, grace_seconds: 0 };
@@ -193,7 +197,7 @@ impl Rig {
             (tags::OPERATION.to_owned(), operation_id.to_owned()),
             (tags::REVISION.to_owned(), class.revision),
         ]);
-        self.platform.launch(operation, &tags, &Blob::default()).await
+        self.platform.launch(operation, &tags, &Blob::new(blob)).await
     }
 
     fn launched(&self) -> Vec<String> {

@@ -100,3 +100,54 @@ async fn numbered_failure_domains_are_offered_once_their_zones_are_named() {
     rig.annotate(DOMAINS, "3=eastus-3");
     assert!(rig.problem().await.ends_with("the Cluster's failure domains are [1, 2]"));
 }
+
+/// As `bootstrap.tmpl` renders them.
+const TAINTS: &str = r#"# Cluster API makes the bootstrap data. The provider adds these taints to it.
+{"key": "team", "value": "web", "effect": "NoSchedule"}
+{"key": "starting", "value": "", "effect": "NoExecute"}
+"#;
+
+/// The `nodeRegistration` of a launch whose template has `own`.
+async fn registration(own: &Value, blob: &'static str) -> Value {
+    let rig = Rig::new();
+    rig.use_kubeadm();
+    rig.set("kubeadmconfigtemplates/t", "spec template spec joinConfiguration nodeRegistration", own.clone());
+    rig.launch_with("op-1", blob).await.unwrap();
+    rig.server.lock().objects["kubeadmconfigs/bigfleet-op-1"]["spec"]["joinConfiguration"]["nodeRegistration"]
+        .clone()
+}
+
+#[tokio::test]
+async fn a_node_registers_with_the_taints_of_both_its_template_and_its_pool() {
+    let taint = |key, value, effect| json!({"key": key, "value": value, "effect": effect});
+    let own = json!({"taints": [taint("cni", "", "NoSchedule"), taint("team", "db", "NoSchedule")]});
+    let all = [
+        taint("cni", "", "NoSchedule"),
+        taint("team", "web", "NoSchedule"),
+        taint("starting", "", "NoExecute"),
+    ];
+    assert_eq!(registration(&own, TAINTS).await, json!({"taints": all}));
+    assert_eq!(registration(&Value::Null, TAINTS).await, json!({"taints": all[1..]}));
+    assert_eq!(registration(&own, "# Another template.\n").await, own);
+}
+
+#[tokio::test]
+async fn a_kubelet_argument_with_taints_gets_those_of_the_pool_too() {
+    let arguments = |value| {
+        [json!([{"name": "register-with-taints", "value": value}]), json!({"register-with-taints": value})]
+    };
+    let merged = arguments("cni:NoSchedule,team=web:NoSchedule,starting=:NoExecute");
+    for (own, expected) in arguments("cni:NoSchedule,team=db:NoSchedule").into_iter().zip(merged) {
+        assert_eq!(
+            registration(&json!({"kubeletExtraArgs": own}), TAINTS).await["kubeletExtraArgs"],
+            expected
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_configuration_of_another_bootstrap_provider_gets_no_taints() {
+    let rig = Rig::new();
+    rig.launch_with("op-1", TAINTS).await.unwrap();
+    assert!(rig.server.lock().objects["boots/bigfleet-op-1"]["spec"].is_null());
+}
