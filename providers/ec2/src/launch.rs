@@ -53,6 +53,7 @@ impl Launch<'_> {
             .set_instance_market_options(self.is_spot.then(|| spot.build()))
             .set_subnet_id(interfaces.is_empty().then(|| self.subnet.to_owned()))
             .set_tag_specifications(Some(self.tag_specifications()))
+            .metadata_options(self.template.metadata_options())
             .user_data(STANDARD.encode(self.user_data));
         for mut interface in interfaces.iter().cloned() {
             interface.subnet_id = Some(self.subnet.to_owned());
@@ -142,7 +143,7 @@ mod tests {
     use std::cell::Cell;
 
     use aws_sdk_ec2::operation::run_instances::RunInstancesInput;
-    use aws_sdk_ec2::types::InstanceNetworkInterfaceSpecification;
+    use aws_sdk_ec2::types::{InstanceNetworkInterfaceSpecification, LaunchTemplateInstanceMetadataOptions};
 
     use super::*;
     use crate::config::tests::class;
@@ -181,6 +182,21 @@ mod tests {
             ["bigfleet-provider", "kubernetes.io/cluster/eks", "team"].map(|it| &tags[it]),
             ["mine", "owned", "web"]
         );
+    }
+
+    #[test]
+    fn tags_stay_out_of_the_instance_metadata_and_its_other_options_are_kept() {
+        let own = LaunchTemplateInstanceMetadataOptions::builder().instance_metadata_tags("enabled".into());
+        let own = own.http_tokens("required".into()).http_put_response_hop_limit(2).build();
+        for (metadata, expected) in [(None, (None, None)), (Some(own), (Some("required"), Some(2)))] {
+            let sent =
+                request(&Template { metadata, ..Template::default() }, false).metadata_options.unwrap();
+            assert_eq!(sent.instance_metadata_tags().unwrap().as_str(), "disabled");
+            assert_eq!(
+                (sent.http_tokens().map(|it| it.as_str()), sent.http_put_response_hop_limit),
+                expected
+            );
+        }
     }
 
     /// The outcome and the number of attempts, if the first attempts fail like this.

@@ -2,7 +2,8 @@
 
 use aws_sdk_ec2::types::{
     ConnectionTrackingSpecificationRequest, EnaSrdSpecificationRequest, EnaSrdUdpSpecificationRequest, Image,
-    InstanceNetworkInterfaceSpecification as Interface,
+    InstanceMetadataOptionsRequest, InstanceMetadataTagsState,
+    InstanceNetworkInterfaceSpecification as Interface, LaunchTemplateInstanceMetadataOptions,
     LaunchTemplateInstanceNetworkInterfaceSpecification as TemplateInterface, LaunchTemplateVersion,
     ResourceType, ResponseLaunchTemplateData,
 };
@@ -33,6 +34,7 @@ pub(crate) struct Template {
     /// A launch repeats them with its subnet, because EC2 then accepts the subnet nowhere else.
     pub(crate) interfaces: Vec<Interface>,
     pub(crate) tags: Vec<(ResourceType, Tags)>,
+    pub(crate) metadata: Option<LaunchTemplateInstanceMetadataOptions>,
 }
 
 pub(crate) async fn read(aws: &Aws, class: &Class) -> Result<Template, Failure> {
@@ -128,7 +130,22 @@ impl Template {
                 .map_err(|problem| format!("has user data that {problem}"))?,
             interfaces: data.network_interfaces().iter().map(interface).collect(),
             tags,
+            metadata: data.metadata_options.clone(),
         })
+    }
+
+    /// Keeps tags out of the instance metadata, which an account's default can turn on. EC2 would then refuse the `/`
+    /// in the cluster's tag. The other options are repeated, in case a launch's options replace the template's.
+    pub(crate) fn metadata_options(&self) -> InstanceMetadataOptionsRequest {
+        let options = InstanceMetadataOptionsRequest::builder()
+            .instance_metadata_tags(InstanceMetadataTagsState::Disabled);
+        let Some(own) = &self.metadata else { return options.build() };
+        options
+            .set_http_tokens(own.http_tokens().map(|it| it.as_str().into()))
+            .set_http_endpoint(own.http_endpoint().map(|it| it.as_str().into()))
+            .set_http_protocol_ipv6(own.http_protocol_ipv6().map(|it| it.as_str().into()))
+            .set_http_put_response_hop_limit(own.http_put_response_hop_limit)
+            .build()
     }
 }
 
