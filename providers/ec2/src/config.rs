@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use bigfleet_input::{Limits, Refused};
 use bigfleet_provider_kit::CapacityType;
 use bigfleet_provider_kit::single_use::{NodeClass, Taint};
+use bigfleet_types::Quantity;
 use serde::Deserialize;
 
 pub(crate) const NAME_RULE: &str = "use 1 to 63 letters and digits, with - _ . between them";
@@ -44,6 +45,8 @@ pub(crate) struct Class {
     pub(crate) labels: BTreeMap<String, String>,
     #[serde(default)]
     pub(crate) taints: Vec<Taint>,
+    #[serde(default)]
+    pub(crate) resources: BTreeMap<String, String>,
     pub(crate) max_machines: usize,
     pub(crate) max_pods: Option<u16>,
     #[serde(default = "hundred")]
@@ -148,6 +151,17 @@ impl Class {
         )?;
         require(self.max_pods != Some(0), "maxPods", "is 0; raise or remove it")?;
         require(self.max_instance_types > 0, "maxInstanceTypes", "is 0; raise or remove it")?;
+        for (name, amount) in &self.resources {
+            let is_further = is_label(name, "") && (name.contains('/') || name.starts_with("hugepages-"));
+            let is_amount = Quantity::parse(amount).is_ok_and(|it| !it.is_negative());
+            require(
+                is_further,
+                name,
+                "cannot be declared; use a name such as example.com/device or hugepages-2Mi",
+            )
+            .and(require(is_amount, name, "must be a quantity, such as 2 or 1Gi"))
+            .map_err(|error| error.within("resources"))?;
+        }
         // Labels and taints go into user data, where anything else could change its meaning.
         let remedy = "is not valid in Kubernetes; use up to 63 letters and digits, with - _ . between them";
         for (key, value) in &self.labels {
@@ -219,6 +233,8 @@ pub(crate) mod tests {
             (format!("{CLASS}, labels: {{a: 'b,c=d'}}"), "nodeClasses[0].labels.a: is not valid"),
             (format!("{CLASS}, taints: [{{key: \"a\\n\", effect: NoSchedule}}]"), "taints[0]: is not valid"),
             (format!("{CLASS}, taints: [{{key: a, effect: Never}}]"), "the effect NoSchedule"),
+            (format!("{CLASS}, resources: {{cpu: 4}}"), "nodeClasses[0].resources.cpu: cannot be declared"),
+            (format!("{CLASS}, resources: {{hugepages-2Mi: 1GB}}"), "must be a quantity"),
             (second("web, cluster: prod"), "nodeClasses[1].name: is used twice"),
             (second("db, cluster: other"), "nodeClasses[1].kubeconfig: must be"),
         ] {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use aws_sdk_ec2::types::{InstanceTypeInfo, UsageClassType};
+use bigfleet_types::Quantity;
 
 use crate::config::Purchase;
 
@@ -12,6 +13,8 @@ type Map = BTreeMap<String, String>;
 const MEMORY_OVERHEAD_PER_MILLE: u64 = 75;
 const ARM_RESERVED_MIB: u64 = 64;
 const EVICTION_THRESHOLD_MIB: u64 = 100;
+/// What a pod with its own security groups requests.
+const POD_ENI: &str = "vpc.amazonaws.com/pod-eni";
 
 #[derive(Debug, Clone)]
 pub(crate) struct InstanceType {
@@ -26,6 +29,7 @@ pub(crate) struct InstanceType {
     pods: u64,
     /// Extended resources, such as GPUs.
     devices: BTreeMap<&'static str, u64>,
+    pod_enis: Option<&'static str>,
 }
 
 /// Kubernetes' name for one of EC2's architectures, if EKS has nodes of it.
@@ -48,6 +52,11 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
 
 fn count(number: Option<i32>) -> Option<u64> {
     u64::try_from(number?).ok().filter(|number| *number > 0)
+}
+
+/// EC2's description of a type lacks this number. `data/README.md` has its source.
+fn pod_enis(name: &str) -> Option<&'static str> {
+    include_str!("../data/pod-eni.csv").lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(','))
 }
 
 fn label_value(text: &str) -> String {
@@ -82,6 +91,7 @@ impl InstanceType {
             // Each interface keeps one address, and two pods use the host's network.
             pods: count(interfaces)? * (count(network.ipv4_addresses_per_interface())? - 1) + 2,
             devices: BTreeMap::new(),
+            pod_enis: pod_enis(info.instance_type()?.as_str()),
         };
         for gpu in info.gpu_info().map(|it| it.gpus()).unwrap_or_default() {
             let maker = label_value(gpu.manufacturer().unwrap_or_default());
@@ -112,8 +122,8 @@ impl InstanceType {
         }
     }
 
-    /// The capacity, and the part of it that pods can use.
-    pub(crate) fn resources(&self, disk_gib: u64, max_pods: Option<u16>) -> (Map, Map) {
+    /// The capacity, and the part of it that pods can use. `further` has the node class's own resources.
+    pub(crate) fn resources(&self, disk_gib: u64, max_pods: Option<u16>, further: &Map) -> (Map, Map) {
         let list = |millicores: u64, memory_mib: u64, disk_mib: u64| {
             let basic = [
                 ("cpu", format!("{millicores}m")),
@@ -122,12 +132,21 @@ impl InstanceType {
                 ("pods", max_pods.map_or(self.pods, u64::from).to_string()),
             ];
             let devices = self.devices.iter().map(|(name, number)| (*name, number.to_string()));
-            basic.into_iter().chain(devices).map(|(name, amount)| (name.to_owned(), amount)).collect()
+            let all =
+                basic.into_iter().chain(devices).chain(self.pod_enis.map(|it| (POD_ENI, it.to_owned())));
+            all.map(|(name, amount)| (name.to_owned(), amount)).chain(further.clone()).collect()
         };
         // 6 % of the first core, 1 % of the second, 0.5 % of the next two and 0.25 % of the rest.
         let reserved_cpu = [60, 10, 5, 5].iter().zip(0..self.vcpus).map(|(share, _)| share).sum::<u64>()
             + self.vcpus.saturating_sub(4) * 5 / 2;
         let visible = self.memory_mib.saturating_sub(if self.arch == "arm64" { ARM_RESERVED_MIB } else { 0 });
+        // The kubelet takes huge pages off the allocatable memory.
+        let huge_pages = further.iter().filter(|(name, _)| name.starts_with("hugepages-"));
+        let huge_mib = huge_pages
+            .filter_map(|(_, amount)| {
+                u64::try_from((Quantity::parse(amount).ok()?.nano() / 1_000_000_000) >> 20).ok()
+            })
+            .fold(0, u64::saturating_add);
         // nodeadm reserves by the address limit, whatever the kubelet's `maxPods` is.
         let reserved_memory = (visible * MEMORY_OVERHEAD_PER_MILLE).div_ceil(1000)
             + 11 * self.pods
@@ -138,7 +157,11 @@ impl InstanceType {
         let free_disk = (disk_mib * 9 / 10).saturating_sub(1024);
         (
             list(millicores, self.memory_mib, disk_mib),
-            list(millicores - reserved_cpu, visible.saturating_sub(reserved_memory), free_disk),
+            list(
+                millicores - reserved_cpu,
+                visible.saturating_sub(reserved_memory).saturating_sub(huge_mib),
+                free_disk,
+            ),
         )
     }
 }
@@ -178,7 +201,7 @@ pub(crate) mod tests {
             (info("m5.large", "x86_64", 2, 8192, (3, 10)), ["1930m", "6903Mi", "29", "17408Mi"]),
             (info("m5.4xlarge", "x86_64", 16, 65536, (8, 30)), ["15890m", "57691Mi", "234", "17408Mi"]),
         ] {
-            let (_, allocatable) = InstanceType::new(&info.build()).unwrap().resources(20, None);
+            let (_, allocatable) = InstanceType::new(&info.build()).unwrap().resources(20, None, &Map::new());
             assert_eq!(["cpu", "memory", "pods", "ephemeral-storage"].map(|it| &allocatable[it]), expected);
         }
     }
@@ -189,10 +212,25 @@ pub(crate) mod tests {
         let with_gpus =
             info("g.large", "x86_64", 48, 8192, (3, 10)).gpu_info(GpuInfo::builder().gpus(gpu).build());
         let read = InstanceType::new(&with_gpus.build()).unwrap();
-        let (_, allocatable) = read.resources(20, Some(110));
+        let (_, allocatable) = read.resources(20, Some(110), &Map::new());
         assert_eq!([&allocatable["nvidia.com/gpu"], &allocatable["pods"]], ["4", "110"]);
         assert_eq!(read.labels["bigfleet.lucy.sh/instance-gpu-name"], "rtx-pro-6000");
         assert!(InstanceType::new(&info("mac1.metal", "x86_64_mac", 12, 8192, (3, 10)).build()).is_none());
+    }
+
+    #[test]
+    fn pod_enis_are_declared_for_the_types_that_have_them() {
+        let declared = |name| sized(name, "x86_64", 2).resources(20, None, &Map::new()).1.remove(POD_ENI);
+        assert_eq!(["m5.large", "t3.large", "m5"].map(declared), [Some("9".to_owned()), None, None]);
+    }
+
+    #[test]
+    fn a_node_class_adds_and_overrides_resources_and_its_huge_pages_take_memory() {
+        let class =
+            crate::config::tests::class("resources: {hugepages-2Mi: 1Gi, vpc.amazonaws.com/pod-eni: 3}");
+        let (capacity, allocatable) = sized("m5.large", "x86_64", 2).resources(20, None, &class.resources);
+        assert_eq!(["hugepages-2Mi", POD_ENI, "memory"].map(|it| &capacity[it]), ["1Gi", "3", "8192Mi"]);
+        assert_eq!(["hugepages-2Mi", POD_ENI, "memory"].map(|it| &allocatable[it]), ["1Gi", "3", "5879Mi"]);
     }
 
     #[test]

@@ -44,8 +44,11 @@ impl Sources<'_> {
     fn offerings(&self, of: &InstanceType) -> Vec<Offering> {
         let (mut offerings, mut offering) = (Vec::new(), Offering::default());
         offering.instance_type.clone_from(&of.name);
-        (offering.resources, offering.allocatable) =
-            of.resources(self.template.map_or(USUAL_DISK_GIB, |it| it.disk_gib), self.class.max_pods);
+        (offering.resources, offering.allocatable) = of.resources(
+            self.template.map_or(USUAL_DISK_GIB, |it| it.disk_gib),
+            self.class.max_pods,
+            &self.class.resources,
+        );
         for zone in self.market.zones.get(&of.name).into_iter().flatten() {
             let subnet = self.subnets.map(|subnets| subnets.get(zone));
             if matches!(subnet, Some(None)) {
