@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use aws_sdk_ec2::types::{InstanceTypeInfo, UsageClassType};
+use aws_sdk_ec2::types::{EphemeralNvmeSupport, InstanceTypeInfo, UsageClassType};
 use bigfleet_types::Quantity;
 
 use crate::config::Purchase;
@@ -15,6 +15,10 @@ const ARM_RESERVED_MIB: u64 = 64;
 const EVICTION_THRESHOLD_MIB: u64 = 100;
 /// What a pod with its own security groups requests.
 const POD_ENI: &str = "vpc.amazonaws.com/pod-eni";
+/// The GB of all local NVMe disks.
+const LOCAL_NVME: &str = "karpenter.k8s.aws/instance-local-nvme";
+/// The MiB of one GPU.
+const GPU_MEMORY: &str = "karpenter.k8s.aws/instance-gpu-memory";
 
 #[derive(Debug, Clone)]
 pub(crate) struct InstanceType {
@@ -93,6 +97,12 @@ impl InstanceType {
             devices: BTreeMap::new(),
             pod_enis: pod_enis(info.instance_type()?.as_str()),
         };
+        let disks = info
+            .instance_storage_info()
+            .filter(|it| it.nvme_support != Some(EphemeralNvmeSupport::Unsupported));
+        read.labels.extend(
+            disks.and_then(|it| it.total_size_in_gb).map(|gb| (LOCAL_NVME.to_owned(), gb.to_string())),
+        );
         for gpu in info.gpu_info().map(|it| it.gpus()).unwrap_or_default() {
             let maker = label_value(gpu.manufacturer().unwrap_or_default());
             let resource = match maker.as_str() {
@@ -102,6 +112,8 @@ impl InstanceType {
                 _ => continue,
             };
             read.add_devices(resource, gpu.count());
+            let memory = gpu.memory_info().and_then(|it| it.size_in_mib);
+            read.labels.extend(memory.map(|mib| (GPU_MEMORY.to_owned(), mib.to_string())));
             for (key, value) in
                 [("manufacturer", maker), ("name", label_value(gpu.name().unwrap_or_default()))]
             {
@@ -170,7 +182,8 @@ impl InstanceType {
 pub(crate) mod tests {
     use aws_sdk_ec2::types::builders::InstanceTypeInfoBuilder;
     use aws_sdk_ec2::types::{
-        GpuDeviceInfo, GpuInfo, MemoryInfo, NetworkCardInfo, NetworkInfo, ProcessorInfo, VCpuInfo,
+        GpuDeviceInfo, GpuDeviceMemoryInfo, GpuInfo, InstanceStorageInfo, MemoryInfo, NetworkCardInfo,
+        NetworkInfo, ProcessorInfo, VCpuInfo,
     };
 
     use super::*;
@@ -216,6 +229,20 @@ pub(crate) mod tests {
         assert_eq!([&allocatable["nvidia.com/gpu"], &allocatable["pods"]], ["4", "110"]);
         assert_eq!(read.labels["bigfleet.lucy.sh/instance-gpu-name"], "rtx-pro-6000");
         assert!(InstanceType::new(&info("mac1.metal", "x86_64_mac", 12, 8192, (3, 10)).build()).is_none());
+    }
+
+    #[test]
+    fn local_nvme_disks_and_gpu_memory_have_karpenters_labels() {
+        for (support, expected) in [("required", Some("250")), ("unsupported", None)] {
+            let disks = InstanceStorageInfo::builder().nvme_support(support.into()).total_size_in_gb(250);
+            let memory = GpuDeviceMemoryInfo::builder().size_in_mib(22888).build();
+            let gpu = GpuDeviceInfo::builder().manufacturer("NVIDIA").count(4).memory_info(memory).build();
+            let info = info("g5.large", "x86_64", 4, 8192, (3, 10)).instance_storage_info(disks.build());
+            let read =
+                InstanceType::new(&info.gpu_info(GpuInfo::builder().gpus(gpu).build()).build()).unwrap();
+            assert_eq!(read.labels.get(LOCAL_NVME).map(String::as_str), expected);
+            assert_eq!(read.labels[GPU_MEMORY], "22888");
+        }
     }
 
     #[test]
