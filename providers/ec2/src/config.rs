@@ -47,6 +47,8 @@ pub(crate) struct Class {
     pub(crate) taints: Vec<Taint>,
     #[serde(default)]
     pub(crate) resources: BTreeMap<String, String>,
+    #[serde(default)]
+    pub(crate) installs_drivers: bool,
     pub(crate) max_machines: usize,
     pub(crate) max_pods: Option<u16>,
     #[serde(default = "hundred")]

@@ -32,7 +32,7 @@ pub(crate) struct InstanceType {
     /// The limit that the VPC CNI's addresses impose.
     pods: u64,
     /// Extended resources, such as GPUs.
-    devices: BTreeMap<&'static str, u64>,
+    pub(crate) devices: BTreeMap<&'static str, u64>,
     pod_enis: Option<&'static str>,
 }
 

@@ -1,5 +1,6 @@
 //! Turns a configured node class into the offerings that shards choose from.
 
+use bigfleet_provider_kit::Unavailable;
 use bigfleet_provider_kit::single_use::{NodeClass, Offering};
 use sha2::{Digest as _, Sha256};
 
@@ -9,6 +10,9 @@ use crate::market::Market;
 use crate::prices::Prices;
 use crate::subnets::Subnets;
 use crate::template::{Template, USUAL_DISK_GIB};
+
+const NO_DRIVER: &str = "the launch template's image has no driver for their devices; move them to a node class with \
+    the NVIDIA or Neuron image, or set installsDrivers";
 
 /// What is known about a node class. Without its template or subnets it still has offerings, of any architecture
 /// or zone, so that the pods that would fit are told why they wait.
@@ -21,12 +25,33 @@ pub(crate) struct Sources<'a> {
 }
 
 impl Sources<'_> {
-    pub(crate) fn node_class(&self, region: &str) -> NodeClass {
+    /// The node class, and the matching types that cannot be launched.
+    pub(crate) fn node_class(&self, region: &str) -> (NodeClass, Vec<Unavailable>) {
         let mut class = self.class.declared();
         class.labels.insert("kubernetes.io/os".to_owned(), "linux".to_owned());
         class.labels.insert("topology.kubernetes.io/region".to_owned(), region.to_owned());
-        class.offerings = self.types().into_iter().flat_map(|it| self.offerings(it)).collect();
-        class
+        let mut types = self.types();
+        types.retain(|it| !self.offerings(it).is_empty());
+        // These keep their slots, so that the pods that need their devices are told.
+        let undriven = Vec::from_iter(types.iter().copied().filter(|it| self.lacks_driver(it)));
+        let unavailable = self.withhold(&undriven, NO_DRIVER);
+        class.offerings = types.into_iter().flat_map(|it| self.offerings(it)).collect();
+        (class, Vec::from_iter(unavailable))
+    }
+
+    fn withhold(&self, types: &[&InstanceType], reason: &str) -> Option<Unavailable> {
+        let mut entry = Unavailable::node_class(&self.class.name, reason);
+        entry.instance_types = types.iter().map(|it| it.name.clone()).collect();
+        // An empty list would cover all types.
+        (!types.is_empty()).then_some(entry)
+    }
+
+    /// Whether an instance would be billed for devices that its Node never offers.
+    fn lacks_driver(&self, of: &InstanceType) -> bool {
+        let drivers = self.template.and_then(|it| it.drivers).filter(|_| !self.class.installs_drivers);
+        drivers.is_some_and(|drivers| {
+            of.devices.keys().any(|device| !drivers.iter().any(|it| device.starts_with(it)))
+        })
     }
 
     /// The matching types, in the order of the patterns and then by size.
@@ -95,6 +120,7 @@ mod tests {
     use crate::config::tests::class;
     use crate::instance_type::tests::sized;
     use crate::subnets::Subnet;
+    use crate::template::drivers;
 
     fn offered(template: Option<&Template>, subnets: Option<&Subnets>) -> Vec<String> {
         let mut class = class("capacityTypes: [spot, on-demand]");
@@ -108,7 +134,7 @@ mod tests {
         market.zones = Arc::new(market.types.keys().map(|name| (name.clone(), zones())).collect());
         market.spot_prices = Arc::new([(("m99.large".to_owned(), "a".to_owned()), 0.03)].into());
         let prices = Prices::new(&BTreeMap::new());
-        let class =
+        let (class, _) =
             Sources { class: &class, template, subnets, market: &market, prices: &prices }.node_class("r");
         assert_eq!(class.slots().unwrap().len(), class.offerings.len());
         let describe = |it: &Offering| {
@@ -131,6 +157,51 @@ mod tests {
                 "c5.large a OnDemand 0.085"
             ]
         );
+    }
+
+    /// The types that have slots, and what is unavailable.
+    fn catalogue(class: &Class, image: &str, types: Vec<InstanceType>) -> (Vec<String>, Vec<Unavailable>) {
+        let template = Template { arch: "amd64", drivers: drivers(image), ..Template::default() };
+        let mut market = Market::default();
+        market.zones = Arc::new(types.iter().map(|it| (it.name.clone(), ["a".to_owned()].into())).collect());
+        market.types = Arc::new(types.into_iter().map(|it| (it.name.clone(), it)).collect());
+        let prices = Prices::new(&BTreeMap::new());
+        let sources =
+            Sources { class, template: Some(&template), subnets: None, market: &market, prices: &prices };
+        let (class, unavailable) = sources.node_class("r");
+        (class.slots().unwrap().into_iter().map(|it| it.instance_type).collect(), unavailable)
+    }
+
+    #[test]
+    fn a_type_is_withheld_if_the_stock_image_has_no_driver_for_its_devices() {
+        let with = |name, device| {
+            let mut it = sized(name, "x86_64", 4);
+            it.devices.insert(device, 1);
+            it
+        };
+        let types = vec![
+            with("g5.xlarge", "nvidia.com/gpu"),
+            with("inf2.xlarge", "aws.amazon.com/neuroncore"),
+            sized("m5.xlarge", "x86_64", 4),
+        ];
+        let stock = |variant| format!("amazon-eks-node-al2023-x86_64-{variant}-1.35-v20260520");
+        for (keys, image, expected) in [
+            ("", stock("standard"), &["g5.xlarge inf2.xlarge"][..]),
+            ("", stock("nvidia"), &["inf2.xlarge"]),
+            ("", stock("neuron"), &["g5.xlarge"]),
+            ("", "our-own-image".to_owned(), &[]),
+            ("installsDrivers: true", stock("standard"), &[]),
+        ] {
+            let mut class = class(keys);
+            class.instance_types = vec!["*".to_owned()];
+            let (offered, unavailable) = catalogue(&class, &image, types.clone());
+            assert_eq!(offered.len(), 3);
+            assert_eq!(
+                Vec::from_iter(unavailable.iter().map(|it| it.instance_types.join(" "))),
+                expected,
+                "{image}"
+            );
+        }
     }
 
     #[test]

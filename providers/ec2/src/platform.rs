@@ -107,7 +107,7 @@ impl Ec2 {
             recipe = Arc::clone(previous);
         }
         self.recipes.lock().insert(class.name.clone(), Arc::clone(&recipe));
-        let mut offered = self.sources(class, &recipe, market).node_class(&self.aws.region);
+        let (mut offered, withheld) = self.sources(class, &recipe, market).node_class(&self.aws.region);
         let problem = match recipe.parts() {
             Err(error) => Some(error.to_string()),
             Ok((template, _)) if offered.offerings.is_empty() => Some(no_offering(template)),
@@ -119,6 +119,7 @@ impl Ec2 {
         }
         let mut unavailable =
             Vec::from_iter(problem.map(|reason| Unavailable::node_class(&class.name, reason)));
+        unavailable.extend(withheld);
         for (zone, _) in recipe.subnets.iter().flatten().filter(|(_, subnet)| subnet.free_addresses == 0) {
             let mut entry = Unavailable::node_class(&class.name, refusal::full_subnet(zone));
             entry.zone.clone_from(zone);

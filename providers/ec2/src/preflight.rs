@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use bigfleet_provider_kit::CapacityType;
-use bigfleet_provider_kit::single_use::{HostState, Offering, Tags, tags};
+use bigfleet_provider_kit::single_use::{HostState, NodeClass, Offering, Tags, tags};
 
 use crate::config::Class;
 use crate::failure::Failure;
@@ -82,9 +82,14 @@ async fn check_class(report: &mut Report, ec2: &Ec2, class: &Class, market: Opti
     let user_data = user_data::merge(&template.user_data, &[b'#'; USUAL_BOOTSTRAP_BYTES]);
     let user_data = report.check(format!("{name}: room in the user data"), user_data).unwrap_or_default();
 
-    let offerings = sources.node_class(&ec2.aws.region).offerings;
+    let (NodeClass { mut offerings, .. }, withheld) = sources.node_class(&ec2.aws.region);
+    for entry in &withheld {
+        note(format!("{name}: {} types are not used: {}", entry.instance_types.len(), entry.reason));
+        offerings.retain(|it| !entry.instance_types.contains(&it.instance_type));
+    }
     let types = BTreeSet::from_iter(offerings.iter().map(|it| &it.instance_type)).len();
-    let has_any = if types == 0 { Err(no_offering(template)) } else { Ok(()) };
+    let cause = || withheld.first().map_or_else(|| no_offering(template), |it| it.reason.clone());
+    let has_any = if types == 0 { Err(cause()) } else { Ok(()) };
     report.check(format!("{name}: {} offerings of {types} types", offerings.len()), has_any);
     if types > class.max_instance_types {
         note(format!(

@@ -28,6 +28,8 @@ pub(crate) struct Template {
     pub(crate) version: i64,
     pub(crate) image: String,
     pub(crate) arch: &'static str,
+    /// The prefixes of the device resources that the image has drivers for; `None` if that is unknown.
+    pub(crate) drivers: Option<&'static [&'static str]>,
     pub(crate) disk_gib: u64,
     /// MIME parts.
     pub(crate) user_data: Vec<String>,
@@ -94,6 +96,16 @@ fn obstacle(data: &ResponseLaunchTemplateData) -> Option<&'static str> {
     obstacles.into_iter().find_map(|(applies, problem)| applies.then_some(problem))
 }
 
+/// A stock image has its variant in its name, as in `amazon-eks-node-al2023-x86_64-nvidia-1.35-v20260520`.
+pub(crate) fn drivers(image_name: &str) -> Option<&'static [&'static str]> {
+    match image_name.strip_prefix("amazon-eks-node-al2023-")?.split('-').nth(1)? {
+        "standard" => Some(&[]),
+        "nvidia" => Some(&["nvidia.com/"]),
+        "neuron" => Some(&["aws.amazon.com/neuron"]),
+        _ => None,
+    }
+}
+
 impl Template {
     fn new(version: &LaunchTemplateVersion, image: &Image) -> Result<Self, String> {
         let data = version.launch_template_data().ok_or("is empty")?;
@@ -125,6 +137,7 @@ impl Template {
             version: version.version_number().unwrap_or_default(),
             image: image.image_id().unwrap_or_default().to_owned(),
             arch: arch.ok_or("has an image that is not Linux for x86_64 or arm64; replace it")?,
+            drivers: image.name().and_then(drivers),
             disk_gib: disk.and_then(|gib| gib.try_into().ok()).unwrap_or(USUAL_DISK_GIB),
             user_data: user_data::parts(&user_data)
                 .map_err(|problem| format!("has user data that {problem}"))?,
