@@ -16,9 +16,9 @@ const EVICTION_THRESHOLD_MIB: u64 = 100;
 /// What a pod with its own security groups requests.
 const POD_ENI: &str = "vpc.amazonaws.com/pod-eni";
 /// The GB of all local NVMe disks.
-const LOCAL_NVME: &str = "karpenter.k8s.aws/instance-local-nvme";
+pub(crate) const LOCAL_NVME: &str = "karpenter.k8s.aws/instance-local-nvme";
 /// The MiB of one GPU.
-const GPU_MEMORY: &str = "karpenter.k8s.aws/instance-gpu-memory";
+pub(crate) const GPU_MEMORY: &str = "karpenter.k8s.aws/instance-gpu-memory";
 
 #[derive(Debug, Clone)]
 pub(crate) struct InstanceType {
@@ -28,7 +28,7 @@ pub(crate) struct InstanceType {
     pub(crate) vcpus: u64,
     pub(crate) purchases: Vec<Purchase>,
     pub(crate) labels: Map,
-    memory_mib: u64,
+    pub(crate) memory_mib: u64,
     /// The limit that the VPC CNI's addresses impose.
     pods: u64,
     /// Extended resources, such as GPUs.

@@ -15,6 +15,7 @@ mod platform;
 mod preflight;
 mod prices;
 mod refusal;
+mod selection;
 mod subnets;
 mod template;
 mod user_data;

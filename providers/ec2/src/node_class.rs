@@ -8,6 +8,7 @@ use crate::config::{Class, Purchase};
 use crate::instance_type::{InstanceType, matches};
 use crate::market::Market;
 use crate::prices::Prices;
+use crate::selection;
 use crate::subnets::Subnets;
 use crate::template::{Template, USUAL_DISK_GIB};
 
@@ -34,9 +35,24 @@ impl Sources<'_> {
         types.retain(|it| !self.offerings(it).is_empty());
         // These keep their slots, so that the pods that need their devices are told.
         let undriven = Vec::from_iter(types.iter().copied().filter(|it| self.lacks_driver(it)));
-        let unavailable = self.withhold(&undriven, NO_DRIVER);
+        let (all, cut) = (types.len(), self.surplus(&types));
+        types.retain(|it| cut.iter().all(|other| other.name != it.name));
+        let too_many = format!(
+            "only {} of its {all} types are offered, the cheapest of each shape; narrow instanceTypes, or raise maxInstanceTypes",
+            types.len()
+        );
+        let unavailable = [self.withhold(&undriven, NO_DRIVER), self.withhold(&cut, &too_many)];
         class.offerings = types.into_iter().flat_map(|it| self.offerings(it)).collect();
-        (class, Vec::from_iter(unavailable))
+        (class, unavailable.into_iter().flatten().collect())
+    }
+
+    /// The types beyond `maxInstanceTypes`. One that the node class names without a `*` is the last to go.
+    fn surplus<'t>(&self, types: &[&'t InstanceType]) -> Vec<&'t InstanceType> {
+        let (ranks, mut types) = (selection::ranks(types, self.prices), types.to_vec());
+        types.sort_by_cached_key(|it| {
+            (self.lacks_driver(it), !self.class.instance_types.contains(&it.name), ranks[it.name.as_str()])
+        });
+        types.split_off(types.len().min(self.class.max_instance_types))
     }
 
     fn withhold(&self, types: &[&InstanceType], reason: &str) -> Option<Unavailable> {
@@ -202,6 +218,45 @@ mod tests {
                 "{image}"
             );
         }
+    }
+
+    #[test]
+    fn broad_patterns_keep_the_cheapest_types_of_every_shape_and_report_the_rest() {
+        let mut types = Vec::new();
+        for (category, gib) in [("c", 2), ("m", 4), ("r", 8)] {
+            for family in ["6a", "6i", "7a", "7i"] {
+                for size in [2_u8, 4, 8, 12, 16, 24, 32] {
+                    let mut it =
+                        sized(&format!("{category}{family}.{size}xlarge"), "x86_64", 4 * i32::from(size));
+                    it.memory_mib = it.vcpus * gib * 1024;
+                    types.push(it);
+                }
+            }
+        }
+        let offered = |most: usize| {
+            let mut class = class(&format!("maxInstanceTypes: {most}"));
+            class.instance_types = ["c*", "m*", "r*", "r7a.32xlarge"].map(str::to_owned).into();
+            catalogue(&class, "", types.clone())
+        };
+        let count =
+            |names: &[String], family: &str| names.iter().filter(|it| it[1..].starts_with(family)).count();
+
+        // The 7i families have no 32xlarge, so those three have no price.
+        let (names, unavailable) = offered(43);
+        assert_eq!(["6a", "6i", "7i", "7a"].map(|family| count(&names, family)), [21, 21, 0, 1]);
+        let [entry] = &unavailable[..] else { panic!("expected one entry") };
+        assert!(entry.reason.starts_with("only 43 of its 81 types are offered"), "{}", entry.reason);
+        assert!(
+            entry.instance_types.len() == 38 && names.iter().all(|it| !entry.instance_types.contains(it))
+        );
+
+        // With fewer types than shapes, the large ones of each category are still there.
+        let (names, _) = offered(16);
+        assert!(
+            ["c6a", "m6a", "r6a"].iter().all(|it| names.contains(&format!("{it}.24xlarge"))),
+            "{names:?}"
+        );
+        assert_eq!(offered(81).1, []);
     }
 
     #[test]

@@ -91,12 +91,6 @@ async fn check_class(report: &mut Report, ec2: &Ec2, class: &Class, market: Opti
     let cause = || withheld.first().map_or_else(|| no_offering(template), |it| it.reason.clone());
     let has_any = if types == 0 { Err(cause()) } else { Ok(()) };
     report.check(format!("{name}: {} offerings of {types} types", offerings.len()), has_any);
-    if types > class.max_instance_types {
-        note(format!(
-            "{name}: only {} types are used; narrow instanceTypes, or raise maxInstanceTypes",
-            class.max_instance_types
-        ));
-    }
     let unpriced = sources.types().into_iter().map(|it| it.name.as_str());
     let unpriced = Vec::from_iter(unpriced.filter(|name| ec2.prices.on_demand(name).is_none()));
     if !unpriced.is_empty() {
