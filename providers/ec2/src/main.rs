@@ -17,6 +17,7 @@ mod prices;
 mod refusal;
 mod selection;
 mod subnets;
+mod taints;
 mod template;
 mod user_data;
 

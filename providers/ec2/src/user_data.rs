@@ -2,6 +2,8 @@
 
 use sha2::{Digest as _, Sha256};
 
+use crate::taints;
+
 /// EC2's limit, before Base64.
 pub(crate) const MOST_BYTES: usize = 16 * 1024;
 
@@ -64,13 +66,14 @@ fn split(document: &str, boundary: &str) -> Result<Vec<String>, &'static str> {
     Err("is a MIME document without its closing boundary; add it")
 }
 
-/// The user data of a launch. The bootstrap data comes last, so that its settings win.
+/// The user data of a launch. The bootstrap data follows the template's, so that its settings win.
 pub(crate) fn merge(template: &[String], bootstrap: &[u8]) -> Result<Vec<u8>, String> {
     let merged = if template.is_empty() {
         bootstrap.to_vec()
     } else {
         let own = parts(bootstrap).map_err(|problem| format!("the operator's bootstrap data {problem}"))?;
-        let all = [template, &own].concat();
+        let mut all = [template, &own].concat();
+        all.extend(taints::combined(template, &own));
         // No part can contain its own hash.
         let boundary = hex::encode(&Sha256::digest(all.concat())[..12]);
         let mut text = format!("MIME-Version: 1.0\nContent-Type: multipart/mixed; boundary=\"{boundary}\"\n");
