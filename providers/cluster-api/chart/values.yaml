@@ -39,9 +39,14 @@ extraArgs: []
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
-# Keeps the pod off the nodes that BigFleet manages, so that it never waits for itself.
+# Lets the pod run on system nodes with the taint CriticalAddonsOnly.
+tolerateCriticalAddons: true
+# Keeps the pod off the nodes that BigFleet or Karpenter manages, so that it never waits for itself.
 affinity:
   nodeAffinity:
     requiredDuringSchedulingIgnoredDuringExecution:
       nodeSelectorTerms:
-        - matchExpressions: [{key: bigfleet.lucy.sh/machine-id, operator: DoesNotExist}]
+        - matchExpressions:
+            - {key: bigfleet.lucy.sh/machine-id, operator: DoesNotExist}
+            - {key: bigfleet.lucy.sh/machine-hash, operator: DoesNotExist}
+            - {key: karpenter.sh/nodepool, operator: DoesNotExist}

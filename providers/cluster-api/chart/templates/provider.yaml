@@ -24,7 +24,12 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       serviceAccountName: {{ quote .Release.Name }}
-      {{- range $key, $value := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- $placement := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- /* A system node is often the only one that no autoscaler removes. Under --reuse-values the value is missing. */}}
+      {{- if ne (toString .Values.tolerateCriticalAddons) "false" }}
+      {{- $_ := set $placement "tolerations" (append (.Values.tolerations | default list) (dict "key" "CriticalAddonsOnly" "operator" "Exists") | uniq) }}
+      {{- end }}
+      {{- range $key, $value := $placement }}
       {{ $key }}: {{ toJson $value }}
       {{- end }}
       securityContext:

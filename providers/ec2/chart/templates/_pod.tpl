@@ -7,7 +7,12 @@
 {{- $region := required "region is empty: name the AWS region of the clusters" .Values.region }}
 {{- $hasTLS := and .Values.tls.enabled (not $isCheck) -}}
 serviceAccountName: {{ quote .Release.Name }}
-{{- range $key, $value := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+{{- $placement := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+{{- /* A system node is often the only one that no autoscaler removes. Under --reuse-values the value is missing. */}}
+{{- if ne (toString .Values.tolerateCriticalAddons) "false" }}
+{{- $_ := set $placement "tolerations" (append (.Values.tolerations | default list) (dict "key" "CriticalAddonsOnly" "operator" "Exists") | uniq) }}
+{{- end }}
+{{- range $key, $value := $placement }}
 {{ $key }}: {{ toJson $value }}
 {{- end }}
 securityContext:
