@@ -1,6 +1,6 @@
 //! EC2's instance types as Karpenter describes them.
 
-use bigfleet_types::{CapacityType, Probability, Resources, Rounding, is_extended};
+use bigfleet_types::{CapacityType, Probability, Resources, Rounding};
 
 use crate::karpenter::AWS_PREFIX;
 use crate::{Catalogue, Entry};
@@ -34,7 +34,7 @@ fn complete(entry: &mut Entry, cells: &[(&str, &str)]) -> Result<(), String> {
     let parse = |amounts: Vec<(&str, &str)>| {
         Resources::parse(amounts, Rounding::Down).map_err(|(name, error)| format!("{name}: {error}"))
     };
-    let devices = cells.iter().copied().filter(|(column, _)| is_extended(column));
+    let devices = cells.iter().copied().filter(|(column, _)| column.contains('/'));
     entry.resources = entry.resources.add(&parse(devices.collect())?);
     let (mut allocatable, mut band) = (Vec::new(), MONTHLY.len() - 1);
     for &(column, cell) in cells {
@@ -42,7 +42,7 @@ fn complete(entry: &mut Entry, cells: &[(&str, &str)]) -> Result<(), String> {
             allocatable.push((name, cell));
         } else if column == "interruption_band" {
             band = cell.parse().unwrap_or(band).min(band);
-        } else if column != "instance_type" && !is_extended(column) {
+        } else if column != "instance_type" && !column.contains('/') {
             let key = [AWS_PREFIX, column].concat();
             if entry.label(&key).as_deref() != Some(cell) {
                 entry.labels.insert(key, cell.to_owned());
