@@ -19,6 +19,7 @@ const fn check(name: &'static str, needs: &'static [Need], commands: &'static [&
 const GO: Need = Need::Program("go");
 const CHARTS: &[Need] = &[GO, Need::Sandbox, Need::Program("prometheus"), Need::Program("promtool")];
 const IMAGE: &[Need] = &[CHARTS[0], CHARTS[1], CHARTS[2], CHARTS[3], Need::Program("umoci")];
+const STORY: &[Need] = &[GO, Need::Hosts, Need::Program("python3")];
 const BROWSER: &[Need] = &[Need::Program("npm"), Need::Browser];
 const BOOK: Check = check("book", &[Need::Program("mdbook")], &["xtask book"]);
 
@@ -28,6 +29,7 @@ pub(super) const STORIES: &[Check] = &[
     check("simulators", &[], &["xtask test-slow --only simulators --short"]),
     check("cases", &[GO], &["xtask e2e-cases"]),
     check("nodes", &[GO, Need::Hosts], &["xtask e2e-nodes"]),
+    check("karpenter", STORY, &["xtask e2e-nodes --script providers/karpenter/e2e/story.py -- short"]),
     check("shards", &[], &["xtask e2e-fleet"]),
     check("kubernetes", &[GO], &["xtask e2e --short"]),
     check("dashboard", BROWSER, &["xtask dashboard -- scenarios.spec.ts format.spec.ts"]),
@@ -49,15 +51,12 @@ pub(super) const RELEASE: &[Check] = &[
     check("cases", &[GO], &["xtask e2e-cases --all"]),
     check("pod-controller", &[GO], &["xtask e2e-cases --pod-controller finished-job describe-pod"]),
     check("nodes", &[GO, Need::Hosts], &["xtask e2e-nodes --all"]),
+    check("cluster-api", STORY, &["xtask e2e-nodes --script providers/cluster-api/e2e/story.py"]),
+    check("ec2", STORY, &["xtask e2e-nodes --script providers/ec2/e2e/story.py"]),
     check(
-        "cluster-api",
-        &[GO, Need::Hosts, Need::Program("python3")],
-        &["xtask e2e-nodes --script providers/cluster-api/e2e/story.py"],
-    ),
-    check(
-        "ec2",
-        &[GO, Need::Hosts, Need::Program("python3")],
-        &["xtask e2e-nodes --script providers/ec2/e2e/story.py"],
+        "karpenter",
+        STORY,
+        &["xtask e2e-nodes --script providers/karpenter/e2e/story.py --second-cluster"],
     ),
     check("kill9", &[], &["xtask kill9 --points 50", "xtask kill9 --provider --points 200"]),
     check("conformance", &[Need::Program("python3")], &["xtask certify", "xtask certify --tls"]),

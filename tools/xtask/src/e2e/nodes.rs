@@ -44,6 +44,12 @@ pub(crate) struct Options {
     /// Play this program instead, such as a provider's story. It is run with `build FOLDER`, and then in the scene with `play`.
     #[arg(long, value_name = "PATH", conflicts_with_all = ["names", "all"])]
     script: Option<PathBuf>,
+    /// Give the program a second control plane, in the folder `dev`.
+    #[arg(long, requires = "script")]
+    second_cluster: bool,
+    /// The program's arguments after `play`.
+    #[arg(last = true, requires = "script", value_name = "ARGUMENT")]
+    script_args: Vec<String>,
     /// How many run at once. Each takes 1 to 2 GiB of memory.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=32))]
     jobs: u32,
@@ -79,8 +85,16 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     if let (Some(folder), [scene]) = (&options.inside, &scenes[..]) {
         let mut lab = Lab::new(folder, options.default_timers)?;
+        if options.script.is_none() {
+            return lab.play(scene.play);
+        }
+        lab.add_cluster("prod")?;
+        if options.second_cluster {
+            lab.add_cluster("dev")?;
+        }
+        lab.script_args.clone_from(&options.script_args);
         // The common checks expect the operator's tokens, and no denied request.
-        return if options.script.is_some() { (scene.play)(&mut lab) } else { lab.play(scene.play) };
+        return (scene.play)(&mut lab);
     }
     let cgroups = machine::check().context("this machine cannot run e2e-nodes")?;
     run::remove_leftovers()?;
@@ -128,6 +142,7 @@ fn play(scene: &Scene, run: &Run, options: &Options) -> Result<()> {
     let selection = if options.script.is_some() { "--script=script" } else { scene.name };
     command.args(["e2e-nodes", selection, "--inside"]).arg(&folder);
     command.args(options.default_timers.then_some("--default-timers"));
+    command.args(options.second_cluster.then_some("--second-cluster")).arg("--").args(&options.script_args);
     let mut process = Process::start("transcript", command, &folder)?;
     let has_passed = process.wait(SCENE_LIMIT).is_ok_and(|status| status.success());
     let transcript = process.printed()?;

@@ -44,6 +44,8 @@ pub(super) struct Lab {
     pub(super) ctl_flags: &'static [&'static str],
     /// The processes of the charts' pods in the first cluster, if the scene installs the charts.
     pub(super) pods: Option<Pods>,
+    /// The arguments of the program of `--script`.
+    pub(super) script_args: Vec<String>,
     /// Dropped before the clusters, so that their logs do not end in connection errors.
     programs: Programs,
     clusters: Vec<Cluster>,
@@ -63,6 +65,7 @@ impl Lab {
             default_timers,
             ctl_flags: &[],
             pods: None,
+            script_args: Vec::new(),
             programs: Programs::default(),
             clusters: Vec::new(),
             tokens: Tokens::watch(),

@@ -92,10 +92,10 @@ pub(super) fn first_node(lab: &mut Lab) -> Result<()> {
 
 /// Runs the program of `--script` in place of the page's commands. It starts hosts with `$HOST_SCRIPT`.
 pub(super) fn script(lab: &mut Lab) -> Result<()> {
-    lab.add_cluster("prod")?;
     prepare(lab)?;
     lab.pods = Some(Pods::new(&lab.a().plane, &lab.folder));
-    let mut shell = guide::shell(&lab.folder, lab.a().kubectl().kubeconfig(), "../script play")?;
+    let mut shell = guide::shell(&lab.folder, lab.a().kubectl().kubeconfig(), r#"../script play "$@""#)?;
+    shell.arg("script").args(&lab.script_args);
     let mut script = shell.env("HOST_SCRIPT", host::script("host.sh")).spawn()?;
     let status = lab.within(u32::MAX, "the script has ended", |_| script.try_wait()?.context("it runs"))?;
     ensure(status.is_some_and(|status| status.success()), || "the script failed".to_owned())

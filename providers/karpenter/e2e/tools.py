@@ -1,0 +1,1 @@
+../../ec2/e2e/tools.py

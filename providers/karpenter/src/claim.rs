@@ -1,0 +1,218 @@
+//! A NodeClaim as a host: how one is made, and what its status means.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bigfleet_catalogue::karpenter::{NodePool, Requirement, Requirements};
+use bigfleet_provider_kit::pb;
+use bigfleet_provider_kit::single_use::{Host, HostState, Tags, tags};
+use bigfleet_types::{CapacityType, Resources, Rounding, keys, pool};
+use jiff::Timestamp;
+use serde_json::{Map, Value, json};
+
+use crate::api::{items, text};
+
+/// The annotation of a claim that the provider has deleted. Any other that is being deleted is Karpenter's doing.
+pub(crate) const TERMINATED: &str = "bigfleet.lucy.sh/terminated";
+/// The prefix of the annotations that hold the kit's tags.
+const TAG_PREFIX: &str = "bigfleet-";
+/// The shard's metadata that names the pool, and the labels that the operator has chosen.
+const GROUP: &str = "bigfleet.lucy.sh/assigned-group";
+/// Karpenter retries a failing launch for five minutes, and serves none of its other NodePools meanwhile.
+pub(crate) const LAUNCH_WITHIN: Duration = Duration::from_secs(60);
+/// The longest name of a claim on AKS.
+const MOST_NAME_BYTES: usize = 34;
+const HASH_BYTES: usize = 12;
+
+/// How far Karpenter has got with a claim.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// Karpenter has not seen it.
+    Unseen,
+    /// Its launch has been failing since this time, with this message.
+    Failing(Timestamp, String),
+    Launching,
+    Registered,
+    Initialized,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Claim {
+    pub(crate) uid: String,
+    pub(crate) pool: String,
+    pub(crate) created: Timestamp,
+    pub(crate) progress: Progress,
+    /// Instance type, zone and capacity type, once it has been launched.
+    pub(crate) offering: [String; 3],
+    pub(crate) allocatable: Resources,
+    pub(crate) is_drifted: bool,
+    pub(crate) is_deleting: bool,
+    pub(crate) tags: Tags,
+    /// Whether Karpenter began to replace it before its NodePool was parked.
+    is_disrupted: bool,
+    is_terminated_by_us: bool,
+    provider_id: String,
+    lifetime: Option<Duration>,
+}
+
+fn time(value: &Value) -> Option<Timestamp> {
+    text(value).parse().ok()
+}
+
+pub(crate) fn is_older(time: Timestamp, age: Duration) -> bool {
+    Duration::try_from(Timestamp::now().duration_since(time)).is_ok_and(|elapsed| elapsed >= age)
+}
+
+impl Claim {
+    pub(crate) fn read(object: &Value) -> Self {
+        let (metadata, status) = (&object["metadata"], &object["status"]);
+        let condition = |kind: &str| items(&status["conditions"]).find(|one| one["type"] == kind);
+        let holds = |kind: &str| condition(kind).is_some_and(|one| one["status"] == "True");
+        let created = time(&metadata["creationTimestamp"]).unwrap_or_default();
+        let progress = match condition("Launched") {
+            _ if holds("Initialized") => Progress::Initialized,
+            _ if holds("Registered") => Progress::Registered,
+            None => Progress::Unseen,
+            Some(one) if one["status"] == "True" || one["reason"] == "AwaitingReconciliation" => {
+                Progress::Launching
+            }
+            Some(one) => Progress::Failing(
+                time(&one["lastTransitionTime"]).unwrap_or(created),
+                text(&one["message"]).to_owned(),
+            ),
+        };
+        let label = |key: &str| text(&metadata["labels"][key]).to_owned();
+        let annotations = metadata["annotations"].as_object().into_iter().flatten();
+        let tags = annotations.filter(|(key, _)| key.starts_with(TAG_PREFIX));
+        let amounts = status["allocatable"].as_object().into_iter().flatten();
+        let amounts = amounts.map(|(name, amount)| (name.as_str(), text(amount)));
+        Self {
+            uid: text(&metadata["uid"]).to_owned(),
+            pool: label(keys::POOL_KARPENTER),
+            created,
+            progress,
+            offering: [keys::INSTANCE_TYPE, keys::ZONE, keys::CAPACITY_TYPE_KARPENTER].map(label),
+            allocatable: Resources::parse(amounts, Rounding::Down).unwrap_or_default(),
+            is_drifted: holds("Drifted"),
+            is_deleting: !metadata["deletionTimestamp"].is_null(),
+            tags: tags.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
+            is_disrupted: holds("DisruptionReason"),
+            is_terminated_by_us: !metadata["annotations"][TERMINATED].is_null(),
+            provider_id: text(&status["providerID"]).to_owned(),
+            lifetime: bigfleet_types::duration::parse(text(&object["spec"]["expireAfter"])).ok(),
+        }
+    }
+
+    pub(crate) fn is_registered(&self) -> bool {
+        matches!(self.progress, Progress::Registered | Progress::Initialized)
+    }
+
+    /// Whether BigFleet has launched or adopted it in the cluster with this id.
+    pub(crate) fn is_tagged(&self, cluster: &str) -> bool {
+        self.tags.get(tags::CLUSTER).is_some_and(|own| own == cluster)
+    }
+
+    /// `is_managed` tells whether its NodePool is BigFleet's, and `refusal` why Karpenter gave up its launch.
+    pub(crate) fn host(&self, id: String, is_managed: bool, refusal: Option<&str>) -> Host {
+        let (state, reason) = match (&self.progress, refusal) {
+            _ if self.is_deleting && self.is_terminated_by_us => {
+                (HostState::Terminating, "Karpenter is terminating it")
+            }
+            _ if !is_managed => (HostState::Disowned, ""),
+            _ if self.is_registered() && (self.is_deleting || self.is_disrupted) => (HostState::Leaving, ""),
+            (Progress::Initialized, _) => (HostState::Ready, ""),
+            (Progress::Registered, _) => {
+                (HostState::Starting, "its Node is not Ready, or has a start-up taint")
+            }
+            (_, Some(why)) => (HostState::Refused, why),
+            (Progress::Failing(since, why), _) if is_older(*since, LAUNCH_WITHIN) => {
+                (HostState::Refused, &**why)
+            }
+            (Progress::Failing(_, why), _) => (HostState::Starting, &**why),
+            (Progress::Unseen, _) => {
+                (HostState::Starting, "Karpenter has not seen its NodeClaim; check that it runs")
+            }
+            (Progress::Launching, _) => (HostState::Starting, "its Node has not registered"),
+        };
+        let mut host = Host::new(id, state, self.tags.clone());
+        reason.clone_into(&mut host.reason);
+        // The operator must not touch the Node before Karpenter has given it its labels and taints.
+        host.reference = if self.is_registered() { self.provider_id.clone() } else { String::new() };
+        host.has_node = self.is_registered();
+        host.outdated = Some(self.is_drifted);
+        host.deadline =
+            self.lifetime.map(|lifetime| self.created.as_second().unsigned_abs() + lifetime.as_secs());
+        host
+    }
+
+    /// The merge patch that replaces its tags.
+    pub(crate) fn retagging(&self, tags: &Tags) -> Value {
+        let mut annotations = Map::from_iter(self.tags.keys().map(|key| (key.clone(), Value::Null)));
+        annotations.extend(tags.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
+        json!({"metadata": {"uid": self.uid, "annotations": annotations}})
+    }
+}
+
+/// The name follows from the operation, so a launch that is repeated makes no second claim.
+pub(crate) fn name(pool: &str, operation_id: &str) -> String {
+    let prefix = &pool[..pool.floor_char_boundary(MOST_NAME_BYTES - HASH_BYTES - 1)];
+    format!("{}-{}", prefix.trim_end_matches(['-', '.']), &keys::machine_hash(operation_id)[..HASH_BYTES])
+}
+
+/// A value for each of the user's labels that the NodePool requires. A claim without one would count as drifted.
+fn custom_labels(requirements: &Requirements, machine: &pb::Machine) -> BTreeMap<String, String> {
+    let chosen =
+        BTreeMap::from_iter(pool::labels(machine.shard_metadata.get(GROUP).map_or("", String::as_str)));
+    let mut labels = BTreeMap::new();
+    for Requirement { key, .. } in requirements.iter().filter(|one| one.is_custom()) {
+        let value = match chosen.get(&**key).filter(|value| requirements.allow(key, Some(value))) {
+            Some(value) => Some((*value).to_owned()),
+            None if requirements.allow(key, None) => None,
+            None => requirements.choose(key),
+        };
+        labels.extend(value.map(|value| (key.clone(), value)));
+    }
+    labels
+}
+
+/// The claim that Karpenter would have made for the machine's offering.
+pub(crate) fn new(name: &str, pool: NodePool<'_>, machine: &pb::Machine, tags: &Tags) -> Value {
+    let (template, own) = (&pool.object()["spec"]["template"], &pool.object()["metadata"]);
+    let capacity_type = CapacityType::from_number(machine.capacity_type).and_then(CapacityType::label);
+    let fixed = [
+        (keys::INSTANCE_TYPE, machine.instance_type.as_str()),
+        (keys::ZONE, &machine.zone),
+        (keys::CAPACITY_TYPE_KARPENTER, capacity_type.unwrap_or_default()),
+    ];
+    let fixed = fixed.iter().map(|(key, value)| json!({"key": key, "operator": "In", "values": [value]}));
+    let mut requirements = Vec::from_iter(fixed);
+    // Without `minValues`, which one instance type could not meet.
+    for one in Requirements::new(&template["spec"]["requirements"]).iter() {
+        if requirements[..3].iter().all(|fixed| fixed["key"] != one.key) {
+            requirements.push(json!({"key": one.key, "operator": one.operator, "values": one.values}));
+        }
+    }
+    let mut spec = template["spec"].clone();
+    spec["requirements"] = requirements.into();
+
+    let mut metadata = json!({
+        "name": name,
+        "labels": custom_labels(&pool.requirements(), machine),
+        "annotations": template["metadata"]["annotations"],
+        "ownerReferences": [
+            {"apiVersion": "karpenter.sh/v1", "kind": "NodePool", "name": pool.name(), "uid": own["uid"], "blockOwnerDeletion": true}
+        ],
+    });
+    for (key, value) in template["metadata"]["labels"].as_object().into_iter().flatten() {
+        metadata["labels"][key] = value.clone();
+    }
+    metadata["labels"][keys::POOL_KARPENTER] = pool.name().into();
+    metadata["labels"][pool.class().label_key()] = pool.class().name.into();
+    for key in ["karpenter.sh/nodepool-hash", bigfleet_catalogue::karpenter::HASH_VERSION] {
+        metadata["annotations"][key] = own["annotations"][key].clone();
+    }
+    for (key, value) in tags {
+        metadata["annotations"][key] = value.as_str().into();
+    }
+    json!({"apiVersion": "karpenter.sh/v1", "kind": "NodeClaim", "metadata": metadata, "spec": spec})
+}

@@ -1,0 +1,75 @@
+//! A BigFleet provider whose hosts are NodeClaims, which Karpenter launches. A parked NodePool is a node class.
+
+mod api;
+mod claim;
+mod cluster;
+mod market;
+mod offerings;
+mod platform;
+mod secrets;
+mod slots;
+#[cfg(test)]
+mod tests;
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use bigfleet_catalogue::Catalogue;
+use bigfleet_provider_kit::single_use::Platform;
+use bigfleet_provider_kit::standard;
+use bigfleet_types::ClusterId;
+
+#[derive(Debug, clap::Args)]
+struct Flags {
+    /// Serve the cluster that the provider runs in, or that of KUBECONFIG, under this id
+    #[arg(long, value_name = "ID", value_parser = ClusterId::parse, required_unless_present = "clusters_namespace")]
+    cluster_id: Option<ClusterId>,
+    /// Also serve a cluster for each Secret in this namespace that has the label bigfleet.lucy.sh/cluster-id
+    #[arg(long, value_name = "NAME")]
+    clusters_namespace: Option<String>,
+    /// Instance types and prices, in the format of `bigfleet savings --prices`. By default those of EC2 in us-east-1
+    #[arg(long, value_name = "FILE")]
+    prices: Option<PathBuf>,
+    /// The Service whose metrics have the current prices of EC2
+    #[arg(long, value_name = "NAMESPACE/NAME:PORT", default_value = "kube-system/karpenter:8080", value_parser = market::path)]
+    karpenter_service: String,
+    /// The most free slots of all node classes together. Beyond it, only the cheapest types of each shape are offered
+    #[arg(long, value_name = "COUNT", default_value_t = 60_000)]
+    max_slots: usize,
+}
+
+/// What all clusters share.
+pub(crate) struct Settings {
+    /// The provider's name in the tags of hosts.
+    provider: String,
+    catalogue: Catalogue,
+    /// The API server's path to Karpenter's metrics.
+    metrics_path: String,
+    max_slots: usize,
+}
+
+fn read_prices(path: &Path) -> Result<Catalogue, String> {
+    let text = bigfleet_input::read_text(path, Catalogue::LIMITS).map_err(|error| error.to_string());
+    let catalogue = text.and_then(|text| Catalogue::read(&text));
+    let catalogue = catalogue.map_err(|problem| format!("--prices {}: {problem}", path.display()))?;
+    catalogue.omissions().iter().for_each(|omission| tracing::warn!("{omission}"));
+    Ok(catalogue)
+}
+
+fn main() -> ExitCode {
+    standard::main_single_use("karpenter", async |kit, flags: Flags| {
+        let settings = Settings {
+            provider: kit.provider.clone(),
+            catalogue: flags.prices.as_deref().map_or_else(Catalogue::ec2, read_prices)?,
+            metrics_path: flags.karpenter_service,
+            max_slots: flags.max_slots,
+        };
+        let client = kube::Client::try_default()
+            .await
+            .map_err(|error| format!("cannot find a cluster: {error}; run in one, or set KUBECONFIG"))?;
+        let platform =
+            platform::Karpenter::start(settings, client, flags.cluster_id, flags.clusters_namespace).await?;
+        Ok(Some(Arc::new(platform) as Arc<dyn Platform>))
+    })
+}

@@ -1,0 +1,237 @@
+//! All clusters as one platform.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bigfleet_catalogue::karpenter::NodePool;
+use bigfleet_provider_kit::backend::Error;
+use bigfleet_provider_kit::single_use::{Catalogue, Events, Host, Listing, Platform, Tags, Unlisted};
+use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
+use bigfleet_types::{CapacityType, ClusterId};
+use parking_lot::Mutex;
+use tokio::time::sleep;
+
+use crate::Settings;
+use crate::api::{self, Api};
+use crate::cluster::{Cluster, Link, Signals, View};
+use crate::offerings::Recipe;
+use crate::secrets::{LIST_EVERY, Secrets};
+use crate::slots::{Ranking, fair_share};
+
+/// A shard tells an operator of at most 8,192 pairs of an instance type and a capacity type.
+const MOST_TYPES_IN_A_CLUSTER: usize = 4000;
+
+pub(crate) struct Clusters {
+    settings: Arc<Settings>,
+    signals: Arc<Signals>,
+    all: Mutex<BTreeMap<String, Arc<Cluster>>>,
+}
+
+impl Clusters {
+    /// Adds a cluster, or changes how it is reached.
+    pub(crate) fn set(&self, id: &str, api: Result<Api, String>) {
+        let mut all = self.all.lock();
+        if let Some(cluster) = all.get(id) {
+            return cluster.set_api(api);
+        }
+        let cluster = Arc::new(Cluster::new(id, Arc::clone(&self.settings), api));
+        tokio::spawn(Arc::clone(&cluster).follow(Arc::clone(&self.signals)));
+        all.insert(id.to_owned(), cluster);
+    }
+
+    fn list(&self) -> Vec<Arc<Cluster>> {
+        self.all.lock().values().cloned().collect()
+    }
+
+    fn get(&self, id: &str) -> Result<Arc<Cluster>, String> {
+        self.all
+            .lock()
+            .get(id)
+            .cloned()
+            .ok_or_else(|| format!("the provider does not serve the cluster {id}"))
+    }
+}
+
+pub(crate) struct Karpenter(Arc<Clusters>);
+
+impl Karpenter {
+    /// Starts to follow the clusters, and waits until each has been read or has failed. A shard would take the
+    /// machines of a cluster that is not read yet for lost.
+    ///
+    /// # Errors
+    /// The Secrets of further clusters cannot be listed.
+    pub(crate) async fn start(
+        settings: Settings,
+        client: kube::Client,
+        local: Option<ClusterId>,
+        namespace: Option<String>,
+    ) -> Result<Self, String> {
+        let clusters = Arc::new(Clusters {
+            settings: Arc::new(settings),
+            signals: Arc::default(),
+            all: Mutex::default(),
+        });
+        if let Some(id) = &local {
+            clusters.set(id.as_str(), Ok(Api(client.clone())));
+        }
+        if let Some(namespace) = namespace {
+            let mut secrets = Secrets::new(Api(client), namespace, Arc::clone(&clusters), local);
+            Box::pin(secrets.sync()).await?;
+            tokio::spawn(async move {
+                loop {
+                    sleep(LIST_EVERY).await;
+                    if let Err(error) = Box::pin(secrets.sync()).await {
+                        tracing::warn!(error, "cannot read the Secrets of further clusters; trying again");
+                    }
+                }
+            });
+        }
+        let (began, is_unread) =
+            (Instant::now(), |cluster: &Arc<Cluster>| cluster.view.lock().link == Link::Unread);
+        while began.elapsed() < api::TIMEOUT && clusters.list().iter().any(is_unread) {
+            sleep(Duration::from_millis(50)).await;
+        }
+        Ok(Self(clusters))
+    }
+}
+
+/// An entry that covers no slot, so that it only appears in `doctor`.
+fn notice(class: &str, reason: String) -> Unavailable {
+    let mut entry = Unavailable::node_class(class, reason);
+    entry.instance_types = vec!["other types".to_owned()];
+    entry
+}
+
+/// What users must be told about a pool that is BigFleet's.
+fn problems(cluster: &Cluster, view: &View, pool: NodePool<'_>, recipe: &Recipe<'_>) -> Vec<Unavailable> {
+    let (name, class) = (pool.name(), pool.node_class(&cluster.id));
+    let mut all =
+        Vec::from_iter(cluster.obstacle(view, pool, recipe).map(|why| Unavailable::node_class(&class, why)));
+    let foreign = cluster.foreign(view, name).map(|(_, claim)| claim);
+    let unadopted = foreign.filter(|claim| claim.is_registered() && recipe.offering_of(claim).is_none());
+    let unpriced =
+        BTreeSet::from_iter(unadopted.map(|claim| claim.offering[0].clone()).chain(recipe.unpriced()));
+    if !unpriced.is_empty() {
+        let types = bigfleet_input::some_of(&unpriced, 5);
+        let why = format!(
+            "these types of NodePool {name} have no price, so they are neither bought nor removed: {types}; add them to --prices"
+        );
+        all.push(notice(&class, why));
+    }
+    if recipe.lacks_spot_prices() {
+        let cause =
+            if view.market_problem.is_empty() { "Karpenter exports none" } else { &view.market_problem };
+        let why = format!(
+            "no spot is bought without current prices ({cause}); set --karpenter-service, or give --prices"
+        );
+        let mut entry = Unavailable::node_class(&class, why);
+        entry.capacity_type = CapacityType::Spot;
+        all.push(entry);
+    }
+    all
+}
+
+/// The node classes of these clusters, within a budget of free slots.
+pub(crate) fn catalogue(clusters: &[(&Cluster, &View)], max_slots: usize) -> Catalogue {
+    let (mut catalogue, mut classes) = (Catalogue::default(), Vec::new());
+    for &(cluster, view) in clusters {
+        let mut own = Vec::new();
+        for pool in view.annotated() {
+            let recipe = cluster.recipe(view, pool);
+            let types = cluster.check(pool, view).and_then(|()| {
+                catalogue.unavailable.extend(problems(cluster, view, pool, &recipe));
+                recipe.types()
+            });
+            match types {
+                Ok(types) => own.push((Ranking::new(types, |name| recipe.is_in_use(name)), recipe)),
+                Err(why) => {
+                    catalogue.unavailable.push(Unavailable::node_class(pool.node_class(&cluster.id), why))
+                }
+            }
+        }
+        let most_types = fair_share(own.iter().map(|(ranking, _)| ranking.len()), MOST_TYPES_IN_A_CLUSTER);
+        classes.extend(own.into_iter().map(|(ranking, recipe)| (ranking, recipe, &cluster.id, most_types)));
+    }
+    let slots = fair_share(classes.iter().map(|(ranking, ..)| ranking.demand()), max_slots);
+    for (ranking, recipe, cluster, most_types) in &classes {
+        let (mut class, chosen) = (recipe.node_class(cluster), ranking.within(slots, *most_types));
+        if chosen.len() < ranking.len() {
+            let why = format!(
+                "only {} of {} instance types are offered, the cheapest of each shape first; narrow the NodePools, or raise --max-slots",
+                chosen.len(),
+                ranking.len()
+            );
+            catalogue.unavailable.push(notice(&class.name, why));
+        }
+        for (one, window) in chosen {
+            for offer in &one.offers {
+                let mut offering = recipe.offering(one.entry, *offer);
+                offering.free_slots = Some(window);
+                class.offerings.push(offering);
+            }
+        }
+        catalogue.node_classes.push(class);
+    }
+    catalogue
+}
+
+#[async_trait]
+impl Platform for Karpenter {
+    async fn catalogue(&self) -> Result<Catalogue, Error> {
+        let clusters = self.0.list();
+        let views = Vec::from_iter(clusters.iter().map(|cluster| cluster.view.lock()));
+        let both = Vec::from_iter(clusters.iter().zip(&views).map(|(cluster, view)| (&**cluster, &**view)));
+        Ok(catalogue(&both, self.0.settings.max_slots))
+    }
+
+    async fn hosts(&self) -> Result<Vec<Host>, Error> {
+        self.listing().await?.complete()
+    }
+
+    async fn listing(&self) -> Result<Listing, Error> {
+        let mut listing = Listing::default();
+        for cluster in self.0.list() {
+            let view = cluster.view.lock();
+            match &view.link {
+                Link::Up => listing.hosts.extend(cluster.hosts(&view)),
+                Link::Down(why) => listing.unlisted.push(Unlisted::cluster(&cluster.id, why)),
+                Link::Unread => {
+                    listing.unlisted.push(Unlisted::cluster(&cluster.id, "the cluster is being read"))
+                }
+            }
+        }
+        Ok(listing)
+    }
+
+    /// The blob is not used, because Karpenter makes the bootstrap data.
+    async fn launch(&self, operation: Operation<'_>, tags: &Tags, _blob: &Blob) -> Result<(), Error> {
+        let (id, class) = (&operation.machine.only_cluster, &operation.machine.node_class);
+        let pool = class.get(id.len() + 1..).unwrap_or_default();
+        Box::pin(self.0.get(id).map_err(Error::untouched)?.launch(pool, operation, tags)).await
+    }
+
+    async fn terminate(&self, host: &Host, grace: Duration) -> Result<(), Error> {
+        let (id, name) = host.id.rsplit_once('/').unwrap_or_default();
+        Box::pin(self.0.get(id).map_err(Error::new)?.terminate(name, grace)).await.map_err(Error::new)
+    }
+
+    async fn watch(&self, events: Events) {
+        loop {
+            tokio::select! {
+                () = self.0.signals.catalogue.notified() => events.changed(),
+                () = self.0.signals.hosts.notified() => events.hosts_changed(),
+            }
+        }
+    }
+
+    /// A launch is listed from its request on, and a claim leaves the watch only when it is gone.
+    fn listing_lag(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// A listing only reads memory.
+    fn poll_interval(&self) -> Duration {
+        Duration::from_secs(1)
+    }
+}

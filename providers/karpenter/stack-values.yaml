@@ -1,0 +1,15 @@
+# The values of the chart bigfleet-stack for this provider, installed as the release karpenter-provider in bigfleet-system.
+shard:
+  # Nothing is bought or removed until a NodePool is taken over, and each pool then keeps its limits.
+  dryRun: false
+  provider: {addr: "karpenter-provider.bigfleet-system.svc:9000", id: karpenter-provider}
+operator:
+  bootstrap: {distribution: karpenter}
+  pools: required
+  defaultPool: {create: false}
+# Keeps BigFleet's pods, and their volumes, off the nodes that it will manage.
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms:
+        - matchExpressions: [{key: karpenter.sh/nodepool, operator: DoesNotExist}]
