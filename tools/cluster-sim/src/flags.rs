@@ -103,6 +103,14 @@ impl World {
                 let slot = self.provider.slot_of(value).context("no machine has this node")?;
                 Arc::make_mut(&mut slot.machine).labels.insert(keys::OUTDATED.into(), "true".into());
             }
+            ("provider", "--host-notice") => {
+                let (node, notice) =
+                    value.split_once(':').context("write it as NODE:NOTICE, or NODE: for none")?;
+                let slot = self.provider.slot_of(node).context("no machine has this node")?;
+                let labels = &mut Arc::make_mut(&mut slot.machine).labels;
+                labels.insert(keys::HOST_NOTICE.into(), notice.into());
+                labels.retain(|key, value| &**key != keys::HOST_NOTICE || !value.is_empty());
+            }
             ("provider", "--configure-latency") => self.provider.configure_time = duration()?,
             ("pod-controller", "--unmanaged-node-selector") => {
                 let (label, value) = value.split_once('=').context("write the selector as LABEL=VALUE")?;

@@ -54,6 +54,8 @@ pub(crate) struct Slot {
     identity: String,
     /// The highest epoch with which each shard has called for it.
     marks: BTreeMap<String, i64>,
+    /// When its host last failed to boot.
+    pub(crate) boot_failed: Option<UnixNanos>,
     /// The labels in its bootstrap data.
     pub(crate) labels: Labels,
     /// The taints in its bootstrap data.
@@ -172,6 +174,7 @@ impl Provider {
                         owner: String::new(),
                         identity: String::new(),
                         marks: BTreeMap::new(),
+                        boot_failed: None,
                         labels: Labels::new(),
                         taints: Vec::new(),
                         image: Image::Good,
@@ -390,7 +393,10 @@ impl Provider {
                 (Stage::Finish, Some(_)) if is_dead => {
                     self.timers.set(now.after(CONFIGURE_TIMEOUT), (id, operation, Stage::TimeOut))
                 }
-                (Stage::TimeOut, _) => fail(slot, "the host did not boot".into()),
+                (Stage::TimeOut, _) => {
+                    slot.boot_failed = Some(now);
+                    fail(slot, "the host did not boot".into());
+                }
                 (Stage::Register, _) if self.failing_joins > 0 => self.failing_joins -= 1,
                 // kubeadm refuses the name of a Ready Node, and the template tries again.
                 (Stage::Register, Some(cluster))
@@ -483,7 +489,7 @@ fn finish(slot: &mut Slot, hosts: &mut u64) {
     }
     if machine.state == MachineState::Speculative {
         machine.host = None;
-        machine.labels.retain(|key, _| ![keys::REFUSED, keys::OUTDATED].contains(&&**key));
+        machine.labels.retain(|key, _| ![keys::REFUSED, keys::OUTDATED, keys::HOST_NOTICE].contains(&&**key));
         // An announced interruption was that of the host.
         let usual = Probability::new(slot.class.interruption_probability);
         machine.interruption_probability = usual.unwrap_or(machine.interruption_probability);

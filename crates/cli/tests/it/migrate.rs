@@ -104,3 +104,38 @@ fn a_cluster_is_only_read_in_the_version_that_it_serves() {
         &["Pod default/web", "data: its taint team=data:NoSchedule", "cannot list nodes"],
     );
 }
+
+const WEB: &str = "\
+apiVersion: karpenter.sh/v1
+kind: NodePool
+metadata: {name: web}
+spec:
+  template: {spec: {nodeClassRef: {group: karpenter.k8s.aws, kind: EC2NodeClass, name: default}, requirements: []}}
+  limits: {cpu: 100}
+  disruption: {consolidateAfter: 1m, budgets: [{nodes: 20%}]}
+";
+
+fn manifests(command: &str, input: &str) -> std::process::Output {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), input).unwrap();
+    let id = if command == "take-over" { &["--cluster-id=prod"][..] } else { &[] };
+    run(&[&["migrate", command, "web", "--manifests", "-f", file.path().to_str().unwrap()], id].concat())
+}
+
+#[test]
+fn the_manifests_of_a_takeover_can_be_repeated_and_those_of_a_hand_back_restore_the_node_pool() {
+    let taken = stdout(&manifests("take-over", WEB));
+    let [pool, parked] = &objects(&taken)[..] else { panic!("{taken}") };
+    assert_eq!((&pool["kind"], &pool["spec"]["limits"]["cpu"]), (&json!("CapacityPool"), &json!(100)));
+    assert_eq!(parked["spec"]["limits"]["cpu"], "0");
+    assert_eq!(parked["spec"]["disruption"]["budgets"], json!([{"nodes": "0"}]));
+    assert_eq!(stdout(&manifests("take-over", &taken)), taken);
+    assert_eq!(objects(&stdout(&manifests("give-back", &taken))), objects(WEB));
+}
+
+#[test]
+fn a_static_node_pool_is_not_taken_over() {
+    let output = manifests("take-over", &WEB.replace("limits: {cpu: 100}", "replicas: 3"));
+    assert!(!output.status.success() && stdout(&output).is_empty());
+    assert_has(&stderr(&output), &["web", "static"]);
+}

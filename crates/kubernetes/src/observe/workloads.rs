@@ -118,7 +118,8 @@ fn daemon_template(uid: &str, object: &DaemonSet) -> Option<PodSpec> {
     let mut spec = pod_spec(namespace, &template.metadata.clone().unwrap_or_default(), declared);
     spec.requests = template_requests(template)?;
     spec.set_resources = set_resources(declared);
-    spec.owner = Some(owner(uid, "DaemonSet", object.metadata.name.as_deref().unwrap_or_default()));
+    spec.owner =
+        Some(owner(uid, ("apps/v1", "DaemonSet"), object.metadata.name.as_deref().unwrap_or_default()));
     let on_host_network = (declared.host_network == Some(true)).then_some(HOST_NETWORK_TOLERATION);
     spec.tolerations.extend(DAEMON_TOLERATIONS.into_iter().chain(on_host_network).map(|(key, effect)| {
         Toleration {
@@ -215,7 +216,7 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     let mut spec = PodSpec::default();
     spec.namespace = namespace.to_owned();
     spec.labels = meta.labels.clone().unwrap_or_default();
-    spec.owner = controller.map(|one| owner(&one.uid, &one.kind, &one.name));
+    spec.owner = controller.map(|one| owner(&one.uid, (&one.api_version, &one.kind), &one.name));
     spec.mirror = is_mirror(meta);
     spec.priority = declared.priority.unwrap_or(0);
     spec.daemon = is_daemon(meta);
@@ -255,11 +256,12 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     spec
 }
 
-fn owner(uid: &str, kind: &str, name: &str) -> Owner {
+fn owner(uid: &str, (api_version, kind): (&str, &str), name: &str) -> Owner {
     let mut owner = Owner::default();
     owner.uid = uid.into();
     owner.kind = kind.to_owned();
     owner.name = name.to_owned();
+    owner.is_built_in = api_version.starts_with("apps/");
     owner
 }
 

@@ -108,7 +108,12 @@ impl PodRecord {
         let spec = PodSpec {
             namespace: self.namespace.clone(),
             labels: own_labels,
-            owner: Some(Owner { uid: self.deployment.as_str().into(), kind: kind.to_owned(), name }),
+            owner: Some(Owner {
+                uid: self.deployment.as_str().into(),
+                kind: kind.to_owned(),
+                name,
+                is_built_in: true,
+            }),
             demand: (!self.daemon_set).then(|| Arc::new(demand)),
             requests: self.requests.clone(),
             priority: self.spec.priority,

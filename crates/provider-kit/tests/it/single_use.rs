@@ -1,6 +1,7 @@
 //! Single-use machines, on a platform whose hosts change only when a test says so.
 
 mod listings;
+mod notices;
 mod ownership;
 
 use std::sync::Arc;

@@ -6,9 +6,11 @@ use bigfleet_types::{MachineState, keys};
 use k8s_openapi::api::core::v1::Taint;
 use serde_json::Value;
 
+use super::monitor::HOLD;
 use super::scenario::Step;
 use super::{Rule, Violation};
 use crate::coverage::Excuse;
+use crate::history::{Entry, Event};
 use crate::kube::Cluster;
 use crate::kube::amounts::milli;
 use crate::kube::objects::{Node, Pod};
@@ -57,6 +59,10 @@ impl<'a> Pool<'a> {
 
     pub(super) fn minimum(self) -> usize {
         self.spec["minNodes"].as_u64().and_then(|nodes| usize::try_from(nodes).ok()).unwrap_or(0)
+    }
+
+    pub(super) fn is_limited(self) -> bool {
+        self.spec["limits"].is_object()
     }
 
     pub(super) fn replaces_drifted(self) -> bool {
@@ -148,10 +154,13 @@ impl<'a> Pool<'a> {
         let is_own = |other: &&Slot| {
             Pool::of(world, other).map_or_else(|| is_adopted(other), |pool| pool.name == self.name)
         };
+        // A machine that never joined is replaced in the moment in which it is released.
+        let is_discarded =
+            |other: &Slot| other.machine.state == MachineState::Draining && other.joined_node().is_none();
         let limits = self.spec["limits"].as_object().into_iter().flatten();
         let room = limits.filter_map(|(name, limit)| {
             let size = |slot: &Slot| slot.class.resources.get(name).map_or(1000, |amount| milli(amount));
-            let own = world.provider.bound_to(at).filter(is_own);
+            let own = world.provider.bound_to(at).filter(is_own).filter(|other| !is_discarded(other));
             Some((milli(limit.as_str()?) - own.map(size).sum::<i64>()).div_euclid(size(slot)))
         });
         room.min().unwrap_or(i64::MAX)
@@ -165,6 +174,19 @@ pub(super) fn name_of<'a>(world: &'a World, slot: &'a Slot) -> Option<&'a str> {
     let labelled = node.and_then(|node| node.label(keys::POOL));
     // A host that is about to join again may have left a Node with the label of an earlier pool.
     if slot.joined_node().is_some() { labelled.or(bought_for) } else { bought_for.or(labelled) }
+}
+
+/// Whether a cluster has a pool with limits, while another cluster drains a node on the shard's order.
+pub(super) fn may_await_preemption(world: &World, at: usize) -> bool {
+    let is_ordered = |entry: &Entry| match &entry.event {
+        Event::Instructed { machine, proposal: false } => {
+            let slot = world.provider.slots.get(machine.as_str());
+            entry.cluster != Some(at) && slot.is_some_and(|slot| slot.cluster() == entry.cluster)
+        }
+        _ => false,
+    };
+    Pool::all(&world.sites[at].cluster).into_iter().flatten().any(Pool::is_limited)
+        && world.history().iter().rev().take_while(|entry| entry.at + HOLD > world.elapsed()).any(is_ordered)
 }
 
 /// Whether a machine's pool has been deleted.

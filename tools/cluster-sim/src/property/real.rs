@@ -16,6 +16,8 @@ impl Scenario {
     pub(super) fn use_real_data(&mut self, rng: &mut Rng) {
         let mut all = offerings();
         all.retain(|one| one.of.allocatable_millicores <= MOST_MILLICORES);
+        // One provider declares all of its types in the same way, and the shard relies on that for types without a node.
+        let reserved = self.settings.fleet[0].reserved.clone();
         for _ in 0..OFFERINGS {
             let one = all.swap_remove(rng.index(all.len()));
             self.settings.fleet.push(MachineClass {
@@ -25,6 +27,7 @@ impl Scenario {
                 capacity_type: one.capacity_type.to_owned(),
                 price_per_hour: one.price,
                 resources: one.allocatable(),
+                reserved: reserved.clone(),
                 labels: text_map(&[("kubernetes.io/arch", &one.of.arch)]),
                 ..MachineClass::default()
             });

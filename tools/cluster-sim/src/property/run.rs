@@ -27,6 +27,8 @@ const SETTLE_LIMIT: Duration = seconds(12 * 3600);
 const WAIT_LIMIT: Duration = seconds(270);
 /// The default `--node-failure-timeout`.
 const FAILURE_TIMEOUT: Duration = seconds(600);
+/// The longest drain of a preempted machine.
+const PREEMPTION_GRACE: Duration = seconds(600);
 const CHECK_WAITS_EVERY: Duration = seconds(45);
 /// From the announcement of an interruption until the host vanishes.
 const NOTICE: Duration = seconds(120);
@@ -195,9 +197,11 @@ impl Run {
         let provider = &self.world.provider;
         let limit = |at: usize| {
             let has_node = provider.bound_to(at).any(|slot| &*slot.machine.zone == zone);
+            let is_joining_in_vain =
+                self.failed_joins > 0 && provider.bound_to(at).any(|slot| slot.joined_node().is_none());
             let excuses = [
                 (!has_node, "no node in the failed zone"),
-                (provider.failing_joins > 0, "a machine never joins"),
+                (provider.failing_joins > 0 || is_joining_in_vain, "a machine never joins"),
             ];
             let can_tell = coverage::judges(Rule::PodsRun, "pods leave a failed zone at once", &excuses);
             if can_tell { WAIT_LIMIT } else { WAIT_LIMIT + FAILURE_TIMEOUT }
@@ -373,6 +377,10 @@ impl Run {
                     ),
                     // Each of the fleet's two GPU types may be tried before the other machines are bought.
                     (waited <= WAIT_LIMIT * 3 / 2 && has_awaited_trial, "a round showed the devices"),
+                    (
+                        waited <= WAIT_LIMIT + PREEMPTION_GRACE && pools::may_await_preemption(world, at),
+                        "a pool's last room is for a machine that is leaving another cluster",
+                    ),
                 ];
                 Rule::PodsRun.require(
                     "a Pending pod gets its machine in time",

@@ -121,6 +121,8 @@ pub(super) fn check(
             } else if !monitor.renewals.due.is_empty() && world.now.since(monitor.busy_until) < 2 * QUIET {
                 // A rollout waits ten minutes for an evicted pod's successor.
                 is_final = false;
+            } else if is_avoided(world, cheaper) {
+                is_final = false;
             } else {
                 let excuses = [(monitor.renewals.may_be_due(name), "it may be due")];
                 Rule::WasteIsReleased.require(NO_CHEAPER, false, &excuses, || {
@@ -133,6 +135,14 @@ pub(super) fn check(
         check_merges(cluster, &view, &movable, &offers)?;
     }
     Ok(is_final)
+}
+
+/// Whether the shard may still avoid a slot's offering, because a host of it did not boot.
+fn is_avoided(world: &World, slot: &Slot) -> bool {
+    let offering = world.provider.slots.values().filter(|other| other.class.name == slot.class.name);
+    let failures =
+        offering.filter(|other| other.machine.zone == slot.machine.zone).filter_map(|one| one.boot_failed);
+    failures.max().is_some_and(|at| world.now.since(at) <= HOLD)
 }
 
 /// A node whose pods may be evicted: its position, its hourly price, those pods, and its pool.
@@ -330,6 +340,12 @@ fn check_needed<'a>(
             "it is part of its pool's minimum",
         ),
         (may_hold_buffer, "the buffer needs it"),
+        (
+            pods.is_empty()
+                && buffer.is_some_and(|room| room.on(cluster, &view.nodes[at]) > 0)
+                && Pool::all(cluster).into_iter().flatten().any(|pool| pool.minimum() > 0),
+            "its headroom would have to move to a node of a pool's minimum",
+        ),
         (pods.iter().any(is_protected), "a pod is protected"),
         (
             pods.iter().any(|pod| has_preference(pod)) && !renewals.due.contains(name),

@@ -15,6 +15,7 @@ mod grace_period;
 mod harness;
 mod headroom;
 mod health;
+mod host_notices;
 mod hosts;
 mod interruption;
 mod kubernetes;

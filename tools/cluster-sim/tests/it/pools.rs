@@ -346,6 +346,38 @@ fn a_pool_chooses_the_value_of_a_label_that_no_machine_has() {
 }
 
 #[test]
+fn the_value_that_a_pool_chose_for_one_node_does_not_rule_out_its_type() {
+    let mut sim =
+        Sim::with_pool("template: {spec: {requirements: [{key: team, operator: In, values: [a, b]}]}}");
+    sim.run(&large("a", 1).select("team", "a"), 1);
+    sim.wait(120);
+    sim.run(&large("b", 1).select("team", "b"), 2);
+    sim.run(&large("c", 1).select("team", "a"), 3);
+    assert_eq!((sim.labels(TYPE), sim.labels("team")), (vec!["g5.2xlarge"; 3], vec!["a", "a", "b"]));
+}
+
+#[test]
+fn accelerators_as_a_last_resort_serve_only_plain_pods_that_fit_on_nothing_else() {
+    let mut fleet = catalogue();
+    fleet[0].resources.insert("memory".to_owned(), "64Gi".to_owned());
+    let mut sim = Sim::on(&fleet);
+    sim.pool("main", "accelerators: LastResort");
+    sim.run(&large("web", 1), 1);
+    sim.wait(1800);
+    assert_eq!(sim.labels(TYPE), ["t3.2xlarge"]);
+    sim.run(&large("cache", 1).request("memory", "48Gi"), 2);
+    assert_eq!(sim.labels(TYPE), ["g5.2xlarge", "t3.2xlarge"]);
+}
+
+#[test]
+fn the_operator_removes_the_start_up_taint_that_karpenter_would_remove() {
+    let taint = "{key: karpenter.sh/unregistered, effect: NoExecute}";
+    let mut sim = Sim::with_pool(&format!("template: {{spec: {{startupTaints: [{taint}]}}}}"));
+    sim.run(&large("web", 1), 1);
+    sim.expect("joins==1");
+}
+
+#[test]
 fn karpenter_keeps_the_pods_of_a_node_pool_until_its_limits_are_zero() {
     let mut sim = Sim::with_pool("{}");
     sim.create(&[object("NodePool", "main", "{limits: {cpu: 8}, template: {spec: {}}}")]);

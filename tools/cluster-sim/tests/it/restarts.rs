@@ -110,3 +110,19 @@ fn a_type_that_rejects_the_pods_is_remembered_across_a_restart() {
     sim.wait(300);
     sim.expect("running==2 machines==2 joins==3");
 }
+
+#[test]
+fn a_restarted_operator_buys_nothing_for_the_stopping_pod_of_a_deleted_stateful_set() {
+    let mut sim = Sim::new();
+    let slow = Workload::stateful_set("db", 1, "5").annotation("kubelet.example/stops-in", "5m");
+    sim.run(&slow.spec("terminationGracePeriodSeconds", 600.into()), 1);
+    let node = sim.world.nodes(0).remove(0);
+    sim.run(&Workload::deployment("web", 1, "5"), 2);
+    sim.kubectl("delete statefulset db");
+    sim.world.kill(Process::Operator(0));
+    sim.kubectl(&format!("annotate node {node} bigfleet.lucy.sh/replace=true"));
+    sim.wait(5);
+    sim.world.start(Process::Operator(0));
+    sim.wait(900);
+    sim.expect("joins==2 machines==1");
+}

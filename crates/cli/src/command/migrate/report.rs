@@ -47,19 +47,18 @@ fn pool_lines(Converted { name, conversion, replaces, .. }: &Converted, is_in_pl
 pub(super) fn lines(migration: &Migration, is_in_place: bool) -> Vec<String> {
     let Migration { pools, workloads, misfits, dependents, notes, .. } = migration;
     let mut lines = Vec::from_iter(pools.iter().flat_map(|pool| pool_lines(pool, is_in_place)));
-    for (is_elsewhere, title) in [
-        (false, "These workloads would fit no pool:"),
-        (
-            true,
-            "These fit no pool either, but run on nodes that Karpenter does not manage. Keep those nodes:",
-        ),
-    ] {
-        let mut group = misfits.iter().filter(|one| one.runs_elsewhere == is_elsewhere).peekable();
-        lines.extend(group.peek().map(|_| title.to_owned()));
-        for misfit in group {
-            lines.push(format!("  {}", misfit.workload));
-            lines.extend(misfit.reasons.iter().map(|(pool, why)| format!("    {pool}: {why}")));
-        }
+    let (elsewhere, misfits): (Vec<_>, Vec<_>) = misfits.iter().partition(|one| one.runs_elsewhere);
+    lines.extend((!misfits.is_empty()).then(|| "These workloads would fit no pool:".to_owned()));
+    for misfit in &misfits {
+        lines.push(format!("  {}", misfit.workload));
+        lines.extend(misfit.reasons.iter().map(|(pool, why)| format!("    {pool}: {why}")));
+    }
+    if !elsewhere.is_empty() {
+        lines.push(
+            "These run on nodes that Karpenter does not manage, and fit no pool. Keep those nodes:"
+                .to_owned(),
+        );
+        lines.extend(elsewhere.iter().map(|misfit| format!("  {}", misfit.workload)));
     }
     if !dependents.is_empty() {
         lines.push("These get no node unless the provider declares what they need:".to_owned());

@@ -37,12 +37,14 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
     let mut constraints = BTreeMap::new();
     pods.sort_by_cached_key(|pod| {
         let follows = is_follower(cluster, &pod.pod.spec);
-        // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread.
+        // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread over
+        // zones, and that fewer than one over hosts.
         let spec = &pod.pod.spec;
         let (is_free, is_restricted) = *constraints.entry(pod.template.id).or_insert_with(|| {
             (runs_anywhere(pod) && !is_repelled(cluster, spec), excludes_nodes(cluster, spec))
         });
-        let freedom = (is_free, spec.claims.is_empty(), !is_restricted, spec.spread.is_empty());
+        let by_host = spec.spread.iter().all(|spread| spread.topology_key == keys::HOSTNAME);
+        let freedom = (is_free, spec.claims.is_empty(), !is_restricted, by_host, spec.spread.is_empty());
         let size = Reverse((spec.requests.get("cpu"), spec.requests.get("memory")));
         (pod.pod.operator_itself, follows, size, freedom, by_size(pod))
     });
@@ -144,7 +146,7 @@ pub(super) fn move_pods<'a>(
                     .map_err(|why| Obstacle::Protected(format!("pod {} cannot move: {why}", first.display())))
             };
             let rules = |simulation: &Simulation<'a>| {
-                if context.keeps_preferences(node) {
+                if context.keeps_preferences(node) && !simulation.indifferent.contains(&**first.workload()) {
                     preferences::rules(simulation, &first.pod.spec, node)
                 } else {
                     Vec::new()

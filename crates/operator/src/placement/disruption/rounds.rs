@@ -27,6 +27,16 @@ struct Round {
     active: UnixNanos,
 }
 
+impl Round {
+    /// Whether an evicted pod could have been replaced by now, and is not. A webhook or a quota may be refusing new pods.
+    fn awaits_creation(&self, cluster: &Cluster, workload: &str) -> bool {
+        let is_stopping = |uid: &Uid| cluster.pods.get(uid).is_some_and(|pod| cluster.awaits_successor(pod));
+        let most = cluster.workloads.scale(workload).map_or(u32::MAX, |scale| scale.replicas);
+        Harm::NotCreated(self.before.live).persists(cluster, workload, most)
+            && !self.pods.iter().any(is_stopping)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Rounds {
     open: BTreeMap<Uid, Round>,
@@ -123,7 +133,10 @@ impl Rounds {
         let current = if replicas[0].template.runs_once() { Replicas::default() } else { current };
         let is_proven = self.proven.contains(workload);
         let round = self.open.get(workload);
-        let is_blocked = round.map_or_else(|| self.affects(cluster, workload), |round| !round.is_proven);
+        let is_blocked = round.map_or_else(
+            || self.affects(cluster, workload),
+            |round| !round.is_proven || round.awaits_creation(cluster, workload),
+        );
         if is_blocked {
             return Vec::new();
         }

@@ -231,13 +231,17 @@ impl Successors {
         self.lacking.keys().filter_map(|workload| self.failure(workload))
     }
 
-    /// Whether a node is due, and has an unready pod of a failed workload. Its replacement may be the remedy, so it
-    /// does not wait for any successor.
+    /// Whether a node is due, and has an unready or stuck pod of a failed workload. Its replacement may be the remedy,
+    /// so it does not wait for any successor.
     pub(super) fn is_remedy(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
-        let has_failed = |pod: &PodState| is_unready(pod) && self.failure(pod.workload()).is_some();
+        let has_failed = |pod: &PodState| {
+            // A StatefulSet creates no successor until the stuck pod has gone with its node.
+            let is_broken = if pod.must_leave() { is_unready(pod) } else { pod.is_stuck };
+            is_broken && self.failure(pod.workload()).is_some()
+        };
         self.failures().next().is_some()
             && context.due.reason(&node.name).is_some()
-            && context.cluster.workload_pods(node).any(has_failed)
+            && context.cluster.pods_on(node).any(has_failed)
     }
 
     /// Why a pod must not be evicted, because an eviction has cost its workload a Ready pod.

@@ -466,7 +466,12 @@ impl Cluster {
     pub(crate) fn awaits_successor(&self, pod: &PodState) -> bool {
         pod.pod.deletion.is_some()
             && pod.template.owner_is("StatefulSet")
-            && self.workloads.will_recreate(pod.workload(), &pod.pod.name)
+            && pod
+                .pod
+                .spec
+                .owner
+                .as_ref()
+                .is_some_and(|owner| self.workloads.will_recreate(owner, &pod.pod.name))
     }
 
     pub(crate) fn terminating_pods(&self) -> impl Iterator<Item = &PodState> {

@@ -178,6 +178,8 @@ pub struct Owner {
     pub kind: String,
     /// Its name, for display only.
     pub name: String,
+    /// Whether it is in Kubernetes' own group `apps`. Other groups have a kind `StatefulSet` too.
+    pub is_built_in: bool,
 }
 
 /// A port that a pod opens on its node.

@@ -126,6 +126,7 @@ impl Reservations {
                         uid: uid.clone(),
                         kind: object.kind().to_owned(),
                         name: object.name.clone(),
+                        ..Owner::default()
                     });
                     PodSet { quota: quota.clone(), ..pod_set(id, object, spec, count as usize) }
                 }))),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bigfleet_types::Resources;
 use hashbrown::HashMap;
 
-use super::objects::{Pod, Readiness, Scale};
+use super::objects::{Owner, Pod, Readiness, Scale};
 use crate::io::Uid;
 
 /// The pods of one controller, bound or not.
@@ -98,8 +98,13 @@ impl Workloads {
     }
 
     /// Whether a StatefulSet will create the pod with this name again. One that is not watched is assumed to.
-    pub(crate) fn will_recreate(&self, workload: &Uid, pod: &str) -> bool {
-        let Some(scale) = self.scale(workload) else { return !self.deleted.contains(workload) };
+    pub(crate) fn will_recreate(&self, owner: &Owner, pod: &str) -> bool {
+        let workload = &owner.uid;
+        let Some(scale) = self.scale(workload) else {
+            // It may have been deleted before this process started. Without permission, no scale is known at all.
+            let is_watched = owner.is_built_in && !self.scales.is_empty();
+            return !is_watched && !self.deleted.contains(workload);
+        };
         let ordinal = pod.rsplit('-').next().and_then(|text| text.parse::<u32>().ok());
         let wanted = scale.first_ordinal..scale.first_ordinal.saturating_add(scale.replicas);
         ordinal.map_or(self.replicas(workload).live < scale.replicas, |ordinal| wanted.contains(&ordinal))

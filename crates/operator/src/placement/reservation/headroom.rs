@@ -117,7 +117,8 @@ impl Headroom {
             let joined = if is_due(&node.name) { planner.spare_nodes(&moved) } else { Vec::new() };
             // Machines that hold all the pods and are no better were bought in vain.
             planner.judge_purchases(if missing(&moved) == 0 { &[] } else { &moved }, &mut self.moves);
-            let lack = planner.purchase(&mut moved, Terms::Headroom(limit), &mut self.moves);
+            let terms = if is_due(&node.name) { Terms::Headroom(limit) } else { Terms::Cheaper(limit) };
+            let lack = planner.purchase(&mut moved, terms, &mut self.moves);
             if lack.is_some_and(|lack| lack.state == PendingState::MachineComing) {
                 incoming.extend(joined.into_iter().filter(|node| !is_due(&node.name)));
             }

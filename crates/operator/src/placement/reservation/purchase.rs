@@ -23,6 +23,9 @@ pub(super) enum Terms {
     Atomic,
     /// With the highest effective cost of a machine, per hour.
     Headroom(NanoDollars),
+    /// Like `Headroom`, for all pods of a node or none. With room for some the node would stay, and the new machine
+    /// would be released and bought again.
+    Cheaper(NanoDollars),
 }
 
 /// One pod to list: its row, its unit, and its [`Choices::exclusion`].
@@ -136,7 +139,10 @@ impl<'a> Planner<'a, '_> {
             (penalties, vec![spec.requests.clone()]),
             (part.count, None),
         )?;
-        let limit = if let Terms::Headroom(limit) = terms { Some(limit) } else { None };
+        let limit = match terms {
+            Terms::Atomic => None,
+            Terms::Headroom(limit) | Terms::Cheaper(limit) => Some(limit),
+        };
         choices.reserve(
             Group::new(&format!(
                 "{}/{}",
@@ -147,7 +153,8 @@ impl<'a> Planner<'a, '_> {
         );
         let owner = spec.owner.as_ref();
         let purpose = owner.map(|one| Arc::from(format!("for {} {}/{}", one.kind, spec.namespace, one.name)));
-        let named = |row: &Row| Arc::new(Row { purpose: purpose.clone(), ..row.clone() });
+        let atomic = !matches!(terms, Terms::Headroom(_));
+        let named = |row: &Row| Arc::new(Row { purpose: purpose.clone(), atomic, ..row.clone() });
         let (mut counts, exclusion) =
             (hashbrown::HashMap::<Arc<UnitKey>, (Arc<Row>, u64)>::new(), choices.exclusion);
         for _ in part.nodes.len()..part.count {

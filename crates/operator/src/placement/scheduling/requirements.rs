@@ -123,7 +123,7 @@ impl<'a> RequirementBuilder<'a> {
     }
 
     fn is_only_on_nodes(self, key: &str) -> bool {
-        self.values(key).is_some_and(<[String]>::is_empty) && self.pool.is_none_or(|pool| !pool.sets(key))
+        self.values(key).is_some_and(<[String]>::is_empty) && !self.is_set_by_pool(key)
     }
 
     /// What the nodes of the builder's pool have shown.
@@ -262,7 +262,7 @@ impl<'a> RequirementBuilder<'a> {
             facts.label(keys::POOL) == pool
                 && written
                     .iter()
-                    .filter(|one| !zones::is_zonal(&one.key))
+                    .filter(|one| !zones::is_zonal(&one.key) && !self.is_set_by_pool(&one.key))
                     .any(|one| facts.node_labels.get(&one.key).is_some_and(|value| !holds(one, Some(value))))
         };
         for key in [keys::INSTANCE_TYPE, keys::PROVIDER_TYPE] {
@@ -294,7 +294,7 @@ impl<'a> RequirementBuilder<'a> {
                 !holds(one, None) && !usual_value(&one.key).is_some_and(|usual| holds(one, Some(usual)));
             let is_of_type =
                 || !zones::is_driver_key(&one.key) && self.own_facts().any(|facts| has(facts, one));
-            needs_label && (is_our_region(one) || is_of_type())
+            needs_label && !self.is_set_by_pool(&one.key) && (is_our_region(one) || is_of_type())
         });
         if learned.is_empty() {
             return None;
@@ -315,6 +315,11 @@ impl<'a> RequirementBuilder<'a> {
         }))
     }
 
+    /// The pool chooses such a label for each node, so the value on an earlier node says nothing about its type.
+    fn is_set_by_pool(&self, key: &str) -> bool {
+        self.pool.is_some_and(|pool| pool.sets(key))
+    }
+
     pub(super) fn types_where(&self, test: impl Fn(&Facts) -> bool) -> Vec<&'a Facts> {
         self.types.types.values().filter(|facts| test(facts)).collect()
     }
@@ -322,7 +327,7 @@ impl<'a> RequirementBuilder<'a> {
     pub(super) fn translate(&self, one: &NodeCondition, out: &mut Conditions) -> Result<(), String> {
         let is_arch =
             || one.key.ends_with("kubernetes.io/arch") && attributes::canonical(&one.key) == attributes::ARCH;
-        if self.pool.is_some_and(|pool| pool.sets(&one.key)) {
+        if self.is_set_by_pool(&one.key) {
             out.push(one.clone());
         } else if is_arch() && self.supply.has_pools != Some(false) {
             out.push(canonical(one));

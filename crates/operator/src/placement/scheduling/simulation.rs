@@ -71,12 +71,14 @@ pub(crate) struct Simulation<'a> {
     pub(crate) vacated: BTreeSet<&'a str>,
     /// Nodes whose capacity the shard still counts.
     pub(crate) joining: BTreeSet<&'a str>,
+    /// Workloads whose pods may be moved against their preferences.
+    pub(crate) indifferent: BTreeSet<&'a str>,
 }
 
 impl<'a> Simulation<'a> {
     pub(crate) fn new(cluster: &'a Cluster) -> Self {
-        let (placed, exclusive, labelled, taken, uses, vacated, joining) = Default::default();
-        Self { cluster, placed, exclusive, labelled, taken, uses, vacated, joining }
+        let (placed, exclusive, labelled, taken, uses, vacated, joining, indifferent) = Default::default();
+        Self { cluster, placed, exclusive, labelled, taken, uses, vacated, joining, indifferent }
     }
 
     /// Puts a pod at a site, whether or not it fits.

@@ -17,10 +17,11 @@ use crate::placement::scheduling::topology::is_follower;
 const UNUSED_TRIES: usize = 4;
 
 impl Offers {
-    /// Whether moving pods to a node would prevent its own removal. A node that a recurring Job needs is never removed,
-    /// so it remains a destination between two runs.
+    /// Whether moving pods to a node would prevent its own removal. A node of its pool's minimum is never removed. Nor
+    /// is one that a recurring Job needs, so it remains a destination between two runs.
     pub(super) fn is_unused(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         context.is_unused(node)
+            && !(context.pools.minimum.contains(&node.name) && context.due.reason(&node.name).is_none())
             && !(node.jobs.recurring(context.now).is_some() && self.were_reserved.contains(&node.name))
     }
 
@@ -48,8 +49,8 @@ impl Offers {
         let of_pod = |pod: &PodState| {
             evacuation.map_or(Preferences::Required, |one| one.preferences(context.cluster, pod))
         };
-        let preferring = context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
-        let preferences = preferring.map(of_pod).max().unwrap_or(Preferences::Ignored);
+        let preferring = || context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
+        let preferences = preferring().map(of_pod).max().unwrap_or(Preferences::Ignored);
         let anywhere = |simulation: &mut Simulation<'a>, ignores: bool| {
             let context =
                 DisruptionContext { ignores_preferences: context.ignores_preferences || ignores, ..context };
@@ -61,7 +62,17 @@ impl Offers {
             Preferences::Ignored => (self.place(simulation, context, node, Fullest, reason.is_due()))
                 .or_else(|_| anywhere(simulation, true)),
             Preferences::IfPossible => anywhere(simulation, false).or_else(|_| anywhere(simulation, true)),
-            Preferences::Required => anywhere(simulation, false),
+            Preferences::Required => anywhere(simulation, false).or_else(|obstacle| {
+                let relaxed = preferring().filter(|pod| of_pod(pod) < Preferences::Required);
+                simulation.indifferent.extend(relaxed.map(|pod| &**pod.workload()));
+                let result = if simulation.indifferent.is_empty() {
+                    Err(obstacle)
+                } else {
+                    anywhere(simulation, false)
+                };
+                simulation.indifferent.clear();
+                result
+            }),
         }?;
         self.changed.extend(destinations.iter().cloned());
         self.reserved.extend(destinations.iter().map(|node| (node.clone(), false)));
