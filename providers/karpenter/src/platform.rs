@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use bigfleet_catalogue::karpenter::NodePool;
 use bigfleet_provider_kit::backend::Error;
-use bigfleet_provider_kit::single_use::{Catalogue, Events, Host, Listing, Platform, Tags, Unlisted};
+use bigfleet_provider_kit::single_use::{
+    Catalogue, Events, Host, Listing, NodeClass, Platform, Tags, Unlisted,
+};
 use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
 use bigfleet_types::{CapacityType, ClusterId};
 use parking_lot::Mutex;
@@ -132,8 +134,12 @@ fn problems(cluster: &Cluster, view: &View, pool: NodePool<'_>, recipe: &Recipe<
     all
 }
 
-/// The node classes of these clusters, within a budget of free slots.
-pub(crate) fn catalogue(clusters: &[(&Cluster, &View)], max_slots: usize) -> Catalogue {
+/// The node classes of these clusters, within a budget of free slots. `finish` gets each one as soon as it is complete.
+pub(crate) fn catalogue(
+    clusters: &[(&Cluster, &View)],
+    max_slots: usize,
+    finish: fn(&mut NodeClass),
+) -> Catalogue {
     let (mut catalogue, mut classes) = (Catalogue::default(), Vec::new());
     for &(cluster, view) in clusters {
         let mut own = Vec::new();
@@ -171,6 +177,7 @@ pub(crate) fn catalogue(clusters: &[(&Cluster, &View)], max_slots: usize) -> Cat
                 class.offerings.push(offering);
             }
         }
+        finish(&mut class);
         catalogue.node_classes.push(class);
     }
     catalogue
@@ -182,7 +189,7 @@ impl Platform for Karpenter {
         let clusters = self.0.list();
         let views = Vec::from_iter(clusters.iter().map(|cluster| cluster.view.lock()));
         let both = Vec::from_iter(clusters.iter().zip(&views).map(|(cluster, view)| (&**cluster, &**view)));
-        Ok(catalogue(&both, self.0.settings.max_slots))
+        Ok(catalogue(&both, self.0.settings.max_slots, NodeClass::compact))
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, Error> {

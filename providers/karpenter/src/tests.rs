@@ -53,7 +53,7 @@ fn of_types(types: &[&str]) -> View {
 }
 
 fn catalogue(view: &View) -> Catalogue {
-    platform::catalogue(&[(&cluster(), view)], 60_000)
+    platform::catalogue(&[(&cluster(), view)], 60_000, |_| ())
 }
 
 fn offerings(view: &View) -> Vec<Offering> {
@@ -91,7 +91,7 @@ fn a_broad_pool_offers_all_its_types_with_few_slots_for_the_expensive_ones() {
 
 #[test]
 fn a_tight_budget_keeps_every_ordinary_size_and_says_what_it_cuts() {
-    let catalogue = platform::catalogue(&[(&cluster(), &view(&[], &json!({})))], 400);
+    let catalogue = platform::catalogue(&[(&cluster(), &view(&[], &json!({})))], 400, |_| ());
     let offerings = &catalogue.node_classes[0].offerings;
     assert!(offerings.iter().map(|it| it.free_slots.unwrap()).sum::<usize>() <= 400);
     for name in ["c6a.large", "m6a.48xlarge", "r6g.4xlarge"] {

@@ -8,10 +8,12 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::instance::Instance;
+use crate::table::Encoded;
 use crate::unavailable::Unavailable;
 
 /// Leaves room in a machine id for the suffixes of the kit and the prefix of a shard.
 const MOST_NAME_BYTES: usize = 128;
+const FREE_SLOTS: usize = 5;
 
 /// What a platform can launch.
 #[derive(Debug, Clone, PartialEq, Default, Deserialize, JsonSchema)]
@@ -55,6 +57,9 @@ pub struct NodeClass {
     /// Only the first this many instance types are offered; default 100.
     #[serde(default)]
     pub max_instance_types: Option<usize>,
+    /// The slots of the offerings that were compacted, each with its number of free slots.
+    #[serde(skip)]
+    pub(crate) compacted: Vec<(Encoded, usize)>,
 }
 
 /// One instance type in one zone, with one capacity type.
@@ -109,8 +114,23 @@ impl NodeClass {
         Self { name: name.into(), max_machines, ..Self::default() }
     }
 
+    /// Moves the offerings into a form that takes a fraction of their memory. A platform with many node classes calls it
+    /// for each one that is complete. Invalid offerings stay as they are, and the kit reports them.
+    pub fn compact(&mut self) {
+        if let Ok(slots) = self.encoded_slots() {
+            (self.compacted, self.offerings) = (slots, Vec::new());
+        }
+    }
+
+    /// Like [`Self::slots`], each with its number of free slots.
+    pub(crate) fn encoded_slots(&self) -> Result<Vec<(Encoded, usize)>, String> {
+        let sizes = self.offered().map(|one| one.free_slots.or(self.free_slots).unwrap_or(FREE_SLOTS));
+        let new = self.slots_of_offerings()?.into_iter().map(|slot| Encoded::of(&slot)).zip(sizes);
+        Ok(self.compacted.iter().cloned().chain(new).collect())
+    }
+
     /// The offerings within `max_instance_types`.
-    pub(crate) fn offered(&self) -> impl Iterator<Item = &Offering> {
+    fn offered(&self) -> impl Iterator<Item = &Offering> {
         let mut types = BTreeSet::new();
         self.offerings.iter().filter(move |offering| {
             if types.len() < self.max_instance_types.unwrap_or(100) {
@@ -125,6 +145,10 @@ impl NodeClass {
     /// # Errors
     /// The first invalid field. The kit reports such a node class as unavailable.
     pub fn slots(&self) -> Result<Vec<pb::Machine>, String> {
+        Ok(self.compacted.iter().map(|(slot, _)| slot.decode()).chain(self.slots_of_offerings()?).collect())
+    }
+
+    fn slots_of_offerings(&self) -> Result<Vec<pb::Machine>, String> {
         let name = &self.name;
         if name.len() > MOST_NAME_BYTES {
             return Err(format!("node class {name}: shorten its name to {MOST_NAME_BYTES} bytes"));

@@ -59,7 +59,7 @@ impl Encoded {
                     facts.host = true;
                 }
                 (4 | 5 | 102 | 103, Value::Bytes(part)) => drop(text(part)?),
-                (6 | 100 | 101 | 105, Value::Number(_)) | (7 | 8, Value::Wide) => {}
+                (6 | 100 | 101 | 105 | 106, Value::Number(_)) | (7 | 8, Value::Wide) => {}
                 (9 | 13, Value::Bytes(part)) => amounts(part)?,
                 (10, Value::Bytes(part)) => pairs(part)?,
                 (12, Value::Bytes(part)) => facts.error = !text(part)?.is_empty(),
@@ -69,7 +69,7 @@ impl Encoded {
                     facts.noted = true;
                 }
                 (104, Value::Bytes(part)) => drop(pb::MachineTaint::decode(part).map_err(|_| BROKEN)?),
-                (1..=10 | 12..=15 | 100..=105, _) => return Err("a field has the wrong protobuf wire type"),
+                (1..=10 | 12..=15 | 100..=106, _) => return Err("a field has the wrong protobuf wire type"),
                 _ => {}
             }
         }

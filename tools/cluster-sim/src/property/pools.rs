@@ -143,24 +143,32 @@ impl<'a> Pool<'a> {
     /// was deleted may still count.
     pub(super) fn certain_room(self, world: &World, at: usize, slot: &Slot) -> i64 {
         let is_deleted = |name: String| !world.sites[at].cluster.nodes.contains_key(&name);
-        self.room(world, at, slot, |other| {
-            other.node().is_some_and(is_deleted) && (self.allows(other) || is_orphan(world, at, other))
-        })
+        self.room(
+            world,
+            (at, slot),
+            |_| true,
+            |other| {
+                other.node().is_some_and(is_deleted) && (self.allows(other) || is_orphan(world, at, other))
+            },
+        )
     }
 
     /// How many machines like `slot` the limits leave room for. It is negative if they are exceeded. `is_adopted` selects the
     /// machines without a pool that count too.
-    fn room(self, world: &World, at: usize, slot: &Slot, is_adopted: impl Fn(&Slot) -> bool) -> i64 {
+    fn room(
+        self,
+        world: &World,
+        (at, slot): (usize, &Slot),
+        counts: impl Fn(&Slot) -> bool,
+        is_adopted: impl Fn(&Slot) -> bool,
+    ) -> i64 {
         let is_own = |other: &&Slot| {
             Pool::of(world, other).map_or_else(|| is_adopted(other), |pool| pool.name == self.name)
         };
-        // A machine that never joined is replaced in the moment in which it is released.
-        let is_discarded =
-            |other: &Slot| other.machine.state == MachineState::Draining && other.joined_node().is_none();
         let limits = self.spec["limits"].as_object().into_iter().flatten();
         let room = limits.filter_map(|(name, limit)| {
             let size = |slot: &Slot| slot.class.resources.get(name).map_or(1000, |amount| milli(amount));
-            let own = world.provider.bound_to(at).filter(is_own).filter(|other| !is_discarded(other));
+            let own = world.provider.bound_to(at).filter(is_own).filter(|other| counts(other));
             Some((milli(limit.as_str()?) - own.map(size).sum::<i64>()).div_euclid(size(slot)))
         });
         room.min().unwrap_or(i64::MAX)
@@ -212,7 +220,10 @@ pub(super) fn judge_purchase(
     rule.require("a pool allows the machine", pool.is_some_and(|pool| pool.allows(slot)), &old, || {
         format!("{id} joins c{at} for the pool {name:?}, which does not allow it")
     })?;
-    let room = |pool: Pool<'_>| pool.room(world, at, slot, |other| pool.is_only_home_of(world, at, other));
+    // The successor of a machine may be bought while its host is being terminated.
+    let stays = |other: &Slot| !matches!(other.machine.state, MachineState::Draining | MachineState::Failed);
+    let room =
+        |pool: Pool<'_>| pool.room(world, (at, slot), stays, |other| pool.is_only_home_of(world, at, other));
     let is_within = is_replacement || pool.is_none_or(|pool| room(pool) >= 0);
     rule.require("only a replacement exceeds a pool's limits", is_within, &old, || {
         format!("{id} takes the pool {name:?} of c{at} over its limits")

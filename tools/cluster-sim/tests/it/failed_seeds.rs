@@ -111,6 +111,7 @@ scenarios! {
     a_node_that_a_spread_over_hosts_keeps_is_not_counted_as_excused_waste,
     a_misspelt_requirement_does_not_take_a_pool_below_its_minimum,
     the_pods_of_a_preempted_single_use_machine_are_demand_until_its_host_ends,
+    a_tainted_machine_from_before_a_drift_does_not_use_up_a_round,
     a_pod_with_a_spread_over_zones_moves_before_one_with_a_spread_over_hosts,
     a_preference_that_an_eviction_has_met_does_not_cancel_the_drain_beside_another_workload,
     no_second_replica_is_evicted_while_a_quota_refuses_the_successor_of_the_first,

@@ -109,7 +109,9 @@ fn exercise(root: &Path, command: &str, how: &How) -> Result<Option<String>> {
             // A browser test has a title instead of a name.
             let title = function.replace('_', " ");
             let covered =
-                text.contains(&format!("fn {function}(")) || text.contains(&format!("test(\"{title}\""));
+                [format!("fn {function}("), format!("def {function}("), format!("test(\"{title}\"")]
+                    .iter()
+                    .any(|start| text.contains(start));
             (!covered)
                 .then(|| format!("`{command}` should be covered by {file}::{function}, which is not there"))
         }

@@ -223,12 +223,17 @@ impl InstanceTypes {
         self.types.values_mut().for_each(|facts| facts.taints.retain(|taint| taint.0 != key));
     }
 
+    /// Whether a node registered before the bootstrap data changed, so that it says nothing about the next one.
+    pub(crate) fn has_old_bootstrap(&self, node: &NodeState) -> bool {
+        Some(node.status.created) < self.bootstrap_changed
+    }
+
     /// Records a node that has just joined.
     pub(crate) fn joined(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>) {
         self.zones.confirm(now, &sample.labels, &sample.object.labels);
         let Some(name) = sample.key() else { return };
         // A kubelet that takes over an existing Node does not change its taints or labels.
-        if sample.is_outdated || Some(sample.node.status.created) < self.bootstrap_changed {
+        if sample.is_outdated || self.has_old_bootstrap(sample.node) {
             return self.confirm(now, cluster, sample, false);
         }
         // A learned start-up taint that is still present after the node has joined was misclassified.
@@ -254,8 +259,7 @@ impl InstanceTypes {
     pub(crate) fn confirm(&mut self, now: UnixNanos, cluster: &Cluster, sample: &Sample<'_>, is_new: bool) {
         let Some(name) = sample.key() else { return };
         let standard = || label_facts(sample, |key| key.starts_with("topology.") || is_kubelet_label(key));
-        let is_new =
-            is_new && !sample.is_outdated && Some(sample.node.status.created) >= self.bootstrap_changed;
+        let is_new = is_new && !sample.is_outdated && !self.has_old_bootstrap(sample.node);
         let facts = self.types.entry(name).or_insert_with(standard);
         if is_new {
             let late =

@@ -187,7 +187,10 @@ impl Pending {
                 };
                 if let Some(spec) = without_room.get(workload).filter(|_| !used) {
                     // Each pool learns the taints of a type for itself.
-                    if attempt.fails_in_new_pool(pool) || node.is_some_and(|node| is_too_small((node, spec)))
+                    if attempt.fails_in_new_pool(pool)
+                        || node.is_some_and(|node| {
+                            is_too_small((node, spec)) || builder.types.has_old_bootstrap(node)
+                        })
                     {
                         attempt.forgive(id);
                     }

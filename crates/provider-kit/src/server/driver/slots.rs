@@ -14,11 +14,10 @@ use super::{Driver, State};
 use crate::backend::Operation;
 use crate::scrub::scrub;
 use crate::server::{NotStored, Provider};
-use crate::single_use::{Catalogue, Unlisted};
+use crate::single_use::{Catalogue, NodeClass, Unlisted};
 use crate::table::{Change, Encoded, Table};
 use crate::unavailable::{KEPT, Unavailable};
 
-const FREE_SLOTS: usize = 5;
 const MOST_FREE_SLOTS: usize = 10_000;
 /// Creates with shorter pauses than this belong to one burst.
 const BURST: Duration = Duration::from_secs(30);
@@ -49,6 +48,18 @@ pub(super) struct Window {
     /// The Creates of this burst since `size` changed.
     taken: usize,
     last_create: Instant,
+}
+
+/// The slot to publish in place of `old`. A small change of its price is left out.
+fn successor(old: Encoded, new: &Encoded) -> Encoded {
+    if old == *new {
+        return old;
+    }
+    let (published, mut slot) = (old.decode().price_per_hour, new.decode());
+    if (slot.price_per_hour - published).abs() < published * PRICE_STEP {
+        slot.price_per_hour = published;
+    }
+    Encoded::of(&slot)
 }
 
 impl State {
@@ -103,14 +114,13 @@ impl State {
 impl Driver {
     pub(super) fn set_catalogue(&self, provider: &Provider, catalogue: Catalogue) {
         let Catalogue { node_classes, mut unavailable } = catalogue;
-        let slots = Vec::from_iter(node_classes.iter().map(|class| class.slots()));
+        let slots = Vec::from_iter(node_classes.iter().map(NodeClass::encoded_slots));
         let mut state = self.state.lock();
         let (classes, mut windows) = (std::mem::take(&mut state.classes), std::mem::take(&mut state.windows));
         let State { only_clusters, unlisted, .. } = &mut *state;
         only_clusters.retain(|_, cluster| unlisted.iter().any(|part| part.cluster == *cluster));
         for (class, slots) in node_classes.into_iter().zip(slots) {
-            let sizes = class.offered().map(|one| one.free_slots.or(class.free_slots).unwrap_or(FREE_SLOTS));
-            let (sizes, name) = (Vec::from_iter(sizes), class.name);
+            let name = class.name;
             let twice = state
                 .classes
                 .contains_key(&name)
@@ -122,24 +132,16 @@ impl Driver {
                     continue;
                 }
             };
-            for (mut slot, size) in slots.into_iter().zip(sizes) {
-                let key = key(&slot);
+            for (slot, size) in slots {
+                let key = key(&slot.decode());
                 let window = match windows.remove(&key) {
                     Some(old) => {
-                        let published = old.slot.decode().price_per_hour;
-                        if (slot.price_per_hour - published).abs() < published * PRICE_STEP {
-                            slot.price_per_hour = published;
-                        }
                         let size = if old.last_create.elapsed() < QUIET { old.size.max(size) } else { size };
-                        Window { slot: Encoded::of(&slot), size, ..old }
+                        Window { slot: successor(old.slot, &slot), size, ..old }
                     }
-                    None => Window {
-                        slot: Encoded::of(&slot),
-                        machines: Vec::new(),
-                        size,
-                        taken: 0,
-                        last_create: Instant::now(),
-                    },
+                    None => {
+                        Window { slot, machines: Vec::new(), size, taken: 0, last_create: Instant::now() }
+                    }
                 };
                 state.windows.entry(key).or_insert(window);
             }

@@ -105,3 +105,11 @@ async fn an_offering_can_have_fewer_free_slots_than_its_node_class() {
     assert!(rig.free("small").len() > 1);
     assert_eq!(rig.free("large").len(), 1);
 }
+
+#[test]
+fn a_compacted_node_class_has_the_same_slots() {
+    let mut class = world().lock().catalogue.node_classes.remove(0);
+    let slots = class.slots().unwrap();
+    class.compact();
+    assert_eq!((class.slots().unwrap(), class.offerings.len()), (slots, 0));
+}
