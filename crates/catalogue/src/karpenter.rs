@@ -8,16 +8,13 @@ mod requirements;
 use bigfleet_types::Quantity;
 use serde_json::{Value, json};
 
+pub use crate::list::{AUTO_MODE_PREFIX, AWS_PREFIX};
 pub use requirements::{Requirement, Requirements};
 
 /// The annotation by which a parked NodePool is given to BigFleet. Its value is the id of the cluster.
 pub const CLUSTER_ID: &str = "bigfleet.lucy.sh/cluster-id";
 /// The annotation that keeps, in JSON, the CPU limit and the budgets that a NodePool had before it was parked.
 pub const PARKED_FROM: &str = "bigfleet.lucy.sh/parked-from";
-/// The prefix of the labels of an instance type on AWS.
-pub const AWS_PREFIX: &str = "karpenter.k8s.aws/instance-";
-/// The same in EKS Auto Mode.
-pub const AUTO_MODE_PREFIX: &str = "eks.amazonaws.com/instance-";
 /// The label with the id of an AWS zone, which is the same in all accounts.
 pub const ZONE_ID: &str = "topology.k8s.aws/zone-id";
 /// The annotation that says how Karpenter hashes a NodePool's template.

@@ -13,10 +13,14 @@ use bigfleet_types::attributes::{self, Hardware};
 use bigfleet_types::{CapacityType, NanoDollars, Probability, Resources, Rounding, keys};
 
 use self::columns::{Columns, KEYS, key};
-use crate::karpenter::{AUTO_MODE_PREFIX, AWS_PREFIX};
 use crate::{Labels, parse_capacity_type};
 
 const MAX_ENTRIES: usize = 50_000;
+/// The prefix of the labels of an instance type on AWS.
+pub const AWS_PREFIX: &str = "karpenter.k8s.aws/instance-";
+/// The same in EKS Auto Mode.
+pub const AUTO_MODE_PREFIX: &str = "eks.amazonaws.com/instance-";
+
 /// No machine has less; a smaller amount of memory lacks its unit.
 const MIN_MEMORY: &str = "1Mi";
 /// Types without a price that a report names.

@@ -108,7 +108,11 @@ class Cluster:
         """By default each pod needs a node of its own."""
         container = {"name": "app", "image": "app:1", "resources": {"requests": {"cpu": cpu}}}
         selector = {POOL: pool, **more.get("selector", {})}
-        pod = {"nodeSelector": selector, "tolerations": [{"key": pool, "operator": "Exists"}], "containers": [container]}
+        pod = {
+            "nodeSelector": selector,
+            "tolerations": [{"key": pool, "operator": "Exists"}],
+            "containers": [container],
+        }
         template = {"metadata": {"labels": {"app": app}, "annotations": more.get("annotations", {})}, "spec": pod}
         spec = {"replicas": replicas, "selector": {"matchLabels": {"app": app}}, "template": template}
         self.apply("apps/v1", "Deployment", app, spec=spec)

@@ -8,8 +8,9 @@ import time
 from datetime import UTC, datetime
 from pathlib import Path
 
-from cluster import TYPE, Cluster, during, holds, is_in, name
 from tools import PROGRAMS, Json, run, say, start, until
+
+from cluster import TYPE, Cluster, during, holds, is_in, name
 
 EXECUTABLE = "bigfleet-provider-karpenter"
 SYSTEM = "-n=bigfleet-system"
@@ -36,7 +37,9 @@ def marks(node: Json) -> list[str]:
     """What BigFleet has put on a Node."""
     keys = [*node["metadata"]["labels"], *node["metadata"]["annotations"]]
     keys += [taint["key"] for taint in node["spec"].get("taints", [])]
-    return [key for key in keys if key.startswith("bigfleet.lucy.sh/")] + ["cordon"] * node["spec"].get("unschedulable", 0)
+    return [key for key in keys if key.startswith("bigfleet.lucy.sh/")] + ["cordon"] * node["spec"].get(
+        "unschedulable", 0
+    )
 
 
 def add_pool(prod: Cluster, pool: str, *requirements: Json, capacity: str = "on-demand", expiry: str = "720h") -> None:
@@ -137,7 +140,7 @@ def deleted_claim(prod: Cluster) -> None:
     prod.await_pods("protected", 1)
     before, (claim,) = prod.running("protected"), prod.claims("doomed")
     prod.kubectl("delete", "nodeclaim", name(claim), "--wait=false")
-    look = lambda: prod.running("protected") == before and len(prod.claims("doomed")) == 1  # noqa: E731
+    look = lambda: prod.running("protected") == before and len(prod.claims("doomed")) == 1
     during(40, "a protected pod stays on a deleted claim, and nothing is bought", look)
     prod.kubectl("delete", "pod", *before)
     until("its successor gets a node", lambda: replaced(prod, "protected", before))
@@ -169,7 +172,7 @@ def revert(prod: Cluster) -> None:
         prod.patch("pod", name(pod), {"metadata": {"finalizers": None}})
     prod.await_pods("small", 2)
     pods = prod.running("small")
-    look = lambda: {name(it) for it in prod.claims("git")} == claims and prod.running("small") == pods  # noqa: E731
+    look = lambda: {name(it) for it in prod.claims("git")} == claims and prod.running("small") == pods
     during(30, "both nodes and their pods stay", look)
     prod.kubectl("delete", "deployment", "small", "filler")
     prod.kubectl("delete", "nodepool", "git")
@@ -181,7 +184,7 @@ def karpenter_down(prod: Cluster) -> None:
     prod.stop_karpenter()
     prod.deploy("waiting", "web", 2)
     until("two claims are made", lambda: len(prod.claims("web")) == before + 2)
-    look = lambda: len(prod.claims("web")) == before + 2 and prod.running() == pods  # noqa: E731
+    look = lambda: len(prod.claims("web")) == before + 2 and prod.running() == pods
     during(300, "Karpenter is down, and nothing more is bought or evicted", look)
     doctor_says("Karpenter has not seen the NodeClaim")
     prod.start_karpenter()

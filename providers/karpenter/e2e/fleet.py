@@ -9,9 +9,10 @@ import threading
 from pathlib import Path
 from select import select
 
-from cluster import Cluster, during
 from faults import kill, start_provider
 from tools import run, say, start, until
+
+from cluster import Cluster, during
 
 CLUSTERS = "-n=bigfleet-system-clusters"
 
@@ -52,7 +53,8 @@ def add_context(prod: Cluster, dev: Cluster) -> Link:
     """Writes a kubeconfig with both clusters. Its context `dev` goes through the returned link."""
     both, other = (json.loads(Path(it.kubeconfig).read_text()) for it in [prod, dev])
     link = Link(other["clusters"][0]["cluster"]["server"])
-    other["clusters"][0]["cluster"]["server"] = f"https://127.0.0.1:{link.server_address[1]}"
+    through = {"server": f"https://127.0.0.1:{link.server_address[1]}", "tls-server-name": link.target[0]}
+    other["clusters"][0]["cluster"] |= through
     other["contexts"][0]["context"] = {"cluster": "dev", "user": "dev"}
     for kind in ["clusters", "users", "contexts"]:
         both[kind].append({**other[kind][0], "name": "dev"})
@@ -89,11 +91,13 @@ def two_clusters(prod: Cluster, reference: Path) -> None:
 
     pods, link.is_cut = dev.running(), True
     doctor = "bigfleet ctl doctor --shard=127.0.0.1:7780"
-    until("doctor names the unreachable cluster", lambda: "cluster dev" in " ".join(subprocess.getoutput(doctor).split()))
+    until(
+        "doctor names the unreachable cluster", lambda: "cluster dev" in " ".join(subprocess.getoutput(doctor).split())
+    )
     prod.deploy("app", "shared", 4)
     prod.await_pods("app", 3)
     prod.is_told("app", "the fleet policy")
-    look = lambda: len(prod.claims("shared")) == 3 and dev.running() == pods  # noqa: E731
+    look = lambda: len(prod.claims("shared")) == 3 and dev.running() == pods
     during(60, "the machines of the unreachable cluster stay, and count against the limit", look)
     link.is_cut = False
     dev.scale("app", 1)

@@ -10,9 +10,10 @@ from pathlib import Path
 
 import faults
 import fleet
-from cluster import Cluster, during, is_in, name, write_types
 from faults import EXECUTABLE, marks
 from tools import PROGRAMS, run, say, until
+
+from cluster import Cluster, during, is_in, name, write_types
 
 PROVIDER = Path(__file__).resolve().parent.parent
 DOCS = PROVIDER.parent.parent / "docs"

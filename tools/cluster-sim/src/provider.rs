@@ -11,6 +11,7 @@ pub(crate) mod caller;
 pub(crate) mod image;
 mod launches;
 pub(crate) mod lies;
+mod transitions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,14 +20,15 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
-use bigfleet_types::provider::{DEFAULT, PLACEHOLDER_PREFIX};
+use bigfleet_types::provider::DEFAULT;
 use bigfleet_types::{
-    Attribution, CapacityType, Host, Machine, MachineId, MachineState, Probability, UnixNanos, keys,
+    Attribution, CapacityType, Machine, MachineId, MachineState, Probability, UnixNanos, keys,
 };
 use k8s_openapi::api::core::v1::Taint;
 
 use self::caller::Caller;
 use self::image::Image;
+use self::transitions::{bootstrap_data, fail, finish, new_host, stop_host};
 use crate::class::{MachineClass, node_name};
 use crate::history::{Attempt, Call, Event};
 use crate::kube::Cluster;
@@ -456,51 +458,4 @@ impl Provider {
             }
         }
     }
-}
-
-/// Reads labels and taints from JSON, or labels from the last line in the syntax of the kubelet's `--node-labels`.
-fn bootstrap_data(blob: &[u8]) -> (Labels, Vec<Taint>) {
-    serde_json::from_slice(blob).unwrap_or_else(|_| {
-        let text = String::from_utf8_lossy(blob);
-        let pairs =
-            text.lines().last().unwrap_or_default().split(',').filter_map(|pair| pair.split_once('='));
-        (pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(), Vec::new())
-    })
-}
-
-/// Stops the kubelet and the containers of a machine's host.
-fn stop_host(slot: &mut Slot, clusters: &mut [impl AsMut<Cluster>]) {
-    if let Some((index, node)) = slot.joined.take() {
-        clusters[index].as_mut().stop_host(&node);
-    }
-}
-
-fn fail(slot: &mut Slot, error: Arc<str>) {
-    let machine = Arc::make_mut(&mut slot.machine);
-    (machine.state, machine.last_error) = (MachineState::Failed, error);
-}
-
-/// Completes a machine's transition.
-fn finish(slot: &mut Slot, hosts: &mut u64) {
-    let machine = Arc::make_mut(&mut slot.machine);
-    machine.state = machine.state.target().unwrap_or(machine.state);
-    if !machine.state.is_bound() {
-        (machine.cluster, machine.attribution) = (None, Attribution::default());
-    }
-    if machine.state == MachineState::Speculative {
-        machine.host = None;
-        machine.labels.retain(|key, _| ![keys::REFUSED, keys::OUTDATED, keys::HOST_NOTICE].contains(&&**key));
-        // An announced interruption was that of the host.
-        let usual = Probability::new(slot.class.interruption_probability);
-        machine.interruption_probability = usual.unwrap_or(machine.interruption_probability);
-    } else if machine.state == MachineState::Idle && machine.is_single_use() {
-        machine.host = Some(Host { provider: "sim".into(), reference: PLACEHOLDER_PREFIX.into() });
-    } else if machine.host.is_none() {
-        machine.host = Some(new_host(hosts));
-    }
-}
-
-fn new_host(hosts: &mut u64) -> Host {
-    *hosts += 1;
-    Host { provider: "sim".into(), reference: format!("i-{hosts:03}").into() }
 }

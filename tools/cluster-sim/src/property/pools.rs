@@ -6,7 +6,6 @@ use bigfleet_types::{MachineState, keys};
 use k8s_openapi::api::core::v1::Taint;
 use serde_json::Value;
 
-use super::monitor::HOLD;
 use super::scenario::Step;
 use super::{Rule, Violation};
 use crate::coverage::Excuse;
@@ -184,8 +183,8 @@ pub(super) fn name_of<'a>(world: &'a World, slot: &'a Slot) -> Option<&'a str> {
     if slot.joined_node().is_some() { labelled.or(bought_for) } else { bought_for.or(labelled) }
 }
 
-/// Whether a cluster has a pool with limits, while another cluster drains a node on the shard's order.
-pub(super) fn may_await_preemption(world: &World, at: usize) -> bool {
+/// Whether a cluster has a pool with limits, while another cluster drains a node on an order of the last `within`.
+pub(super) fn may_await_preemption(world: &World, at: usize, within: Duration) -> bool {
     let is_ordered = |entry: &Entry| match &entry.event {
         Event::Instructed { machine, proposal: false } => {
             let slot = world.provider.slots.get(machine.as_str());
@@ -194,7 +193,12 @@ pub(super) fn may_await_preemption(world: &World, at: usize) -> bool {
         _ => false,
     };
     Pool::all(&world.sites[at].cluster).into_iter().flatten().any(Pool::is_limited)
-        && world.history().iter().rev().take_while(|entry| entry.at + HOLD > world.elapsed()).any(is_ordered)
+        && world
+            .history()
+            .iter()
+            .rev()
+            .take_while(|entry| entry.at + within > world.elapsed())
+            .any(is_ordered)
 }
 
 /// Whether a machine's pool has been deleted.
@@ -207,7 +211,7 @@ pub(super) fn judge_purchase(
     world: &World,
     at: usize,
     slot: &Slot,
-    is_replacement: bool,
+    (is_replacement, is_replacing): (bool, bool),
     old: [Excuse; 2],
 ) -> Result<(), Violation> {
     let (id, pools) = (&slot.machine.id, Pool::all(&world.sites[at].cluster));
@@ -225,7 +229,17 @@ pub(super) fn judge_purchase(
     let room =
         |pool: Pool<'_>| pool.room(world, (at, slot), stays, |other| pool.is_only_home_of(world, at, other));
     let is_within = is_replacement || pool.is_none_or(|pool| room(pool) >= 0);
-    rule.require("only a replacement exceeds a pool's limits", is_within, &old, || {
+    // A replacement may pass the limits by one machine, even if it arrives first.
+    let is_beside = |other: &Slot| other.machine.id != *id && other.joined_node().is_none() && stays(other);
+    let without = |pool: Pool<'_>, other: &Slot| {
+        pool.room(world, (at, slot), |one| stays(one) && one.machine.id != other.machine.id, |_| false)
+    };
+    let is_shared = is_replacing
+        && pool.is_some_and(|pool| {
+            world.provider.bound_to(at).any(|other| is_beside(other) && without(pool, other) >= 0)
+        });
+    let excuses = [old[0], old[1], (is_shared, "a replacement is joining too")];
+    rule.require("only a replacement exceeds a pool's limits", is_within, &excuses, || {
         format!("{id} takes the pool {name:?} of c{at} over its limits")
     })
 }

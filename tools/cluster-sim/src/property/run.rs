@@ -378,7 +378,8 @@ impl Run {
                     // Each of the fleet's two GPU types may be tried before the other machines are bought.
                     (waited <= WAIT_LIMIT * 3 / 2 && has_awaited_trial, "a round showed the devices"),
                     (
-                        waited <= WAIT_LIMIT + PREEMPTION_GRACE && pools::may_await_preemption(world, at),
+                        waited <= WAIT_LIMIT + PREEMPTION_GRACE
+                            && pools::may_await_preemption(world, at, WAIT_LIMIT + PREEMPTION_GRACE),
                         "a pool's last room is for a machine that is leaving another cluster",
                     ),
                 ];

@@ -47,7 +47,14 @@ impl Monitor {
             self.clusters[at]
                 .pools
                 .insert(machine.to_owned(), pools::name_of(world, slot).unwrap_or_default().to_owned());
-            pools::judge_purchase(world, at, slot, is_replacement, self.pools_may_be_old(world, at))?;
+            let is_replacing = !self.clusters[at].asked.is_empty();
+            pools::judge_purchase(
+                world,
+                at,
+                slot,
+                (is_replacement, is_replacing),
+                self.pools_may_be_old(world, at),
+            )?;
         }
         let excuses = [(self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
         let check = "a pod or a requested replacement needs the machine";
@@ -127,8 +134,9 @@ impl Monitor {
     /// Limits the unused machines of a phase to one per Unschedulable or reserved pod.
     pub(crate) fn end_phase(&mut self, world: &World) -> Result<(), Violation> {
         for (cluster, memory) in self.clusters.iter_mut().enumerate() {
-            // A pod that still waits may get another trial of a type that was unsuitable.
+            // A pod that still waits may get another trial of a type that was unsuitable, in each pool.
             let waiting = world.pending_pods(cluster).filter(|pod| !pod.name().starts_with(HOPELESS)).count();
+            let waiting = waiting * pools::Pool::all(&world.sites[cluster].cluster).len();
             let (unused, pods) = (
                 std::mem::take(&mut memory.unused_machines),
                 std::mem::replace(&mut memory.unschedulable, waiting),

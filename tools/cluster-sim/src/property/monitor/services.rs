@@ -74,8 +74,9 @@ impl Monitor {
     pub(crate) fn unrecovered_workloads(&self, cluster: &Cluster, at: usize) -> usize {
         let is_successor =
             |pod: &&Pod| successor_key(pod).is_some_and(|key| self.clusters[at].evicted.contains_key(key));
-        let unready = cluster.pods.values().filter(|pod| pod.is_active() && !pod.ready).filter(is_successor);
-        BTreeSet::from_iter(unready.map(Pod::owner_uid)).len()
+        let moved = BTreeSet::from_iter(cluster.pods.values().filter(is_successor).map(Pod::owner_uid));
+        let unready = cluster.pods.values().filter(|pod| pod.is_active() && !pod.ready).map(Pod::owner_uid);
+        BTreeSet::from_iter(unready).intersection(&moved).count()
     }
 
     /// Checks the pods of a node whose host is about to be taken back. Each must have had a place to go to, unless there is
