@@ -75,7 +75,7 @@ def two_clusters(prod: Cluster, reference: Path) -> None:
     link = add_context(prod, dev)
     until("the chart's namespace is gone", lambda: "-clusters" not in prod.kubectl("get", "namespaces"))
     prod.kubectl("create", "namespace", "bigfleet-system-clusters")
-    Path("policy.yaml").write_text("fleet: {limits: {machines: 5}}")
+    Path("policy.yaml").write_text("{format: bigfleet.policy/v1, fleet: {limits: {machines: 5}}}")
     provider = start_provider(prod.kubeconfig, "--cluster-id=prod", "--clusters-namespace=bigfleet-system-clusters")
     shard = start("shard", "bigfleet", "shard", "--provider-addr=127.0.0.1:9000", "--policy-file=policy.yaml")
     operators = [start_operator(prod), start_operator(dev)]
