@@ -126,7 +126,7 @@ fn manifests(command: &str, input: &str) -> std::process::Output {
 fn the_manifests_of_a_takeover_can_be_repeated_and_those_of_a_hand_back_restore_the_node_pool() {
     let taken = stdout(&manifests("take-over", WEB));
     let [pool, parked] = &objects(&taken)[..] else { panic!("{taken}") };
-    assert_eq!((&pool["kind"], &pool["spec"]["limits"]["cpu"]), (&json!("CapacityPool"), &json!(100)));
+    assert_eq!((&pool["kind"], &pool["spec"]["limits"]["cpu"]), (&json!("CapacityPool"), &json!("100")));
     assert_eq!(parked["spec"]["limits"]["cpu"], "0");
     assert_eq!(parked["spec"]["disruption"]["budgets"], json!([{"nodes": "0"}]));
     assert_eq!(stdout(&manifests("take-over", &taken)), taken);
@@ -137,5 +137,5 @@ fn the_manifests_of_a_takeover_can_be_repeated_and_those_of_a_hand_back_restore_
 fn a_static_node_pool_is_not_taken_over() {
     let output = manifests("take-over", &WEB.replace("limits: {cpu: 100}", "replicas: 3"));
     assert!(!output.status.success() && stdout(&output).is_empty());
-    assert_has(&stderr(&output), &["web", "static"]);
+    assert_has(&stderr(&output), &["NodePool web has replicas"]);
 }

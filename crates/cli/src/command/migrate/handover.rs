@@ -58,6 +58,9 @@ pub(super) fn choose<'r>(matches: &ArgMatches, read: &'r Read) -> Result<Vec<Nod
         return Err(Failure::Said(2));
     }
     let mut pools = Vec::from_iter(read.input.node_pools());
+    if pools.is_empty() {
+        return Err(Failure::Usage(format!("{} has no NodePool of karpenter.sh/v1", read.source)));
+    }
     if let Some(names) = matches.get_many::<String>("nodepool") {
         let names = Vec::from_iter(names.map(String::as_str));
         if let Some(unknown) = names.iter().find(|name| pools.iter().all(|pool| pool.name() != **name)) {
@@ -68,9 +71,6 @@ pub(super) fn choose<'r>(matches: &ArgMatches, read: &'r Read) -> Result<Vec<Nod
             )));
         }
         pools.retain(|pool| names.contains(&pool.name()));
-    }
-    if pools.is_empty() {
-        return Err(Failure::Usage(format!("{} has no NodePool of karpenter.sh/v1", read.source)));
     }
     Ok(pools)
 }

@@ -154,13 +154,14 @@ async fn the_inventory_gives_the_same_machines() {
     assert_eq!(powered["labels"], json!({"topology.bigfleet/rack": "rack-1"}));
 }
 
-/// Descriptions may change, and optional fields may be added. Everything else stays.
+/// Descriptions may change, and optional fields and allowed values may be added. Everything else stays.
 fn assert_kept(path: &str, old: &Value, new: &Value) {
     let Value::Object(fields) = old else {
         let (Some(old), Some(new)) = (old.as_array(), new.as_array()) else {
             return assert_eq!(old, new, "{path}");
         };
-        assert_eq!(old.len(), new.len(), "{path}");
+        let may_grow = path.rsplit('.').next() == Some("enum");
+        assert!(old.len() == new.len() || (may_grow && old.len() < new.len()), "{path}");
         return old.iter().zip(new).for_each(|(old, new)| assert_kept(path, old, new));
     };
     assert_eq!(old["required"], new["required"], "{path}");

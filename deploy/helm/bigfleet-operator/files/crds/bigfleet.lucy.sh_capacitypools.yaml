@@ -50,7 +50,9 @@ spec:
             description: Which machines the cluster may use, and how they appear as Nodes.
             properties:
               accelerators:
-                description: With OnRequest, only pods that ask for an accelerator get a machine with one. With LastResort, other pods get one, or a metal type, if nothing else fits.
+                description: >-
+                  With OnRequest, only pods that ask for an accelerator get a machine with one.
+                  With LastResort, other pods get one, or a metal type, if nothing else fits.
                 enum:
                 - Always
                 - OnRequest
