@@ -1,5 +1,5 @@
 expect:
-  reaches: ["node-008 is spot/0"]
+  reaches: ["Node/node-003: the node is not needed"]
 seed: 1741
 clusters: 2
 boot_seconds: 45

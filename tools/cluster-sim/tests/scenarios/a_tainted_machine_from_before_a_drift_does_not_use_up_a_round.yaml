@@ -1,5 +1,5 @@
 expect:
-  reaches: ["node-002 is dedicated/1"]
+  reaches: ["w0-r1-3 is bound to node-003"]
 seed: 3178
 clusters: 3
 boot_seconds: 45

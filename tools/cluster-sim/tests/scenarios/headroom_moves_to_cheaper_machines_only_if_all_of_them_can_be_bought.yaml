@@ -1,5 +1,5 @@
 expect:
-  reaches: ["at most $1.25"]
+  reaches: ["the pool main is limited to 20 cpu", "CapacityBuffer"]
 seed: 1022
 clusters: 2
 boot_seconds: 10

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["needs it for its minimum of nodes"]
+  reaches: ["Node/node-002: the node is not needed"]
 seed: 941
 clusters: 2
 boot_seconds: 2

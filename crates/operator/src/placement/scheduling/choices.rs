@@ -251,7 +251,7 @@ impl<'a> Choices<'a> {
         })
     }
 
-    /// Makes the rows a group of virtual pods. With an hourly cost they are headroom.
+    /// Makes the rows headroom within an hourly cost, or without a cost one atomic group.
     pub(crate) fn reserve(&mut self, group: Group, max_effective_cost: Option<NanoDollars>) {
         (self.group, self.reserved, self.zones) = (group, Some(max_effective_cost), ZoneCounts::default());
     }
@@ -361,8 +361,9 @@ impl<'a> Choices<'a> {
         };
         let (row, mut labels) = builder.row(&conditions, purpose)?;
         labels.extend(chosen().map(|(key, domain)| (key.to_owned(), domain.to_owned())));
-        let max_effective_cost = self.reserved.flatten();
-        let row = Row { never_preempts, max_effective_cost, headroom: max_effective_cost.is_some(), ..row };
+        let (max_effective_cost, atomic) = (self.reserved.flatten(), self.reserved == Some(None));
+        let row =
+            Row { never_preempts, max_effective_cost, atomic, headroom: max_effective_cost.is_some(), ..row };
         let units = self.shapes.iter().map(|shape| Arc::new(row.unit(shape, self.max_per_machine))).collect();
         Ok(Choice { row, units, labels: Rc::new(labels), is_preference, is_trial })
     }
