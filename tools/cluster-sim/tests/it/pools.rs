@@ -452,3 +452,14 @@ fn bigfleets_own_pod_on_the_last_node_of_karpenter_is_a_problem() {
     sim.wait(120);
     assert_eq!(sim.problems(), [""; 0]);
 }
+
+#[test]
+fn no_pod_is_moved_to_a_node_whose_last_pod_is_stopping() {
+    let mut sim = Sim::with_pool(&of_type("m5.2xlarge", "disruption: {consolidateAfter: 5s}"));
+    sim.run(&large("web", 3), 3);
+    sim.run(&large("peak", 1).annotation("kubelet.example/stops-in", "20s"), 4);
+    sim.wait(1800);
+    sim.kubectl("delete deployment peak");
+    sim.wait(600);
+    sim.expect("machines==3 evictions==0");
+}
