@@ -27,8 +27,9 @@ pub(super) fn judge_saving(cluster: &Cluster, memory: &Memory, pod: &Pod) -> Res
     for (name, set) in &cluster.replica_sets {
         let uid = set.metadata.uid.as_deref();
         let Some(evicted) = uid.and_then(|uid| memory.evicted.get(uid)) else { continue };
-        let pods =
-            cluster.pods.values().filter(|other| other.owner_uid() == uid && other.is_active()).count();
+        // The pod that is being judged has had no time to get a successor.
+        let counts = |other: &&Pod| other.is_active() || other.name() == pod.name();
+        let pods = cluster.pods.values().filter(|other| other.owner_uid() == uid).filter(counts).count();
         if is_recent(*evicted) && pods < usize::try_from(set.spec.replicas.unwrap_or(0)).unwrap_or(0) {
             down.insert(name);
         }
