@@ -129,6 +129,12 @@ if __name__ == "__main__":
         case ["build", folder]:
             build(Path(folder))
         case ["play", *names]:
-            play(names)
+            try:
+                play(names)
+            except AssertionError:
+                # They give the reason for each removal.
+                nodes = ["--field-selector=involvedObject.kind=Node", "--sort-by=.lastTimestamp"]
+                print(Cluster("prod", 0).kubectl("get", "events", *nodes))
+                raise
         case _:
             sys.exit(__doc__)

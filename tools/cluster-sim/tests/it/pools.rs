@@ -463,3 +463,16 @@ fn no_pod_is_moved_to_a_node_whose_last_pod_is_stopping() {
     sim.wait(600);
     sim.expect("machines==3 evictions==0");
 }
+
+#[test]
+fn no_pod_is_moved_to_an_empty_node_whose_machine_may_not_be_reported_yet() {
+    let mut sim = Sim::with_pool(&of_type("m5.2xlarge", "disruption: {consolidateAfter: 5s}"));
+    sim.run(&large("web", 1), 1);
+    sim.wait(600);
+    let status = json!({"allocatable": {"cpu": "8", "memory": "32Gi", "pods": "110"}});
+    sim.create(&[json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "new"}, "status": status})]);
+    sim.wait(540);
+    sim.expect("evictions==0");
+    // By now it is known to be someone else's, and its room costs nothing.
+    sim.reach(300, "evictions==1 running==1");
+}

@@ -116,11 +116,22 @@ impl<'a> DisruptionContext<'a> {
         self.machines.of_node(node)?.1.effective_cost(penalty)
     }
 
-    /// Whether a managed node has no workload or assigned pods. Moving pods there would prevent its own
-    /// removal.
+    /// Whether a node has no workload or assigned pods, so that moving pods there would prevent its own removal.
     pub(super) fn is_unused(&self, node: &NodeState) -> bool {
-        self.machines.of_node(&node.name).is_some()
-            && !self.assigned.contains_key(&node.name)
-            && !self.cluster.has_workload(node)
+        self.may_be_released(node) && !self.cluster.has_workload(node)
+    }
+
+    /// Whether a node is unused once its stopping pods are gone. Their room already counts as free.
+    pub(super) fn is_emptying(&self, node: &NodeState) -> bool {
+        self.may_be_released(node)
+            && self.cluster.has_workload(node)
+            && self.cluster.workload_pods(node).all(|pod| pod.pod.deletion.is_some())
+    }
+
+    /// Whether only its own pods can keep a node. A new node without a machine may still get one: a host that
+    /// joins by itself can register before its provider has reported it.
+    fn may_be_released(&self, node: &NodeState) -> bool {
+        let is_new = self.now.since(node.status.created) < self.config.node_failure_timeout;
+        (is_new || self.machines.of_node(&node.name).is_some()) && !self.assigned.contains_key(&node.name)
     }
 }

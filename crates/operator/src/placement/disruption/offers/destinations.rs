@@ -98,17 +98,9 @@ impl Offers {
                 && self.disruptions.is_target(&other.name)
                 && context.is_unused(other)
         };
-        // The room of stopping pods counts as free. If nothing else is there, that node can go without any eviction.
-        let is_emptying = |other: &NodeState| {
-            context.cluster.has_workload(other)
-                && context.cluster.workload_pods(other).all(|pod| pod.pod.deletion.is_some())
-                && context.machines.of_node(&other.name).is_some()
-                && !context.assigned.contains_key(&other.name)
-                && !targets.contains(&other.name)
-        };
         let stays = |other: &NodeState| {
             let is_excluded = is_for_another(other)
-                || (!as_due && is_emptying(other))
+                || (!as_due && context.is_emptying(other) && !targets.contains(&other.name))
                 || (as_due && context.due.reason(&other.name).is_some())
                 || (is_waiting && context.is_unused(other));
             self.stays(context, other) && !is_excluded
