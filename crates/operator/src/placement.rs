@@ -4,19 +4,21 @@
 //!
 //! 1. `model` decides which machines have joined. From then on the operator counts their capacity, and the
 //!    shard does not.
-//! 2. `provisioning` assigns pending pods to free capacity on existing nodes, lists the remaining ones as units, and
+//! 2. `provisioning` assigns pending pods to free capacity on existing nodes, orders machines for the remaining ones, and
 //!    stops buying when that does not help. It finds nodes and requirements with `scheduling`.
-//! 3. `reservation` does the same for the virtual pods of ProvisioningRequests and CapacityBuffers.
-//! 4. `pools` labels the nodes of CapacityPools, lists those that a pool lacks, and writes the pools' status.
-//! 5. `disruption` finds the nodes that can be removed, in the same simulation, and supervises the evictions once
-//!    the shard has proposed one.
-//! 6. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
+//! 3. `disruption` supervises the evictions from the nodes that the shard has proposed.
+//! 4. `reservation` finds room or machines for the virtual pods of ProvisioningRequests and CapacityBuffers.
+//! 5. `pools` labels the nodes of CapacityPools, orders those that a pool lacks, and writes the pools' status.
+//! 6. `disruption` finds the nodes that can be removed with the room that is left.
+//! 7. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
 //!
-//! Each of these modules uses only those named before it.
+//! All of them hold room in the table of `assignments`, and buy through `orders`. Start reading at `plan::steps`.
 
+mod assignments;
 mod binding;
 mod disruption;
 mod model;
+mod orders;
 mod persistence;
 mod plan;
 mod pools;
@@ -96,7 +98,8 @@ pub(crate) struct Placement {
     statuses: pools::Statuses,
     pending: Pending,
     steering: Steering,
-    vacancies: provisioning::vacancies::Vacancies,
+    assignments: assignments::Assignments,
+    orders: orders::Orders,
     reservations: Reservations,
     reserver: Reserver,
     due: Due,

@@ -1,21 +1,18 @@
 //! One plan, from the machines' health to the node report.
 
+mod steps;
+
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::BootstrapRequest;
-use bigfleet_types::{MachineId, UnixNanos, keys};
+use bigfleet_types::{MachineId, UnixNanos};
 
-use super::disruption::context::DisruptionContext;
-use super::disruption::controller::{DisruptionController, Progress};
+use super::disruption::controller::Progress;
 use super::model::outages::MassFailure;
-use super::provisioning::{assign, pending};
-use super::report::node_report::usage;
-use super::scheduling::requirements::RequirementBuilder;
-use super::scheduling::simulation::Simulation;
-use super::{Effect, Placement, PodEvent, PoolMode, pools, reservation};
+use super::{Effect, Placement, PodEvent, PoolMode, pools};
 
 /// Timers are checked and nodes are scanned this often, or more often when the configured timers are shorter.
 const TICK: Duration = Duration::from_secs(5);
@@ -77,8 +74,9 @@ impl Placement {
             && self
                 .report
                 .set_pools(self.statuses.usage(&self.pools, &self.supply), &self.pools.catalogue_keys);
+        let announced = std::mem::take(&mut self.machines.announced);
         let urgent = asks_anew
-            | self.plan_pods(now, (tick, pools_changed), &settled)
+            | self.plan_pods(now, Progress { tick, pools_changed, settled: &settled, announced: &announced })
             | (!self.pending.is_filling_nodes() && std::mem::take(&mut self.awaits_rollup));
         self.update_destinations(now);
         let (model, destinations) =
@@ -146,6 +144,7 @@ impl Placement {
         }
         for node in self.cluster.settle() {
             self.machines.touch(&node);
+            self.assignments.node_changed(&node);
             self.pending.deadlines.observe(&self.cluster, &node);
             self.disruption.node_changed(&self.cluster, &node);
         }
@@ -191,134 +190,6 @@ impl Placement {
         }
         self.stats.mass_failure = mass_failure;
         settled
-    }
-
-    /// Plans scale-up, then scale-down, in the same simulation. Returns `true` for a change that must not wait
-    /// for the open batch.
-    fn plan_pods(
-        &mut self,
-        now: UnixNanos,
-        (tick, pools_changed): (bool, bool),
-        settled: &[MachineId],
-    ) -> bool {
-        let lacking = self.update_minimum();
-        let Self { config, cluster, machines, types, supply, pending, disruption, report, .. } = self;
-        let (config, cluster) = (&*config, &*cluster);
-        let builder = RequirementBuilder {
-            now,
-            cluster,
-            outages: &self.outages,
-            types,
-            supply,
-            pools: &self.pools,
-            pool: None,
-        };
-        let stand_ins = pending.deadlines.stand_ins(now, cluster);
-        let mut simulation = Simulation::new(cluster);
-        let interned = |name: &Arc<str>| Some(&*cluster.nodes.get(name)?.name);
-        simulation.vacated.extend(disruption.evacuating().filter_map(interned));
-        simulation.joining.extend(machines.joining_nodes().filter_map(interned));
-
-        let (moving, claimed) = (disruption.moving(now), supply.claimed(settled));
-        let (outcomes, mut listed) = pending.plan(
-            now,
-            &mut simulation,
-            (builder, machines, &self.reservations, &self.steering),
-            settled,
-            (moving.clone(), disruption.offered()),
-            &stand_ins,
-        );
-        self.dirty |= pending.detect_rejections(now, config, cluster, &outcomes, &moving);
-        pending.record(now, cluster, &outcomes).iter().for_each(|node| machines.touch(node));
-        self.effects.extend(
-            pending.events(config, builder, &outcomes, &listed.listing).into_iter().map(Effect::PodEvent),
-        );
-        self.stats.pending_pods = pending::counts(cluster, &outcomes);
-        let unreported = pending.count_unreported(now, config, cluster, &outcomes);
-        if unreported > 0 && self.stats.unreported_pods == 0 {
-            tracing::warn!(
-                pods = unreported,
-                "pods are Pending and nothing reports them, so no machine is requested; run the operator with \
-                 --pod-demand, or start the pod controller"
-            );
-        }
-        self.stats.unreported_pods = unreported;
-        assign::hold_nominations(&mut simulation, &outcomes);
-
-        let inputs = reservation::Inputs {
-            builder,
-            reservations: &self.reservations,
-            config,
-            machines,
-            outcomes: &outcomes,
-            assigned: &pending.assigned,
-            movable: disruption.offered()[0],
-            is_replacing: disruption.is_replacing(),
-            is_due: &|node| self.due.reason(node).is_some(),
-            steering: &self.steering,
-            settled,
-            tick,
-        };
-        for node in self.reserver.plan(&mut simulation, inputs, &mut listed, &mut self.effects) {
-            machines.touch(&node);
-            disruption.invalidate();
-        }
-
-        let waits = pools::list_minimum(builder, &lacking, &mut listed);
-        self.statuses.write(now, (&self.pools, builder.supply), &waits, &mut self.effects);
-
-        let held = &self.reserver.held;
-        let mut expected = held.with_bookings(&pending.assigned);
-        self.vacancies.hold(now, cluster, machines, &pending.assigned, &mut expected);
-        let (changed, announced) =
-            (std::mem::take(&mut machines.changed), std::mem::take(&mut machines.announced));
-        let (assigned, mass_failure) = (&expected, self.outages.mass_failure);
-        let context = DisruptionContext {
-            now,
-            config,
-            cluster,
-            machines,
-            assigned,
-            mass_failure,
-            due: &self.due,
-            held,
-            types,
-            pools: &self.pools,
-            ignores_preferences: false,
-        };
-        let mut classify = |disruption: &mut DisruptionController, id: &MachineId| {
-            report.set(id, disruption.classify(context, id).map(|classified| usage(context, id, classified)))
-        };
-        // Machines are classified before scale-down as well as after it, because it needs to know the empty nodes.
-        let mut urgent = false;
-        // The shard keeps a claimed machine until it is reported. Any other may have got pods, and looks like excess.
-        let mut record = |disruption: &mut DisruptionController, id: &MachineId| {
-            let needs_rollup = if claimed.contains(id) { &mut self.awaits_rollup } else { &mut urgent };
-            *needs_rollup |= classify(disruption, id);
-        };
-        changed.iter().for_each(|id| record(disruption, id));
-        let progress = Progress { tick, pools_changed, settled, announced: &announced, outcomes: &outcomes };
-        let changed = disruption.plan(simulation, context, builder, progress);
-        for (id, _) in changed.iter().filter_map(|node| context.machines.of_node(node)) {
-            record(disruption, id);
-        }
-        let accepted = disruption.answer_proposals(context);
-        self.effects.extend(disruption.effects(context));
-        accepted.iter().for_each(|node| machines.touch(node));
-        disruption.list_replacements(&mut listed.listing);
-        listed.label_keys.extend(disruption.take_label_keys());
-
-        supply.expire_limits(now, listed.avoided.iter().map(|key| &**key));
-        // Every pod needs this answer, so the first one must not wait for it.
-        listed.label_keys.extend((supply.has_pools == Some(true)).then(|| keys::TAINTS.to_owned()));
-        if supply.ask(&listed.label_keys) {
-            report.version += 1;
-            urgent = true;
-        }
-        self.awaits_rollup |= report.set_known_taints(supply.values(keys::TAINTS).unwrap_or_default());
-        self.awaits_rollup |= !pending.listing.is_same(&listed.listing);
-        pending.listing = listed.listing;
-        urgent
     }
 
     /// Chooses the nodes that make up each pool's minimum. Returns how many each pool lacks.

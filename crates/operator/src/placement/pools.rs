@@ -16,9 +16,9 @@ use super::model::matching;
 use super::model::objects::PodSpec;
 use super::model::pools::Pools;
 use super::model::requests::Penalties;
+use super::orders::{Buyer, Orders};
 use super::provisioning::assign::Outcome;
 use super::provisioning::explanation::Wait;
-use super::provisioning::scale_up::Listed;
 use super::scheduling::requirements::RequirementBuilder;
 use super::scheduling::target::Purpose;
 
@@ -49,11 +49,11 @@ pub(super) fn minimum(
 pub(super) fn list_minimum(
     builder: RequirementBuilder<'_>,
     lacking: &BTreeMap<Arc<str>, usize>,
-    listed: &mut Listed,
+    orders: &mut Orders,
 ) -> BTreeMap<Arc<str>, String> {
     let mut waits = BTreeMap::new();
     for (name, count) in lacking.iter().filter(|(_, count)| **count > 0) {
-        let is_known = builder.ask(&PodSpec::default(), &mut listed.label_keys);
+        let is_known = builder.ask(&PodSpec::default(), &mut orders.label_keys);
         let Some(pool) = builder.pools.get(Some(name)).filter(|pool| is_known && pool.problem.is_none())
         else {
             continue;
@@ -65,12 +65,12 @@ pub(super) fn list_minimum(
             Ok((mut row, _)) => {
                 row.never_preempts = true;
                 let key = Arc::new(row.unit(&Resources::EMPTY, 1));
-                let row = (0..*count).fold(0, |_, _| listed.listing.add(&row, &key, 0));
+                let row = (0..*count).fold(0, |_, _| orders.order(Buyer::Minimum, &row, &key, 0));
                 Outcome::Listed { key, row, position: 0, short: true }
             }
             Err(why) => Outcome::Blocked(why.into()),
         };
-        let why = match Wait::of(&listed.listing, builder.supply, &outcome) {
+        let why = match Wait::of(&orders.listing, builder.supply, &outcome) {
             Wait::CannotHelp(why) => why.to_owned(),
             Wait::NoMachine(.., verdict) | Wait::Delayed(_, verdict) if !verdict.note.is_empty() => {
                 verdict.note.clone()

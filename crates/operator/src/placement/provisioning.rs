@@ -15,4 +15,4 @@ pub(super) mod scale_up;
 mod shapes;
 pub(super) mod steering;
 pub(super) mod unreported;
-pub(super) mod vacancies;
+mod vacancies;

@@ -10,47 +10,41 @@ mod purchase;
 mod requests;
 mod status;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 pub(super) use self::entry::Entry;
 use self::headroom::Headroom;
 pub(super) use self::layout::Inputs;
 use self::layout::Planner;
+use super::assignments::Assignments;
 use super::model::io::Effect;
-use super::model::reservations::{Asked, Held};
-use super::provisioning::scale_up::Listed;
+use super::model::reservations::Asked;
+use super::orders::Orders;
 use super::scheduling::simulation::Simulation;
 use crate::io::Uid;
 
 #[derive(Debug, Default)]
 pub(super) struct Reserver {
     pub(super) entries: BTreeMap<Uid, Entry>,
-    pub(super) held: Held,
     headroom: Headroom,
 }
 
 impl Reserver {
-    /// Leaves the virtual pods in the simulation, and adds those without room to `listed`. Returns the nodes whose
-    /// disposition may have changed.
+    /// Leaves the virtual pods in the simulation, and orders machines for those without room.
     pub(super) fn plan<'a>(
         &mut self,
         simulation: &mut Simulation<'a>,
         inputs: Inputs<'a, '_>,
-        listed: &mut Listed,
+        table: &mut Assignments,
+        orders: &mut Orders,
         effects: &mut Vec<Effect>,
-    ) -> BTreeSet<Arc<str>> {
+    ) {
         let (now, reservations) = (inputs.builder.now, inputs.reservations);
         if reservations.asked.is_empty() && self.entries.is_empty() {
-            return BTreeSet::new();
+            return;
         }
-        let mut planner = Planner::new(simulation, inputs, listed);
+        let mut planner = Planner::new(simulation, inputs, table, orders);
         let (mut before, mut buffers) = (std::mem::take(&mut self.entries), Vec::new());
-        let earlier = reservations.asked.iter().filter_map(|(uid, asked)| match asked {
-            Asked::Pods(sets) => Some(sets.iter().zip(&before.get(uid)?.nodes)),
-            _ => None,
-        });
-        planner.place_evicted(earlier.flatten());
         let consumers = requests::consumers(&planner);
         for (uid, asked) in &reservations.asked {
             let object = &reservations.objects[uid];
@@ -62,7 +56,7 @@ impl Reserver {
                 _ => {
                     let consumers =
                         consumers.get(&(&*object.namespace, &*object.name)).map_or(&[][..], Vec::as_slice);
-                    requests::plan(&mut planner, object, asked, consumers, &mut entry);
+                    requests::plan(&mut planner, uid, asked, consumers, &mut entry);
                 }
             }
             self.entries.insert(uid.clone(), entry);
@@ -71,9 +65,6 @@ impl Reserver {
         for (uid, entry) in &mut self.entries {
             entry.status.flush(now, uid, &reservations.objects[uid], effects);
         }
-        let before = std::mem::replace(&mut self.held, planner.finish());
-        let booked = before.booked.keys().chain(self.held.booked.keys());
-        let booked = booked.filter(|node| before.booked.get(*node) != self.held.booked.get(*node));
-        booked.chain(before.spare.symmetric_difference(&self.held.spare)).cloned().collect()
+        planner.finish();
     }
 }

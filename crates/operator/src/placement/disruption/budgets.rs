@@ -36,7 +36,7 @@ impl Budgets {
         let mut sizes = BTreeMap::from([("", 0)]);
         sizes.extend(context.pools.valid.iter().map(|pool| (&*pool.spec.name, 0)));
         for one in machines {
-            let pool = one.pool.as_deref().filter(|_| context.pools.were_used).unwrap_or_default();
+            let pool = one.pool_in_force(context.pools).unwrap_or_default();
             *sizes.entry(pool).or_default() += usize::from(one.was_used && one.binding != Binding::Draining);
         }
         let mut limits = context.config.disruption.limits(context.now, sizes.values().sum());

@@ -1,12 +1,14 @@
 //! The inputs of every scale-down decision.
 
+use std::cell::{Ref, RefCell};
 use std::time::Duration;
 
-use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
+use bigfleet_types::{MachineId, NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::due::Due;
 use super::obstacle::Obstacle;
-use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
+use crate::placement::assignments::{Assignments, Owner};
+use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::Machines;
@@ -14,31 +16,37 @@ use crate::placement::model::outages::MassFailure;
 use crate::placement::model::policy::DisruptionPolicy;
 use crate::placement::model::pools::Pools;
 use crate::placement::model::reason::Reason;
-use crate::placement::model::requests::{Importance, Penalties};
-use crate::placement::model::reservations::Held;
+use crate::placement::model::requests::Penalties;
+use crate::placement::model::reservations::Reservations;
 
-/// The state of the cluster after the scale-up half of a plan.
+/// The state of the cluster during a plan.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DisruptionContext<'a> {
     pub(crate) now: UnixNanos,
     pub(crate) config: &'a Config,
     pub(crate) cluster: &'a Cluster,
     pub(crate) machines: &'a Machines,
-    /// The highest priority and penalties of the pending and booked pods that are expected on each node.
-    pub(crate) assigned: &'a ByNode<Importance>,
+    /// In a cell, because offers and evacuations add to the table that their searches read.
+    pub(crate) assignments: &'a RefCell<Assignments>,
     pub(crate) mass_failure: MassFailure,
     pub(crate) due: &'a Due,
-    pub(crate) held: &'a Held,
+    pub(crate) reservations: &'a Reservations,
     pub(crate) types: &'a InstanceTypes,
     pub(crate) pools: &'a Pools,
-    /// Whatever the node's settings say.
-    pub(crate) ignores_preferences: bool,
 }
 
 impl<'a> DisruptionContext<'a> {
+    pub(crate) fn table(&self) -> Ref<'a, Assignments> {
+        self.assignments.borrow()
+    }
+
     /// The name of a node's pool.
     pub(crate) fn pool(&self, node: &str) -> Option<&'a str> {
-        self.pools.were_used.then(|| self.machines.of_node(node)?.1.pool.as_deref())?
+        self.pool_of_machine(self.machines.of_node(node)?.0)
+    }
+
+    pub(crate) fn pool_of_machine(&self, id: &MachineId) -> Option<&'a str> {
+        self.machines.all.get(id)?.pool_in_force(self.pools)
     }
 
     pub(crate) fn policy(&self, node: &str) -> &'a DisruptionPolicy {
@@ -100,9 +108,7 @@ impl<'a> DisruptionContext<'a> {
 
     /// Whether moving a node's pods must keep their soft spread and preferred anti-affinity.
     pub(super) fn keeps_preferences(&self, node: &NodeState) -> bool {
-        !self.ignores_preferences
-            && !self.policy(&node.name).ignore_preferences
-            && self.due.reason(&node.name).is_none()
+        !self.policy(&node.name).ignore_preferences && self.due.reason(&node.name).is_none()
     }
 
     /// The highest penalties of a node's pods.
@@ -132,6 +138,29 @@ impl<'a> DisruptionContext<'a> {
     /// joins by itself can register before its provider has reported it.
     fn may_be_released(&self, node: &NodeState) -> bool {
         let is_new = self.now.since(node.status.created) < self.config.node_failure_timeout;
-        (is_new || self.machines.of_node(&node.name).is_some()) && !self.assigned.contains_key(&node.name)
+        (is_new || self.machines.of_node(&node.name).is_some())
+            && self.table().importance(&node.name).is_none()
+    }
+
+    /// Whether a managed node stays for nothing but headroom.
+    pub(super) fn is_spare(&self, node: &NodeState) -> bool {
+        let table = self.table();
+        table.owners(&node.name).any(Owner::is_headroom)
+            && !table.expects_pods(&node.name)
+            && self.machines.of_node(&node.name).is_some()
+            && !self.cluster.has_workload(node)
+    }
+
+    /// The virtual pods of the CapacityBuffers that have room on a node, with replicas next to each other.
+    pub(super) fn headroom(&self, node: &str) -> Vec<&'a PodState> {
+        let (table, mut pods) = (self.table(), Vec::new());
+        for owner in table.owners(node) {
+            if let Owner::Headroom(uid) = owner
+                && let Some(pod) = self.reservations.pod(uid, 0)
+            {
+                pods.extend(table.of(owner).iter().filter(|one| &*one.node == node).map(|_| pod));
+            }
+        }
+        pods
     }
 }

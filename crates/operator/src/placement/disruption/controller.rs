@@ -26,8 +26,9 @@ use super::successors::Evicted;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::{Effect, Stats};
-use crate::placement::model::listing::Listing;
 use crate::placement::model::reason::Reason;
+use crate::placement::model::supply::Supply;
+use crate::placement::orders::Orders;
 use crate::placement::provisioning::assign::{Offered, Outcomes};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
@@ -35,9 +36,9 @@ use crate::placement::scheduling::simulation::Simulation;
 /// The maximum number of new candidates that one scan checks.
 const CHECKS_PER_SCAN: usize = 100;
 
-/// What has happened in a plan before scale-down runs.
+/// What has happened since the last plan.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Progress<'p, 'a> {
+pub(crate) struct Progress<'p> {
     /// Whether the periodic timers are due.
     pub(crate) tick: bool,
     pub(crate) pools_changed: bool,
@@ -45,7 +46,6 @@ pub(crate) struct Progress<'p, 'a> {
     pub(crate) settled: &'p [MachineId],
     /// The machines whose interruption has just been announced.
     pub(crate) announced: &'p [MachineId],
-    pub(crate) outcomes: &'p Outcomes<'a>,
 }
 
 /// What survives a restart, apart from the holds.
@@ -69,8 +69,8 @@ pub(crate) struct DisruptionController {
     revisions: RevisionWatch,
     /// Whether the bootstrap data has changed since the last plan.
     is_bootstrap_revised: bool,
-    /// The label keys whose values in the fleet may be all that a request lacked.
-    label_keys: BTreeSet<String>,
+    /// Whether all machines of a replacement have joined since the offers were last checked.
+    is_delivered: bool,
     interruptions: Interruptions,
     backlog: Backlog,
     marks: NodeMarks,
@@ -147,15 +147,10 @@ impl DisruptionController {
 
     /// Whether the bootstrap data, a pool or a provider has a new revision. Each source must be read, so that it
     /// reports a change once.
-    fn is_revised(&mut self, context: DisruptionContext<'_>, progress: Progress<'_, '_>) -> bool {
+    fn is_revised(&mut self, context: DisruptionContext<'_>, progress: Progress<'_>) -> bool {
         std::mem::take(&mut self.is_bootstrap_revised)
             | (progress.pools_changed && self.revisions.is_pool_revised(context))
             | (progress.tick && self.revisions.is_provider_revised(context, &self.lifecycle.offers))
-    }
-
-    /// The label keys whose values the shard should be asked for, so that a replacement can be requested.
-    pub(crate) fn take_label_keys(&mut self) -> BTreeSet<String> {
-        std::mem::take(&mut self.label_keys)
     }
 
     /// The movable and the empty nodes.
@@ -229,21 +224,19 @@ impl DisruptionController {
         self.lifecycle.disconnected()
     }
 
-    /// Advances the evacuations and, if a scan is due, looks for removable nodes. Returns the nodes whose
-    /// disposition may have changed.
-    pub(crate) fn plan<'a>(
+    /// Follows interruptions, revisions, purchases and budgets.
+    pub(crate) fn follow(
         &mut self,
-        mut simulation: Simulation<'a>,
-        context: DisruptionContext<'a>,
-        builder: RequirementBuilder<'a>,
-        progress: Progress<'_, '_>,
-    ) -> Vec<Arc<str>> {
-        let simulation = &mut simulation;
+        context: DisruptionContext<'_>,
+        progress: Progress<'_>,
+        orders: &Orders,
+        supply: &Supply,
+    ) {
         self.commands.extend(self.interruptions.update(context, progress.announced));
         if self.is_revised(context, progress) {
             self.lifecycle.begin_revision(context);
         }
-        let is_delivered = self.lifecycle.follow_purchases(context, builder.supply, progress.settled);
+        self.is_delivered |= self.lifecycle.follow_purchases(context, orders, supply, progress.settled);
         let offers = &mut self.lifecycle.offers;
         // A window may have opened since the last tick, so a proposal is checked against the present budgets.
         if (progress.tick || progress.pools_changed || !self.proposals.is_empty())
@@ -255,36 +248,71 @@ impl DisruptionController {
         let requested =
             || context.cluster.nodes.values().map(|node| node.used.get("cpu")).fold(0, i64::saturating_add);
         offers.growth.record(context.now, requested);
-        let scan = progress.tick && context.now >= self.next_scan();
-        let recheck = scan || is_delivered || !self.proposals.is_empty();
-        if recheck {
-            self.lifecycle.offers.find_deleted_node(context.cluster);
-            self.lifecycle.offers.clear_reservations();
-        }
-        // Evacuations have already evicted pods, so they choose their destinations before the offers do.
-        for command in self.lifecycle.advance(simulation, context, progress.outcomes) {
+    }
+
+    /// Gives the pods of each evacuation room, and takes its next step.
+    pub(crate) fn advance<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        outcomes: &Outcomes<'_>,
+    ) {
+        for command in self.lifecycle.advance(simulation, context, outcomes) {
             if matches!(command, Command::Cancel { .. }) {
                 *self.results.entry("cancelled").or_default() += 1;
             }
             self.commands.push(command);
         }
-        if recheck {
-            let machines = self.proposals.iter().flat_map(|(_, machines)| machines);
-            let proposed = machines.filter_map(|id| context.machines.all.get(id)?.node.as_deref()).collect();
-            self.lifecycle.drop_unprofitable(context);
-            self.lifecycle.recheck_offers(simulation, context, &proposed);
-            self.lifecycle.accept_deliveries(simulation, context);
-            self.lifecycle.review_targets(simulation, context);
-            if scan {
-                self.scan(simulation, context, builder);
-            }
-            self.lifecycle.offers.assert_consistent(simulation);
+    }
+
+    fn is_scan_due(&self, now: UnixNanos, tick: bool) -> bool {
+        tick && now >= self.next_scan()
+    }
+
+    /// Whether this plan must call [`Self::offer`]. The offers of earlier plans stand otherwise.
+    pub(crate) fn must_offer(&self, now: UnixNanos, tick: bool) -> bool {
+        self.is_scan_due(now, tick) || self.is_delivered || !self.proposals.is_empty()
+    }
+
+    /// Checks the offers again and, if a scan is due, looks for further removable nodes.
+    pub(crate) fn offer<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        builder: RequirementBuilder<'a>,
+        orders: &mut Orders,
+        tick: bool,
+    ) {
+        let scan = self.is_scan_due(context.now, tick);
+        let machines = self.proposals.iter().flat_map(|(_, machines)| machines);
+        let proposed = machines.filter_map(|id| context.machines.all.get(id)?.node.as_deref()).collect();
+        self.is_delivered = false;
+        self.lifecycle.offers.find_deleted_node(context.cluster);
+        self.lifecycle.drop_unprofitable(context);
+        self.lifecycle.recheck_offers(simulation, context, &proposed);
+        self.lifecycle.accept_deliveries(simulation, context);
+        self.lifecycle.review_targets(simulation, context);
+        if scan {
+            self.scan(simulation, context, builder, &mut orders.label_keys);
         }
-        self.lifecycle.offers.disruptions.assert_consistent();
-        if progress.tick {
-            self.due_nodes = self.backlog.review(context, &self.lifecycle.offers, &mut self.commands);
+        self.lifecycle.offers.assert_consistent(simulation, context);
+    }
+
+    /// Orders the machines of the replacements, frees the room of removals that have ended, and on a `tick` reviews the
+    /// due nodes.
+    pub(crate) fn conclude(&mut self, context: DisruptionContext<'_>, orders: &mut Orders, tick: bool) {
+        let offers = &self.lifecycle.offers;
+        offers.disruptions.assert_consistent();
+        offers.disruptions.order_machines(orders);
+        offers.release_room(context);
+        if tick {
+            self.due_nodes = self.backlog.review(context, offers, &mut self.commands);
         }
-        Vec::from_iter(std::mem::take(&mut self.lifecycle.offers.changed))
+    }
+
+    /// The nodes whose disposition may have changed since the last call.
+    pub(crate) fn take_changed(&mut self) -> BTreeSet<Arc<str>> {
+        std::mem::take(&mut self.lifecycle.offers.changed)
     }
 
     /// Runs the methods on the next batch of candidates.
@@ -293,13 +321,14 @@ impl DisruptionController {
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
         builder: RequirementBuilder<'a>,
+        label_keys: &mut BTreeSet<String>,
     ) {
         let has_node = |reason: &Reason| context.due.nodes.values().any(|(own, _)| own == reason);
         for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due() && !has_node(reason)) {
             self.lifecycle.offers.restart_slowly(reason);
             self.lifecycle.offers.successors.finish_rollout(context.now, reason);
         }
-        let Self { lifecycle, label_keys, backlog, queue, next_pass, .. } = self;
+        let Self { lifecycle, backlog, queue, next_pass, .. } = self;
         let offers = &mut lifecycle.offers;
         if queue.is_empty() {
             (*next_pass, lifecycle.needs_scan) = (context.now.after(context.config.replace_after), false);
@@ -308,8 +337,12 @@ impl DisruptionController {
             *queue = in_order(context, nodes);
             // A protection may have ended with time alone, and no other check revisits a node without workload.
             offers.changed.extend(others.into_iter().map(|node| node.name.clone()));
-            let waits = context.cluster.nodes.values().take_while(|_| context.pools.were_used);
-            let waits = waits.filter_map(|node| context.consolidates_at(node)).filter(|at| *at > context.now);
+            let waits = context
+                .cluster
+                .nodes
+                .values()
+                .filter_map(|node| context.consolidates_at(node))
+                .filter(|at| *at > context.now);
             *next_pass = waits.fold(*next_pass, Ord::min);
             offers.prune(context);
         }
@@ -352,15 +385,6 @@ impl DisruptionController {
         }
         for NodeCandidate { node, blocked, .. } in candidates {
             blocked.into_iter().for_each(|obstacle| planner.lifecycle.offers.explain(&node.name, obstacle));
-        }
-    }
-
-    /// Adds the requests for replacements to the units of a roll-up.
-    pub(crate) fn list_replacements(&self, listing: &mut Listing) {
-        for request in self.lifecycle.offers.disruptions.purchases().map(|purchase| &purchase.request) {
-            for unit in &request.units {
-                listing.add(&request.row, unit, 0);
-            }
         }
     }
 

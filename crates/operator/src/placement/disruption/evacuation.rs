@@ -208,6 +208,11 @@ impl Evacuation {
         self.progress.after(SETTLE)
     }
 
+    /// Whether a controller may not have created the successor of the last evicted pod yet.
+    pub(super) fn is_settling(&self, now: UnixNanos) -> bool {
+        !self.workloads.is_empty() && now < self.settles()
+    }
+
     /// A pod that has replaced an evicted one on the cordoned node itself.
     pub(super) fn returned<'a>(&self, cluster: &'a Cluster, node: &'a NodeState) -> Option<&'a PodState> {
         let is_new = |pod: &&PodState| self.workloads.get(pod.workload()).is_some_and(|at| pod.since > *at);
@@ -273,9 +278,8 @@ impl Evacuation {
             && running().any(|pod| is_spread(pod) && rounds.is_open(pod.workload()));
         if !awaits_replica && let Room::Lacking(reason) = room {
             // Until an evicted pod is recreated, the pods with affinity to it fit nowhere.
-            let may_lack_anchor = !self.workloads.is_empty()
-                && now < self.settles()
-                && running().any(|pod| is_follower(cluster, &pod.pod.spec));
+            let may_lack_anchor =
+                self.is_settling(now) && running().any(|pod| is_follower(cluster, &pod.pod.spec));
             return if may_lack_anchor { Step::Wait } else { Step::NoRoom(reason) };
         }
         // A pod that was pending before the evacuation is not a replacement, and may never fit anywhere.

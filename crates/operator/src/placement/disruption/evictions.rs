@@ -4,17 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{Resources, UnixNanos};
 
 use super::context::DisruptionContext;
 use super::evacuation::{Command, Evacuation, Room, Step, is_spread};
 use super::holds::{Harm, Holds};
+use super::obstacle::Obstacle;
 use super::offers::Offers;
 use super::record::{Disruptions, Move};
+use super::relocation::{Moves, assignments};
 use super::rollouts;
 use super::rounds::Rounds;
 use super::shutdown::{self, Shutdown};
 use crate::io::{Node, Uid};
+use crate::placement::assignments::{Assignment, Owner, Tier};
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::{Effect, PodEvent};
 use crate::placement::model::machines::Binding;
@@ -125,7 +128,7 @@ impl Evictions {
             let (harm, reason) = (harm.map(|(_, harm)| *harm), evacuation.cause.reason);
             let room = match reason_to_cancel(context, &mut offers.holds, node, evacuation, harm) {
                 Some(why) => Err(why),
-                None => Ok(find_room(simulation, context, offers, node, reason, &later)),
+                None => Ok(take_room(simulation, context, offers, node, &later)),
             };
             if matches!(room, Ok(Room::Lacking(_))) {
                 later.insert(&node.name);
@@ -200,6 +203,38 @@ impl Evictions {
     }
 }
 
+/// Assigns room to the remaining pods of a node. They take that of virtual pods only if they have no other, because a
+/// machine would then be bought in place of the removed one.
+fn take_room<'a>(
+    simulation: &mut Simulation<'a>,
+    context: DisruptionContext<'a>,
+    offers: &Offers,
+    node: &'a NodeState,
+    later: &BTreeSet<&'a str>,
+) -> Room {
+    let (cluster, reserved) = (context.cluster, reserved_room(context));
+    let mut result =
+        simulation.avoiding(&reserved, |simulation| predict(simulation, context, offers, node, later));
+    if result.is_err() && !reserved.is_empty() {
+        result = predict(simulation, context, offers, node, later);
+    }
+    let moves = match result {
+        Ok(moves) => moves,
+        Err(obstacle) => return Room::Lacking(obstacle.to_string()),
+    };
+    let (owner, mut room) = (Owner::Evicted(node.name.clone()), assignments(cluster, &moves));
+    // An evicted pod's successor does not exist at once, and its destination must not look empty meanwhile.
+    if offers.disruptions.evacuation(&node.name).is_some_and(|one| one.is_settling(context.now)) {
+        let mut kept = BTreeSet::from_iter(room.iter().map(|one| one.node.clone()));
+        let table = context.table();
+        let earlier = table.of(&owner).iter().filter(|one| kept.insert(one.node.clone()));
+        room.extend(earlier.map(|one| Assignment::without_pod(&one.node)));
+    }
+    context.assignments.borrow_mut().assign(owner, room);
+    let is_free = moves.iter().all(|(_, to)| simulation.has_room(to, &cluster.releasing(to)));
+    if is_free { Room::Free } else { Room::Releasing }
+}
+
 /// Why an emptied node must stay after all.
 fn intrusion(context: DisruptionContext<'_>, node: &NodeState, object: &Node) -> Option<String> {
     let arrived = context.cluster.workload_pods(node).next();
@@ -245,37 +280,37 @@ fn reason_to_cancel(
         .or_else(|| harm.map(|harm| format!("the replacement of an evicted pod {}", harm.describe())))
 }
 
-/// `later` are the nodes that are being emptied and whose pods have not been placed yet.
-fn find_room<'a>(
+/// Predicts the moves of a node's pods. `later` are the nodes that are being emptied and whose pods have not been placed yet.
+fn predict<'a>(
     simulation: &mut Simulation<'a>,
     context: DisruptionContext<'a>,
-    offers: &mut Offers,
+    offers: &Offers,
     node: &'a NodeState,
-    reason: Reason,
     later: &BTreeSet<&'a str>,
-) -> Room {
+) -> Result<Moves<'a>, Obstacle> {
     // A workload moves from one node at a time, so its pods on the others still count for its spread.
     let mut relocate = |counts_later: bool| {
         simulation.vacated.retain(|node| !(counts_later && later.contains(node)));
-        let result = offers.relocate(simulation, context, node, reason);
+        let result = offers.relocate(simulation, context, node);
         simulation.vacated.extend(later.iter().filter(|_| counts_later));
         result
     };
     let pods = || context.cluster.workload_pods(node).filter(|_| !later.is_empty());
     // The scheduler enforces a required spread, but follows a soft one only if an untainted node keeps it.
     let has_soft_spread = pods().any(|pod| !pod.pod.spec.preferred_spread.is_empty());
-    let mut result = relocate(has_soft_spread);
+    let result = relocate(has_soft_spread);
     if result.is_err() && (has_soft_spread || pods().any(is_spread)) {
-        result = relocate(!has_soft_spread);
+        relocate(!has_soft_spread)
+    } else {
+        result
     }
-    match result {
-        Ok(destinations) => {
-            let mut nodes = destinations.iter().filter_map(|name| context.cluster.nodes.get(name));
-            let is_free = nodes.all(|node| simulation.has_room(node, &context.cluster.releasing(node)));
-            if is_free { Room::Free } else { Room::Releasing }
-        }
-        Err(obstacle) => Room::Lacking(obstacle.to_string()),
-    }
+}
+
+/// The room of the virtual pods, as of the last plan.
+fn reserved_room<'a>(context: DisruptionContext<'a>) -> Vec<(&'a NodeState, Resources)> {
+    let table = context.table();
+    let room = table.all(|owner| owner.tier() == Tier::Reserved);
+    room.filter_map(|one| Some((context.cluster.nodes.get(&one.node)?, one.size.clone()))).collect()
 }
 
 fn restart_event(context: DisruptionContext<'_>, pod: &Uid, node: &str) -> Option<PodEvent> {

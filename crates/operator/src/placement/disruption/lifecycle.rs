@@ -32,6 +32,7 @@ use crate::io::Uid;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::model::supply::Supply;
+use crate::placement::orders::{Buyer, Orders};
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -86,15 +87,16 @@ impl Lifecycle {
     pub(super) fn follow_purchases(
         &mut self,
         context: DisruptionContext<'_>,
+        orders: &Orders,
         supply: &Supply,
         settled: &[MachineId],
     ) -> bool {
-        let mut is_delivered = false;
+        let (mut is_delivered, has_stray) = (false, supply.claimed(settled).len() < settled.len());
         for id in self.offers.disruptions.ids(|record| record.purchase().is_some()) {
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
             let nodes = record.names();
             let Stage::Requested(purchase) = &mut record.stage else { continue };
-            let answer = purchase.follow(context.now, supply, settled);
+            let answer = purchase.follow(context.now, &Buyer::Replacement(id), orders, supply, has_stray);
             let joined = purchase.delivered.iter().filter_map(|id| deliveries::usable_node(context, id));
             record.targets = joined.cloned().collect();
             let is_needed = deliveries::is_needed(context, &nodes, purchase.request.purpose);
@@ -301,6 +303,7 @@ impl Lifecycle {
         let mut evacuation = Evacuation::new(context, machine, cause);
         evacuation.is_remedy = cause.reason.is_due() && self.offers.is_remedy(context, node);
         self.set(context.now, node, Move::Evicting(evacuation));
+        context.assignments.borrow_mut().begin_evacuation(node);
     }
 
     /// Takes the next step of each evacuation, and returns the resulting commands.

@@ -92,7 +92,7 @@ impl<'a> Planner<'a, '_> {
     /// Whether a node is part of no disruption.
     pub(super) fn is_free(&self, node: &NodeState) -> bool {
         let offers = &self.lifecycle.offers;
-        !offers.is_destination(&node.name) && offers.disruptions.of(&node.name).is_none()
+        !offers.is_destination(self.context, &node.name) && offers.disruptions.of(&node.name).is_none()
     }
 
     /// Whether machines may be requested to save money.

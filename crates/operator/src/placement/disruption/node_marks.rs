@@ -14,6 +14,7 @@ use crate::io::Node;
 use crate::node_annotations::{
     self, EXCLUDED_BY_US, KEEP_UNTIL, NO_LOAD_BALANCERS, OUR_EXCLUSION, is_excluded, is_our_exclusion,
 };
+use crate::placement::assignments::Tier;
 use crate::placement::model::cluster::{ByNode, Cluster};
 use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch};
 use crate::placement::model::machines::Binding;
@@ -33,6 +34,35 @@ pub(super) struct NodeMarks {
     dead: ByNode<UnixNanos>,
     /// Patches that were sent and are not yet visible in the watch.
     sent: BTreeMap<Arc<str>, (NodePatch, UnixNanos)>,
+}
+
+/// The nodes whose room is reserved for virtual pods and not for moving ones: those that have nothing else, and while
+/// `evicting` all. An evicted pod would prefer such a node. That room would be bought again, and the pod moved again.
+fn reserved_nodes(context: DisruptionContext<'_>, evicting: bool) -> BTreeSet<Arc<str>> {
+    let table = context.table();
+    let mut nodes =
+        BTreeSet::from_iter(table.all(|owner| owner.tier() == Tier::Reserved).map(|one| &one.node));
+    let is_spare = |name: &str| context.cluster.nodes.get(name).is_some_and(|node| context.is_spare(node));
+    nodes.retain(|name| !table.is_destination(name) && (evicting || is_spare(name)));
+    nodes.into_iter().cloned().collect()
+}
+
+/// While `evicting`, the unused nodes that are kept for a node whose evacuation has not begun. At other times they must
+/// accept a recurring Job, or the Job would keep the offered node.
+fn unused_destinations(
+    context: DisruptionContext<'_>,
+    offers: &Offers,
+    evicting: bool,
+) -> BTreeSet<Arc<str>> {
+    let table = context.table();
+    let mut nodes = BTreeSet::from_iter(
+        table.all(|owner| evicting && owner.tier() == Tier::Offered).map(|one| &one.node),
+    );
+    nodes.retain(|name| {
+        context.cluster.nodes.get(*name).is_some_and(|node| offers.is_unused(context, node))
+            && table.owners(name).all(|owner| owner.tier() != Tier::Evicted)
+    });
+    nodes.into_iter().cloned().collect()
 }
 
 impl NodeMarks {
@@ -88,12 +118,8 @@ impl NodeMarks {
         evicting: bool,
     ) -> Vec<NodePatch> {
         let DisruptionContext { now, cluster, due, .. } = context;
-        // An evicted pod would prefer a node with reserved room. That room would be bought again, and the pod moved again.
-        let with_room = context.held.booked.keys().chain(context.held.buffers.keys());
-        let held = context.held.spare.iter().chain(with_room.filter(|_| evicting));
-        let spare = BTreeSet::from_iter(held.filter(|node| !offers.is_reserved(node)).cloned());
-        // At other times an unused destination must accept a recurring Job, or the Job would keep the offered node.
-        let awaiting = offers.awaiting().filter(|_| evicting).cloned().collect();
+        let (spare, awaiting) =
+            (reserved_nodes(context, evicting), unused_destinations(context, offers, evicting));
         let (movable, empty) = (offers.disruptions.offered(), &offers.empty);
         let to_avoid = [movable, empty, &offers.finishing, &awaiting, &spare];
         let keep = offers.holds.unannotated(now, cluster);

@@ -17,8 +17,9 @@ use super::interruptions::is_interrupted;
 use super::obstacle::Obstacle;
 use super::protection;
 use super::record::{Disruptions, Move};
-use super::relocation::PlacementStrategy;
+use super::relocation::{Moves, PlacementStrategy, assignments};
 use super::successors::Successors;
+use crate::placement::assignments::Owner;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
 use crate::placement::model::machines::Health;
 use crate::placement::model::reason::{Cause, Reason};
@@ -39,10 +40,6 @@ pub(super) struct Offers {
     pub(super) empty: BTreeSet<Arc<str>>,
     /// Nodes that will be movable or empty once their Jobs have finished.
     pub(super) finishing: BTreeSet<Arc<str>>,
-    /// The destinations in the last simulation, each with whether it is unused and no evacuation needs it yet.
-    reserved: ByNode<bool>,
-    /// The destinations in the simulation before that.
-    were_reserved: BTreeSet<Arc<str>>,
     /// A deleted node that still had pods in the last simulation.
     deleted_node: Option<Arc<str>>,
     /// Why each node that was checked stays.
@@ -55,7 +52,7 @@ pub(super) struct Offers {
 pub(super) fn is_candidate(context: DisruptionContext<'_>, node: &NodeState) -> bool {
     let machine = context.machines.of_node(&node.name);
     machine.is_some_and(|(_, machine)| machine.binding.may_be_proposed() && machine.health == Health::Healthy)
-        && !context.assigned.contains_key(&node.name)
+        && context.table().importance(&node.name).is_none()
         && context.cluster.has_workload(node)
 }
 
@@ -64,18 +61,9 @@ impl Offers {
         self.disruptions.offered().len() >= MAX_OFFERED
     }
 
-    pub(super) fn is_reserved(&self, node: &str) -> bool {
-        self.reserved.contains_key(node)
-    }
-
-    /// Whether the pods of another node are to move to this one.
-    pub(super) fn is_destination(&self, node: &str) -> bool {
-        self.is_reserved(node) || self.disruptions.is_target(node)
-    }
-
-    /// The unused nodes that are reserved for a node whose evacuation has not begun.
-    pub(super) fn awaiting(&self) -> impl Iterator<Item = &Arc<str>> {
-        self.reserved.iter().filter(|(_, is_awaiting)| **is_awaiting).map(|(node, _)| node)
+    /// Whether the pods of another node are to move to this one, or it was bought for them.
+    pub(super) fn is_destination(&self, context: DisruptionContext<'_>, node: &str) -> bool {
+        context.table().is_destination(node) || self.disruptions.is_target(node)
     }
 
     /// # Errors
@@ -160,12 +148,6 @@ impl Offers {
             deleted.find(|node| cluster.workload_pods(node).any(has_run)).map(|node| node.name.clone());
     }
 
-    /// Cancels all reservations, so that they are made from scratch.
-    pub(super) fn clear_reservations(&mut self) {
-        self.were_reserved = std::mem::take(&mut self.reserved).into_keys().collect();
-        self.changed.extend(self.were_reserved.iter().cloned());
-    }
-
     /// Applies the protections.
     ///
     /// # Errors
@@ -217,7 +199,7 @@ impl Offers {
         context: DisruptionContext<'a>,
         node: &'a NodeState,
     ) -> Result<Cause, Obstacle> {
-        if self.is_destination(&node.name) {
+        if self.is_destination(context, &node.name) {
             return Err(Obstacle::Destination);
         }
         if self.is_full() && !self.disruptions.offered().contains(&node.name) {
@@ -255,25 +237,10 @@ impl Offers {
         let is_retry = self.holds.kept_until(node).is_some();
         let strategy = if is_retry { PlacementStrategy::Any } else { PlacementStrategy::Fullest };
         let checkpoint = simulation.checkpoint();
-        let destinations = self.place(simulation, context, node, strategy, due.is_some())?;
-        let is_unused =
-            |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|one| self.is_unused(context, one));
-        let unused = Vec::from_iter(destinations.iter().filter(|name| {
-            is_unused(name) && (self.disruptions.is_target(name) || !context.held.spare.contains(*name))
-        }));
-        let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
-        let replacement = self.disruptions.of(&node.name).filter(|record| !record.targets.is_empty());
-        let cause = match (due, replacement) {
-            (Some(reason), _) => Cause { reason, saving: None },
-            (None, _) if unused.is_empty() => Cause { reason: Reason::Underused, saving: price(&node.name) },
-            (None, Some(record)) if !record.cause.reason.is_due() => record.cause,
-            (None, _) => {
-                let added = unused.iter().filter(|one| !self.is_reserved(one)).filter_map(|one| price(one));
-                let added: i64 = added.map(NanoDollars::nano).sum();
-                let saving =
-                    price(&node.name).map(|price| NanoDollars::from_nano((price.nano() - added).max(0)));
-                Cause { reason: Reason::Cheaper, saving }
-            }
+        let moves = self.place(simulation, context, node, strategy, due.is_some())?;
+        let cause = match due {
+            Some(reason) => Cause { reason, saving: None },
+            None => self.saving(context, node, &moves),
         };
         // This obstacle is checked last, so that the user is told of any that outlasts it.
         let deleted_node = self.deleted_node.clone().map(Obstacle::DeletedNode);
@@ -282,18 +249,52 @@ impl Offers {
             simulation.vacated.remove(&*node.name);
             return Err(obstacle);
         }
-        let destinations = Vec::from_iter(destinations.into_iter().map(|name| (is_unused(&name), name)));
-        for (is_unused, destination) in destinations {
-            self.changed.insert(destination.clone());
-            self.reserved.entry(destination).or_insert(is_unused);
-        }
+        let room = assignments(context.cluster, &moves);
+        context.assignments.borrow_mut().assign(Owner::Offered(node.name.clone()), room);
         Ok(cause)
     }
 
+    /// Why a node that is not due may go after these moves, and what that saves.
+    fn saving(&self, context: DisruptionContext<'_>, node: &NodeState, moves: &Moves<'_>) -> Cause {
+        let stays_for_them = |other: &&NodeState| {
+            self.is_unused(context, other)
+                && (self.disruptions.is_target(&other.name) || !context.is_spare(other))
+        };
+        let unused =
+            BTreeSet::from_iter(moves.iter().map(|(_, to)| *to).filter(stays_for_them).map(|to| &to.name));
+        let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
+        if unused.is_empty() {
+            return Cause { reason: Reason::Underused, saving: price(&node.name) };
+        }
+        let replacement = self.disruptions.of(&node.name).filter(|record| !record.targets.is_empty());
+        if let Some(record) = replacement.filter(|record| !record.cause.reason.is_due()) {
+            return record.cause;
+        }
+        let added = unused
+            .into_iter()
+            .filter(|one| !context.table().is_destination(one))
+            .filter_map(|one| price(one));
+        let added: i64 = added.map(NanoDollars::nano).sum();
+        let saving = price(&node.name).map(|price| NanoDollars::from_nano((price.nano() - added).max(0)));
+        Cause { reason: Reason::Cheaper, saving }
+    }
+
+    /// Frees the room of the nodes that are no longer offered or being emptied.
+    pub(super) fn release_room(&self, context: DisruptionContext<'_>) {
+        context.assignments.borrow_mut().retain(|owner| match owner {
+            Owner::Evicted(node) => matches!(self.disruptions.step(node), Some(Move::Evicting(_))),
+            Owner::Offered(node) => self.disruptions.offered().contains(node),
+            _ => true,
+        });
+    }
+
     /// Asserts, in debug builds, what must hold after the offers have been checked again.
-    pub(super) fn assert_consistent(&self, simulation: &Simulation<'_>) {
+    pub(super) fn assert_consistent(&self, simulation: &Simulation<'_>, context: DisruptionContext<'_>) {
         for node in self.disruptions.offered() {
-            debug_assert!(!self.is_reserved(node), "the offered {node} is the destination of another node");
+            debug_assert!(
+                !context.table().is_destination(node),
+                "the offered {node} is the destination of another node"
+            );
             debug_assert!(
                 simulation.vacated.contains(&**node),
                 "the pods of the offered {node} have no destination"

@@ -10,6 +10,7 @@ use super::purchase::Purchase;
 use crate::io::Uid;
 use crate::placement::model::cluster::ByNode;
 use crate::placement::model::reason::{Cause, Reason};
+use crate::placement::orders::{Buyer, Orders};
 
 /// Some nodes that are to be removed, and the new ones that replace them, if any.
 #[derive(Debug)]
@@ -208,6 +209,16 @@ impl Disruptions {
 
     pub(super) fn purchases(&self) -> impl Iterator<Item = &Purchase> {
         self.all().filter_map(Disruption::purchase)
+    }
+
+    /// Lists the units of the machines that have not joined.
+    pub(super) fn order_machines(&self, orders: &mut Orders) {
+        for (id, record) in &self.records {
+            let Some(Purchase { request, .. }) = record.purchase() else { continue };
+            for unit in &request.units {
+                orders.order(Buyer::Replacement(*id), &request.row, unit, 0);
+            }
+        }
     }
 
     pub(super) fn offered(&self) -> &BTreeSet<Arc<str>> {

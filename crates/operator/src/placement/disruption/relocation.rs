@@ -2,7 +2,7 @@
 
 use std::cell::LazyCell;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::chance::Seeded;
@@ -11,6 +11,7 @@ use bigfleet_types::{is_extended, keys};
 use super::context::DisruptionContext;
 use super::obstacle::Obstacle;
 use super::rollouts::has_successor;
+use crate::placement::assignments::{Assignment, Owner};
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::CANDIDATE_TAINT;
 use crate::placement::model::matching;
@@ -122,7 +123,16 @@ pub(super) enum PlacementStrategy {
     Any,
 }
 
-/// Places a node's pods in the simulation and returns the destinations.
+/// Each pod of a node with its destination, in the order of their eviction.
+pub(super) type Moves<'a> = Vec<(&'a PodState, &'a NodeState)>;
+
+/// The room that some moves take, for [`Assignments::assign`](crate::placement::assignments::Assignments::assign).
+pub(super) fn assignments(cluster: &Cluster, moves: &Moves<'_>) -> Vec<Assignment> {
+    let room = |&(pod, node)| Assignment { size: cluster.replacement_size(pod), ..Assignment::of(pod, node) };
+    moves.iter().map(room).collect()
+}
+
+/// Places a node's pods in the simulation. This is the only prediction of where evicted pods go.
 ///
 /// # Errors
 /// A pod has no destination. The simulation is then unchanged.
@@ -132,13 +142,16 @@ pub(super) fn move_pods<'a>(
     node: &'a NodeState,
     strategy: PlacementStrategy,
     accepts: impl Fn(&NodeState) -> bool,
-) -> Result<BTreeSet<Arc<str>>, Obstacle> {
+) -> Result<Moves<'a>, Obstacle> {
     let (checkpoint, newly_vacated) = (simulation.checkpoint(), simulation.vacated.insert(&node.name));
     let usable = |other: &NodeState| !context.machines.is_joining(&other.name) && accepts(other);
     let mut pods = pods_to_move(context.cluster, node);
-    pods.extend(context.held.headroom(&node.name));
+    pods.extend(context.headroom(&node.name));
+    let mut last_sites = context.table().sites(&Owner::Offered(node.name.clone()));
+    last_sites.extend(context.table().sites(&Owner::Evicted(node.name.clone())));
+    let last_site = |pod: &PodState| context.cluster.nodes.get(last_sites.get(&pod.pod.uid)?);
     let place_all = |simulation: &mut Simulation<'a>, mut chance: Option<Seeded>| {
-        let mut destinations = BTreeSet::new();
+        let mut moves = Moves::new();
         for replicas in pods.chunk_by(|a, b| a.template.id == b.template.id) {
             let first = replicas[0];
             let search = |simulation: &Simulation<'a>| {
@@ -173,7 +186,9 @@ pub(super) fn move_pods<'a>(
                     usable(other) && (kept.is_empty() || (keeps(other) && !is_avoided(other)))
                 };
                 let destination = if strategy == PlacementStrategy::Fullest {
-                    current.place(simulation, &allowed)
+                    let last =
+                        last_site(pod).filter(|last| allowed(last) && current.place_on(simulation, last));
+                    last.or_else(|| current.place(simulation, &allowed))
                 } else {
                     current.place_like_scheduler(simulation, &allowed, chance.as_mut())
                 };
@@ -181,10 +196,10 @@ pub(super) fn move_pods<'a>(
                     let fits = !kept.is_empty() && search(simulation)?.place(simulation, &usable).is_some();
                     return Err(if fits { Obstacle::Preference } else { Obstacle::NoRoom }(pod.display()));
                 };
-                destinations.insert(destination.name.clone());
+                moves.push((pod, destination));
             }
         }
-        Ok(destinations)
+        Ok(moves)
     };
     // The seeds are fixed, so that every scan of an unchanged cluster has the same result.
     let mut seeds =

@@ -90,7 +90,9 @@ impl<'a> Load<'a> {
             Vec::from_iter(pods_to_move(cluster, node).into_iter().map(|pod| (pod, *node)))
         };
         let mut pods: Vec<_> = nodes.iter().flat_map(of_node).collect();
-        pods.extend(nodes.iter().flat_map(|node| context.held.headroom(&node.name).map(|pod| (pod, *node))));
+        pods.extend(
+            nodes.iter().flat_map(|node| context.headroom(&node.name).into_iter().map(|pod| (pod, *node))),
+        );
         let mut size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
         let mut parts = if machines > 1 {
             let sizes = Vec::from_iter(

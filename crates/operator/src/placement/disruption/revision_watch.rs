@@ -42,7 +42,7 @@ impl RevisionWatch {
         self.outdated_unix_nanos = newer().map(|machine| machine.bound_at.0).fold(before, Ord::max);
         // A machine that is outdated on arrival is a failure, and must not end the wait that follows it.
         let was_accepted = |machine: &Machine| {
-            machine.was_used || machine.node.as_ref().is_some_and(|node| offers.is_destination(node))
+            machine.was_used || machine.node.as_ref().is_some_and(|node| offers.is_destination(context, node))
         };
         newer().any(was_accepted)
     }

@@ -139,14 +139,19 @@ impl Machine {
         before.1.nano() < NOTICE && self.is_about_to_be_interrupted()
     }
 
+    /// The name of its pool, unless pools are ignored.
+    pub(crate) fn pool_in_force(&self, pools: &Pools) -> Option<&str> {
+        self.pool.as_deref().filter(|_| pools.were_used)
+    }
+
     /// Under which the facts of its type are stored.
     pub(crate) fn facts_key(&self, pools: &Pools) -> Option<String> {
-        facts_key(&self.labels, self.pool.as_deref().filter(|_| pools.were_used))
+        facts_key(&self.labels, self.pool_in_force(pools))
     }
 
     fn sample<'a>(&'a self, cluster: &'a Cluster, pools: &Pools) -> Option<Sample<'a>> {
         let (node, object) = cluster.node(self.node.as_deref()?)?;
-        let (name, mut labels) = (self.pool.as_deref().filter(|_| pools.were_used), self.labels.clone());
+        let (name, mut labels) = (self.pool_in_force(pools), self.labels.clone());
         let pool = pools.get(name).map(|pool| &pool.spec);
         labels.remove(keys::POOL);
         labels.extend(name.map(|name| (keys::POOL.to_owned(), name.to_owned())));
@@ -259,6 +264,11 @@ impl Machines {
     /// Marks the machine of a node as changed.
     pub(crate) fn touch(&mut self, node: &str) {
         self.changed.extend(self.by_node.get(node).cloned());
+    }
+
+    /// Whether a machine that a verdict names has yet to join. A verdict names it until the shard has seen it in the report.
+    pub(crate) fn is_coming(&self, id: &MachineId) -> bool {
+        self.all.get(id).is_none_or(|machine| machine.health == Health::Joining)
     }
 
     pub(crate) fn is_joining(&self, node: &str) -> bool {

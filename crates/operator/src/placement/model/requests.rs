@@ -43,6 +43,10 @@ impl Importance {
     pub(crate) fn max(self, priority: i32, penalties: Penalties) -> Self {
         Self { priority: self.priority.max(priority), penalties: self.penalties.max(penalties) }
     }
+
+    pub(crate) fn highest(all: impl Iterator<Item = Self>) -> Option<Self> {
+        all.reduce(|highest, one| highest.max(one.priority, one.penalties))
+    }
 }
 
 /// The requests that pods own.

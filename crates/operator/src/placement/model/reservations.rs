@@ -6,11 +6,10 @@ use std::sync::Arc;
 use bigfleet_input::shown;
 use bigfleet_types::{Quantity, Resources, Rounding, UnixNanos, duration};
 
-use super::cluster::{ByNode, PodState};
+use super::cluster::PodState;
 use super::io::Config;
 use super::namespace_limits::{NamespaceLimits, take_quota};
 use super::objects::{Owner, PodSpec, PodTerm};
-use super::requests::Importance;
 use super::reservation_objects::{Buffer, PodTemplate, PriorityClass, Reservation};
 use super::templates::{Template, with_slot};
 use super::window::Window;
@@ -135,6 +134,14 @@ impl Reservations {
         }
         (self.asked, self.pods, self.changed) = (all, pods, false);
         largest
+    }
+
+    /// The pod of a reservation's pod set.
+    pub(crate) fn pod(&self, reservation: &Uid, set: usize) -> Option<&PodState> {
+        match self.asked.iter().find(|(uid, _)| uid == reservation)? {
+            (_, Asked::Pods(sets)) => Some(&sets.get(set)?.pod),
+            _ => None,
+        }
     }
 
     /// Why a pod must not request a machine of its own: that would buy a part of what its request could not get.
@@ -273,35 +280,5 @@ fn window(annotations: &BTreeMap<String, String>) -> Result<Option<Window>, Stri
                 )
             })
         }
-    }
-}
-
-/// The room that a plan has given to virtual pods.
-#[derive(Debug, Default)]
-pub(crate) struct Held {
-    /// The nodes with pods of requests: why each stays, and the importance of those pods.
-    pub(crate) booked: ByNode<(String, Importance)>,
-    /// The pods of buffers, with replicas next to each other.
-    pub(crate) buffers: ByNode<Vec<Arc<PodState>>>,
-    /// The managed nodes that stay for nothing but buffers.
-    pub(crate) spare: BTreeSet<Arc<str>>,
-}
-
-impl Held {
-    /// The reason that is reported for a node in [`Self::spare`].
-    pub(crate) const SPARE: &str = "it holds headroom";
-
-    /// Adds the pods of requests to the importance of the pending pods that are expected on each node.
-    pub(crate) fn with_bookings(&self, assigned: &ByNode<Importance>) -> ByNode<Importance> {
-        let mut all = assigned.clone();
-        for (node, (_, booked)) in &self.booked {
-            let highest = all.entry(node.clone()).or_insert(*booked);
-            *highest = highest.max(booked.priority, booked.penalties);
-        }
-        all
-    }
-
-    pub(crate) fn headroom(&self, node: &str) -> impl Iterator<Item = &PodState> + use<'_> {
-        self.buffers.get(node).into_iter().flatten().map(|pod| &**pod)
     }
 }

@@ -34,6 +34,11 @@ pub(crate) struct Verdict {
 }
 
 impl Verdict {
+    /// The machines that are chosen, each with its number of pods.
+    pub(crate) fn coming(&self) -> impl Iterator<Item = (MachineId, i64)> {
+        self.machines.iter().filter_map(|one| Some((MachineId::parse(&one.machine_id).ok()?, one.pods)))
+    }
+
     /// Whether the note names a limit of the fleet policy or of a pool.
     pub(crate) fn is_at_limit(&self) -> bool {
         self.note_kind.is_policy_limit() || self.note_kind == NoteKind::PoolLimit

@@ -6,8 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
+use hashbrown::DefaultHashBuilder;
+use indexmap::IndexMap;
 
 use super::attempts::Attempts;
+use crate::placement::assignments::{Assignment, Assignments, Owner, PodKey};
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::listing::UnitKey;
 use crate::placement::model::machines::Machines;
@@ -100,47 +103,82 @@ pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
     Reverse((requests.len() > 2 || pod.pod.spec.resource_claims, requests.get("cpu"), requests.get("memory")))
 }
 
-/// Assigns every pending pod that fits, and after them the `stand_ins`. The others are [`Outcome::Waiting`] or [`Outcome::Blocked`].
-/// `planned` gives the node that was bought for a pod. It is tried first, because a search can miss a tight packing.
-/// `is_kept_off` tells whether steering keeps a pod off another node.
+/// Where pending pods are to go, apart from what a search finds.
+#[derive(Clone, Copy)]
+pub(crate) struct Guidance<'a, 'g> {
+    /// The node that was bought for a pod. It is tried first, because a search can miss a tight packing.
+    pub(crate) planned: &'g dyn Fn(&PodState) -> Option<&'a NodeState>,
+    /// The node on which the last plan expected a pod.
+    pub(crate) last_site: &'g dyn Fn(&PodState) -> Option<&'a NodeState>,
+    /// Whether steering keeps a pod off a node.
+    pub(crate) is_kept_off: &'g dyn Fn(&PodState, &NodeState) -> bool,
+}
+
+/// Assigns every pending pod that fits, and after them the `stand_ins`. The others are [`Outcome::Waiting`] or
+/// [`Outcome::Blocked`]. Also returns the room of the pods whose node is already chosen.
 pub(crate) fn run<'a>(
     simulation: &mut Simulation<'a>,
     scope: Scope<'_>,
     stand_ins: &'a [PodState],
-    planned: impl Fn(&PodState) -> Option<&'a NodeState>,
-    is_kept_off: impl Fn(&PodState, &NodeState) -> bool,
-) -> Outcomes<'a> {
+    guidance: Guidance<'a, '_>,
+) -> (Outcomes<'a>, Vec<Assignment>) {
     let cluster = simulation.cluster;
     let mut outcomes = in_order(cluster.pending_pods());
-    for (pod, outcome) in &mut outcomes {
-        if let Some(node) = nominated(simulation, pod, scope) {
-            let has_claims = pod.pod.spec.resource_claims || !pod.pod.spec.claims.is_empty();
-            match has_claims.then(|| Search::of_pod(simulation, pod)) {
-                Some(Ok(mut search)) => search.put(simulation, Site::Node(node)),
-                _ => simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node)),
-            }
-            *outcome = Outcome::Assigned(node.name.clone());
-        }
-    }
+    let nominations = assign_nominated(simulation, scope, &mut outcomes);
     outcomes.retain(|(pod, _)| !pod.template.is_per_node());
     outcomes.extend(in_order(stand_ins.iter()));
-    assign_planned(simulation, &mut outcomes, |pod| planned(pod).filter(|node| scope.usable(pod)(node)));
-    for replicas in outcomes.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
-        let Some((first, _)) = replicas.iter().find(|(_, outcome)| *outcome == Outcome::Waiting) else {
-            continue;
-        };
-        let (first, is_ready) = (*first, scope.usable(first));
-        let usable = |node: &NodeState| is_ready(node) && !is_kept_off(first, node);
-        // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
-        // so restart the shard's timer, whenever the cluster creates a pod.
-        if !replicas[0].0.pod.unschedulable && scope.offered.iter().any(|nodes| !nodes.is_empty()) {
-            assign_replicas(simulation, scope, replicas, |node| {
-                usable(node) && !scope.offered.iter().any(|nodes| nodes.contains(&node.name))
-            });
+    let planned = |pod: &PodState| (guidance.planned)(pod).filter(|node| scope.usable(pod)(node));
+    assign_planned(simulation, &mut outcomes, planned);
+    // A pod keeps its room while a slow scheduler catches up, unless one of a higher priority needs it.
+    let last_site = |pod: &PodState| {
+        let node = (guidance.last_site)(pod).filter(|_| pod.pod.unschedulable)?;
+        (scope.usable(pod)(node) && !(guidance.is_kept_off)(pod, node)).then_some(node)
+    };
+    for equals in outcomes.chunk_by_mut(|a, b| a.0.pod.spec.priority == b.0.pod.spec.priority) {
+        assign_planned(simulation, equals, last_site);
+        for replicas in equals.chunk_by_mut(|a, b| share_search(cluster, a.0, b.0)) {
+            search_for_replicas(simulation, scope, replicas, guidance);
         }
-        assign_replicas(simulation, scope, replicas, usable);
     }
-    outcomes
+    (outcomes, nominations)
+}
+
+fn assign_nominated<'a>(
+    simulation: &mut Simulation<'a>,
+    scope: Scope<'_>,
+    outcomes: &mut Outcomes<'a>,
+) -> Vec<Assignment> {
+    let mut assignments = Vec::new();
+    for (pod, outcome) in outcomes {
+        let Some(node) = nominated(simulation, pod, scope) else { continue };
+        let has_claims = pod.pod.spec.resource_claims || !pod.pod.spec.claims.is_empty();
+        match has_claims.then(|| Search::of_pod(simulation, pod)) {
+            Some(Ok(mut search)) => search.put(simulation, Site::Node(node)),
+            _ => simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node)),
+        }
+        *outcome = Outcome::Assigned(node.name.clone());
+        assignments.push(Assignment::of(pod, node));
+    }
+    assignments
+}
+
+fn search_for_replicas<'a>(
+    simulation: &mut Simulation<'a>,
+    scope: Scope<'_>,
+    replicas: &mut [(&'a PodState, Outcome)],
+    guidance: Guidance<'a, '_>,
+) {
+    let Some(&(first, _)) = replicas.iter().find(|(_, outcome)| *outcome == Outcome::Waiting) else { return };
+    let is_ready = scope.usable(first);
+    let usable = |node: &NodeState| is_ready(node) && !(guidance.is_kept_off)(first, node);
+    // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
+    // so restart the shard's timer, whenever the cluster creates a pod.
+    if !first.pod.unschedulable && scope.offered.iter().any(|nodes| !nodes.is_empty()) {
+        assign_replicas(simulation, scope, replicas, |node| {
+            usable(node) && !scope.offered.iter().any(|nodes| nodes.contains(&node.name))
+        });
+    }
+    assign_replicas(simulation, scope, replicas, usable);
 }
 
 fn in_order<'a>(pods: impl Iterator<Item = &'a PodState>) -> Outcomes<'a> {
@@ -169,15 +207,31 @@ pub(crate) fn assign_planned<'a>(
     }
 }
 
-/// Occupies the room that the scheduler keeps for nominated pods that the plan expects on no node, because their victims
-/// are slow. No pod of the same or a lower priority gets it.
-pub(crate) fn hold_nominations<'a>(simulation: &mut Simulation<'a>, outcomes: &Outcomes<'a>) {
-    let cluster = simulation.cluster;
-    for (pod, _) in outcomes.iter().filter(|(_, outcome)| outcome.node().is_none()) {
-        if let Some((node, _)) = pod.pod.nominated.as_deref().and_then(|name| cluster.node(name)) {
+/// Records the room of the pending pods, once their outcomes are final. `nominations` are those that [`run`] has returned.
+pub(crate) fn record<'a>(
+    simulation: &mut Simulation<'a>,
+    table: &mut Assignments,
+    outcomes: &Outcomes<'a>,
+    nominations: Vec<Assignment>,
+) {
+    let (cluster, mut pending, mut nominated) = (simulation.cluster, Vec::new(), Vec::new());
+    let mut unmatched: IndexMap<PodKey, Assignment, DefaultHashBuilder> =
+        nominations.into_iter().map(|one| (one.pod.clone(), one)).collect();
+    for (pod, outcome) in outcomes {
+        let nomination = unmatched.swap_remove(&PodKey::Real(pod.pod.uid.clone()));
+        if let Some(node) = outcome.node().and_then(|name| cluster.nodes.get(name)) {
+            let room = if nomination.is_some() { &mut nominated } else { &mut pending };
+            room.push(Assignment::expected(cluster, pod, node));
+        } else if let Some((node, _)) = pod.pod.nominated.as_deref().and_then(|name| cluster.node(name)) {
+            // Its victims are slow, so it gets another machine. Until then the scheduler keeps this room for it.
             simulation.put(&pod.pod.spec, &pod.template.size, Site::Node(node));
+            nominated.push(Assignment::of(pod, node));
         }
     }
+    // The pods of DaemonSets have no outcome, and keep no node.
+    nominated.extend(unmatched.into_values());
+    table.assign(Owner::Nominated, nominated);
+    table.assign(Owner::Pending, pending);
 }
 
 /// The node that the scheduler or the DaemonSet controller has chosen for a pod.

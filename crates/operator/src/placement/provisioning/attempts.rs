@@ -1,14 +1,15 @@
 //! Limits purchases for workloads that new nodes do not help. The scheduler knows constraints that placement does not.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::backoff::exponential;
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use crate::io::Uid;
+use crate::placement::orders::Order;
 
 /// Buying stops after this many rounds without a binding.
 const ROUNDS: u32 = 2;
@@ -60,10 +61,8 @@ pub(crate) struct Attempt {
     /// When the scheduler was found to reject the nodes that seemed to fit. Only newer nodes count for these
     /// pods.
     pub(crate) rejected_at: Option<UnixNanos>,
-    /// The machines of the current round.
-    coming: BTreeSet<MachineId>,
-    /// Machines of rounds that have already failed.
-    counted: BTreeSet<MachineId>,
+    /// Machines that were ordered until then belong to earlier rounds.
+    round_began: UnixNanos,
     /// Whether a machine of the current round has joined.
     delivered: bool,
     /// The pool of the last machine that did not help. The name is empty if it had no pool.
@@ -74,15 +73,14 @@ pub(crate) struct Attempt {
 }
 
 impl Attempt {
-    pub(crate) fn expect(&mut self, machines: impl Iterator<Item = MachineId>) {
-        self.coming.extend(machines.filter(|machine| !self.counted.contains(machine)));
+    pub(crate) fn new(now: UnixNanos) -> Self {
+        Self { round_began: now, ..Self::default() }
     }
 
     /// Records that a machine joined or failed to. `useless` means that it holds no pod although this
     /// workload still needs capacity.
-    pub(crate) fn machine_settled(&mut self, now: UnixNanos, machine: &MachineId, useless: bool) {
-        self.counted.remove(machine);
-        if self.coming.remove(machine) {
+    pub(crate) fn machine_settled(&mut self, now: UnixNanos, order: &Order, useless: bool) {
+        if order.since > self.round_began {
             self.delivered = true;
             if useless {
                 self.fail_round(now);
@@ -98,10 +96,10 @@ impl Attempt {
 
     /// Ends the round without a failure, because a machine of it has shown something that the next purchase
     /// allows for. It does so only a few times, in case that does not help.
-    pub(crate) fn forgive(&mut self, machine: &MachineId) {
-        if self.coming.contains(machine) && self.forgiven < ROUNDS {
+    pub(crate) fn forgive(&mut self, now: UnixNanos, order: &Order) {
+        if order.since > self.round_began && self.forgiven < ROUNDS {
             self.forgiven += 1;
-            self.counted.append(&mut self.coming);
+            self.round_began = now;
         }
     }
 
@@ -123,7 +121,7 @@ impl Attempt {
 
     fn fail_round(&mut self, now: UnixNanos) {
         self.delivered = false;
-        self.counted.append(&mut self.coming);
+        self.round_began = now;
         self.failures.add_round(now);
     }
 }
@@ -148,7 +146,7 @@ impl Attempts {
     /// Keeps the workloads that have pending pods. Failures are kept longer, because a controller may recreate its pods.
     pub(crate) fn track<'a>(&mut self, now: UnixNanos, pending: impl Iterator<Item = &'a Uid>) {
         for workload in pending {
-            self.0.entry(workload.clone()).or_default().last_pending = Some(now);
+            self.0.entry(workload.clone()).or_insert_with(|| Attempt::new(now)).last_pending = Some(now);
         }
         self.0.retain(|_, attempt| {
             let idle = now.since(*attempt.last_pending.get_or_insert(now));

@@ -9,7 +9,7 @@ use super::assign::{Outcome, Outcomes};
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::listing::UnitKey;
-use crate::placement::model::machines::{Health, Machines};
+use crate::placement::model::machines::Machines;
 use crate::placement::model::supply::Supply;
 
 /// The most room that is added for one loss, in sizes of the lost node.
@@ -32,10 +32,6 @@ pub(crate) struct Destinations {
     padded: Option<(Uid, Resources)>,
 }
 
-fn is_coming(machines: &Machines, id: &MachineId) -> bool {
-    machines.all.get(id).is_none_or(|machine| machine.health == Health::Joining)
-}
-
 impl Destinations {
     pub(crate) fn machine(&self, pod: &str) -> Option<&MachineId> {
         self.pods.get(pod)?.machine.as_ref()
@@ -43,7 +39,7 @@ impl Destinations {
 
     /// Whether a pod's machine has yet to join.
     pub(crate) fn awaits_machine(&self, pod: &str, machines: &Machines) -> bool {
-        self.machine(pod).is_some_and(|id| is_coming(machines, id))
+        self.machine(pod).is_some_and(|id| machines.is_coming(id))
     }
 
     /// The node of a pod's machine, once it exists.
@@ -78,11 +74,7 @@ impl Destinations {
         }
         for (key, mut pods) in by_key {
             let Some(verdict) = supply.verdict(key) else { continue };
-            let coming = verdict
-                .machines
-                .iter()
-                .filter_map(|one| Some((MachineId::parse(&one.machine_id).ok()?, one.pods)));
-            let coming = Vec::from_iter(coming.filter(|(id, _)| is_coming(machines, id)));
+            let coming = Vec::from_iter(verdict.coming().filter(|(id, _)| machines.is_coming(id)));
             let mut room: BTreeMap<&MachineId, i64> = BTreeMap::new();
             coming.iter().for_each(|(id, pods)| *room.entry(id).or_default() += pods);
             let mut take =
@@ -116,8 +108,7 @@ impl Destinations {
     pub(crate) fn find_losses(&mut self, cluster: &Cluster, machines: &Machines, outcomes: &Outcomes<'_>) {
         self.pods.retain(|uid, _| cluster.pending.contains(uid));
         self.padded.take_if(|(uid, _)| !cluster.pending.contains(uid));
-        let has_lost =
-            |pod: &&PodState| self.machine(&pod.pod.uid).is_some_and(|id| !is_coming(machines, id));
+        let has_lost = |pod: &&PodState| self.machine(&pod.pod.uid).is_some_and(|id| !machines.is_coming(id));
         let waiting =
             outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
         let mut losers = Vec::from_iter(waiting.filter(has_lost));

@@ -9,7 +9,7 @@ use bigfleet_types::{Group, MachineId, Resources, UnixNanos};
 use hashbrown::{HashMap, HashSet};
 
 use super::admission::Admission;
-use super::assign::{self, Offered, Outcome, Outcomes, Scope};
+use super::assign::{self, Guidance, Offered, Outcome, Outcomes, Scope};
 use super::attempts::Attempts;
 use super::claims;
 use super::deadlines::Deadlines;
@@ -18,19 +18,20 @@ use super::explanation::Explainer;
 use super::gangs;
 use super::losses::Losses;
 use super::notices::{self, Notices};
-use super::scale_up::{self, Inputs, Listed};
+use super::scale_up;
 use super::steering::Steering;
 use super::unreported::{Absence, Unreported};
+use super::vacancies;
 use crate::io::Uid;
-use crate::placement::model::cluster::{ByNode, Cluster, INDEXED, NodeState, PodState};
+use crate::placement::assignments::{Assignment, Assignments, Owner};
+use crate::placement::model::cluster::{Cluster, INDEXED, NodeState, PodState};
 use crate::placement::model::io::{Config, PodEvent};
 use crate::placement::model::listing::Listing;
-use crate::placement::model::machines::{Health, Machines};
+use crate::placement::model::machines::Machines;
 use crate::placement::model::objects::PodSpec;
 use crate::placement::model::outages::MassFailure;
-use crate::placement::model::requests::Importance;
 use crate::placement::model::reservations::Reservations;
-use crate::placement::model::supply::Supply;
+use crate::placement::orders::{Buyer, Orders};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::repel_across_nodes;
@@ -67,13 +68,29 @@ pub(crate) struct Pending {
     // The results of the last plan:
     /// The pods that the scheduler does not bind, even with room, because others of their gang have none.
     awaiting_gang: HashSet<Uid>,
-    pub(crate) listing: Listing,
     pub(crate) requests: Vec<PendingPod>,
     /// By the pod's uid, with replicas next to each other.
     pub(crate) outcomes: Vec<(Uid, Outcome)>,
     /// The same for the stand-ins of [`Deadlines`].
     pub(crate) stand_ins: Vec<(Uid, Outcome)>,
-    pub(crate) assigned: ByNode<Importance>,
+}
+
+/// What scale-up reads beside the cluster.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Inputs<'a, 'p> {
+    pub(crate) builder: RequirementBuilder<'a>,
+    pub(crate) machines: &'p Machines,
+    pub(crate) reservations: &'p Reservations,
+    pub(crate) steering: &'p Steering,
+    /// The machines that have just stopped joining.
+    pub(crate) settled: &'p [MachineId],
+    /// The machines that have changed since the last plan.
+    pub(crate) changed: &'p BTreeSet<MachineId>,
+    /// The workloads whose pending pods replace evicted ones.
+    pub(crate) moving: &'p BTreeSet<&'p Uid>,
+    pub(crate) offered: Offered<'p>,
+    /// See [`Deadlines`].
+    pub(crate) stand_ins: &'a [PodState],
 }
 
 impl Pending {
@@ -87,41 +104,70 @@ impl Pending {
         self.admission.is_filling_nodes()
     }
 
-    /// Batches, assigns and lists the pending pods and the `stand_ins`, and returns the outcomes of the former. `settled` are
-    /// the machines that have just stopped joining.
+    /// Gives the pending pods and the stand-ins room, or orders machines for them. Returns the outcomes of the former.
     pub(crate) fn plan<'a>(
         &mut self,
-        now: UnixNanos,
         simulation: &mut Simulation<'a>,
-        (builder, machines, reservations, steering): (
-            RequirementBuilder<'a>,
-            &Machines,
-            &Reservations,
-            &Steering,
-        ),
-        settled: &[MachineId],
-        (moving, offered): (BTreeSet<&Uid>, Offered<'_>),
-        stand_ins: &'a [PodState],
-    ) -> (Outcomes<'a>, Listed) {
-        let cluster = simulation.cluster;
+        inputs: Inputs<'a, '_>,
+        table: &mut Assignments,
+        orders: &mut Orders,
+    ) -> Outcomes<'a> {
+        let Inputs { builder, machines, stand_ins, .. } = inputs;
+        let (now, cluster) = (builder.now, builder.cluster);
         simulation.vacated.extend(self.deadlines.nodes(now, cluster).map(|node| &*node.name));
-        self.admission.update(now, cluster, stand_ins, !builder.supply.claimed(settled).is_empty());
+        self.admission.update(now, cluster, stand_ins, !builder.supply.claimed(inputs.settled).is_empty());
         self.attempts.track(now, cluster.pending_pods().chain(stand_ins).map(|pod| pod.workload()));
-        let scope = Scope { now, machines, attempts: &self.attempts, offered };
-        let planned = |pod: &PodState| self.destinations.node(&pod.pod.uid, cluster, machines);
-        // Otherwise the shard would give the pod's room to another, while the pod can still go only there.
-        let is_kept_off = |pod: &PodState, node: &NodeState| {
-            steering.is_closed(&node.name) && self.destinations.awaits_machine(&pod.pod.uid, machines)
-        };
-        let mut outcomes = assign::run(simulation, scope, stand_ins, planned, is_kept_off);
-        claims::hold_back(simulation, reservations, &mut outcomes);
+        let (mut outcomes, nominations) = self.assign(simulation, inputs, table);
+        claims::hold_back(simulation, inputs.reservations, &mut outcomes);
         let (gangs, awaiting_gang) = gangs::hold_back(cluster, &self.admission, &mut outcomes);
         self.awaiting_gang = awaiting_gang;
-        self.record_purchase_results(now, simulation, (builder, machines), settled, &outcomes);
+        self.record_purchase_results(inputs, orders, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);
         self.destinations.find_losses(cluster, machines, &outcomes);
+        self.order_machines(simulation, inputs, gangs, orders, &mut outcomes);
+
+        assign::record(simulation, table, &outcomes, nominations);
+        let reassigned =
+            Vec::from_iter(table.changed().iter().filter(|node| machines.of_node(node).is_some()).cloned());
+        let changed = inputs.changed.iter().filter_map(|id| machines.all.get(id)?.node.as_ref());
+        vacancies::hold(now, cluster, table, changed.chain(&reassigned));
+        let of_stand_ins = outcomes.drain(outcomes.len() - stand_ins.len()..);
+        self.stand_ins = of_stand_ins.map(|(pod, outcome)| (pod.pod.uid.clone(), outcome)).collect();
+        self.record(now, cluster, &outcomes);
+        outcomes
+    }
+
+    fn assign<'a>(
+        &self,
+        simulation: &mut Simulation<'a>,
+        inputs: Inputs<'a, '_>,
+        table: &Assignments,
+    ) -> (Outcomes<'a>, Vec<Assignment>) {
+        let Inputs { builder, machines, steering, offered, .. } = inputs;
+        let (cluster, sites) = (builder.cluster, table.sites(&Owner::Pending));
+        let guidance = Guidance {
+            planned: &|pod| self.destinations.node(&pod.pod.uid, cluster, machines),
+            last_site: &|pod| cluster.nodes.get(sites.get(&pod.pod.uid)?),
+            // Otherwise the shard would give the pod's room to another, while the pod can still go only there.
+            is_kept_off: &|pod, node| {
+                steering.is_closed(&node.name) && self.destinations.awaits_machine(&pod.pod.uid, machines)
+            },
+        };
+        let scope = Scope { now: builder.now, machines, attempts: &self.attempts, offered };
+        assign::run(simulation, scope, inputs.stand_ins, guidance)
+    }
+
+    fn order_machines<'a>(
+        &mut self,
+        simulation: &mut Simulation<'a>,
+        Inputs { builder, machines, moving, offered, .. }: Inputs<'a, '_>,
+        gangs: gangs::Starting<'a>,
+        orders: &mut Orders,
+        outcomes: &mut Outcomes<'a>,
+    ) {
+        let (now, cluster) = (builder.now, builder.cluster);
         let is_rationed = builder.outages.mass_failure == MassFailure::Unexplained;
-        let inputs = Inputs {
+        let inputs = scale_up::Inputs {
             builder,
             scope: Scope { now, machines, attempts: &self.attempts, offered },
             admission: &self.admission,
@@ -134,39 +180,28 @@ impl Pending {
                 mass_failure_budget(cluster, machines, now.since(self.rationed_since.unwrap_or(now)))
             }),
         };
-        let listed = scale_up::run(simulation, inputs, &mut outcomes);
+        scale_up::run(simulation, inputs, orders, outcomes);
         self.last_pools.clear();
-        for (pod, outcome) in outcomes.iter().filter(|_| builder.pools.were_used) {
+        for (pod, outcome) in outcomes.iter() {
             if let Outcome::Listed { key, short: false, .. } = outcome {
                 self.last_pools.entry(pod.template.id).or_insert_with(|| key.group.clone());
             }
         }
-        let is_served = |(_, outcome): &(_, Outcome)| matches!(outcome, Outcome::Listed { short: false, .. });
         self.rationed_since =
-            (is_rationed && outcomes.iter().any(is_served)).then(|| self.rationed_since.unwrap_or(now));
+            (is_rationed && !self.last_pools.is_empty()).then(|| self.rationed_since.unwrap_or(now));
         debug_assert!(
             outcomes.iter().all(|(_, outcome)| match outcome {
-                Outcome::Listed { key, position, .. } => *position < listed.listing.count(key),
+                Outcome::Listed { key, position, .. } => *position < orders.listing.count(key),
                 Outcome::Assigned(node) => cluster.nodes.contains_key(node),
                 Outcome::Waiting | Outcome::Blocked(_) => true,
             }),
             "a pod counts on a unit or a node that does not exist"
         );
-        self.expect_machines(builder.supply, machines, &outcomes);
-        let of_stand_ins = outcomes.drain(outcomes.len() - stand_ins.len()..);
-        self.stand_ins = of_stand_ins.map(|(pod, outcome)| (pod.pod.uid.clone(), outcome)).collect();
-        (outcomes, listed)
     }
 
     /// Records for each workload whether the machines bought for it were used.
-    fn record_purchase_results(
-        &mut self,
-        now: UnixNanos,
-        simulation: &Simulation<'_>,
-        (builder, machines): (RequirementBuilder<'_>, &Machines),
-        settled: &[MachineId],
-        outcomes: &Outcomes<'_>,
-    ) {
+    fn record_purchase_results(&mut self, inputs: Inputs<'_, '_>, orders: &Orders, outcomes: &Outcomes<'_>) {
+        let Inputs { builder, machines, settled, .. } = inputs;
         if settled.is_empty() {
             return;
         }
@@ -174,35 +209,23 @@ impl Pending {
         let without_room: HashMap<&Uid, _> =
             waiting.map(|(pod, _)| (pod.workload(), &*pod.pod.spec)).collect();
         let assigned: HashSet<&str> = assigned_nodes(outcomes).map(|node| &**node).collect();
-        for id in settled {
-            let node =
-                machines.all.get(id).and_then(|machine| simulation.cluster.nodes.get(machine.node.as_ref()?));
-            let pool = machines.all.get(id).and_then(|machine| machine.pool.as_deref());
-            let used = node
-                .is_some_and(|node| assigned.contains(&*node.name) || simulation.cluster.has_workload(node));
-            for (workload, attempt) in self.attempts.iter_mut() {
-                let is_too_small = |(node, spec): (&NodeState, &&PodSpec)| {
-                    node.schedulable_since.is_some()
-                        && INDEXED.iter().any(|name| node.free.get(name) < spec.requests.get(name))
-                };
-                if let Some(spec) = without_room.get(workload).filter(|_| !used) {
-                    // Each pool learns the taints of a type for itself.
-                    if attempt.fails_in_new_pool(pool)
+        let is_used = |node: &NodeState| assigned.contains(&*node.name) || builder.cluster.has_workload(node);
+        for (workload, attempt) in self.attempts.iter_mut() {
+            for order in orders.deliveries(&Buyer::Workload(workload.clone())) {
+                let machine = machines.all.get(&order.machine);
+                let node = machine.and_then(|machine| builder.cluster.nodes.get(machine.node.as_ref()?));
+                let unserved = without_room.get(workload).filter(|_| !node.is_some_and(is_used));
+                // Each pool learns the taints of a type for itself.
+                if let Some(spec) = unserved
+                    && (attempt.fails_in_new_pool(machine.and_then(|machine| machine.pool.as_deref()))
                         || node.is_some_and(|node| {
-                            is_too_small((node, spec)) || builder.types.has_old_bootstrap(node)
-                        })
-                    {
-                        attempt.forgive(id);
-                    }
+                            is_too_small(node, spec) || builder.types.has_old_bootstrap(node)
+                        }))
+                {
+                    attempt.forgive(builder.now, order);
                 }
-                attempt.machine_settled(
-                    now,
-                    id,
-                    !used
-                        && without_room
-                            .get(workload)
-                            .is_some_and(|spec| !builder.rules_out(machines.all.get(id), spec)),
-                );
+                let is_useless = unserved.is_some_and(|spec| !builder.rules_out(machine, spec));
+                attempt.machine_settled(builder.now, order, is_useless);
             }
         }
     }
@@ -223,24 +246,6 @@ impl Pending {
                 && last.replace(pod.workload()) != Some(pod.workload())
             {
                 self.losses.check(now, (cluster, machines), pod.workload(), |node| assigned.contains(node));
-            }
-        }
-    }
-
-    fn expect_machines(&mut self, supply: &Supply, machines: &Machines, outcomes: &Outcomes<'_>) {
-        // A verdict still names a machine until the shard has seen it in the report.
-        let is_coming =
-            |id: &MachineId| machines.all.get(id).is_none_or(|machine| machine.health == Health::Joining);
-        let mut seen = HashSet::new();
-        for (pod, outcome) in outcomes {
-            if let Outcome::Listed { key, .. } = outcome
-                && seen.insert((pod.workload(), key))
-                && let (Some(verdict), Some(attempt)) =
-                    (supply.verdict(key), self.attempts.get_mut(pod.workload()))
-            {
-                let named =
-                    verdict.machines.iter().filter_map(|coming| MachineId::parse(&coming.machine_id).ok());
-                attempt.expect(named.filter(is_coming));
             }
         }
     }
@@ -332,33 +337,17 @@ impl Pending {
             as u64
     }
 
-    /// Stores the outcomes that a roll-up needs. Returns the nodes whose assigned pods changed.
-    pub(crate) fn record(
-        &mut self,
-        now: UnixNanos,
-        cluster: &Cluster,
-        outcomes: &Outcomes<'_>,
-    ) -> Vec<Arc<str>> {
-        let mut assigned = ByNode::new();
-        let mut expect = |pod: &PodState, node: &Arc<str>| {
-            let highest = assigned.entry(node.clone()).or_insert(Importance::NONE);
-            *highest = highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod));
-        };
-        for (uid, outcome) in &self.stand_ins {
-            if let (Some(pod), Outcome::Assigned(node)) = (cluster.pods.get(uid), outcome) {
-                expect(pod, node);
-            }
-        }
+    /// Stores the outcomes that a roll-up needs.
+    fn record(&mut self, now: UnixNanos, cluster: &Cluster, outcomes: &Outcomes<'_>) {
         self.requests.clear();
         self.outcomes.clear();
         self.outcomes.extend(outcomes.iter().map(|(pod, outcome)| (pod.pod.uid.clone(), outcome.clone())));
         for (pod, outcome) in outcomes {
             let (mut row, mut blocked) = (None, None);
             match outcome {
-                Outcome::Assigned(node) => expect(pod, node),
                 Outcome::Listed { row: number, .. } => row = Some(*number),
                 Outcome::Blocked(why) => blocked = notices::is_lasting(now, pod).then(|| why.clone()),
-                Outcome::Waiting => {}
+                Outcome::Assigned(_) | Outcome::Waiting => {}
             }
             self.requests.extend(cluster.requests.of(&pod.pod).map(|uid| PendingPod {
                 uid: uid.clone(),
@@ -366,10 +355,12 @@ impl Pending {
                 blocked,
             }));
         }
-        let before = std::mem::replace(&mut self.assigned, assigned);
-        let names = before.keys().chain(self.assigned.keys());
-        names.filter(|name| before.get(*name) != self.assigned.get(*name)).cloned().collect()
     }
+}
+
+fn is_too_small(node: &NodeState, spec: &PodSpec) -> bool {
+    node.schedulable_since.is_some()
+        && INDEXED.iter().any(|name| node.free.get(name) < spec.requests.get(name))
 }
 
 fn assigned_nodes<'a>(outcomes: &'a Outcomes<'_>) -> impl Iterator<Item = &'a Arc<str>> {

@@ -15,9 +15,10 @@ use super::losses::Losses;
 use super::shapes::Shapes;
 use crate::io::Uid;
 use crate::placement::model::cluster::{INDEXED, PodState};
-use crate::placement::model::listing::{Listing, UnitKey};
+use crate::placement::model::listing::UnitKey;
 use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::zones;
+use crate::placement::orders::{Buyer, Orders, Pick};
 use crate::placement::scheduling::choices::{Choice, Choices};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::search::Search;
@@ -46,25 +47,15 @@ pub(crate) struct Inputs<'a, 's> {
     /// By template: the group of a row in which its pods were served in the last plan, if that has a pool.
     pub(crate) last_pools: &'s HashMap<u64, Group>,
     /// Workloads whose pods are being moved: they get their old node back, not a new one.
-    pub(crate) moving: BTreeSet<&'s Uid>,
+    pub(crate) moving: &'s BTreeSet<&'s Uid>,
     pub(crate) gangs: gangs::Starting<'a>,
     /// During a mass failure, the limit on the total resources listed.
     pub(crate) budget: Option<Resources>,
 }
 
-/// The result of listing pods.
-#[derive(Debug, Default)]
-pub(crate) struct Listed {
-    pub(crate) listing: Listing,
-    /// The label keys whose values the listed pods depend on.
-    pub(crate) label_keys: BTreeSet<String>,
-    /// Units that pods passed over for another choice.
-    pub(crate) avoided: HashSet<Arc<UnitKey>>,
-}
-
 struct Lister<'a, 's> {
     inputs: Inputs<'a, 's>,
-    listed: Listed,
+    orders: &'s mut Orders,
     shapes: Shapes,
     /// The number of listed pods. Each unit for which the fleet has no machine is counted separately.
     per_workload: HashMap<(&'a Uid, Option<Arc<UnitKey>>), u64>,
@@ -78,16 +69,17 @@ struct Lister<'a, 's> {
 }
 
 /// Turns the waiting pods into listed, assigned or blocked ones.
-pub(crate) fn run<'a>(
+pub(crate) fn run<'a, 's>(
     simulation: &mut Simulation<'a>,
-    inputs: Inputs<'a, '_>,
+    inputs: Inputs<'a, 's>,
+    orders: &'s mut Orders,
     outcomes: &mut Outcomes<'a>,
-) -> Listed {
+) {
     let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
     let shapes = Shapes::of(simulation.cluster, inputs.builder.types, inputs.admission, waiting);
     let mut lister = Lister {
         inputs,
-        listed: Listed::default(),
+        orders,
         shapes,
         per_workload: HashMap::new(),
         budget_used: false,
@@ -102,7 +94,6 @@ pub(crate) fn run<'a>(
     for replicas in runs {
         lister.list_replicas(simulation, replicas);
     }
-    lister.listed
 }
 
 impl<'a> Lister<'a, '_> {
@@ -111,7 +102,7 @@ impl<'a> Lister<'a, '_> {
         let (spec, builder) = (&*first.pod.spec, self.inputs.builder);
         // Request the label values before the batch closes, so that waiting for them does not split the
         // batch.
-        let is_known = builder.ask(spec, &mut self.listed.label_keys);
+        let is_known = builder.ask(spec, &mut self.orders.label_keys);
         let gang = gangs::key(spec).and_then(|key| self.inputs.gangs.get(&key)).cloned();
         let is_due = |(pod, outcome): &(&PodState, Outcome)| {
             *outcome == Outcome::Waiting && (gang.is_some() || admission.admits(&pod.pod.uid))
@@ -195,7 +186,7 @@ impl<'a> Lister<'a, '_> {
     /// Whether the fleet may have a machine for one more pod of a unit.
     fn is_servable(&self, key: &Arc<UnitKey>) -> bool {
         let limit = self.inputs.builder.supply.limit(key);
-        !self.trials.contains(key) && limit.is_none_or(|limit| self.listed.listing.count(key) < limit)
+        !self.trials.contains(key) && limit.is_none_or(|limit| self.orders.listing.count(key) < limit)
     }
 
     /// Lists one pod. Also returns the labels of its machine, unless the fleet lacks machines for it.
@@ -206,20 +197,13 @@ impl<'a> Lister<'a, '_> {
         exclusion: u64,
     ) -> Result<(Outcome, Option<Rc<Labels>>), String> {
         let Scope { now, attempts, .. } = self.inputs.scope;
-        let options = || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
-        let servable = options().position(|(_, key)| self.is_servable(key));
-        // A pod that cannot be served stays listed under its own shape, so that it is served once the fleet
-        // has capacity.
-        let first = choices.iter().position(|choice| !choice.is_preference).unwrap_or(0);
-        let fallback =
-            choices.iter().take(first + 1).map(|choice| choice.units.len()).sum::<usize>().saturating_sub(1);
-        let (choice, key) = options().nth(servable.unwrap_or(fallback)).ok_or_else(String::new)?;
-
+        let pick = Pick::first(choices, |key| self.is_servable(key)).ok_or_else(String::new)?;
+        let Pick { choice, key, is_servable, .. } = pick;
         if choice.is_trial && !self.trials.insert(key.clone()) {
             return Err(TRIAL.to_owned());
         }
         // A pod that gets no machine, as with a volume in a sold-out zone, must not use up its workload's only try.
-        let is_sold_out = servable.is_none() && self.inputs.builder.supply.limit(key) == Some(0);
+        let is_sold_out = !is_servable && self.inputs.builder.supply.limit(key) == Some(0);
         let listed = self.per_workload.entry((pod.workload(), is_sold_out.then(|| key.clone()))).or_default();
         if attempts.get(pod.workload()).is_some_and(|attempt| *listed >= attempt.failures.allowance(now)) {
             return Err(NOT_HELPED.to_owned());
@@ -227,7 +211,7 @@ impl<'a> Lister<'a, '_> {
         if *listed >= self.inputs.losses.allowance(now, pod.workload()) {
             return Err(NOT_KEPT.to_owned());
         }
-        if let (Some(budget), Some(_)) = (&mut self.inputs.budget, servable) {
+        if let Some(budget) = self.inputs.budget.as_mut().filter(|_| is_servable) {
             // The first pod always passes, so that there is progress even if every Node was deleted.
             if std::mem::replace(&mut self.budget_used, true)
                 && INDEXED.iter().any(|name| budget.get(name) < key.resources.get(name))
@@ -238,15 +222,13 @@ impl<'a> Lister<'a, '_> {
         }
         *listed += 1;
         // The provider may have another name for the zone.
-        if servable.is_none()
-            && choice.row.profile.requirements().iter().any(|one| zones::is_zone_key(&one.key))
-        {
-            self.listed.label_keys.insert(keys::ZONE.to_owned());
+        if !is_servable && choice.row.profile.requirements().iter().any(|one| zones::is_zone_key(&one.key)) {
+            self.orders.label_keys.insert(keys::ZONE.to_owned());
         }
-        self.listed.avoided.extend(options().take(servable.unwrap_or(0)).map(|(_, key)| key.clone()));
-        let position = self.listed.listing.count(key);
-        let row = self.listed.listing.add(&choice.row, key, exclusion);
-        let outcome = Outcome::Listed { key: key.clone(), row, position, short: servable.is_none() };
-        Ok((outcome, servable.map(|_| choice.labels.clone())))
+        self.orders.pass_over(pick);
+        let position = self.orders.listing.count(key);
+        let row = self.orders.order(Buyer::Workload(pod.workload().clone()), &choice.row, key, exclusion);
+        let outcome = Outcome::Listed { key: key.clone(), row, position, short: !is_servable };
+        Ok((outcome, is_servable.then(|| choice.labels.clone())))
     }
 }

@@ -9,40 +9,32 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-use crate::placement::model::cluster::{ByNode, Cluster};
-use crate::placement::model::machines::Machines;
+use crate::placement::assignments::{Assignment, Assignments, Owner};
+use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::requests::Importance;
 
 /// The scheduler's longest default back-off.
 const RETRY_WITHIN: Duration = Duration::from_secs(10);
 
-#[derive(Debug, Default)]
-pub(crate) struct Vacancies(BTreeSet<Arc<str>>);
-
-impl Vacancies {
-    /// Adds these nodes to `expected` while the plan has `assigned` pods to any node, and marks their machines as changed.
-    pub(crate) fn hold(
-        &mut self,
-        now: UnixNanos,
-        cluster: &Cluster,
-        machines: &mut Machines,
-        assigned: &ByNode<Importance>,
-        expected: &mut ByNode<Importance>,
-    ) {
-        std::mem::take(&mut self.0).iter().for_each(|node| machines.touch(node));
-        let Some(highest) =
-            assigned.values().copied().reduce(|all, one| all.max(one.priority, one.penalties))
-        else {
-            return;
-        };
-        let changed =
-            machines.changed.iter().filter_map(|id| cluster.nodes.get(machines.all.get(id)?.node.as_ref()?));
-        for node in changed.filter(|node| !cluster.has_workload(node)) {
-            let opened = node.schedulable_since.and(node.schedulable_since.max(node.jobs.changed));
-            if opened.is_some_and(|at| now.since(at.max(node.pods_changed)) < RETRY_WITHIN) {
-                expected.entry(node.name.clone()).or_insert(highest);
-                self.0.insert(node.name.clone());
-            }
-        }
-    }
+/// Keeps these nodes while any pending pod has room. `changed` are the managed nodes that may have become vacant.
+pub(super) fn hold<'n>(
+    now: UnixNanos,
+    cluster: &Cluster,
+    table: &mut Assignments,
+    changed: impl Iterator<Item = &'n Arc<str>>,
+) {
+    let pending = table.all(|owner| matches!(owner, Owner::Nominated | Owner::Pending));
+    let Some(highest) = Importance::highest(pending.filter_map(|one| one.importance)) else { return };
+    let is_vacant = |node: &&NodeState| {
+        let opened = node.schedulable_since.and(node.schedulable_since.max(node.jobs.changed));
+        opened.is_some_and(|at| now.since(at.max(node.pods_changed)) < RETRY_WITHIN)
+            && !cluster.has_workload(node)
+            && !table.expects_pods(&node.name)
+    };
+    let mut names = BTreeSet::from_iter(changed.cloned());
+    names.extend(table.of(&Owner::Vacant).iter().map(|one| one.node.clone()));
+    let vacant = names.iter().filter_map(|name| cluster.nodes.get(name)).filter(is_vacant);
+    let held =
+        vacant.map(|node| Assignment { importance: Some(highest), ..Assignment::without_pod(&node.name) });
+    table.assign(Owner::Vacant, held.collect());
 }

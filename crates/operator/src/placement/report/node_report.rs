@@ -24,8 +24,7 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
         Disposition::Drained => (Use::Drained, String::new()),
         Disposition::Failed(reason) => (Use::Failed, reason),
     };
-    let assigned =
-        node.and_then(|node| context.assigned.get(&node.name)).copied().unwrap_or(Importance::NONE);
+    let assigned = node.and_then(|node| context.table().importance(&node.name)).unwrap_or(Importance::NONE);
     let pods = node.into_iter().flat_map(|node| cluster.workload_pods(node));
     let Importance { mut priority, penalties } = pods.fold(assigned, |highest, pod| {
         highest.max(pod.pod.spec.priority, cluster.requests.penalties(&pod.pod))
@@ -47,14 +46,7 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
                 context.policy(&node.name).consolidation.after.is_some()
                     && context.due.reason(&node.name).is_none()
             }),
-        pool: context
-            .machines
-            .all
-            .get(id)
-            .and_then(|one| one.pool.as_deref())
-            .filter(|_| context.pools.were_used)
-            .unwrap_or_default()
-            .to_owned(),
+        pool: context.pool_of_machine(id).unwrap_or_default().to_owned(),
     }
 }
 

@@ -8,6 +8,7 @@ use bigfleet_types::UnixNanos;
 use hashbrown::HashMap;
 
 use super::names::{self, redact};
+use super::workloads::Reserved;
 use crate::aggregate::{Aggregate, Raise, Rows};
 use crate::placement::Placement;
 use crate::placement::provisioning::assign::Outcome;
@@ -21,7 +22,7 @@ const MAX_NAMED: usize = 2;
 impl Placement {
     /// The total demand, with the listed pods in the rows of their units.
     pub(crate) fn rows(&self, aggregate: &Aggregate, raise: Raise) -> Rows {
-        let (listing, requests) = (&self.pending.listing, &self.pending.requests);
+        let (listing, requests) = (&self.orders.listing, &self.pending.requests);
         let mut split = aggregate.split(raise);
         let rows: Vec<usize> = listing.rows().map(|row| split.row(&row.profile, &row.group)).collect();
         // Pending pods, blocked pods and the reason of the first, by row.
@@ -59,7 +60,7 @@ impl Placement {
 
     /// What the machines of each listed row are for. Empty if names are not reported.
     fn purposes(&self) -> Vec<String> {
-        let rows = || self.pending.listing.rows().filter(|_| self.config.report_names);
+        let rows = || self.orders.listing.rows().filter(|_| self.config.report_names);
         let (mut workloads, mut last) = (vec![BTreeSet::new(); rows().count()], None);
         for (uid, outcome) in self.pending.outcomes.iter().chain(&self.pending.stand_ins) {
             // Replicas are adjacent.
@@ -98,8 +99,13 @@ impl Placement {
     /// The workload report, rebuilt if that is due, and a version that changes whenever it does.
     pub(crate) fn workload_report(&mut self, now: UnixNanos) -> (u64, &WorkloadReport) {
         let Self { config, cluster, machines, pending, supply, workloads, .. } = self;
-        let (unreported, listing) = (&pending.unreported, &pending.listing);
+        let (unreported, listing) = (&pending.unreported, &self.orders.listing);
         let explainer = Explainer { now, config, cluster, unreported, listing, supply };
-        workloads.refresh(explainer, machines, &pending.outcomes, (&self.reservations, &self.reserver))
+        let reserved = Reserved {
+            reservations: &self.reservations,
+            reserver: &self.reserver,
+            assignments: &self.assignments,
+        };
+        workloads.refresh(explainer, machines, &pending.outcomes, reserved)
     }
 }

@@ -11,6 +11,7 @@ use hashbrown::HashMap;
 use super::budget::{self, Group, Key, Workload};
 use super::names;
 use crate::io::Uid;
+use crate::placement::assignments::{Assignment, Assignments, Owner, PodKey};
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::device_objects::ClaimSource;
 use crate::placement::model::machines::Machines;
@@ -34,6 +35,14 @@ const GATED: Wait<'_> = Wait::CannotHelp("it has scheduling gates, and counts on
 const PER_NODE: Wait<'_> =
     Wait::CannotHelp("it belongs to an existing node; see its FailedScheduling events");
 
+/// The virtual pods, and where they have room.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Reserved<'a> {
+    pub(super) reservations: &'a Reservations,
+    pub(super) reserver: &'a Reserver,
+    pub(super) assignments: &'a Assignments,
+}
+
 /// The last report that was built.
 #[derive(Debug, Default)]
 pub(crate) struct Workloads {
@@ -54,7 +63,7 @@ impl Workloads {
         explainer: Explainer<'_>,
         machines: &Machines,
         outcomes: &[(Uid, Outcome)],
-        reserved: (&Reservations, &Reserver),
+        reserved: Reserved<'_>,
     ) -> (u64, &WorkloadReport) {
         let pods = u32::try_from(explainer.cluster.pods.len()).unwrap_or(u32::MAX);
         let gap = GAP_PER_POD.saturating_mul(pods).clamp(GAPS.0, GAPS.1);
@@ -72,7 +81,7 @@ fn build<'a>(
     explainer: Explainer<'a>,
     machines: &Machines,
     outcomes: &'a [(Uid, Outcome)],
-    (reservations, reserver): (&'a Reservations, &Reserver),
+    Reserved { reservations, reserver, assignments }: Reserved<'a>,
 ) -> WorkloadReport {
     let (cluster, has_names) = (explainer.cluster, explainer.config.report_names);
     let (mut nodes, rates) = nodes(cluster, machines);
@@ -96,7 +105,9 @@ fn build<'a>(
         let Some((object, entry)) = reservations.objects.get(uid).zip(reserver.entries.get(uid)) else {
             continue;
         };
-        let workload = reserved(cluster, &object.name, asked, entry, &rates);
+        let owner = if object.buffer.is_some() { Owner::Headroom } else { Owner::Request };
+        let workload =
+            reserved(cluster, &object.name, asked, entry, assignments.of(&owner(uid.clone())), &rates);
         if !(workload.bound.is_empty() && workload.pending.is_empty()) {
             tally.workloads.push(((&object.namespace, &object.name, object.kind()), workload));
         }
@@ -115,13 +126,14 @@ fn reserved(
     name: &str,
     asked: &Asked,
     entry: &Entry,
+    room: &[Assignment],
     rates: &HashMap<&str, Rate>,
 ) -> Workload<'static> {
     let (mut workload, hash) = (Workload::default(), pod_hash(&format!("{name}/")));
     let sets = if let Asked::Pods(sets) = asked { &sets[..] } else { &[] };
-    for (set, node) in
-        sets.iter().zip(&entry.nodes).flat_map(|(set, nodes)| nodes.iter().map(move |node| (set, node)))
-    {
+    for Assignment { pod, node, .. } in room {
+        let PodKey::Virtual(at) = pod else { continue };
+        let Some(set) = sets.get(*at) else { continue };
         let ((number, rate), requests) =
             (rates.get(&**node).copied().unwrap_or_default(), &set.pod.pod.spec.requests);
         workload.cpu_millis = workload.cpu_millis.saturating_add(amount(requests, "cpu"));

@@ -1,7 +1,6 @@
 //! What is remembered of one reservation between plans.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::PendingState;
 use bigfleet_types::{MachineId, Resources, UnixNanos};
@@ -43,8 +42,6 @@ impl Lack {
 
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
-    /// By pod set: the node of each pod that has room.
-    pub(crate) nodes: Vec<Vec<Arc<str>>>,
     pub(crate) lack: Option<Lack>,
     pub(super) status: Status,
     pub(super) attempt: Attempt,
@@ -68,7 +65,6 @@ impl Entry {
     }
 
     pub(super) fn ignore(&mut self, object: &Reservation, why: &str) {
-        self.nodes.clear();
         // An object with conditions is served by another autoscaler.
         self.lack = object.status.conditions.is_empty().then(|| Lack::blocked(1, why));
         self.status.ignore(object, why);

@@ -10,9 +10,11 @@ use super::entry::{COMING, Entry, Lack, NOT_FOUND};
 use super::layout::{Part, Planner, missing};
 use super::purchase::Terms;
 use crate::io::Uid;
+use crate::placement::assignments::{Assignment, Owner};
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::outages::MassFailure;
 use crate::placement::model::reservations::Asked;
+use crate::placement::orders::Buyer;
 use crate::placement::provisioning::attempts::Attempt;
 
 const READY: &str = "ReadyForProvisioning";
@@ -46,7 +48,9 @@ impl Headroom {
         // Buffers share nodes, so they are placed together.
         let mut parts = Vec::new();
         for (uid, asked) in buffers {
-            parts.extend(entries.get_mut(*uid).map(|entry| admit(planner, asked, entry)).unwrap_or_default());
+            parts.extend(
+                entries.get_mut(*uid).map(|entry| admit(planner, uid, asked, entry)).unwrap_or_default(),
+            );
         }
         planner.place(&mut parts);
         let is_complete = missing(&parts) == 0;
@@ -69,9 +73,12 @@ impl Headroom {
         }
         let may_buy = self.lacking_since.is_none_or(|since| now.since(since) >= REFILL_AFTER);
         for at in 0..parts.len() {
-            let Some(entry) = entries.get_mut(parts[at].set.pod.workload()) else { continue };
+            let uid = parts[at].set.pod.workload();
+            let (Some(entry), buyer) = (entries.get_mut(uid), Buyer::Reservation(uid.clone())) else {
+                continue;
+            };
             if !is_complete {
-                planner.judge_purchases(&parts, &mut entry.attempt);
+                planner.judge_purchases(&buyer, &parts, &mut entry.attempt);
             }
             let own = &mut parts[at..=at];
             entry.lack = match missing(own) {
@@ -80,6 +87,7 @@ impl Headroom {
                     Some(Lack::blocked(pods, "over 20 % of the nodes are unready"))
                 }
                 _ if may_buy => planner.purchase(
+                    &buyer,
                     own,
                     Terms::Headroom(NanoDollars::from_nano(ANY_COST)),
                     &mut entry.attempt,
@@ -87,13 +95,10 @@ impl Headroom {
                 pods => Some(Lack::undecided(pods)),
             };
             describe(now, entry, own[0].count, may_buy);
-            own[0].nodes.iter().for_each(|node| {
-                planner.held.buffers.entry(node.name.clone()).or_default().push(own[0].set.pod.clone())
-            });
-            entry.nodes = planner.keep(own.to_vec());
+            planner.keep(Owner::Headroom(uid.clone()), own.to_vec());
         }
-        planner.held.spare =
-            planner.spare_nodes(&parts).into_iter().chain(incoming).map(|node| node.name.clone()).collect();
+        let incoming = incoming.into_iter().map(|node| Assignment::without_pod(&node.name));
+        planner.table.assign(Owner::MovingHeadroom, incoming.collect());
     }
 
     /// Moves the headroom off a node that has nothing else, if that is better. With a cost limit it asks for machines to
@@ -111,14 +116,18 @@ impl Headroom {
         planner.simulation.vacated.insert(&node.name);
         planner.fill(&mut moved);
         if planner.score(&moved) < planner.score(parts) {
-            (*parts, self.moves) = (moved, Attempt::default());
+            (*parts, self.moves) = (moved, Attempt::new(planner.inputs.builder.now));
         } else if let Some(limit) = limit {
             let is_due = planner.inputs.is_due;
             let joined = if is_due(&node.name) { planner.spare_nodes(&moved) } else { Vec::new() };
             // Machines that hold all the pods and are no better were bought in vain.
-            planner.judge_purchases(if missing(&moved) == 0 { &[] } else { &moved }, &mut self.moves);
+            planner.judge_purchases(
+                &Buyer::MovingHeadroom,
+                if missing(&moved) == 0 { &[] } else { &moved },
+                &mut self.moves,
+            );
             let terms = if is_due(&node.name) { Terms::Headroom(limit) } else { Terms::Cheaper(limit) };
-            let lack = planner.purchase(&mut moved, terms, &mut self.moves);
+            let lack = planner.purchase(&Buyer::MovingHeadroom, &mut moved, terms, &mut self.moves);
             if lack.is_some_and(|lack| lack.state == PendingState::MachineComing) {
                 incoming.extend(joined.into_iter().filter(|node| !is_due(&node.name)));
             }
@@ -147,9 +156,8 @@ fn cost_limit(planner: &Planner<'_, '_>, node: &NodeState, parts: &[Part<'_>]) -
 }
 
 /// Sets `ReadyForProvisioning`, and returns the pods to place.
-fn admit<'a>(planner: &Planner<'a, '_>, asked: &'a Asked, entry: &mut Entry) -> Vec<Part<'a>> {
-    let (now, status, before) =
-        (planner.inputs.builder.now, &mut entry.status, std::mem::take(&mut entry.nodes));
+fn admit<'a>(planner: &Planner<'a, '_>, uid: &Uid, asked: &'a Asked, entry: &mut Entry) -> Vec<Part<'a>> {
+    let (now, status) = (planner.inputs.builder.now, &mut entry.status);
     let count = if let Asked::Pods(sets) = asked { sets.iter().map(|set| set.count).sum() } else { 0 };
     status.wanted.replicas = u32::try_from(count).ok();
     if let Asked::Invalid(why) = asked {
@@ -170,7 +178,9 @@ fn admit<'a>(planner: &Planner<'a, '_>, asked: &'a Asked, entry: &mut Entry) -> 
         status.set(now, (READY, true), "Valid", "BigFleet serves this buffer.");
     }
     match asked {
-        Asked::Pods(sets) if !planner.is_limited || count == 0 => return planner.parts(sets, &before),
+        Asked::Pods(sets) if !planner.is_limited || count == 0 => {
+            return planner.parts(&Owner::Headroom(uid.clone()), sets);
+        }
         Asked::Pods(_) => status.warn(
             now,
             (PROVISIONING, false),
@@ -191,7 +201,7 @@ fn admit<'a>(planner: &Planner<'a, '_>, asked: &'a Asked, entry: &mut Entry) -> 
 fn describe(now: UnixNanos, entry: &mut Entry, count: usize, is_lasting: bool) {
     match &entry.lack {
         None => {
-            entry.attempt = Attempt::default();
+            entry.attempt = Attempt::new(now);
             entry.status.tell(
                 now,
                 (PROVISIONING, true),

@@ -4,18 +4,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_types::{MachineId, NanoDollars};
+use bigfleet_types::NanoDollars;
 
-use crate::placement::model::cluster::{ByNode, NodeState, PodState};
+use crate::placement::assignments::{Assignment, Assignments, Owner, PodKey};
+use crate::placement::model::cluster::{ByNode, NodeState};
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::Machines;
-use crate::placement::model::requests::Importance;
-use crate::placement::model::reservations::{Held, PodSet, Reservations};
+use crate::placement::model::reservations::{PodSet, Reservations};
 use crate::placement::model::templates::Template;
-use crate::placement::provisioning::assign::{Outcome, Outcomes, by_size, largest_first};
-use crate::placement::provisioning::scale_up::Listed;
+use crate::placement::orders::Orders;
+use crate::placement::provisioning::assign::{Outcome, Outcomes, largest_first};
 use crate::placement::provisioning::steering::Steering;
-use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
@@ -30,15 +29,12 @@ pub(crate) struct Inputs<'a, 'p> {
     pub(crate) machines: &'p Machines,
     pub(crate) steering: &'p Steering,
     pub(crate) outcomes: &'p Outcomes<'a>,
-    pub(crate) assigned: &'p ByNode<Importance>,
     /// The nodes with pods that are offered for removal.
     pub(crate) movable: &'p BTreeSet<Arc<str>>,
     /// Whether some node has a new machine, requested or joined, that was sized for its present headroom.
     pub(crate) is_replacing: bool,
     /// Whether a node must be replaced.
     pub(crate) is_due: &'p dyn Fn(&str) -> bool,
-    /// The machines that have just stopped joining.
-    pub(crate) settled: &'p [MachineId],
     /// Whether the periodic timers are due.
     pub(crate) tick: bool,
 }
@@ -75,12 +71,10 @@ impl Score {
 pub(super) struct Planner<'a, 'p> {
     pub(super) simulation: &'p mut Simulation<'a>,
     pub(super) inputs: Inputs<'a, 'p>,
-    pub(super) listed: &'p mut Listed,
-    pub(super) held: Held,
+    pub(super) table: &'p mut Assignments,
+    pub(super) orders: &'p mut Orders,
     /// Whether a limit of the fleet policy holds back a pod or a request.
     pub(super) is_limited: bool,
-    /// The machines that the shard has named for purchases. The reader resets it.
-    pub(super) ordered: BTreeSet<MachineId>,
     kept: Vec<Part<'a>>,
     start: usize,
 }
@@ -89,89 +83,32 @@ impl<'a, 'p> Planner<'a, 'p> {
     pub(super) fn new(
         simulation: &'p mut Simulation<'a>,
         inputs: Inputs<'a, 'p>,
-        listed: &'p mut Listed,
+        table: &'p mut Assignments,
+        orders: &'p mut Orders,
     ) -> Self {
         let start = simulation.checkpoint();
         let is_limited = inputs.outcomes.iter().any(|(_, outcome)| matches!(outcome, Outcome::Listed { key, short: true, .. } if inputs.builder.supply.is_limited(key)));
-        Self {
-            simulation,
-            inputs,
-            listed,
-            held: Held::default(),
-            is_limited,
-            ordered: BTreeSet::new(),
-            kept: Vec::new(),
-            start,
-        }
-    }
-
-    /// Places the pods that are about to be evicted. They are real, so they get their room before the virtual pods.
-    ///
-    /// Their nodes were offered because the pods fit around the `earlier` layout, so they are placed around it if possible.
-    /// Any other placement could leave a virtual pod without room, and a machine would be bought to replace the removed one.
-    pub(super) fn place_evicted<'e>(
-        &mut self,
-        earlier: impl Iterator<Item = (&'a PodSet, &'e Vec<Arc<str>>)>,
-    ) {
-        let (simulation, machines) = (&mut *self.simulation, self.inputs.machines);
-        let (cluster, checkpoint) = (simulation.cluster, simulation.checkpoint());
-        let emptied = simulation.vacated.iter().filter_map(|name| cluster.nodes.get(*name));
-        let mut moving =
-            Vec::from_iter(emptied.flat_map(|node| cluster.workload_pods(node).map(move |pod| (pod, node))));
-        moving.retain(|(pod, _)| pod.pod.deletion.is_none() || cluster.awaits_successor(pod));
-        if moving.is_empty() {
-            return;
-        }
-        moving.sort_by_cached_key(|(pod, _)| by_size(pod));
-        let search = |simulation: &Simulation<'a>, pod: &'a PodState| {
-            Search::new(simulation, &pod.template, cluster.replacement_size(pod)).ok()
-        };
-        // Room that breaks a preference is of no use to an evacuation that keeps them.
-        let place = |simulation: &mut Simulation<'a>, pod: &'a PodState, home: Option<&'a NodeState>| {
-            let rules =
-                home.map(|node| preferences::rules(simulation, &pod.pod.spec, node)).unwrap_or_default();
-            search(simulation, pod)?.place(simulation, &|node| {
-                !machines.is_joining(&node.name) && rules.iter().all(|rule| rule.allows(node))
-            })
-        };
-        for (set, nodes) in earlier {
-            let Ok(mut search) = Search::new(simulation, &set.unlabelled, set.unlabelled.size.clone()) else {
-                continue;
-            };
-            for node in nodes.iter().filter_map(|name| cluster.nodes.get(name)) {
-                search.place_on(simulation, node);
-            }
-        }
-        let around = Vec::from_iter(moving.iter().map(|&(pod, source)| place(simulation, pod, Some(source))));
-        simulation.roll_back(checkpoint);
-        let mut around = around.into_iter();
-        moving.retain(|&(pod, _)| {
-            let found = around.next().flatten().zip(search(simulation, pod));
-            !found.is_some_and(|(node, mut search)| search.place_on(simulation, node))
-        });
-        for (pod, source) in moving {
-            [Some(source), None].into_iter().find_map(|home| place(simulation, pod, home));
-        }
+        Self { simulation, inputs, table, orders, is_limited, kept: Vec::new(), start }
     }
 
     /// The sets with the nodes that their pods had in the last plan.
-    pub(super) fn parts(&self, sets: &'a [PodSet], before: &[Vec<Arc<str>>]) -> Vec<Part<'a>> {
-        let nodes = |at: usize| {
-            before
-                .get(at)
-                .into_iter()
-                .flatten()
-                .filter_map(|name| self.simulation.cluster.nodes.get(name))
-                .collect()
-        };
-        sets.iter().enumerate().map(|(at, set)| Part { set, count: set.count, nodes: nodes(at) }).collect()
+    pub(super) fn parts(&self, owner: &Owner, sets: &'a [PodSet]) -> Vec<Part<'a>> {
+        let mut parts =
+            Vec::from_iter(sets.iter().map(|set| Part { set, count: set.count, nodes: Vec::new() }));
+        for Assignment { pod, node, .. } in self.table.of(owner) {
+            if let PodKey::Virtual(at) = pod
+                && let Some(part) = parts.get_mut(*at)
+            {
+                part.nodes.extend(self.simulation.cluster.nodes.get(node));
+            }
+        }
+        parts
     }
 
     /// Whether a node would be released if it held no further virtual pod.
     pub(super) fn is_spare(&self, node: &NodeState) -> bool {
         self.inputs.machines.of_node(&node.name).is_some()
-            && !self.inputs.assigned.contains_key(&node.name)
-            && !self.held.booked.contains_key(&node.name)
+            && !self.table.expects_pods(&node.name)
             && !self.simulation.cluster.has_workload(node)
     }
 
@@ -239,8 +176,8 @@ impl<'a, 'p> Planner<'a, 'p> {
     /// Puts the pods on their earlier nodes, and the others first on nodes that stay anyway, then on empty ones, and
     /// last on those that should go.
     pub(super) fn fill(&mut self, parts: &mut [Part<'a>]) {
-        let (Inputs { machines, movable, is_due, assigned, .. }, order) = (self.inputs, self.order(parts));
-        let (cluster, booked) = (self.simulation.cluster, &self.held.booked);
+        let (Inputs { machines, movable, is_due, .. }, order) = (self.inputs, self.order(parts));
+        let (cluster, table) = (self.simulation.cluster, &*self.table);
         let usable = |node: &NodeState| !machines.is_joining(&node.name);
         for at in &order {
             let Part { set, count, nodes } = &mut parts[*at];
@@ -266,8 +203,7 @@ impl<'a, 'p> Planner<'a, 'p> {
             let rank = |node: &NodeState| match &node.name {
                 name if movable.contains(name) || is_due(name) => 3,
                 name if cluster.has_workload(node)
-                    || assigned.contains_key(name)
-                    || booked.contains_key(name)
+                    || table.expects_pods(name)
                     || machines.of_node(name).is_none() =>
                 {
                     0
@@ -294,21 +230,28 @@ impl<'a, 'p> Planner<'a, 'p> {
         }
     }
 
-    /// Makes the nodes of some parts final, and returns their names.
-    pub(super) fn keep(&mut self, parts: Vec<Part<'a>>) -> Vec<Vec<Arc<str>>> {
-        let names =
-            parts.iter().map(|part| part.nodes.iter().map(|node| node.name.clone()).collect()).collect();
+    /// Makes the nodes of a reservation's parts final. Unlike headroom, a request keeps its nodes as real pods would.
+    pub(super) fn keep(&mut self, owner: Owner, parts: Vec<Part<'a>>) {
+        let mut assignments = Vec::new();
+        for (at, Part { set, nodes, .. }) in parts.iter().enumerate() {
+            for node in nodes {
+                let room = match owner {
+                    Owner::Request(_) => Assignment::expected(self.simulation.cluster, &set.pod, node),
+                    _ => Assignment::of(&set.pod, node),
+                };
+                assignments.push(Assignment { pod: PodKey::Virtual(at), ..room });
+            }
+        }
+        self.table.assign(owner, assignments);
         self.kept.extend(parts);
-        names
     }
 
     /// Leaves only the kept pods in the simulation, for scale-down to plan around.
-    pub(super) fn finish(self) -> Held {
+    pub(super) fn finish(self) {
         self.simulation.roll_back(self.start);
         for Part { set, nodes, .. } in self.kept {
             put_all(self.simulation, &set.unlabelled, &nodes);
         }
-        self.held
     }
 }
 

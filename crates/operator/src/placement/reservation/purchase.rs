@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::PendingState;
-use bigfleet_types::{Group, MachineId, NanoDollars};
+use bigfleet_types::{Group, NanoDollars};
 
 use super::entry::Lack;
 use super::layout::{Inputs, Part, Planner, missing};
 use crate::placement::model::listing::{Row, UnitKey};
-use crate::placement::model::machines::Health;
+use crate::placement::orders::{Buyer, Pick};
 use crate::placement::provisioning::assign::Outcome;
 use crate::placement::provisioning::attempts::Attempt;
 use crate::placement::provisioning::explanation::Wait;
@@ -29,23 +29,22 @@ pub(super) enum Terms {
 }
 
 /// One pod to list: its row, its unit, and its [`Choices::exclusion`].
-type Order = (Arc<Row>, Arc<UnitKey>, u64);
+type Unit = (Arc<Row>, Arc<UnitKey>, u64);
 
 impl<'a> Planner<'a, '_> {
     /// Records whether the machines that have just joined gave these pods room.
-    pub(super) fn judge_purchases(&self, parts: &[Part<'a>], attempt: &mut Attempt) {
-        let Inputs { builder, machines, settled, .. } = self.inputs;
-        for id in settled {
-            let node =
-                machines.all.get(id).and_then(|machine| builder.cluster.nodes.get(machine.node.as_ref()?));
+    pub(super) fn judge_purchases(&self, buyer: &Buyer, parts: &[Part<'a>], attempt: &mut Attempt) {
+        let Inputs { builder, machines, .. } = self.inputs;
+        for order in self.orders.deliveries(buyer) {
+            let machine = machines.all.get(&order.machine);
+            let node = machine.and_then(|machine| builder.cluster.nodes.get(machine.node.as_ref()?));
             let has_helped = node.is_some_and(|node| {
                 parts.iter().flat_map(|part| &part.nodes).any(|own| own.name == node.name)
             });
-            let was_trial =
-                parts.iter().any(|part| builder.rules_out(machines.all.get(id), &part.set.pod.pod.spec));
+            let was_trial = parts.iter().any(|part| builder.rules_out(machine, &part.set.pod.pod.spec));
             attempt.machine_settled(
                 builder.now,
-                id,
+                order,
                 !has_helped && !was_trial && node.is_none_or(|node| self.is_spare(node)),
             );
             if has_helped {
@@ -57,14 +56,15 @@ impl<'a> Planner<'a, '_> {
     /// Lists the pods without room, all of them or none. Returns what they wait for, if there are any.
     pub(super) fn purchase(
         &mut self,
+        buyer: &Buyer,
         parts: &mut [Part<'a>],
         terms: Terms,
         attempt: &mut Attempt,
     ) -> Option<Lack> {
-        let Inputs { builder, machines, .. } = self.inputs;
+        let builder = self.inputs.builder;
         let unknown = parts
             .iter()
-            .filter(|part| !builder.ask(&part.set.pod.pod.spec, &mut self.listed.label_keys))
+            .filter(|part| !builder.ask(&part.set.pod.pod.spec, &mut self.orders.label_keys))
             .count();
         let allowance = usize::try_from(attempt.failures.allowance(builder.now)).unwrap_or(usize::MAX);
         match missing(parts) {
@@ -77,27 +77,18 @@ impl<'a> Planner<'a, '_> {
             }
             _ => {}
         }
-        let mut orders = Vec::new();
+        let mut units = Vec::new();
         let result =
-            self.order(parts).into_iter().try_for_each(|at| self.choose(&mut parts[at], terms, &mut orders));
+            self.order(parts).into_iter().try_for_each(|at| self.choose(&mut parts[at], terms, &mut units));
         let pods = missing(parts);
         let mut worst = result.err().flatten().map(|why| Lack::blocked(pods, &why));
-        orders.truncate(if worst.is_some() && terms == Terms::Atomic { 0 } else { allowance });
-        let listing = &mut self.listed.listing;
-        for equals in orders.chunk_by(|a, b| (&a.1, a.2) == (&b.1, b.2)) {
+        units.truncate(if worst.is_some() && terms == Terms::Atomic { 0 } else { allowance });
+        for equals in units.chunk_by(|a, b| (&a.1, a.2) == (&b.1, b.2)) {
             let (row, key, exclusion) = &equals[0];
-            let at = equals.iter().fold(0, |_, _| listing.add(row, key, *exclusion));
-            let named = builder.supply.verdict(key).into_iter().flat_map(|verdict| &verdict.machines);
-            let named = named.filter_map(|coming| MachineId::parse(&coming.machine_id).ok());
-            if listing.count(key) == equals.len() as u64 {
-                self.ordered.extend(named.clone());
-                attempt.expect(
-                    named.filter(|id| machines.all.get(id).is_none_or(|one| one.health == Health::Joining)),
-                );
-            }
+            let at = equals.iter().fold(0, |_, _| self.orders.order(buyer.clone(), row, key, *exclusion));
             self.is_limited |= terms == Terms::Atomic && builder.supply.is_limited(key);
             let outcome = Outcome::Listed { key: key.clone(), row: at, position: 0, short: true };
-            let lack = match Wait::of(listing, builder.supply, &outcome) {
+            let lack = match Wait::of(&self.orders.listing, builder.supply, &outcome) {
                 Wait::Undecided => Lack::undecided(pods),
                 Wait::Coming(..) => Lack {
                     pods,
@@ -124,7 +115,7 @@ impl<'a> Planner<'a, '_> {
         &mut self,
         part: &mut Part<'a>,
         terms: Terms,
-        orders: &mut Vec<Order>,
+        units: &mut Vec<Unit>,
     ) -> Result<(), Option<String>> {
         let (Inputs { builder, machines, .. }, pod) = (self.inputs, &*part.set.pod);
         if part.nodes.len() == part.count {
@@ -169,27 +160,24 @@ impl<'a> Planner<'a, '_> {
             let is_servable =
                 |key: &Arc<UnitKey>| builder.supply.limit(key).is_none_or(|limit| count(key) < limit);
             let choices = choices.next(&search.topology, |choice| choice.units.iter().any(is_servable))?;
-            let options =
-                || choices.iter().flat_map(|choice| choice.units.iter().map(move |key| (choice, key)));
-            let servable = options().position(|(_, key)| is_servable(key));
-            self.listed.avoided.extend(options().take(servable.unwrap_or(0)).map(|(_, key)| key.clone()));
-            let at = servable.or_else(|| options().position(|(choice, _)| !choice.is_preference));
-            let (choice, key) = options().nth(at.unwrap_or(0)).ok_or_else(String::new)?;
+            let pick = Pick::first(&choices, is_servable).ok_or_else(String::new)?;
+            let Pick { choice, key, .. } = pick;
+            self.orders.pass_over(pick);
             if choice.is_trial {
                 // The others follow once this machine has shown its devices.
                 if terms == Terms::Atomic {
-                    orders.clear();
+                    units.clear();
                 }
-                orders.push((named(&choice.row), key.clone(), exclusion));
+                units.push((named(&choice.row), key.clone(), exclusion));
                 return Err(None);
             }
             // An atomic group must be spread as its pods will be, even while it is refused.
-            if servable.is_some() || terms == Terms::Atomic {
+            if pick.is_servable || terms == Terms::Atomic {
                 search.put(self.simulation, Site::Planned(choice.labels.clone()));
             }
             let (row, count) = counts.entry(key.clone()).or_insert_with(|| (named(&choice.row), 0));
             *count += 1;
-            orders.push((row.clone(), key.clone(), exclusion));
+            units.push((row.clone(), key.clone(), exclusion));
         }
         Ok(())
     }

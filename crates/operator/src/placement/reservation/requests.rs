@@ -10,10 +10,12 @@ use bigfleet_types::UnixNanos;
 use super::entry::{COMING, Entry, Lack, NOT_FOUND};
 use super::layout::{Part, Planner, missing};
 use super::purchase::Terms;
+use crate::io::Uid;
+use crate::placement::assignments::Owner;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
-use crate::placement::model::requests::Importance;
 use crate::placement::model::reservation_objects::Reservation;
 use crate::placement::model::reservations::{ATOMIC, Asked, BOOKING_EXPIRED, FAILED, PROVISIONED};
+use crate::placement::orders::Buyer;
 use crate::placement::scheduling::search::Search;
 
 const ACCEPTED: &str = "Accepted";
@@ -41,13 +43,15 @@ pub(super) fn consumers<'a>(planner: &Planner<'a, '_>) -> BTreeMap<(&'a str, &'a
 
 pub(super) fn plan<'a>(
     planner: &mut Planner<'a, '_>,
-    object: &Reservation,
+    uid: &Uid,
     asked: &'a Asked,
     consumers: &[Consumer<'_>],
     entry: &mut Entry,
 ) {
     let (now, timeout) = (planner.inputs.builder.now, planner.inputs.config.reservation_timeout);
-    let (before, booked) = (std::mem::take(&mut entry.nodes), entry.status.wanted.since(PROVISIONED));
+    let (object, booked) =
+        (&planner.inputs.reservations.objects[uid], entry.status.wanted.since(PROVISIONED));
+    let (owner, buyer) = (Owner::Request(uid.clone()), Buyer::Reservation(uid.clone()));
     if booked.is_some_and(|since| now.since(since) >= timeout) {
         let message = "The room that no pod has taken is no longer reserved.".to_owned();
         return entry.status.tell(now, (BOOKING_EXPIRED, true), "CapacityReservationTimeExpired", message);
@@ -71,7 +75,7 @@ pub(super) fn plan<'a>(
         }
         _ => return,
     };
-    let (checkpoint, mut parts) = (planner.simulation.checkpoint(), planner.parts(sets, &before));
+    let (checkpoint, mut parts) = (planner.simulation.checkpoint(), planner.parts(&owner, sets));
     subtract_consumers(&mut parts, consumers, booked.is_some(), entry);
     planner.place(&mut parts);
     let is_atomic = object.class == ATOMIC;
@@ -91,10 +95,11 @@ pub(super) fn plan<'a>(
             entry.status.tell(now, (PROVISIONED, true), reason, message);
         }
         pods if is_atomic => {
-            planner.judge_purchases(&parts, &mut entry.attempt);
-            let lack = planner.purchase(&mut parts, Terms::Atomic, &mut entry.attempt);
+            planner.judge_purchases(&buyer, &parts, &mut entry.attempt);
+            let lack = planner.purchase(&buyer, &mut parts, Terms::Atomic, &mut entry.attempt);
             wait(now, Some(timeout), entry, lack.unwrap_or_else(|| Lack::undecided(pods)));
-            entry.ordered.append(&mut planner.ordered);
+            let orders = planner.orders.coming(&buyer).chain(planner.orders.deliveries(&buyer));
+            entry.ordered.extend(orders.map(|order| order.machine.clone()));
             // Otherwise a request that cannot be whole would take every node that is bought for another, or for headroom.
             if entry.status.wanted.condition(PROVISIONED).is_none_or(|one| one.reason != COMING) {
                 let machines = planner.inputs.machines;
@@ -112,17 +117,7 @@ pub(super) fn plan<'a>(
             return wait(now, is_final.then_some(Duration::ZERO), entry, lack);
         }
     }
-    for Part { set, nodes, .. } in &parts {
-        let (pod, reason) = (&set.pod.pod, || {
-            format!("the ProvisioningRequest {}/{} has reserved room on it", object.namespace, object.name)
-        });
-        for node in nodes {
-            let (_, highest) =
-                planner.held.booked.entry(node.name.clone()).or_insert_with(|| (reason(), Importance::NONE));
-            *highest = highest.max(pod.spec.priority, planner.simulation.cluster.requests.penalties(pod));
-        }
-    }
-    entry.nodes = planner.keep(parts);
+    planner.keep(owner, parts);
 }
 
 /// Whether a node has just become schedulable, and lacks the pod of a DaemonSet that selects it.

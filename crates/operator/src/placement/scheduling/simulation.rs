@@ -96,6 +96,24 @@ impl<'a> Simulation<'a> {
         self.placed.push((Occupant { spec, site, live: 1, vacated: false, moved: false }, size.clone()));
     }
 
+    /// Runs `place` as if this room were taken too.
+    pub(crate) fn avoiding<T>(
+        &mut self,
+        room: &[(&'a NodeState, Resources)],
+        place: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        for (node, size) in room {
+            let taken = self.taken.entry(&node.name).or_default();
+            *taken = taken.add(size);
+        }
+        let result = place(self);
+        for (node, size) in room {
+            let taken = self.taken.entry(&node.name).or_default();
+            *taken = taken.saturating_sub(size);
+        }
+        result
+    }
+
     /// Records what the next pod that is put on a node takes there.
     pub(crate) fn take(&mut self, node: &'a NodeState, uses: Vec<Use<'a>>) {
         for one in uses {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bigfleet_types::MachineId;
 
 use super::DisruptionController;
+use crate::placement::assignments::Owner;
 use crate::placement::disruption::backlog::describe_wait;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::evacuation::Command;
@@ -17,7 +18,6 @@ use crate::placement::disruption::record::Move;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::machines::{Health, Machine};
 use crate::placement::model::reason::{Cause, Reason};
-use crate::placement::model::reservations::Held;
 
 /// A machine's disposition, and what else the shard is told about it.
 #[derive(Debug)]
@@ -124,21 +124,12 @@ impl DisruptionController {
         if let Some(reason) = context.due.protection(context.now, context.cluster, node) {
             return Some(Disposition::Keep(reason));
         }
-        let expected = if let Some((reason, _)) = context.held.booked.get(&node.name) {
-            Some(reason.to_string())
-        } else if context.assigned.contains_key(&node.name) {
-            Some("a pending pod is expected on it".to_owned())
-        } else if self.lifecycle.offers.is_destination(&node.name) {
-            Some(Obstacle::Destination.to_string())
-        } else {
-            None
-        };
-        let is_spare = context.held.spare.contains(&node.name);
+        let (expected, is_spare) = (self.expected_pods(context, &node.name), context.is_spare(node));
         let is_cordoned = node.schedulable_since.is_none() && !context.due.overrides_cordon(node);
         release(Some(node), expected.is_some() || is_spare).or_else(|| {
             Some(match is_cordoned.then(|| "the node is cordoned".to_owned()).or(expected) {
                 Some(why) => Disposition::Keep(why),
-                None if is_spare => Disposition::Spare(Held::SPARE.to_owned()),
+                None if is_spare => Disposition::Spare("it holds headroom".to_owned()),
                 None if matches!(step, Some(Move::Offered { .. })) => Disposition::Movable,
                 None => Disposition::Keep(
                     self.lifecycle.offers.obstacles.get(&node.name).unwrap_or(&Obstacle::InUse).to_string(),
@@ -147,7 +138,26 @@ impl DisruptionController {
         })
     }
 
-    /// Accepts the proposals for nodes that are still offered after [`Self::plan`]. Returns those nodes.
+    /// Why a node stays for pods that are not bound to it.
+    fn expected_pods(&self, context: DisruptionContext<'_>, node: &str) -> Option<String> {
+        let table = context.table();
+        let request = table.owners(node).find_map(|owner| match owner {
+            Owner::Request(uid) => context.reservations.objects.get(uid),
+            _ => None,
+        });
+        if let Some(request) = request {
+            Some(format!(
+                "the ProvisioningRequest {}/{} has reserved room on it",
+                request.namespace, request.name
+            ))
+        } else if table.importance(node).is_some() {
+            Some("a pending pod is expected on it".to_owned())
+        } else {
+            self.lifecycle.offers.is_destination(context, node).then(|| Obstacle::Destination.to_string())
+        }
+    }
+
+    /// Accepts the proposals for nodes that are still offered after [`Self::offer`]. Returns those nodes.
     pub(crate) fn answer_proposals(&mut self, context: DisruptionContext<'_>) -> Vec<Arc<str>> {
         let mut nodes = Vec::new();
         for (instruction, ids) in std::mem::take(&mut self.proposals) {

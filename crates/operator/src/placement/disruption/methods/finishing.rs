@@ -27,7 +27,7 @@ impl Method for Finishing {
         let mut destinations = BTreeSet::new();
         for node in candidates.into_iter().map(|candidate| candidate.node) {
             if offers.finishing.len() >= limit
-                || offers.is_reserved(&node.name)
+                || context.table().is_destination(&node.name)
                 || destinations.contains(&node.name)
             {
                 continue;
@@ -35,8 +35,8 @@ impl Method for Finishing {
             // The Jobs move too in the simulation, because their successors will need that room.
             let stays =
                 |other: &NodeState| offers.stays(*context, other) && !offers.finishing.contains(&other.name);
-            if let Ok(mut nodes) = move_pods(simulation, *context, node, PlacementStrategy::Fullest, stays) {
-                destinations.append(&mut nodes);
+            if let Ok(moves) = move_pods(simulation, *context, node, PlacementStrategy::Fullest, stays) {
+                destinations.extend(moves.into_iter().map(|(_, destination)| &destination.name));
                 offers.finishing.insert(node.name.clone());
             }
         }

@@ -89,7 +89,7 @@ impl Method for Merging {
 fn unused_nodes<'a>(planner: &Planner<'a, '_>) -> Vec<&'a NodeState> {
     let (context, offers) = (planner.context, &planner.lifecycle.offers);
     let is_new = |name: &str| context.machines.of_node(name).is_some_and(|(_, machine)| !machine.was_used);
-    let unused = offers.empty.iter().filter(|name| is_new(name) && !offers.is_destination(name));
+    let unused = offers.empty.iter().filter(|name| is_new(name) && !offers.is_destination(context, name));
     let unused = unused.filter(|name| context.due.reason(name).is_none());
     unused.filter_map(|name| context.cluster.nodes.get(name)).take(UNUSED_TRIES).collect()
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Offers;
+use crate::placement::assignments::Owner;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::evacuation::Preferences;
 use crate::placement::disruption::obstacle::Obstacle;
-use crate::placement::disruption::relocation::{PlacementStrategy, move_pods};
-use crate::placement::model::cluster::{NodeState, PodState};
+use crate::placement::disruption::relocation::{Moves, PlacementStrategy, move_pods};
+use crate::placement::model::cluster::NodeState;
 use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::is_follower;
@@ -19,64 +20,61 @@ const UNUSED_TRIES: usize = 4;
 impl Offers {
     /// Whether moving pods to a node would prevent its own removal. A node of its pool's minimum is never removed. Nor
     /// is one that a recurring Job needs, so it remains a destination between two runs.
-    pub(super) fn is_unused(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
+    pub(crate) fn is_unused(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         context.is_unused(node)
             && !(context.pools.minimum.contains(&node.name) && context.due.reason(&node.name).is_none())
-            && !(node.jobs.recurring(context.now).is_some() && self.were_reserved.contains(&node.name))
+            && !(node.jobs.recurring(context.now).is_some() && context.table().was_destination(&node.name))
     }
 
     /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
     pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         self.disruptions.of(&node.name).is_none()
-            && (self.is_reserved(&node.name) || !self.is_unused(context, node))
+            && (!self.is_unused(context, node) || context.table().is_destination(&node.name))
             && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))
     }
 
-    /// Places the pods of a node that is being emptied, and reserves and returns their destinations. If need be, any
-    /// node is acceptable, even one that could be removed itself.
+    /// Places the pods of a node that is being emptied. If need be, any node is acceptable, even one that could be removed
+    /// itself.
     ///
     /// # Errors
     /// Fails if a pod has no destination, leaving the simulation unchanged.
-    pub(crate) fn relocate<'a>(
-        &mut self,
+    pub(in crate::placement::disruption) fn relocate<'a>(
+        &self,
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
         node: &'a NodeState,
-        reason: Reason,
-    ) -> Result<BTreeSet<Arc<str>>, Obstacle> {
+    ) -> Result<Moves<'a>, Obstacle> {
         use PlacementStrategy::{Emptiest, Fullest};
         let evacuation = self.disruptions.evacuation(&node.name);
-        let of_pod = |pod: &PodState| {
-            evacuation.map_or(Preferences::Required, |one| one.preferences(context.cluster, pod))
-        };
-        let preferring = || context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
-        let preferences = preferring().map(of_pod).max().unwrap_or(Preferences::Ignored);
-        let anywhere = |simulation: &mut Simulation<'a>, ignores: bool| {
-            let context =
-                DisruptionContext { ignores_preferences: context.ignores_preferences || ignores, ..context };
-            self.place(simulation, context, node, Fullest, reason.is_due())
+        let is_due = evacuation.is_some_and(|one| one.cause.reason.is_due());
+        let anywhere = |simulation: &mut Simulation<'a>| {
+            self.place(simulation, context, node, Fullest, is_due)
                 .or_else(|_| move_pods(simulation, context, node, Fullest, |_| true))
                 .or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true))
         };
-        let destinations = match preferences {
-            Preferences::Ignored => (self.place(simulation, context, node, Fullest, reason.is_due()))
-                .or_else(|_| anywhere(simulation, true)),
-            Preferences::IfPossible => anywhere(simulation, false).or_else(|_| anywhere(simulation, true)),
-            Preferences::Required => anywhere(simulation, false).or_else(|obstacle| {
-                let relaxed = preferring().filter(|pod| of_pod(pod) < Preferences::Required);
-                simulation.indifferent.extend(relaxed.map(|pod| &**pod.workload()));
-                let result = if simulation.indifferent.is_empty() {
-                    Err(obstacle)
-                } else {
-                    anywhere(simulation, false)
-                };
-                simulation.indifferent.clear();
-                result
-            }),
-        }?;
-        self.changed.extend(destinations.iter().cloned());
-        self.reserved.extend(destinations.iter().map(|node| (node.clone(), false)));
-        Ok(destinations)
+        let preferring = context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
+        let of_pod =
+            |pod| evacuation.map_or(Preferences::Required, |one| one.preferences(context.cluster, pod));
+        let preferences = Vec::from_iter(preferring.map(|pod| (&**pod.workload(), of_pod(pod))));
+        let is_any_kept = preferences.iter().any(|(_, kind)| *kind != Preferences::Ignored);
+        let first = match is_any_kept {
+            true => anywhere(simulation),
+            false => self.place(simulation, context, node, Fullest, is_due),
+        };
+        first.or_else(|obstacle| {
+            let relaxed = preferences.iter().filter(|(_, kind)| *kind != Preferences::Required);
+            simulation.indifferent.extend(relaxed.map(|(workload, _)| *workload));
+            // Other pods may prefer to avoid one that has no preference of its own.
+            if preferences.iter().all(|(_, kind)| *kind != Preferences::Required) {
+                simulation
+                    .indifferent
+                    .extend(context.cluster.workload_pods(node).map(|pod| &**pod.workload()));
+            }
+            let is_same = is_any_kept && simulation.indifferent.is_empty();
+            let result = if is_same { Err(obstacle) } else { anywhere(simulation) };
+            simulation.indifferent.clear();
+            result
+        })
     }
 
     /// Places a node's pods on nodes that stay, or else also on its targets or unused nodes. With `as_due` that may cost anything,
@@ -88,7 +86,7 @@ impl Offers {
         node: &'a NodeState,
         strategy: PlacementStrategy,
         as_due: bool,
-    ) -> Result<BTreeSet<Arc<str>>, Obstacle> {
+    ) -> Result<Moves<'a>, Obstacle> {
         // A due node that has to wait must not get a new machine under another reason.
         let is_waiting = !as_due && context.due.reason(&node.name).is_some();
         let targets = self.disruptions.targets_of(&node.name);
@@ -126,10 +124,9 @@ impl Offers {
         }
         // A node with nothing but headroom stays in any case, and may have more room than that needs. The scheduler
         // prefers it for every pod, so all must fit there.
-        if !context.held.spare.is_empty() {
-            let is_spare = |other: &NodeState| {
-                context.held.spare.contains(&other.name) && context.due.reason(&other.name).is_none()
-            };
+        if !context.reservations.asked.is_empty() {
+            let is_spare =
+                |other: &NodeState| context.is_spare(other) && context.due.reason(&other.name).is_none();
             let accepts = |other: &NodeState| is_spare(other) && !is_for_another(other);
             result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
         }
@@ -161,9 +158,6 @@ impl Offers {
         node: &NodeState,
         as_due: bool,
     ) -> Vec<&'a Arc<str>> {
-        if self.empty.is_empty() && self.were_reserved.is_empty() {
-            return Vec::new();
-        }
         let (cluster, penalty) = (context.cluster, context.penalties(node).interruption);
         let limit = match context.cost(&node.name, penalty) {
             _ if as_due => i64::MAX,
@@ -174,8 +168,12 @@ impl Offers {
         let needed = needed.reduce(|sum, size| sum.add(&size)).unwrap_or_default();
         let is_free =
             |name: &&Arc<str>| !self.disruptions.is_target(name) && context.due.reason(name).is_none();
-        let unused = self.empty.union(&self.were_reserved).filter(is_free);
+        let table = context.table();
+        let mut unused = BTreeSet::from_iter(&self.empty);
+        unused.extend(table.all(Owner::is_move).map(|one| &one.node));
         let mut ranked: Vec<_> = unused
+            .into_iter()
+            .filter(is_free)
             .filter_map(|name| {
                 let other = cluster.nodes.get(name).filter(|other| context.is_unused(other))?;
                 // The next Job would take part of its room, so it becomes a destination only while a Job runs there.
@@ -186,7 +184,7 @@ impl Offers {
                 let cost = context.cost(name, penalty).map(|cost| cost.nano()).or(as_due.then_some(limit));
                 let cost = cost.filter(|cost| *cost <= limit)?;
                 // The cheapest are usually the smallest, so those that hold all the pods come first.
-                Some(((!other.free.covers(&needed), !self.were_reserved.contains(name), cost), &other.name))
+                Some(((!other.free.covers(&needed), !table.was_destination(name), cost), &other.name))
             })
             .collect();
         ranked.sort_unstable();
