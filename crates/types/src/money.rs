@@ -35,8 +35,8 @@ impl NanoDollars {
 
     /// Wraps an amount in nano-dollars. Negative amounts become zero.
     #[must_use]
-    pub fn from_nano(nano: i64) -> Self {
-        Self(nano.max(0))
+    pub const fn from_nano(nano: i64) -> Self {
+        Self(if nano > 0 { nano } else { 0 })
     }
 
     /// The amount in nano-dollars.

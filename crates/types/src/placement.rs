@@ -57,6 +57,9 @@ pub struct UnitDemand {
     /// With `max_effective_cost`: whether the units are spare room. Such a row never passes a policy limit, and other
     /// rows may use its joining machines.
     pub headroom: bool,
+    /// With `max_effective_cost`: whether the replaced nodes are not in the row's pool. Such a row never passes that
+    /// pool's limits.
+    pub grows_pool: bool,
     /// Whether the scheduler will put the pods where they are planned. Otherwise plans leave it some slack.
     pub steered: bool,
     /// What further DaemonSets request on some machines.

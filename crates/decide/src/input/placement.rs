@@ -24,6 +24,7 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     demand.never_preempts = need.take("neverPreempts", Node::boolean).unwrap_or_default();
     demand.atomic = need.take("atomic", Node::boolean).unwrap_or_default();
     demand.headroom = need.take("headroom", Node::boolean).unwrap_or_default();
+    demand.grows_pool = need.take("growsPool", Node::boolean).unwrap_or_default();
     demand.steered = need.take("steered", Node::boolean).unwrap_or_default();
     demand.conditional_overhead =
         need.take("conditionalOverhead", |node| node.each(|_, node| overhead(node))).unwrap_or_default();
@@ -34,6 +35,9 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     let needs_units =
         |member| Err(Refused::at(member, "has no effect on a plain need; add units or byUnits"));
     match by_units {
+        _ if demand.grows_pool && demand.max_effective_cost.is_none() => {
+            Err(Refused::at("growsPool", "has no effect without maxEffectiveCost; add that"))
+        }
         _ if demand.headroom && demand.max_effective_cost.is_none() => {
             Err(Refused::at("headroom", "has no effect without maxEffectiveCost; add that"))
         }
@@ -107,6 +111,7 @@ pub(super) fn merge(first: Option<&mut UnitDemand>, other: Option<UnitDemand>) -
     if first.units.len() + other.units.len() > MAX_UNITS {
         return refuse(&format!("and together they have more than {MAX_UNITS} units"));
     }
+    first.grows_pool |= other.grows_pool;
     first.steered &= other.steered;
     first.overhead = first.overhead.max(&other.overhead);
     first.units.extend(other.units);

@@ -30,6 +30,8 @@ pub(super) struct UnitDemandView {
     headroom: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     steered: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    grows_pool: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     conditional_overhead: Vec<Value>,
 }
@@ -70,6 +72,7 @@ pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
         atomic: demand.atomic,
         headroom: demand.headroom,
         steered: demand.steered,
+        grows_pool: demand.grows_pool,
         conditional_overhead: demand.conditional_overhead.iter().map(overhead).collect(),
     }
 }

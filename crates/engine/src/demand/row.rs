@@ -89,6 +89,10 @@ impl Row {
         self.units.as_ref().is_some_and(|demand| demand.headroom)
     }
 
+    pub(crate) fn grows_pool(&self) -> bool {
+        self.units.as_ref().is_some_and(|demand| demand.grows_pool)
+    }
+
     /// The dimensions of the extended resources that the row requests.
     pub(crate) fn requested(&self, dimensions: &Dimensions) -> DimensionSet {
         let Some(demand) = &self.units else {

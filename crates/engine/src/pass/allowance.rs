@@ -28,7 +28,7 @@ struct Spending {
     pools: Vec<PoolAccount>,
     /// The index in `pools` of the pool of the row that is being packed.
     pool: Option<usize>,
-    /// Whether the row may pass a limit by one machine while that holds back no pod.
+    /// Whether the row may pass a limit of its pool by one machine while that holds back no pod.
     may_surge: bool,
     /// The accounts of the clusters that it has taken victims from.
     victims: SmallVec<[(ClusterIx, Account); 1]>,
@@ -271,7 +271,7 @@ impl Pass<'_> {
             fleet: budgets.fleet.clone(),
             pools: Vec::new(),
             pool: None,
-            may_surge,
+            may_surge: may_surge && !row.grows_pool(),
             victims: SmallVec::new(),
             floors_only: budgets.floors_only,
             refusal: None,

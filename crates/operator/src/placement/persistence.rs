@@ -27,7 +27,7 @@ impl Placement {
             self.pools.valid_specs.entry(name.clone()).or_insert_with(|| spec.clone());
         }
         self.cluster.daemon_sets.restore(&saved.daemon_sets);
-        self.disruption.holds().restore(&saved.setbacks, &saved.backoffs);
+        self.disruption.holds().restore(&saved.holds);
         self.disruption.restore(&saved.disruption);
         let own = std::mem::replace(&mut self.due.revisions, saved.revisions.clone());
         if self.due.revisions.extend(&own) {

@@ -90,6 +90,7 @@ impl Extension {
             row.max_effective_cost = demand.max_effective_cost.map(|cost| cost.dollars());
             (row.never_preempts, row.steered) = (demand.never_preempts, demand.steered);
             (row.atomic, row.headroom) = (demand.atomic, demand.headroom);
+            row.grows_pool = demand.grows_pool;
             row.conditional_overhead = demand.conditional_overhead.iter().map(Into::into).collect();
         }
         row.pending_pods = self.pending_pods.try_into().unwrap_or(i64::MAX);

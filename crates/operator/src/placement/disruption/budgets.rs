@@ -1,7 +1,6 @@
 //! Limits how many nodes are emptied at once. Replacements start slowly, so that a bad change does not spread.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bigfleet_types::UnixNanos;
 
@@ -11,7 +10,7 @@ use super::obstacle::Obstacle;
 use super::record::{Disruption, Disruptions};
 use crate::placement::model::machines::Binding;
 use crate::placement::model::policy::Limit;
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::{Reason, Rollout};
 
 #[derive(Debug, Default)]
 pub(super) struct Budgets {
@@ -19,13 +18,13 @@ pub(super) struct Budgets {
     limits: Vec<Limit>,
     /// Those that count the nodes of one pool, or with an empty name those of none.
     by_pool: BTreeMap<String, Vec<Limit>>,
-    /// How many nodes may be replaced at once for a reason, after a slow start.
-    widths: BTreeMap<Reason, usize>,
+    /// How many nodes may be replaced at once, after a slow start.
+    widths: BTreeMap<Rollout, usize>,
 }
 
-/// Until when replacements for a reason wait, because the last ones have failed.
-pub(super) fn backoff(holds: &Holds, now: UnixNanos, reason: Reason) -> Option<UnixNanos> {
-    holds.backoff(reason).map(|(_, until)| until).filter(|until| now < *until)
+/// Until when a rollout waits, because its last replacements have failed.
+pub(super) fn backoff(holds: &Holds, now: UnixNanos, rollout: &Rollout) -> Option<UnixNanos> {
+    holds.backoff(rollout).map(|(_, until)| until).filter(|until| now < *until)
 }
 
 impl Budgets {
@@ -92,18 +91,16 @@ impl Budgets {
             record.is_replacement() && record.purchase().is_none_or(|purchase| purchase.limit.is_none())
         });
         let is_full = |nodes: usize, reasons: &[Reason], pool: Option<&str>| {
-            let others = disruptions.active().filter(|(other, _)| other.is_none_or(|other| &**other != node));
-            let preparing =
-                disruptions.all().filter(|record| !has_machine && Disruption::is_preparing(record));
-            let all = others.chain(
-                preparing.map(|record| (record.sources.first().map(|(node, _)| node), record.cause.reason)),
-            );
+            let others =
+                disruptions.active().filter(|(other, ..)| other.is_none_or(|other| &**other != node));
+            let preparing = disruptions.all().filter(|record| !has_machine && record.is_preparing());
+            let all = others.map(|(_, reason, record)| (reason, record));
+            let all = all.chain(preparing.map(|record| (record.cause.reason, record)));
             let is_in_pool =
-                |(other, pool): (&Arc<str>, &str)| context.pool(other).unwrap_or_default() == pool;
-            all.filter(|(other, reason)| reasons.contains(reason) && other.zip(pool).is_none_or(is_in_pool))
-                .count()
-                >= nodes
+                |record: &Disruption| pool.zip(record.pool.as_deref()).is_none_or(|(pool, own)| pool == own);
+            all.filter(|(reason, record)| reasons.contains(reason) && is_in_pool(record)).count() >= nodes
         };
+        let rollout = context.rollout(node, reason);
         let mut limits = self.of(context, node, reason);
         if reason.is_due() && context.is_mass_failure() {
             Err(Obstacle::MassFailure)
@@ -111,26 +108,26 @@ impl Budgets {
             Err(Obstacle::Budget(reason, limit.nodes))
         } else if !reason.is_due() {
             Ok(())
-        } else if let Some(until) = backoff(holds, context.now, reason) {
+        } else if let Some(until) = backoff(holds, context.now, &rollout) {
             Err(Obstacle::Backoff(reason, until))
-        } else if is_full(self.width(holds, reason), &[reason], None) {
+        } else if is_full(self.width(holds, &rollout), &[reason], rollout.pool.as_deref()) {
             Err(Obstacle::Unproven)
         } else {
             Ok(())
         }
     }
 
-    fn width(&self, holds: &Holds, reason: Reason) -> usize {
-        let is_unproven = reason == Reason::Drifted || holds.backoff(reason).is_some();
-        self.widths.get(&reason).copied().unwrap_or(if is_unproven { 1 } else { usize::MAX })
+    fn width(&self, holds: &Holds, rollout: &Rollout) -> usize {
+        let is_unproven = rollout.reason == Reason::Drifted || holds.backoff(rollout).is_some();
+        self.widths.get(rollout).copied().unwrap_or(if is_unproven { 1 } else { usize::MAX })
     }
 
     /// Allows one more replacement at a time, after one has worked.
-    pub(super) fn widen(&mut self, holds: &Holds, reason: Reason) {
-        self.widths.insert(reason, self.width(holds, reason).saturating_add(1));
+    pub(super) fn widen(&mut self, holds: &Holds, rollout: &Rollout) {
+        self.widths.insert(rollout.clone(), self.width(holds, rollout).saturating_add(1));
     }
 
-    pub(super) fn restart_slowly(&mut self, reason: Reason) {
-        self.widths.remove(&reason);
+    pub(super) fn restart_slowly(&mut self, restarts: impl Fn(&Rollout) -> bool) {
+        self.widths.retain(|rollout, _| !restarts(rollout));
     }
 }

@@ -1,6 +1,7 @@
 //! The inputs of every scale-down decision.
 
 use std::cell::{Ref, RefCell};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{MachineId, NanoDollars, PenaltyBucket, UnixNanos};
@@ -15,7 +16,7 @@ use crate::placement::model::machines::Machines;
 use crate::placement::model::outages::MassFailure;
 use crate::placement::model::policy::DisruptionPolicy;
 use crate::placement::model::pools::Pools;
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::{Reason, Rollout};
 use crate::placement::model::requests::Penalties;
 use crate::placement::model::reservations::Reservations;
 
@@ -47,6 +48,27 @@ impl<'a> DisruptionContext<'a> {
 
     pub(crate) fn pool_of_machine(&self, id: &MachineId) -> Option<&'a str> {
         self.machines.all.get(id)?.pool_in_force(self.pools)
+    }
+
+    /// The value of [`Rollout::pool`] for a node.
+    pub(super) fn rollout_pool(&self, node: &str) -> Option<Arc<str>> {
+        let pool = || self.machines.of_node(node).and_then(|(_, machine)| machine.pool.clone());
+        self.pools.were_used.then(|| pool().unwrap_or_default())
+    }
+
+    pub(super) fn rollout(&self, node: &str, reason: Reason) -> Rollout {
+        Rollout { reason, pool: self.rollout_pool(node) }
+    }
+
+    /// The weight of a node's pool. A pool with fixed replicas is never chosen by weight, so it has none.
+    pub(super) fn weight(&self, node: &str) -> Option<i64> {
+        self.pools.get(self.pool(node)).filter(|pool| !pool.spec.is_static).map(|pool| pool.spec.weight)
+    }
+
+    /// Whether the pool of one node has a higher weight than that of another.
+    pub(super) fn is_preferred(&self, node: &str, other: &str) -> bool {
+        self.pools.have_weights()
+            && self.weight(node).zip(self.weight(other)).is_some_and(|(own, other)| own > other)
     }
 
     pub(crate) fn policy(&self, node: &str) -> &'a DisruptionPolicy {

@@ -29,6 +29,7 @@ use crate::placement::model::io::{Effect, Stats};
 use crate::placement::model::reason::Reason;
 use crate::placement::model::supply::Supply;
 use crate::placement::orders::Orders;
+use crate::placement::pools::Statuses;
 use crate::placement::provisioning::assign::{Offered, Outcomes};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
@@ -280,6 +281,7 @@ impl DisruptionController {
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
         builder: RequirementBuilder<'a>,
+        statuses: &Statuses,
         orders: &mut Orders,
         tick: bool,
     ) {
@@ -293,7 +295,7 @@ impl DisruptionController {
         self.lifecycle.accept_deliveries(simulation, context);
         self.lifecycle.review_targets(simulation, context);
         if scan {
-            self.scan(simulation, context, builder, &mut orders.label_keys);
+            self.scan(simulation, context, builder, statuses, &mut orders.label_keys);
         }
         self.lifecycle.offers.assert_consistent(simulation, context);
     }
@@ -321,13 +323,10 @@ impl DisruptionController {
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
         builder: RequirementBuilder<'a>,
+        statuses: &Statuses,
         label_keys: &mut BTreeSet<String>,
     ) {
-        let has_node = |reason: &Reason| context.due.nodes.values().any(|(own, _)| own == reason);
-        for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due() && !has_node(reason)) {
-            self.lifecycle.offers.restart_slowly(reason);
-            self.lifecycle.offers.successors.finish_rollout(context.now, reason);
-        }
+        self.lifecycle.offers.finish_rollouts(context);
         let Self { lifecycle, backlog, queue, next_pass, .. } = self;
         let offers = &mut lifecycle.offers;
         if queue.is_empty() {
@@ -372,8 +371,16 @@ impl DisruptionController {
         .collect();
         let were_finishing =
             candidates.iter().filter_map(|one| offers.finishing.take(&one.node.name)).collect();
-        let mut planner =
-            Planner { context, builder, simulation, lifecycle, label_keys, were_finishing, next_pass };
+        let mut planner = Planner {
+            context,
+            builder,
+            statuses,
+            simulation,
+            lifecycle,
+            label_keys,
+            were_finishing,
+            next_pass,
+        };
         for method in METHODS {
             method.plan(&mut planner, candidates.iter_mut().filter(|one| method.selects(one)).collect());
             let disruptions = &planner.lifecycle.offers.disruptions;
@@ -415,14 +422,14 @@ impl DisruptionController {
     }
 }
 
-/// Lowest reclamation penalty first, then the highest saving for each eviction, then the least used.
+/// The lowest weight of the pool first, then the lowest reclamation penalty, then the highest saving for each eviction, then the least used.
 fn in_order(context: DisruptionContext<'_>, mut nodes: Vec<&NodeState>) -> VecDeque<Arc<str>> {
     nodes.sort_by_cached_key(|node| {
         let penalties = context.penalties(node);
         let used = (node.used.get("cpu"), node.used.get("memory"));
         let pods = i64::try_from(context.cluster.workload_pods(node).count()).unwrap_or(i64::MAX).max(1);
         let saving = context.cost(&node.name, penalties.interruption).map(|cost| cost.nano() / pods);
-        (penalties.reclamation, Reverse(saving), used)
+        (context.weight(&node.name), penalties.reclamation, Reverse(saving), used)
     });
     nodes.into_iter().map(|node| node.name.clone()).collect()
 }

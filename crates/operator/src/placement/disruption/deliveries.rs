@@ -32,7 +32,7 @@ pub(super) enum Judgement {
     Unused,
 }
 
-/// How the two kinds of replacement differ.
+/// How the kinds of replacement differ.
 #[derive(Debug, Clone, Copy)]
 struct Goal {
     /// Whether the new machines are kept only if they cost less.
@@ -58,9 +58,14 @@ impl Goal {
         awaits_source: false,
         without_room: Judgement::Unused,
     };
+    const RETURN: Self = Self { must_save: false, ..Self::SAVING };
 
-    fn of(reason: Reason) -> Self {
-        if reason.is_due() { Self::RENEWAL } else { Self::SAVING }
+    fn of(cause: Cause) -> Self {
+        match cause {
+            _ if cause.reason.is_due() => Self::RENEWAL,
+            _ if cause.is_return => Self::RETURN,
+            _ => Self::SAVING,
+        }
     }
 
     fn moves(self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
@@ -74,16 +79,16 @@ fn existing<'a>(context: DisruptionContext<'a>, names: &[Arc<str>]) -> Vec<&'a N
 }
 
 /// The cause of a replacement, with its hourly saving if all prices are known.
-pub(super) fn cause(
+pub(super) fn with_saving(
     context: DisruptionContext<'_>,
-    reason: Reason,
+    cause: Cause,
     sources: &[Arc<str>],
     targets: &[Arc<str>],
 ) -> Cause {
     let price = |node: &Arc<str>| Some(context.machines.of_node(node)?.1.price()?.nano());
     let sum = |nodes: &[Arc<str>]| nodes.iter().map(price).sum::<Option<i64>>();
-    let prices = sum(sources).zip(sum(targets)).filter(|_| Goal::of(reason).must_save);
-    Cause { reason, saving: prices.map(|(before, after)| NanoDollars::from_nano((before - after).max(0))) }
+    let prices = sum(sources).zip(sum(targets)).filter(|_| Goal::of(cause).must_save);
+    Cause { saving: prices.map(|(before, after)| NanoDollars::from_nano((before - after).max(0))), ..cause }
 }
 
 /// The node of a delivered machine, unless it has not joined or is due itself.
@@ -98,7 +103,7 @@ pub(super) fn is_needed(context: DisruptionContext<'_>, nodes: &[Arc<str>], purp
         context.cluster.has_workload(node)
             && match purpose {
                 Purpose::Due(_) => context.due.reason(&node.name).is_some(),
-                Purpose::HalfCost | Purpose::Merge => node.schedulable_since.is_some(),
+                Purpose::HalfCost | Purpose::Merge | Purpose::Return => node.schedulable_since.is_some(),
             }
     };
     nodes.iter().all(|name| context.cluster.nodes.get(name).is_some_and(is_needed))
@@ -115,6 +120,7 @@ fn cost(context: DisruptionContext<'_>, record: &Disruption, nodes: &[Arc<str>])
 pub(super) fn has_lost_its_saving(context: DisruptionContext<'_>, record: &Disruption) -> bool {
     let costs = || cost(context, record, &record.names()).zip(cost(context, record, &record.targets));
     record.cause.reason == Reason::Cheaper
+        && Goal::of(record.cause).must_save
         && !record.targets.is_empty()
         && matches!(record.stage, Stage::Moving { has_begun: false, .. })
         && costs().is_some_and(|(before, after)| after >= before)
@@ -132,7 +138,7 @@ pub(super) fn judge_delivery<'a>(
     offers: &Offers,
     record: &Disruption,
 ) -> Judgement {
-    let Some(purchase) = record.purchase().filter(|_| Goal::of(record.cause.reason).must_save) else {
+    let Some(purchase) = record.purchase().filter(|_| Goal::of(record.cause).must_save) else {
         return Judgement::Continue;
     };
     let sources = existing(context, &record.names());
@@ -158,7 +164,7 @@ pub(super) fn judge_progress(
     offers: &Offers,
     record: &mut Disruption,
 ) -> Judgement {
-    let (goal, is_used) = (Goal::of(record.cause.reason), is_any_target_used(context, record));
+    let (goal, is_used) = (Goal::of(record.cause), is_any_target_used(context, record));
     let is_shared = record.targets.iter().any(|node| offers.disruptions.is_target(node));
     // The old Node of a reused host stays Ready for a while, and then is not until the new kubelet has started.
     let is_unready = |node: &Arc<str>| {
@@ -176,7 +182,9 @@ pub(super) fn judge_progress(
     let lacks_room = remaining().any(|(node, _)| offers.lacks_room(node));
     // An underused node is offered because its pods fit without an unused node, and its drain may take long.
     let needs_no_target = |step: &Move| {
-        !is_used && goal.must_save && step.cause().is_some_and(|cause| cause.reason == Reason::Underused)
+        !is_used
+            && !goal.ends_with_cause
+            && step.cause().is_some_and(|cause| cause.reason == Reason::Underused)
     };
     if remaining().all(|(_, step)| needs_no_target(step)) {
         Judgement::Served

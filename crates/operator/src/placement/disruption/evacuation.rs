@@ -19,7 +19,7 @@ use super::successors::Successors;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::DeploymentRestart;
-use crate::placement::model::reason::Cause;
+use crate::placement::model::reason::{Cause, Rollout};
 use crate::placement::provisioning::assign::{Outcome, Outcomes};
 use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::simulation::Simulation;
@@ -109,6 +109,7 @@ struct Restarted {
 pub(super) struct Evacuation {
     pub(super) machine: MachineId,
     pub(super) cause: Cause,
+    pub(super) rollout: Rollout,
     pub(super) state: DrainState,
     /// Whether the node had already been drained for an interruption.
     pub(super) follows_interruption: bool,
@@ -160,11 +161,12 @@ fn may_take_new_node(context: DisruptionContext<'_>, outcomes: &Outcomes<'_>) ->
 }
 
 impl Evacuation {
-    pub(super) fn new(context: DisruptionContext<'_>, machine: MachineId, cause: Cause) -> Self {
+    pub(super) fn new(context: DisruptionContext<'_>, node: &str, machine: MachineId, cause: Cause) -> Self {
         let (now, (workloads, permitted)) = (context.now, Default::default());
         Self {
             machine,
             cause,
+            rollout: context.rollout(node, cause.reason),
             restarted: None,
             shutdown: None,
             state: DrainState::Cordoning,
@@ -246,7 +248,7 @@ impl Evacuation {
     fn follow_rollout(&mut self, context: DisruptionContext<'_>, successors: &mut Successors) {
         let Some(Restarted { name, workload, at, .. }) = self.restarted.take() else { return };
         for new in context.cluster.workloads.family(&workload).filter(|other| **other != workload) {
-            successors.follow(context, new, name.clone(), self.cause.reason, at);
+            successors.follow(context, new, name.clone(), &self.rollout, at);
         }
     }
 
@@ -308,9 +310,8 @@ impl Evacuation {
         let pods = pods_to_move(cluster, node);
         let is_starting = self.workloads.keys().any(|workload| rounds.is_open(workload));
         let replicas = pods.chunk_by(|a, b| a.template.id == b.template.id).next();
-        let obstacle = replicas
-            .filter(|_| !self.is_remedy)
-            .and_then(|next| successors.of_replicas(next, self.cause.reason));
+        let obstacle =
+            replicas.filter(|_| !self.is_remedy).and_then(|next| successors.of_replicas(next, &self.rollout));
         self.is_queued = obstacle.as_ref().is_some_and(Obstacle::is_queue);
         if is_starting
             || self.is_queued

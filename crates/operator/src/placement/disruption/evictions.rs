@@ -21,7 +21,7 @@ use crate::placement::assignments::{Assignment, Owner, Tier};
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::{Effect, PodEvent};
 use crate::placement::model::machines::Binding;
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::Rollout;
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -89,12 +89,12 @@ impl Evictions {
         )
     }
 
-    /// Returns the reasons of the rollouts whose moved pods have just stopped being Ready.
+    /// Returns the rollouts whose moved pods have just stopped being Ready.
     pub(super) fn check_successors(
         &self,
         context: DisruptionContext<'_>,
         offers: &mut Offers,
-    ) -> BTreeSet<Reason> {
+    ) -> BTreeSet<Rollout> {
         offers.successors.update(context, &self.rounds)
     }
 
@@ -125,7 +125,7 @@ impl Evictions {
             };
             later.remove(&*name);
             let harm = overdue.iter().find(|(workload, _)| evacuation.workloads.contains_key(workload));
-            let (harm, reason) = (harm.map(|(_, harm)| *harm), evacuation.cause.reason);
+            let harm = harm.map(|(_, harm)| *harm);
             let room = match reason_to_cancel(context, &mut offers.holds, node, evacuation, harm) {
                 Some(why) => Err(why),
                 None => Ok(take_room(simulation, context, offers, node, &later)),
@@ -150,9 +150,10 @@ impl Evictions {
             let (cancelled, is_failure) = match step {
                 Step::Wait => continue,
                 Step::Evict(pods) => {
+                    let rollout = evacuation.rollout.clone();
                     for pod in pods.iter().filter_map(|uid| context.cluster.pods.get(uid)) {
                         offers.holds.count_move(context.now, context.cluster, pod);
-                        offers.successors.evict(context, pod, reason);
+                        offers.successors.evict(context, pod, &rollout);
                     }
                     commands.push(Command::Evict { node: name, pods });
                     continue;

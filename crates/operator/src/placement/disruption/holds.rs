@@ -1,5 +1,7 @@
 //! The table of everything that is not tried again for now, and until when.
 
+pub(crate) mod saved;
+
 use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -14,7 +16,7 @@ use super::obstacle::Obstacle;
 use super::protection;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::Rollout;
 use crate::placement::model::workloads::serves;
 
 /// How long a failed node and a much-moved workload are left alone, and the longest back-off.
@@ -24,8 +26,6 @@ const FIRST_BACKOFF: Duration = Duration::from_secs(300);
 const UNOBSERVED_HARM: Duration = Duration::from_secs(24 * 3600);
 /// How long a refusal lasts if the shard does not report new stock.
 const LONGEST_REFUSAL: Duration = Duration::from_secs(600);
-/// The limit keeps the saved state small.
-const MAX_SAVED_WORKLOADS: usize = 1000;
 /// Moves are counted in millionths of the workload, because its size may change between them.
 const WHOLE: u32 = 1_000_000;
 const MAX_MOVES: u32 = 3 * WHOLE;
@@ -93,10 +93,11 @@ impl Demand {
 pub(super) enum Scope {
     Node(Arc<str>),
     Workload(Uid),
-    /// All replacements for a reason.
-    Reason(Reason),
-    /// All requests with these requirements.
-    Profile(Fingerprint),
+    /// The requests for a node in a pool, or without pools.
+    Request(Arc<str>, Option<Arc<str>>),
+    Rollout(Rollout),
+    /// All requests with these requirements in a pool, or without pools.
+    Profile(Fingerprint, Option<Arc<str>>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -243,26 +244,30 @@ impl Holds {
         Some(Obstacle::Held(why, Some(until)))
     }
 
-    /// How many replacements for a reason have failed in a row, and until when the next one waits.
-    pub(super) fn backoff(&self, reason: Reason) -> Option<(u32, UnixNanos)> {
-        self.find(
-            &Scope::Reason(reason),
-            |why| if let Why::Backoff(count) = why { Some(*count) } else { None },
-        )
+    /// How many replacements of a rollout have failed in a row, and until when the next one waits.
+    pub(super) fn backoff(&self, rollout: &Rollout) -> Option<(u32, UnixNanos)> {
+        let read = |why: &Why| if let Why::Backoff(count) = why { Some(*count) } else { None };
+        let of_all_pools =
+            || self.find(&Scope::Rollout(Rollout { reason: rollout.reason, pool: None }), read);
+        self.find(&Scope::Rollout(rollout.clone()), read).or_else(of_all_pools)
     }
 
     /// Counts a failed replacement, and returns the wait. One machine may fail by chance and costs only money, so the
     /// first failure causes no wait unless it `has_harmed` pods.
-    pub(super) fn back_off(&mut self, now: UnixNanos, reason: Reason, has_harmed: bool) -> Duration {
-        let before = self.backoff(reason).map_or(0, |(failures, _)| failures);
+    pub(super) fn back_off(&mut self, now: UnixNanos, rollout: &Rollout, has_harmed: bool) -> Duration {
+        let before = self.backoff(rollout).map_or(0, |(failures, _)| failures);
         let failures = before.saturating_add(1).max(1 + u32::from(has_harmed));
         let wait = failures.checked_sub(2).map(|attempt| exponential(FIRST_BACKOFF, LONG_HOLD, attempt));
-        self.put(Scope::Reason(reason), Why::Backoff(failures), now.after(wait.unwrap_or_default()));
+        self.put(
+            Scope::Rollout(rollout.clone()),
+            Why::Backoff(failures),
+            now.after(wait.unwrap_or_default()),
+        );
         wait.unwrap_or_default()
     }
 
-    pub(super) fn end_backoff(&mut self, reason: Reason) {
-        self.0.remove(&Scope::Reason(reason));
+    pub(super) fn end_backoffs(&mut self, ends: impl Fn(&Rollout) -> bool) {
+        self.0.retain(|scope, _| !matches!(scope, Scope::Rollout(rollout) if ends(rollout)));
     }
 
     /// Ends the holds that a rollout may have caused: of harmed workloads only those that `ends` selects.
@@ -291,12 +296,12 @@ impl Holds {
             .is_some()
     }
 
-    /// Makes a refusal of a profile apply to a node that has the same requirements, with the same end.
-    pub(super) fn share_refusal(&mut self, profile: Fingerprint, node: &Arc<str>, demand: &Demand) {
+    /// Makes a refusal of a profile apply to a request that has the same requirements, with the same end.
+    pub(super) fn share_refusal(&mut self, profile: Scope, request: Scope, demand: &Demand) {
         let implying =
             |why: &Why| matches!(why, Why::Refused(one) if one.implies(demand)).then(|| why.clone());
-        if let Some((why, until)) = self.find(&Scope::Profile(profile), implying) {
-            self.put(Scope::Node(node.clone()), why, until);
+        if let Some((why, until)) = self.find(&profile, implying) {
+            self.put(request, why, until);
         }
     }
 
@@ -321,86 +326,22 @@ impl Holds {
     pub(crate) fn end_refusals(&mut self) {
         self.retain(|_, hold| !matches!(hold.why, Why::Refused(_) | Why::Unmerged { .. }));
     }
-
-    /// The holds that survive a restart in the operator's ConfigMap.
-    pub(crate) fn saved(&self) -> (Setbacks, Backoffs) {
-        let (mut setbacks, mut backoffs) = (Vec::new(), Backoffs::new());
-        for (scope, Hold { why, until }) in self.all() {
-            match (scope, why) {
-                (Scope::Workload(workload), Why::Harmed(harm)) => {
-                    let at_unix_nanos = until.0 - UnixNanos(0).after(UNOBSERVED_HARM).0;
-                    setbacks.push((workload.to_string(), Setback { harm: *harm, at_unix_nanos }));
-                }
-                (Scope::Reason(reason), Why::Backoff(failures)) => {
-                    backoffs.insert(*reason, Backoff { failures: *failures, until_unix_nanos: until.0 });
-                }
-                _ => {}
-            }
-        }
-        setbacks.sort_by_key(|(_, setback)| setback.at_unix_nanos);
-        (setbacks.into_iter().rev().take(MAX_SAVED_WORKLOADS).collect(), backoffs)
-    }
-
-    pub(crate) fn restore(&mut self, setbacks: &Setbacks, backoffs: &Backoffs) {
-        for (workload, Setback { harm, at_unix_nanos }) in setbacks {
-            self.harm(UnixNanos(*at_unix_nanos), &workload.as_str().into(), *harm);
-        }
-        for (reason, Backoff { failures, until_unix_nanos }) in backoffs {
-            self.put(Scope::Reason(*reason), Why::Backoff(*failures), UnixNanos(*until_unix_nanos));
-        }
-    }
 }
 
 fn lacks_annotation(cluster: &Cluster, node: &str, until: UnixNanos) -> bool {
     cluster.node(node).is_some_and(|(_, node)| protection::kept_until(node) < Some(until))
 }
 
-/// The saved form of the harmed workloads, by UID.
-pub(crate) type Setbacks = BTreeMap<String, Setback>;
-/// The saved form of the reasons whose last replacements have failed.
-pub(crate) type Backoffs = BTreeMap<Reason, Backoff>;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Setback {
-    harm: Harm,
-    at_unix_nanos: i64,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Backoff {
-    failures: u32,
-    until_unix_nanos: i64,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::placement::model::reason::Reason;
 
     #[test]
     fn the_wait_starts_at_the_second_failure_and_doubles_up_to_an_hour() {
         let mut holds = Holds::default();
-        let minutes = [(); 7].map(|()| holds.back_off(UnixNanos(0), Reason::Expired, false).as_secs() / 60);
+        let rollout = Rollout { reason: Reason::Expired, pool: None };
+        let minutes = [(); 7].map(|()| holds.back_off(UnixNanos(0), &rollout, false).as_secs() / 60);
         assert_eq!(minutes, [0, 5, 10, 20, 40, 60, 60]);
-    }
-
-    #[test]
-    fn an_update_at_the_limit_drops_no_other_workload() {
-        let mut holds = Holds::default();
-        for number in (0..MAX_SAVED_WORKLOADS).chain([500]) {
-            holds.harm(UnixNanos(0), &number.to_string().into(), Harm::Hung);
-        }
-        assert_eq!(holds.saved().0.len(), MAX_SAVED_WORKLOADS);
-    }
-
-    #[test]
-    fn the_holds_that_release_0_2_0_saved_are_restored_unchanged() {
-        let text = r#"[{"uid-1":{"harm":{"notReady":3},"atUnixNanos":17}},{"drifted":{"failures":2,"untilUnixNanos":99}}]"#;
-        let (setbacks, backoffs) = serde_json::from_str(text).unwrap();
-        let mut holds = Holds::default();
-        holds.restore(&setbacks, &backoffs);
-        assert_eq!(holds.backoff(Reason::Drifted), Some((2, UnixNanos(99))));
-        assert_eq!(serde_json::to_string(&holds.saved()).unwrap(), text);
     }
 }

@@ -8,8 +8,9 @@
 //! 6. [`Lifecycle::verify`] waits for the pods of a due node to be Ready, and [`Lifecycle::sync_drains`] drops the record
 //!    when the shard has taken the machine.
 //!
-//! [`Lifecycle::fail`] turns every failure into holds, and a new `revision` ends them.
+//! Every `failure` becomes a hold, and a new `revision` ends it.
 
+mod failure;
 mod revision;
 
 use std::collections::BTreeSet;
@@ -17,17 +18,18 @@ use std::sync::Arc;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
+use self::failure::Failure;
 use super::budgets::backoff;
 use super::context::DisruptionContext;
 use super::deliveries::{self, Judgement};
 use super::evacuation::{Command, DrainState, Evacuation};
 use super::evictions::{Ended, Evictions};
-use super::holds::{Harm, Scope};
+use super::holds::Harm;
 use super::obstacle::Obstacle;
-use super::offers::{Offers, is_candidate};
+use super::offers::Offers;
 use super::purchase::{Answer, Purchase};
 use super::record::{Disruption, Move, Stage};
-use super::replacement_request::{Purpose, ReplacementRequest};
+use super::replacement_request::ReplacementRequest;
 use crate::io::Uid;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::reason::{Cause, Reason};
@@ -35,21 +37,6 @@ use crate::placement::model::supply::Supply;
 use crate::placement::orders::{Buyer, Orders};
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
-
-/// How a disruption has failed.
-#[derive(Debug)]
-enum Failure<'r> {
-    /// The shard has no machines for this request.
-    Refused(&'r ReplacementRequest),
-    /// The new machines did not join, or cannot take the pods.
-    Unusable,
-    /// Nothing is wrong with the new machines, but the nodes have stayed.
-    Unused,
-    /// The evacuation was cancelled, for this reason.
-    Cancelled(String),
-    /// Pods that were Ready did not become Ready again.
-    Harmful,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Lifecycle {
@@ -63,11 +50,16 @@ pub(super) struct Lifecycle {
 }
 
 impl Lifecycle {
-    pub(super) fn request(&mut self, now: UnixNanos, nodes: Vec<Arc<str>>, request: ReplacementRequest) {
-        let cause = Cause { reason: request.purpose.reason(), saving: None };
-        nodes.iter().for_each(|node| self.offers.explain(node, Obstacle::AwaitsMachine(cause.reason)));
-        let stage = Stage::Requested(Box::new(Purchase::new(now, request)));
-        self.offers.disruptions.insert(Disruption::new(cause, nodes, Vec::new(), stage));
+    pub(super) fn request(
+        &mut self,
+        context: DisruptionContext<'_>,
+        nodes: Vec<Arc<str>>,
+        request: ReplacementRequest,
+    ) {
+        let cause = request.purpose.cause();
+        nodes.iter().for_each(|node| self.offers.explain(node, Obstacle::AwaitsMachine(cause)));
+        let stage = Stage::Requested(Box::new(Purchase::new(context.now, request)));
+        self.offers.disruptions.insert(Disruption::new(context, cause, nodes, Vec::new(), stage));
     }
 
     /// Starts a replacement whose machines have joined already.
@@ -78,8 +70,14 @@ impl Lifecycle {
         targets: Vec<Arc<str>>,
     ) {
         self.offers.changed.extend(targets.iter().cloned());
-        let cause = deliveries::cause(context, Reason::Cheaper, &nodes, &targets);
-        self.offers.disruptions.insert(Disruption::new(cause, nodes, targets, Stage::moving(context.now)));
+        let cause = deliveries::with_saving(context, Cause::new(Reason::Cheaper, None), &nodes, &targets);
+        self.offers.disruptions.insert(Disruption::new(
+            context,
+            cause,
+            nodes,
+            targets,
+            Stage::moving(context.now),
+        ));
     }
 
     /// Reads the shard's verdicts, and ends the requests that are refused or no longer needed. Returns whether all
@@ -94,7 +92,7 @@ impl Lifecycle {
         let (mut is_delivered, has_stray) = (false, supply.claimed(settled).len() < settled.len());
         for id in self.offers.disruptions.ids(|record| record.purchase().is_some()) {
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
-            let nodes = record.names();
+            let (nodes, rollout) = (record.names(), record.rollout());
             let Stage::Requested(purchase) = &mut record.stage else { continue };
             let answer = purchase.follow(context.now, &Buyer::Replacement(id), orders, supply, has_stray);
             let joined = purchase.delivered.iter().filter_map(|id| deliveries::usable_node(context, id));
@@ -105,14 +103,14 @@ impl Lifecycle {
             match answer {
                 _ if record.targets.len() < purchase.delivered.len() => {
                     if !(record.cause.reason.is_due() && purchase.delivered.iter().all(is_of_old_revision)) {
-                        self.fail(context, &nodes, record.cause.reason, Failure::Unusable);
+                        self.fail(context, &nodes, &rollout, Failure::Unusable);
                     }
                     self.release(context.now, &mut record);
                 }
                 Answer::Delivered => is_delivered = true,
                 Answer::Open if is_needed => {}
                 Answer::Refused if is_needed => {
-                    self.fail(context, &nodes, record.cause.reason, Failure::Refused(&purchase.request));
+                    self.fail(context, &nodes, &rollout, Failure::Refused(&purchase.request));
                     self.release(context.now, &mut record);
                 }
                 Answer::Open | Answer::Refused | Answer::Overtaken => self.release(context.now, &mut record),
@@ -133,9 +131,8 @@ impl Lifecycle {
             |record: &Disruption| record.purchase().is_some_and(|purchase| purchase.request.units.is_empty());
         for id in self.offers.disruptions.ids(is_delivered) {
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
-            let (nodes, reason) = (record.names(), record.cause.reason);
             let judgement = deliveries::judge_delivery(simulation, context, &self.offers, &record);
-            record.cause = deliveries::cause(context, reason, &nodes, &record.targets);
+            record.cause = deliveries::with_saving(context, record.cause, &record.names(), &record.targets);
             record.stage = Stage::moving(context.now);
             self.conclude(context, &mut record, judgement);
             self.offers.disruptions.put(id, record);
@@ -175,14 +172,14 @@ impl Lifecycle {
 
     fn conclude(&mut self, context: DisruptionContext<'_>, record: &mut Disruption, judgement: Judgement) {
         let waiting = record.sources.iter().filter(|(_, step)| matches!(step, Move::Waiting));
-        let (nodes, reason) = (Vec::from_iter(waiting.map(|(node, _)| node.clone())), record.cause.reason);
+        let (nodes, rollout) = (Vec::from_iter(waiting.map(|(node, _)| node.clone())), &record.rollout());
         match judgement {
             Judgement::Continue => return,
             // A due node is judged by its pods, in `verify`.
-            Judgement::Served if !reason.is_due() => self.succeed(context.now, reason),
+            Judgement::Served if !rollout.reason.is_due() => self.succeed(context.now, rollout),
             Judgement::Served | Judgement::AskAgain => {}
-            Judgement::Unusable => self.fail(context, &nodes, reason, Failure::Unusable),
-            Judgement::Unused => self.fail(context, &nodes, reason, Failure::Unused),
+            Judgement::Unusable => self.fail(context, &nodes, rollout, Failure::Unusable),
+            Judgement::Unused => self.fail(context, &nodes, rollout, Failure::Unused),
         }
         self.release(context.now, record);
     }
@@ -252,7 +249,7 @@ impl Lifecycle {
     ) -> Result<(), Obstacle> {
         let cause = self.offers.reserve_destinations(simulation, context, node)?;
         self.turns += 1;
-        self.set(context.now, &node.name, Move::Offered { cause, turn: self.turns });
+        self.activate(context, &node.name, Move::Offered { cause, turn: self.turns });
         self.offers.obstacles.remove(&node.name);
         Ok(())
     }
@@ -263,32 +260,36 @@ impl Lifecycle {
         self.offers.explain(node, obstacle);
     }
 
-    /// Changes the step of a node, and returns the previous one. A node without a record gets one.
+    /// Offers or cordons a node. One without a record gets one.
+    fn activate(&mut self, context: DisruptionContext<'_>, node: &Arc<str>, step: Move) {
+        let (None, Some(cause)) = (self.offers.disruptions.id_of(node), step.cause()) else {
+            return drop(self.set(context.now, node, step));
+        };
+        let (pool, sources) = (context.rollout_pool(node), vec![(node.clone(), step)]);
+        let stage = Stage::moving(context.now);
+        self.offers.disruptions.insert(Disruption { cause, pool, sources, targets: Vec::new(), stage });
+        self.offers.changed.insert(node.clone());
+    }
+
+    /// Changes the step of a node that has a record, and returns the previous one.
     fn set(&mut self, now: UnixNanos, node: &Arc<str>, step: Move) -> Move {
         let (id, cause) = (self.offers.disruptions.id_of(node), step.cause());
-        let before = match id.and_then(|id| Some((id, self.offers.disruptions.take(id)?))) {
-            Some((id, mut record)) => {
-                // Its pods have found room, or have ended, while it waited for a machine.
-                if cause.is_some() && record.purchase().is_some() {
-                    self.release(now, &mut record);
-                }
-                if let Stage::Moving { has_begun, .. } = &mut record.stage {
-                    *has_begun |= step.evacuation().is_some();
-                }
-                let source = record.sources.iter_mut().find(|(name, _)| name == node);
-                let before = source.map(|(_, old)| std::mem::replace(old, step));
-                self.offers.disruptions.put(id, record);
-                before.unwrap_or(Move::Waiting)
-            }
-            None => {
-                if let Some(cause) = cause {
-                    let (sources, stage) = (vec![(node.clone(), step)], Stage::moving(now));
-                    self.offers.disruptions.insert(Disruption { cause, sources, targets: Vec::new(), stage });
-                }
-                Move::Waiting
-            }
+        let Some((id, mut record)) = id.and_then(|id| Some((id, self.offers.disruptions.take(id)?))) else {
+            return Move::Waiting;
         };
-        self.offers.changed.extend((before.cause() != cause).then(|| node.clone()));
+        // Its pods have found room, or have ended, while it waited for a machine.
+        if cause.is_some() && record.purchase().is_some() {
+            self.release(now, &mut record);
+        }
+        if let Stage::Moving { has_begun, .. } = &mut record.stage {
+            *has_begun |= step.evacuation().is_some();
+        }
+        let source = record.sources.iter_mut().find(|(name, _)| name == node);
+        let before = source.map_or(Move::Waiting, |(_, old)| std::mem::replace(old, step));
+        self.offers.disruptions.put(id, record);
+        if before.cause() != cause {
+            self.offers.changed.insert(node.clone());
+        }
         before
     }
 
@@ -300,9 +301,9 @@ impl Lifecycle {
         machine: MachineId,
         cause: Cause,
     ) {
-        let mut evacuation = Evacuation::new(context, machine, cause);
+        let mut evacuation = Evacuation::new(context, node, machine, cause);
         evacuation.is_remedy = cause.reason.is_due() && self.offers.is_remedy(context, node);
-        self.set(context.now, node, Move::Evicting(evacuation));
+        self.activate(context, node, Move::Evicting(evacuation));
         context.assignments.borrow_mut().begin_evacuation(node);
     }
 
@@ -315,9 +316,9 @@ impl Lifecycle {
     ) -> Vec<Command> {
         let overdue = self.evictions.end_rounds(context, &mut self.offers);
         // A pod that keeps crashing is Ready now and then, and the rollout must not use those moments.
-        for reason in self.evictions.check_successors(context, &mut self.offers) {
-            if backoff(&self.offers.holds, context.now, reason).is_none() {
-                self.fail(context, &[], reason, Failure::Harmful);
+        for rollout in &self.evictions.check_successors(context, &mut self.offers) {
+            if backoff(&self.offers.holds, context.now, rollout).is_none() {
+                self.fail(context, &[], rollout, Failure::Harmful);
             }
         }
         self.verify(context, &overdue);
@@ -331,9 +332,9 @@ impl Lifecycle {
             else {
                 continue;
             };
-            let reason = evacuation.cause.reason;
-            if ended.is_harmful && reason.is_due() {
-                self.fail(context, &[], reason, Failure::Harmful);
+            let rollout = &evacuation.rollout;
+            if ended.is_harmful && rollout.reason.is_due() {
+                self.fail(context, &[], rollout, Failure::Harmful);
             }
             let Ended { cancelled: Some(why), is_failure, .. } = ended else {
                 self.finish(context.now, &node, evacuation);
@@ -341,7 +342,7 @@ impl Lifecycle {
             };
             self.offers.explain(&node, Obstacle::Cancelled(why.clone()));
             if is_failure {
-                self.fail(context, std::slice::from_ref(&node), reason, Failure::Cancelled(why.clone()));
+                self.fail(context, std::slice::from_ref(&node), rollout, Failure::Cancelled(why.clone()));
             }
             self.evictions.await_uncordon(context.now, &evacuation);
             commands.push(Command::Cancel {
@@ -359,8 +360,9 @@ impl Lifecycle {
         self.drop_source(node);
         let (cause, workloads) = (evacuation.cause, evacuation.workloads.keys().cloned().collect());
         let stage = if cause.reason.is_due() { Stage::Verifying(workloads) } else { Stage::moving(now) };
-        let sources = vec![(node.clone(), Move::Drained(evacuation))];
-        self.offers.disruptions.insert(Disruption { cause, sources, targets: Vec::new(), stage });
+        let (pool, sources) =
+            (evacuation.rollout.pool.clone(), vec![(node.clone(), Move::Drained(evacuation))]);
+        self.offers.disruptions.insert(Disruption { cause, pool, sources, targets: Vec::new(), stage });
     }
 
     fn drop_source(&mut self, node: &str) {
@@ -375,13 +377,14 @@ impl Lifecycle {
     fn verify(&mut self, context: DisruptionContext<'_>, overdue: &[(Uid, Harm)]) {
         for id in self.offers.disruptions.ids(|record| matches!(record.stage, Stage::Verifying(_))) {
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
+            let rollout = &record.rollout();
             let Stage::Verifying(workloads) = &mut record.stage else { continue };
             let is_harmed = overdue.iter().any(|(workload, _)| workloads.contains(workload));
             workloads.retain(|workload| self.evictions.is_starting(workload));
             if is_harmed {
-                self.fail(context, &[], record.cause.reason, Failure::Harmful);
+                self.fail(context, &[], rollout, Failure::Harmful);
             } else if workloads.is_empty() {
-                self.succeed(context.now, record.cause.reason);
+                self.succeed(context.now, rollout);
             }
             if is_harmed || workloads.is_empty() {
                 (record.stage, self.needs_scan) = (Stage::moving(context.now), true);
@@ -415,64 +418,5 @@ impl Lifecycle {
         let machines = machines.collect();
         self.sync_drains(|_| None);
         machines
-    }
-
-    fn succeed(&mut self, now: UnixNanos, reason: Reason) {
-        let Offers { budgets, holds, .. } = &mut self.offers;
-        // A replacement that began before the failure does not end the wait.
-        if backoff(holds, now, reason).is_none() {
-            budgets.widen(holds, reason);
-            holds.end_backoff(reason);
-        }
-    }
-
-    /// Decides what is not tried again, and for how long. `nodes` are the sources that stay.
-    fn fail(
-        &mut self,
-        context: DisruptionContext<'_>,
-        nodes: &[Arc<str>],
-        reason: Reason,
-        failure: Failure<'_>,
-    ) {
-        let (now, Offers { budgets, holds, .. }) = (context.now, &mut self.offers);
-        if matches!(failure, Failure::Unusable | Failure::Harmful) {
-            budgets.restart_slowly(reason);
-            let wait = holds.back_off(now, reason, matches!(failure, Failure::Harmful));
-            tracing::warn!(
-                reason = reason.name(),
-                ?failure,
-                ?wait,
-                "the replacement of a node has failed; slowing down"
-            );
-        }
-        let (kept, why): (Vec<&Arc<str>>, String) = match failure {
-            Failure::Refused(request) if request.purpose == Purpose::Merge => {
-                return holds.refuse_merge(now, nodes, request.units.len());
-            }
-            Failure::Refused(request) => {
-                let scopes = nodes.iter().cloned().map(Scope::Node);
-                let scopes = scopes.chain([Scope::Profile(request.row.profile.fingerprint())]);
-                return scopes.for_each(|scope| holds.refuse(now, scope, &request.demand));
-            }
-            // A due node has to go in any case, so only the back-off delays it.
-            Failure::Unusable | Failure::Harmful if reason.is_due() => return,
-            Failure::Unusable | Failure::Harmful => {
-                (nodes.iter().collect(), "its replacement failed".to_owned())
-            }
-            Failure::Unused => {
-                let stays = |name: &&Arc<str>| {
-                    context.cluster.nodes.get(*name).is_some_and(|node| is_candidate(context, node))
-                };
-                let allowed = if reason.is_due() { 2 } else { 1 };
-                let kept = nodes.iter().filter(stays).filter(|node| holds.count_unused(node) > allowed);
-                (kept.collect(), "its replacements went unused".to_owned())
-            }
-            Failure::Cancelled(why) => (nodes.iter().collect(), Obstacle::Cancelled(why).to_string()),
-        };
-        for node in kept {
-            let until = self.offers.holds.keep(now, node);
-            self.offers
-                .explain(node, Obstacle::Held(format!("{why}, so it is kept for an hour"), Some(until)));
-        }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bigfleet_types::UnixNanos;
 
+use super::budgets::backoff;
 use super::context::DisruptionContext;
 use super::holds::Scope;
 use super::lifecycle::Lifecycle;
@@ -12,7 +13,9 @@ use super::obstacle::{MAX_REQUESTS, Obstacle};
 use super::replacement_request::{Load, Purpose, ReplacementRequest};
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::machines::Machine;
+use crate::placement::model::pools::PoolState;
 use crate::placement::model::reason::Reason;
+use crate::placement::pools::Statuses;
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::repel_across_nodes;
@@ -60,11 +63,24 @@ impl NodeCandidate<'_> {
     }
 }
 
+/// Whether machines were requested in one pool.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Requested {
+    Yes,
+    /// A later scan may request them there.
+    NotYet,
+    /// The shard has had none for such a request.
+    Refused,
+    /// The pods cannot run there.
+    Impossible,
+}
+
 /// The state that methods share during a scan.
 #[derive(Debug)]
 pub(super) struct Planner<'a, 'p> {
     pub(super) context: DisruptionContext<'a>,
     pub(super) builder: RequirementBuilder<'a>,
+    pub(super) statuses: &'p Statuses,
     pub(super) simulation: &'p mut Simulation<'a>,
     pub(super) lifecycle: &'p mut Lifecycle,
     /// The label keys whose values in the fleet may be all that a request lacked.
@@ -89,6 +105,12 @@ impl<'a> Planner<'a, '_> {
         stable
     }
 
+    /// Whether the last replacements of a node's pool for their cost have failed.
+    pub(super) fn is_paused(&self, node: &NodeState) -> bool {
+        let rollout = self.context.rollout(&node.name, Reason::Cheaper);
+        backoff(&self.lifecycle.offers.holds, self.context.now, &rollout).is_some()
+    }
+
     /// Whether a node is part of no disruption.
     pub(super) fn is_free(&self, node: &NodeState) -> bool {
         let offers = &self.lifecycle.offers;
@@ -102,8 +124,7 @@ impl<'a> Planner<'a, '_> {
 
     /// Whether a node's pool and its budgets let it be replaced to save money.
     pub(super) fn pool_may_save(&self, node: &NodeState) -> bool {
-        !self.context.pools.were_used
-            || self.lifecycle.offers.admit(self.context, &node.name, Reason::Cheaper).is_ok()
+        self.lifecycle.offers.admit(self.context, &node.name, Reason::Cheaper).is_ok()
     }
 
     /// A number that no open request has, or `None` if too many are open.
@@ -112,24 +133,56 @@ impl<'a> Planner<'a, '_> {
         (1..=MAX_REQUESTS).find(|number| open().all(|purchase| purchase.request.number != *number))
     }
 
-    /// Requests machines for a load, unless none can be had. Returns whether it did.
-    pub(super) fn request(&mut self, load: &Load<'a>) -> bool {
-        let nodes = Vec::from_iter(load.nodes.iter().map(|node| node.name.clone()));
+    /// The builders of the pools that may buy for pending pods and that `wanted` accepts, the highest weight first. A
+    /// cluster without pools has one builder.
+    pub(super) fn builders(&self, wanted: impl Fn(&PoolState) -> bool) -> Vec<RequirementBuilder<'a>> {
+        if !self.builder.pools.were_used {
+            return vec![self.builder];
+        }
+        self.builder
+            .pools
+            .valid
+            .iter()
+            .filter(|pool| wanted(pool))
+            .map(|pool| self.builder.in_pool(pool))
+            .collect()
+    }
+
+    /// Requests cheaper machines for a load in its own pool, or in any if it has none. Returns whether it did.
+    pub(super) fn request_cheaper(&mut self, load: &Load<'a>) -> bool {
+        let is_own =
+            |pool: &PoolState| !pool.spec.is_static && load.pool.is_none_or(|own| *own == *pool.spec.name);
+        for builder in self.builders(is_own) {
+            match self.request(builder, load) {
+                Requested::Yes => return true,
+                Requested::NotYet => return false,
+                Requested::Refused | Requested::Impossible => {}
+            }
+        }
+        if load.purpose == Purpose::Merge {
+            let nodes = Vec::from_iter(load.nodes.iter().map(|node| node.name.clone()));
+            self.lifecycle.offers.holds.refuse_merge(self.context.now, &nodes, load.parts.len());
+        }
+        false
+    }
+
+    /// Requests machines for a load in the builder's pool.
+    pub(super) fn request(&mut self, builder: RequirementBuilder<'a>, load: &Load<'a>) -> Requested {
         if !load.ask(self.builder, self.label_keys) {
             *self.next_pass = self.context.now;
-            return false;
+            return Requested::NotYet;
         }
-        let Some(request) = self.build_request(load) else {
-            if load.purpose == Purpose::Merge {
-                self.lifecycle.offers.holds.refuse_merge(self.context.now, &nodes, load.parts.len());
-            }
-            return false;
+        let request = match self.build_request(builder, load) {
+            Ok(_) if self.competes_for_domain(load) => return Requested::NotYet,
+            Ok(request) => request,
+            Err(why) => return why,
         };
-        if self.competes_for_domain(load) {
-            return false;
-        }
-        self.lifecycle.request(self.context.now, nodes, request);
-        true
+        self.lifecycle.request(
+            self.context,
+            load.nodes.iter().map(|node| node.name.clone()).collect(),
+            request,
+        );
+        Requested::Yes
     }
 
     /// Whether anti-affinity keeps a pod of the load out of the zone, or other domain, of a pod whose node is being
@@ -145,21 +198,30 @@ impl<'a> Planner<'a, '_> {
         others.any(|other| own.iter().any(|pod| repel_across_nodes(cluster, &pod.pod.spec, &other.pod.spec)))
     }
 
-    fn build_request(&mut self, load: &Load<'a>) -> Option<ReplacementRequest> {
-        let (number, holds) = (self.free_number()?, &mut self.lifecycle.offers.holds);
-        let only = if let [node] = load.nodes[..] { Some(&node.name) } else { None };
+    fn build_request(
+        &mut self,
+        builder: RequirementBuilder<'a>,
+        load: &Load<'a>,
+    ) -> Result<ReplacementRequest, Requested> {
+        let (number, holds) =
+            (self.free_number().ok_or(Requested::NotYet)?, &mut self.lifecycle.offers.holds);
+        let pool = builder.pool.map(|pool| pool.spec.name.clone());
+        let own =
+            if let [node] = load.nodes[..] { Some(Scope::Request(node.name.clone(), pool)) } else { None };
         // Finding the requirements reads other nodes, so it is done once per node and refusal, not in every scan.
-        if only.is_some_and(|node| holds.is_refused(&Scope::Node(node.clone()), &load.demand)) {
-            return None;
+        if own.as_ref().is_some_and(|own| holds.is_refused(own, &load.demand)) {
+            return Err(Requested::Refused);
         }
         self.simulation.vacated.extend(load.nodes.iter().map(|node| &*node.name));
-        let request = ReplacementRequest::new(self.simulation, self.builder, load, number);
+        let request = ReplacementRequest::new(self.simulation, builder, load, number);
         for node in &load.nodes {
             self.simulation.vacated.remove(&*node.name);
         }
-        let profile = request.as_ref()?.row.profile.fingerprint();
-        only.into_iter().for_each(|node| holds.share_refusal(profile, node, &load.demand));
-        request.filter(|_| !holds.is_refused(&Scope::Profile(profile), &load.demand))
+        let request = request.ok_or(Requested::Impossible)?;
+        if let Some(own) = own {
+            holds.share_refusal(request.scope(), own, &load.demand);
+        }
+        if holds.is_refused(&request.scope(), &load.demand) { Err(Requested::Refused) } else { Ok(request) }
     }
 }
 

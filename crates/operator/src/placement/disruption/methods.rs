@@ -7,6 +7,7 @@ mod finishing;
 mod merging;
 mod renewal;
 mod repair;
+mod returning;
 
 use super::method::Method;
 
@@ -16,6 +17,7 @@ pub(super) static METHODS: &[&dyn Method] = &[
     &emptiness::Emptiness,
     &renewal::Renewal,
     &consolidation::Consolidation,
+    &returning::Returning,
     &cheaper::Cheaper,
     &merging::Merging,
     &finishing::Finishing,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_types::UnixNanos;
 
 use crate::node_annotations::print_time;
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::{Cause, Reason};
 
 /// The most requests for machines that are open at once.
 pub(super) const MAX_REQUESTS: usize = 32;
@@ -47,8 +47,8 @@ pub(super) enum Obstacle {
     /// Replacements for this reason have failed, and wait until this time.
     Backoff(Reason, UnixNanos),
     TooManyRequests,
-    /// Machines have been requested for this reason.
-    AwaitsMachine(Reason),
+    /// Machines have been requested for this cause.
+    AwaitsMachine(Cause),
     /// The shard's note on the limit of the fleet policy that its machine waits for.
     FleetLimit(String),
 }
@@ -128,7 +128,10 @@ impl fmt::Display for Obstacle {
                 time(*end)
             ),
             Self::TooManyRequests => write!(f, "{MAX_REQUESTS} other replacements are joining"),
-            Self::AwaitsMachine(Reason::Cheaper) => {
+            Self::AwaitsMachine(Cause { is_return: true, .. }) => {
+                f.write_str("a machine for its pods has been requested in a pool of higher weight")
+            }
+            Self::AwaitsMachine(Cause { reason: Reason::Cheaper, .. }) => {
                 f.write_str("a cheaper machine for its pods has been requested")
             }
             Self::AwaitsMachine(_) => f.write_str("its new machine has not joined yet"),

@@ -22,7 +22,7 @@ use super::successors::Successors;
 use crate::placement::assignments::Owner;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
 use crate::placement::model::machines::Health;
-use crate::placement::model::reason::{Cause, Reason};
+use crate::placement::model::reason::{Cause, Reason, Rollout};
 use crate::placement::scheduling::simulation::Simulation;
 
 /// The maximum number of nodes offered at once. Each scan rechecks all of them.
@@ -74,7 +74,7 @@ impl Offers {
         node: &str,
         reason: Reason,
     ) -> Result<(), Obstacle> {
-        let obstacle = self.successors.of_reason(reason);
+        let obstacle = self.successors.of_rollout(&context.rollout(node, reason));
         if let Some(obstacle) = obstacle.filter(|_| !(reason.is_due() && self.is_remedy(context, node))) {
             return Err(obstacle);
         }
@@ -93,10 +93,21 @@ impl Offers {
         context.cluster.nodes.get(node).is_some_and(|node| self.successors.is_remedy(context, node))
     }
 
-    /// Forgets how replacements for a reason have fared, because their cause has changed or ended.
-    pub(super) fn restart_slowly(&mut self, reason: Reason) {
-        self.budgets.restart_slowly(reason);
-        self.holds.end_backoff(reason);
+    /// Forgets how some rollouts have fared, because their cause has changed or ended.
+    pub(super) fn restart_slowly(&mut self, restarts: impl Fn(&Rollout) -> bool) {
+        self.budgets.restart_slowly(&restarts);
+        self.holds.end_backoffs(restarts);
+    }
+
+    /// Forgets the rollouts for which no node is due.
+    pub(super) fn finish_rollouts(&mut self, context: DisruptionContext<'_>) {
+        let due = context.due.nodes.iter().map(|(node, (reason, _))| context.rollout(node, *reason));
+        let open = BTreeSet::from_iter(due);
+        self.restart_slowly(|rollout| rollout.reason.is_due() && !open.iter().any(|one| rollout.covers(one)));
+        let is_over = |reason: &Reason| reason.is_due() && open.iter().all(|one| one.reason != *reason);
+        for reason in Reason::ALL.into_iter().filter(is_over) {
+            self.successors.finish_rollout(context.now, reason);
+        }
     }
 
     /// Records why a node stays.
@@ -239,19 +250,26 @@ impl Offers {
         let checkpoint = simulation.checkpoint();
         let moves = self.place(simulation, context, node, strategy, due.is_some())?;
         let cause = match due {
-            Some(reason) => Cause { reason, saving: None },
+            Some(reason) => Cause::new(reason, None),
             None => self.saving(context, node, &moves),
         };
         // This obstacle is checked last, so that the user is told of any that outlasts it.
         let deleted_node = self.deleted_node.clone().map(Obstacle::DeletedNode);
-        if let Some(obstacle) = self.admit(context, &node.name, cause.reason).err().or(deleted_node) {
+        let obstacle = self.admit(context, &node.name, cause.reason).err().or(deleted_node);
+        // While it waits for its turn, the nodes of a preferred pool must not take that room from each other.
+        let keeps_room = |obstacle: &Obstacle| {
+            due.is_none()
+                && obstacle.is_queue()
+                && moves.iter().any(|(_, to)| context.is_preferred(&to.name, &node.name))
+        };
+        if obstacle.as_ref().is_none_or(keeps_room) {
+            let room = assignments(context.cluster, &moves);
+            context.assignments.borrow_mut().assign(Owner::Offered(node.name.clone()), room);
+        } else {
             simulation.roll_back(checkpoint);
             simulation.vacated.remove(&*node.name);
-            return Err(obstacle);
         }
-        let room = assignments(context.cluster, &moves);
-        context.assignments.borrow_mut().assign(Owner::Offered(node.name.clone()), room);
-        Ok(cause)
+        obstacle.map_or(Ok(cause), Err)
     }
 
     /// Why a node that is not due may go after these moves, and what that saves.
@@ -264,11 +282,14 @@ impl Offers {
             BTreeSet::from_iter(moves.iter().map(|(_, to)| *to).filter(stays_for_them).map(|to| &to.name));
         let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
         if unused.is_empty() {
-            return Cause { reason: Reason::Underused, saving: price(&node.name) };
+            return Cause::new(Reason::Underused, price(&node.name));
         }
         let replacement = self.disruptions.of(&node.name).filter(|record| !record.targets.is_empty());
         if let Some(record) = replacement.filter(|record| !record.cause.reason.is_due()) {
             return record.cause;
+        }
+        if unused.iter().any(|one| context.is_preferred(one, &node.name)) {
+            return Cause::RETURN;
         }
         let added = unused
             .into_iter()
@@ -276,7 +297,7 @@ impl Offers {
             .filter_map(|one| price(one));
         let added: i64 = added.map(NanoDollars::nano).sum();
         let saving = price(&node.name).map(|price| NanoDollars::from_nano((price.nano() - added).max(0)));
-        Cause { reason: Reason::Cheaper, saving }
+        Cause::new(Reason::Cheaper, saving)
     }
 
     /// Frees the room of the nodes that are no longer offered or being emptied.

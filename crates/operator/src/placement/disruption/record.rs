@@ -5,17 +5,20 @@ use std::sync::Arc;
 
 use bigfleet_types::UnixNanos;
 
+use super::context::DisruptionContext;
 use super::evacuation::Evacuation;
 use super::purchase::Purchase;
 use crate::io::Uid;
 use crate::placement::model::cluster::ByNode;
-use crate::placement::model::reason::{Cause, Reason};
+use crate::placement::model::reason::{Cause, Reason, Rollout};
 use crate::placement::orders::{Buyer, Orders};
 
 /// Some nodes that are to be removed, and the new ones that replace them, if any.
 #[derive(Debug)]
 pub(super) struct Disruption {
     pub(super) cause: Cause,
+    /// That of its sources, as in [`Rollout::pool`].
+    pub(super) pool: Option<Arc<str>>,
     pub(super) sources: Vec<(Arc<str>, Move)>,
     /// The new nodes that have joined, and are kept for the pods of `sources`.
     pub(super) targets: Vec<Arc<str>>,
@@ -81,13 +84,20 @@ impl Move {
 }
 
 impl Disruption {
-    pub(super) fn new(cause: Cause, sources: Vec<Arc<str>>, targets: Vec<Arc<str>>, stage: Stage) -> Self {
-        Self {
-            cause,
-            sources: sources.into_iter().map(|node| (node, Move::Waiting)).collect(),
-            targets,
-            stage,
-        }
+    pub(super) fn new(
+        context: DisruptionContext<'_>,
+        cause: Cause,
+        sources: Vec<Arc<str>>,
+        targets: Vec<Arc<str>>,
+        stage: Stage,
+    ) -> Self {
+        let pool = sources.first().and_then(|node| context.rollout_pool(node));
+        let sources = sources.into_iter().map(|node| (node, Move::Waiting)).collect();
+        Self { cause, pool, sources, targets, stage }
+    }
+
+    pub(super) fn rollout(&self) -> Rollout {
+        Rollout { reason: self.cause.reason, pool: self.pool.clone() }
     }
 
     pub(super) fn names(&self) -> Vec<Arc<str>> {
@@ -234,17 +244,22 @@ impl Disruptions {
     }
 
     /// The nodes that are offered or being emptied, and the due ones whose pods are not Ready yet, which have no name.
-    pub(super) fn active(&self) -> impl Iterator<Item = (Option<&Arc<str>>, Reason)> {
+    pub(super) fn active(&self) -> impl Iterator<Item = (Option<&Arc<str>>, Reason, &Disruption)> {
         self.all().flat_map(|record| {
             let sources = record.sources.iter().filter(|(_, step)| step.is_active());
-            let sources = sources.filter_map(|(node, step)| Some((Some(node), step.cause()?.reason)));
-            sources.chain(matches!(record.stage, Stage::Verifying(_)).then_some((None, record.cause.reason)))
+            let sources =
+                sources.filter_map(move |(node, step)| Some((Some(node), step.cause()?.reason, record)));
+            sources.chain(matches!(record.stage, Stage::Verifying(_)).then_some((
+                None,
+                record.cause.reason,
+                record,
+            )))
         })
     }
 
     /// Whether a due node is offered or being emptied, or its pods are not Ready yet.
     pub(super) fn is_renewing(&self) -> bool {
-        self.active().any(|(_, reason)| reason.is_due())
+        self.active().any(|(_, reason, _)| reason.is_due())
     }
 
     /// Asserts, in debug builds, what must hold after every plan.

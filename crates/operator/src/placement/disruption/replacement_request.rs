@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bigfleet_types::{Group, NanoDollars, Resources, keys};
 
 use super::context::DisruptionContext;
-use super::holds::Demand;
+use super::holds::{Demand, Scope};
 use super::protection::has_failed_before;
 use super::relocation::pods_to_move;
 use super::split::{largest, split};
@@ -15,7 +15,7 @@ use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::matching::{holds, selects};
 use crate::placement::model::objects::PodSpec;
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::model::requests::Penalties;
 use crate::placement::provisioning::assign::by_size;
 use crate::placement::scheduling::choices::{affinity_conditions, exclusion_conditions};
@@ -38,12 +38,18 @@ pub(super) enum Purpose {
     HalfCost,
     /// To replace up to four nodes by up to four machines, at a saving that pays for the evictions.
     Merge,
+    /// To replace one node in a pool of a higher weight.
+    Return,
     Due(Reason),
 }
 
 impl Purpose {
     pub(super) fn reason(self) -> Reason {
         if let Self::Due(reason) = self { reason } else { Reason::Cheaper }
+    }
+
+    pub(super) fn cause(self) -> Cause {
+        if self == Self::Return { Cause::RETURN } else { Cause::new(self.reason(), None) }
     }
 }
 
@@ -52,6 +58,8 @@ impl Purpose {
 pub(super) struct ReplacementRequest {
     pub(super) purpose: Purpose,
     pub(super) demand: Demand,
+    /// The pool of the new machines.
+    pub(super) pool: Option<Arc<str>>,
     /// Tells the rows of open requests apart.
     pub(super) number: usize,
     pub(super) row: Row,
@@ -67,8 +75,8 @@ pub(super) struct Load<'a> {
     pods: Vec<(&'a PodState, &'a NodeState)>,
     penalties: Penalties,
     keeps_preferences: bool,
-    /// That of its first node.
-    pool: Option<&'a str>,
+    /// The pool of the nodes.
+    pub(super) pool: Option<&'a str>,
     wants_accelerator: bool,
     pub(super) demand: Demand,
     /// The size on each machine.
@@ -119,8 +127,7 @@ impl<'a> Load<'a> {
         Self {
             price: prices.map(NanoDollars::dollars).sum(),
             pool: nodes.first().and_then(|node| context.pool(&node.name)),
-            wants_accelerator: context.pools.were_used
-                && pods.iter().any(|(pod, _)| wants_accelerator(&pod.pod.spec)),
+            wants_accelerator: pods.iter().any(|(pod, _)| wants_accelerator(&pod.pod.spec)),
             nodes,
             purpose,
             pods,
@@ -135,7 +142,10 @@ impl<'a> Load<'a> {
         let names = Vec::from_iter(self.nodes.iter().map(|node| &*node.name)).join(", ");
         match self.purpose {
             Purpose::Due(reason) => format!("replaces {names} ({})", reason.name()),
-            _ => format!("replaces {names} (${:.3} an hour) for less", self.price),
+            Purpose::Return => format!("replaces {names}, whose pool has a lower weight"),
+            Purpose::HalfCost | Purpose::Merge => {
+                format!("replaces {names} (${:.3} an hour) for less", self.price)
+            }
         }
     }
 
@@ -152,34 +162,19 @@ impl<'a> Load<'a> {
 }
 
 impl ReplacementRequest {
-    /// Returns `None` if the pods could not move to any new machine. The nodes must count as vacated.
+    /// The requests whose refusal is the same as this one's.
+    pub(super) fn scope(&self) -> Scope {
+        Scope::Profile(self.row.profile.fingerprint(), self.pool.clone())
+    }
+
+    /// Returns `None` if the pods could not move to any new machine of the builder's pool. The nodes must count as vacated.
     pub(super) fn new<'a>(
         simulation: &Simulation<'a>,
         builder: RequirementBuilder<'a>,
         load: &Load<'a>,
         number: usize,
     ) -> Option<Self> {
-        if !builder.pools.were_used {
-            return Self::in_pool(simulation, builder, load, number);
-        }
-        // Only a node that must go, or that has no pool, is replaced in another.
-        let own = builder
-            .pools
-            .get(load.pool)
-            .filter(|pool| !pool.spec.is_static || load.purpose.reason().is_due());
-        let may_leave = load.purpose.reason().is_due() || load.pool.is_none();
-        let others = builder.pools.valid.iter().filter(|pool| may_leave && !pool.spec.is_static);
-        own.into_iter()
-            .chain(others)
-            .find_map(|pool| Self::in_pool(simulation, builder.in_pool(pool), load, number))
-    }
-
-    fn in_pool<'a>(
-        simulation: &Simulation<'a>,
-        builder: RequirementBuilder<'a>,
-        load: &Load<'a>,
-        number: usize,
-    ) -> Option<Self> {
+        let pool = builder.pool.map(|pool| pool.spec.name.clone());
         let mut conditions = Conditions::new();
         for replicas in load.pods.chunk_by(|a, b| a.0.template.id == b.0.template.id) {
             let (pod, node) = replicas[0];
@@ -199,12 +194,13 @@ impl ReplacementRequest {
             max_effective_cost: Some(NanoDollars::from_nano(
                 load.demand.limit.nano() / i64::try_from(load.parts.len()).ok()?,
             )),
+            grows_pool: pool.as_deref() != load.pool,
             atomic: load.parts.len() > 1,
             purpose: Some(load.describe().into()),
             ..row
         };
         let units = load.parts.iter().map(|size| Arc::new(row.unit(size, 0))).collect();
-        Some(Self { purpose: load.purpose, demand: load.demand.clone(), number, row, units })
+        Some(Self { purpose: load.purpose, demand: load.demand.clone(), pool, number, row, units })
     }
 }
 

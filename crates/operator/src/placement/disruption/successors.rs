@@ -2,6 +2,7 @@
 //! as a broken image or admission webhook, shows only here: each workload alone loses no more than one pod.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
@@ -13,7 +14,7 @@ use super::obstacle::Obstacle;
 use super::rounds::{READY_TIMEOUTS, Rounds};
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
-use crate::placement::model::reason::Reason;
+use crate::placement::model::reason::{Reason, Rollout};
 use crate::placement::model::workloads::serves;
 
 /// With this many workloads that lack a Ready successor, no further one is evicted to save money.
@@ -40,6 +41,28 @@ pub(crate) struct Evicted {
     /// The reasons of the unfinished rollouts that have moved it.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     rollouts: BTreeSet<Reason>,
+    /// The pools of those rollouts. Without any, they are rollouts of all nodes.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pools: BTreeSet<String>,
+}
+
+impl Evicted {
+    fn rollouts(&self) -> impl Iterator<Item = Rollout> {
+        let pools = || {
+            self.pools
+                .iter()
+                .map(|pool| Some(Arc::from(&**pool)))
+                .chain(self.pools.is_empty().then_some(None))
+        };
+        self.rollouts.iter().flat_map(move |reason| pools().map(|pool| Rollout { reason: *reason, pool }))
+    }
+
+    fn leave_rollouts(&mut self, reason: Reason) {
+        self.rollouts.remove(&reason);
+        if self.rollouts.is_empty() {
+            self.pools.clear();
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -96,10 +119,10 @@ pub(super) struct Successors {
 
 impl Successors {
     /// Starts to await the successor of a pod that is about to be evicted.
-    pub(super) fn evict(&mut self, context: DisruptionContext<'_>, pod: &PodState, reason: Reason) {
+    pub(super) fn evict(&mut self, context: DisruptionContext<'_>, pod: &PodState, rollout: &Rollout) {
         // Such pods also leave by themselves, or have no successor.
         if !pod.template.runs_once() && pod.pod.spec.owner.is_some() {
-            self.follow(context, pod.workload(), pod.display(), reason, context.now);
+            self.follow(context, pod.workload(), pod.display(), rollout, context.now);
         }
     }
 
@@ -109,7 +132,7 @@ impl Successors {
         context: DisruptionContext<'_>,
         workload: &Uid,
         pod: String,
-        reason: Reason,
+        rollout: &Rollout,
         since: UnixNanos,
     ) {
         let (cluster, record) = (context.cluster, self.records.entry(workload.clone()).or_default());
@@ -124,15 +147,16 @@ impl Successors {
         (evicted.pod, evicted.at_unix_nanos) = (pod, context.now.0);
         (evicted.live, evicted.ready) = (live, ready);
         evicted.had_scale = cluster.workloads.scale(workload).is_some();
-        if reason.is_due() {
-            evicted.rollouts.insert(reason);
+        if rollout.reason.is_due() {
+            evicted.rollouts.insert(rollout.reason);
+            evicted.pools.extend(rollout.pool.as_deref().map(str::to_owned));
         }
         record.awaited.get_or_insert(since);
         self.lacking.entry(workload.clone()).or_insert(Lack::Starting);
     }
 
-    /// Finds the workloads that lack a Ready successor. Returns the reasons of the rollouts that have just lost a new one.
-    pub(super) fn update(&mut self, context: DisruptionContext<'_>, rounds: &Rounds) -> BTreeSet<Reason> {
+    /// Finds the workloads that lack a Ready successor. Returns the rollouts that have just lost a new one.
+    pub(super) fn update(&mut self, context: DisruptionContext<'_>, rounds: &Rounds) -> BTreeSet<Rollout> {
         let DisruptionContext { now, cluster, .. } = context;
         let probation = context.config.drain_stall_timeout.saturating_mul(READY_TIMEOUTS);
         let before = std::mem::take(&mut self.lacking);
@@ -173,7 +197,7 @@ impl Successors {
                 && age < probation
                 && relapsed.iter().any(is_on_current_node)
             {
-                harmful.extend(&record.evicted.rollouts);
+                harmful.extend(record.evicted.rollouts());
             }
             self.lacking.insert(workload.clone(), lack);
             true
@@ -202,7 +226,7 @@ impl Successors {
     /// Later rollouts for this reason do not wait for the pods that were moved so far.
     pub(super) fn end_rollout(&mut self, reason: Reason) {
         for record in self.records.values_mut() {
-            record.evicted.rollouts.remove(&reason);
+            record.evicted.leave_rollouts(reason);
         }
     }
 
@@ -212,7 +236,7 @@ impl Successors {
         for (workload, Record { evicted, .. }) in &mut self.records {
             let is_recent = now.since(UnixNanos(evicted.at_unix_nanos)) < FOLLOW_FOR;
             if reason != Reason::Expired || !(is_recent || self.lacking.contains_key(workload)) {
-                evicted.rollouts.remove(&reason);
+                evicted.leave_rollouts(reason);
             }
         }
     }
@@ -253,10 +277,12 @@ impl Successors {
         )))
     }
 
-    /// Why no further workload may be evicted for a reason.
-    pub(super) fn of_reason(&self, reason: Reason) -> Option<Obstacle> {
+    /// Why no further workload may be evicted for a rollout.
+    pub(super) fn of_rollout(&self, rollout: &Rollout) -> Option<Obstacle> {
+        let reason = rollout.reason;
         if reason.is_due() {
-            let evicted = self.failures().find(|evicted| evicted.rollouts.contains(&reason))?;
+            let evicted =
+                self.failures().find(|evicted| evicted.rollouts().any(|own| own.covers(rollout)))?;
             return Some(Obstacle::NoSuccessor(format!(
                 "the evicted pod {} has no Ready successor, so no further {} node is replaced; check its workload, and \
                  the image of new nodes",
@@ -275,11 +301,11 @@ impl Successors {
     }
 
     /// Why an evacuation must not evict these replicas now.
-    pub(super) fn of_replicas(&self, replicas: &[&PodState], reason: Reason) -> Option<Obstacle> {
+    pub(super) fn of_replicas(&self, replicas: &[&PodState], rollout: &Rollout) -> Option<Obstacle> {
         let is_further = replicas.iter().any(|pod| !self.lacking.contains_key(pod.workload()));
-        let must_queue = !reason.is_due() && is_further && self.lacking.len() >= MAX_UNREADY;
+        let must_queue = !rollout.reason.is_due() && is_further && self.lacking.len() >= MAX_UNREADY;
         (replicas.iter().find_map(|pod| self.of_pod(pod)))
-            .or_else(|| self.of_reason(reason))
+            .or_else(|| self.of_rollout(rollout))
             .or(must_queue.then_some(Obstacle::OthersStarting))
     }
 

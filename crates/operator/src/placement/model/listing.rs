@@ -10,6 +10,8 @@ use hashbrown::HashMap;
 
 /// Separates a group from the number of its part, when a row has too many units for one message.
 const PART: char = '#';
+/// An hourly cost limit that refuses no machine. It only makes its row one that is served last, and never preempts.
+pub(crate) const ANY_COST: NanoDollars = NanoDollars::from_nano(1_000_000 * 1_000_000_000);
 
 /// The row that a pod is listed in.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +26,8 @@ pub(crate) struct Row {
     pub(crate) never_preempts: bool,
     pub(crate) atomic: bool,
     pub(crate) headroom: bool,
+    /// Whether it replaces nodes of another pool.
+    pub(crate) grows_pool: bool,
     /// For display: what its machines are for, unless that is pending pods.
     pub(crate) purpose: Option<Arc<str>>,
 }
@@ -106,6 +110,7 @@ impl Listing {
         need.max_effective_cost = row.max_effective_cost.map(NanoDollars::dollars);
         need.never_preempts = row.never_preempts;
         (need.atomic, need.headroom) = (row.atomic, row.headroom);
+        need.grows_pool = row.grows_pool;
         let mut parts = units.chunks(MAX_UNITS).map(|units| units.iter().map(Unit::message).collect());
         need.units = parts.next().unwrap_or_default();
         if row.profile.same().is_some() || row.atomic || row.headroom {

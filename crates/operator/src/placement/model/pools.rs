@@ -346,6 +346,11 @@ impl Pools {
         self.valid.iter().find(|pool| &*pool.spec.name == name)
     }
 
+    /// Whether some pool is preferred to another.
+    pub(crate) fn have_weights(&self) -> bool {
+        self.valid.first().map(|pool| pool.spec.weight) != self.valid.last().map(|pool| pool.spec.weight)
+    }
+
     /// The disruption settings of a machine in this pool, or in none.
     pub(crate) fn policy(&self, pool: Option<&str>) -> &DisruptionPolicy {
         let Some(name) = pool.filter(|_| self.were_used) else { return &self.without_pool };

@@ -76,7 +76,7 @@ impl Placement {
         steps.advance_evacuations(&outcomes);
         steps.reserve_room(&mut self.reserver, &outcomes);
         steps.order_minimums(&mut self.statuses, &lacking);
-        steps.offer_nodes();
+        steps.offer_nodes(&self.statuses);
         let (usages, accepted) = steps.answer_proposals();
 
         self.assignments = table.into_inner();
@@ -200,12 +200,12 @@ impl<'a> Steps<'a> {
         statuses.write(self.context.now, (self.context.pools, self.builder.supply), &waits, self.effects);
     }
 
-    fn offer_nodes(&mut self) {
+    fn offer_nodes(&mut self, statuses: &pools::Statuses) {
         let (context, tick) = (self.context, self.progress.tick);
         if self.disruption.must_offer(context.now, tick) {
             self.classify();
             context.assignments.borrow_mut().open(Tier::Offered);
-            self.disruption.offer(&mut self.simulation, context, self.builder, self.orders, tick);
+            self.disruption.offer(&mut self.simulation, context, self.builder, statuses, self.orders, tick);
             context.assignments.borrow_mut().close();
         } else {
             context.assignments.borrow_mut().displace_offers(context.cluster);

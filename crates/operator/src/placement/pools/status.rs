@@ -80,6 +80,20 @@ impl Statuses {
         }
     }
 
+    /// Whether a pool's limits may leave room for this many more machines, which hold `size` together. The shard decides,
+    /// because it also counts the machines that are coming.
+    pub(crate) fn has_room(&self, pool: &PoolState, machines: usize, size: &Resources) -> bool {
+        let none = Totals::default();
+        self.totals.get(&pool.spec.name).unwrap_or(&none).limits(Some(pool)).all(|limit| {
+            let needed = match &*limit.name {
+                pool::NODES => i64::try_from(machines).unwrap_or(i64::MAX),
+                pool::DOLLARS => 0,
+                resource => size.get(resource),
+            };
+            needed <= limit.limit - limit.used
+        })
+    }
+
     /// The pools for the node report.
     pub(crate) fn usage(&self, pools: &Pools, supply: &Supply) -> Vec<PoolUsage> {
         let unused = pools.invalid.keys().map(String::as_str).filter(|name| pools.get(Some(name)).is_none());

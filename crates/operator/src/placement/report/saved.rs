@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::placement::disruption::controller::{DisruptionController, SavedDisruption};
-use crate::placement::disruption::holds::{Backoffs, Setbacks};
+use crate::placement::disruption::holds::saved::SavedHolds;
 use crate::placement::model::daemon_sets::{DaemonSets, Raised};
 use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::machines::Machines;
@@ -26,15 +26,13 @@ pub(crate) struct Saved {
     pub(crate) workloads: BTreeMap<String, Failures>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) losses: BTreeMap<String, Failures>,
-    #[serde(skip_serializing_if = "Setbacks::is_empty")]
-    pub(crate) setbacks: Setbacks,
+    #[serde(flatten)]
+    pub(crate) holds: SavedHolds,
     /// The fingerprint of the bootstrap data with which the facts were learned; empty if unknown.
     #[serde(skip_serializing_if = "String::is_empty")]
     bootstrap: String,
     #[serde(skip_serializing_if = "Revisions::is_empty")]
     pub(crate) revisions: Revisions,
-    #[serde(skip_serializing_if = "Backoffs::is_empty")]
-    pub(crate) backoffs: Backoffs,
     #[serde(skip_serializing_if = "SavedDisruption::is_empty")]
     pub(crate) disruption: SavedDisruption,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -61,16 +59,14 @@ impl Saved {
         bootstrap: &str,
         (revisions, machines, pools): (&Revisions, &Machines, &Pools),
     ) -> Self {
-        let (setbacks, backoffs) = disruption.holds().saved();
         Self {
             format: FORMAT,
             instance_types: types.clone(),
             workloads: pending.attempts.failures(MAX_WORKLOADS),
             losses: pending.losses.failures(MAX_WORKLOADS),
-            setbacks,
+            holds: disruption.holds().saved(),
             bootstrap: bootstrap.to_owned(),
             revisions: revisions.clone(),
-            backoffs,
             disruption: disruption.saved(),
             daemon_sets: daemon_sets.raised(),
             at_risk: machines.at_risk(),
@@ -82,10 +78,10 @@ impl Saved {
 
     /// Whether both have the same contents. A state that was never saved equals an empty one.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        (&self.instance_types, &self.workloads, &self.losses, &self.setbacks)
-            == (&other.instance_types, &other.workloads, &other.losses, &other.setbacks)
-            && (&self.backoffs, &self.daemon_sets, &self.at_risk, self.pools, &self.replacing)
-                == (&other.backoffs, &other.daemon_sets, &other.at_risk, other.pools, &other.replacing)
+        (&self.instance_types, &self.workloads, &self.losses, &self.holds)
+            == (&other.instance_types, &other.workloads, &other.losses, &other.holds)
+            && (&self.daemon_sets, &self.at_risk, self.pools, &self.replacing)
+                == (&other.daemon_sets, &other.at_risk, other.pools, &other.replacing)
             && self.pool_specs == other.pool_specs
             && self.disruption == other.disruption
             && ((&self.bootstrap, &self.revisions) == (&other.bootstrap, &other.revisions)

@@ -12,6 +12,7 @@ use super::purchase::Terms;
 use crate::io::Uid;
 use crate::placement::assignments::{Assignment, Owner};
 use crate::placement::model::cluster::NodeState;
+use crate::placement::model::listing::ANY_COST;
 use crate::placement::model::outages::MassFailure;
 use crate::placement::model::reservations::Asked;
 use crate::placement::orders::Buyer;
@@ -19,8 +20,6 @@ use crate::placement::provisioning::attempts::Attempt;
 
 const READY: &str = "ReadyForProvisioning";
 const PROVISIONING: &str = "Provisioning";
-/// Per hour, in billionths of a dollar. A row with a cost limit is served last and never preempts.
-const ANY_COST: i64 = 1_000_000 * 1_000_000_000;
 /// The pods of a spike arrive one by one, and machines are chosen better for all of the room that they take.
 const REFILL_AFTER: Duration = Duration::from_secs(2);
 const LIMITED: &str =
@@ -86,12 +85,7 @@ impl Headroom {
                 pods if planner.inputs.builder.outages.mass_failure == MassFailure::Unexplained => {
                     Some(Lack::blocked(pods, "over 20 % of the nodes are unready"))
                 }
-                _ if may_buy => planner.purchase(
-                    &buyer,
-                    own,
-                    Terms::Headroom(NanoDollars::from_nano(ANY_COST)),
-                    &mut entry.attempt,
-                ),
+                _ if may_buy => planner.purchase(&buyer, own, Terms::Headroom(ANY_COST), &mut entry.attempt),
                 pods => Some(Lack::undecided(pods)),
             };
             describe(now, entry, own[0].count, may_buy);
@@ -142,7 +136,7 @@ impl Headroom {
 /// What a machine may cost in an hour that takes over a node's headroom; `None` if the node may stay.
 fn cost_limit(planner: &Planner<'_, '_>, node: &NodeState, parts: &[Part<'_>]) -> Option<NanoDollars> {
     if (planner.inputs.is_due)(&node.name) {
-        return Some(NanoDollars::from_nano(ANY_COST));
+        return Some(ANY_COST);
     }
     let load = parts.iter().fold(Resources::EMPTY, |sum, part| {
         let pods = part.nodes.iter().map(|own| i64::from(std::ptr::eq(*own, node))).sum();

@@ -125,6 +125,7 @@ impl RequirementBuilder<'_> {
             never_preempts: false,
             atomic: false,
             headroom: false,
+            grows_pool: false,
             purpose: None,
         };
         Ok((row, labels))

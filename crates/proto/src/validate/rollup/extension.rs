@@ -114,6 +114,7 @@ fn accept_demand(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Option<A
     let mut demand = UnitDemand::default();
     (demand.never_preempts, demand.steered) = (row.never_preempts, row.steered);
     (demand.atomic, demand.headroom) = (row.atomic, row.headroom && row.max_effective_cost.is_some());
+    demand.grows_pool = row.grows_pool && row.max_effective_cost.is_some();
     demand.overhead = amounts::demand(&row.overhead, texts).map_err(|error| error.within("overhead"))?;
     let terms = row.conditional_overhead.iter().map(|one| one.terms.len().max(1));
     limit("conditional_overhead", terms.sum(), MAX_OVERHEAD_TERMS)?;

@@ -311,6 +311,7 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         atomic: _,
         headroom: _,
         steered: _,
+        grows_pool: _,
         conditional_overhead: _,
     } = row;
     requirements.len().hash(hasher);

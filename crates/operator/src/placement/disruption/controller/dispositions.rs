@@ -190,7 +190,7 @@ impl DisruptionController {
     fn offered_for(&self, context: DisruptionContext<'_>, id: &MachineId) -> Option<(Arc<str>, Cause)> {
         let machine = context.machines.all.get(id).filter(|machine| machine.binding.may_be_proposed())?;
         let (node, offers) = (machine.node.clone()?, &self.lifecycle.offers);
-        let empty = Cause { reason: Reason::Empty, saving: machine.price() };
+        let empty = Cause::new(Reason::Empty, machine.price());
         let cause = match self.disposition(context, machine)? {
             Disposition::Empty => offers.admit(context, &node, Reason::Empty).ok().map(|()| empty)?,
             Disposition::Movable | Disposition::Drained => {

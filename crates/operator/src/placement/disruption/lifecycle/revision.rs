@@ -13,8 +13,8 @@ impl Lifecycle {
         (self.revised, self.needs_scan) = (context.now, true);
         self.free_budgets(context);
         self.evictions.end_waits(context.cluster);
+        self.offers.restart_slowly(|rollout| rollout.reason.is_due());
         for reason in Reason::ALL.into_iter().filter(|reason| reason.is_due()) {
-            self.offers.restart_slowly(reason);
             self.offers.successors.end_rollout(reason);
         }
         // These workloads stay protected by their successors, which let a node with an unready pod go.

@@ -28,7 +28,7 @@ impl Method for Cheaper {
                 .prices(context.pool(&node.name))
                 .rules_out(&load.demand.size, load.demand.limit)
                 && planner.pool_may_save(node)
-                && planner.request(&load)
+                && planner.request_cheaper(&load)
                 && !planner.may_save()
             {
                 return;

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, keys};
 
 use crate::io::Uid;
-use crate::placement::disruption::budgets::backoff;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
 use crate::placement::disruption::protection::has_failed_before;
@@ -17,7 +16,6 @@ use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
 use crate::placement::model::matching::{ports_conflict, selects_by};
 use crate::placement::model::objects::PodSpec;
 use crate::placement::model::prices::Prices;
-use crate::placement::model::reason::Reason;
 use crate::placement::model::templates::{PODS, is_exclusive};
 use crate::placement::scheduling::preferences::{self, Rule};
 use crate::placement::scheduling::requirements::RequirementBuilder;
@@ -49,11 +47,7 @@ impl Method for Merging {
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
         let (context, builder) = (planner.context, planner.builder);
-        if builder.supply.prices.is_empty()
-            || context.is_mass_failure()
-            || backoff(&planner.lifecycle.offers.holds, context.now, Reason::Cheaper).is_some()
-            || !planner.may_save()
-        {
+        if builder.supply.prices.is_empty() || context.is_mass_failure() || !planner.may_save() {
             return;
         }
         let (unused, stable) = (unused_nodes(planner), planner.stable(&candidates));
@@ -65,8 +59,8 @@ impl Method for Merging {
             stable.contains(&*node.name)
                 || (!unused.is_empty() && planner.is_free(node) && planner.pool_may_save(node))
         };
-        let mut shortlist =
-            by_waste(context, planner.builder, candidates.iter().map(|one| one.node).filter(is_wanted));
+        let nodes = candidates.iter().map(|one| one.node).filter(|node| !planner.is_paused(node));
+        let mut shortlist = by_waste(context, planner.builder, nodes.filter(is_wanted));
         if merge_onto_unused(planner, &shortlist[..SHORTLIST.min(shortlist.len())], &unused) {
             return;
         }
@@ -79,7 +73,7 @@ impl Method for Merging {
             set.cheapest(builder.prices(set.members[0].pool), most)
         };
         let Some((nodes, limit, machines)) = best_set(context, &shortlist, price) else { return };
-        planner.request(&Load::of(context, nodes, Purpose::Merge, limit, machines));
+        planner.request_cheaper(&Load::of(context, nodes, Purpose::Merge, limit, machines));
         // The next scan tries another set, beside this one or instead of it.
         *planner.next_pass = context.now;
     }
@@ -110,7 +104,10 @@ fn merge_onto_unused<'a>(
             free.covers(&set.load).then_some((NanoDollars::from_nano(cost), new.len()))
         };
         let targets = Vec::from_iter(new.iter().map(|node| node.name.clone()));
+        let keeps_weight =
+            |node: &&NodeState| targets.iter().all(|new| !context.is_preferred(&node.name, new));
         if let Some((nodes, ..)) = best_set(context, shortlist, price)
+            && nodes.iter().all(keeps_weight)
             && fit_on(planner.simulation, context, &nodes, &targets)
         {
             planner.lifecycle.adopt(context, nodes.iter().map(|node| node.name.clone()).collect(), targets);

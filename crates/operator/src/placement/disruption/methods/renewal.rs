@@ -1,15 +1,14 @@
 //! Offers due nodes, and first asks for machines if their pods fit nowhere else.
 
-use bigfleet_types::NanoDollars;
+use std::cmp::Reverse;
 
-use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
+use crate::placement::disruption::method::{Method, NodeCandidate, Planner, Requested};
 use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::replacement_request::{Load, Purpose};
 use crate::placement::model::cluster::NodeState;
+use crate::placement::model::listing::ANY_COST;
+use crate::placement::model::pools::PoolState;
 use crate::placement::model::reason::Reason;
-
-/// Per hour, in billionths of a dollar. The limit marks the row as a replacement, which never preempts.
-const ANY_COST: i64 = 1_000_000 * 1_000_000_000;
 
 pub(super) struct Renewal;
 
@@ -35,29 +34,37 @@ impl Method for Renewal {
             } else if planner.free_number().is_none() {
                 *blocked = Some(Obstacle::TooManyRequests);
             } else if request(planner, node, reason) {
-                *blocked = Some(Obstacle::AwaitsMachine(reason));
+                *blocked = Some(Obstacle::AwaitsMachine(Purpose::Due(reason).cause()));
             }
         }
     }
 }
 
-/// Asks for one machine, or if the shard has refused that, for twice as many as it has refused.
+/// Asks the pools in the order in which a pending pod would. The node's own comes first among equals, and first of all if
+/// it needs the node for its minimum. In each, asks for one machine, or for twice as many as the shard has refused.
 fn request<'a>(planner: &mut Planner<'a, '_>, node: &'a NodeState, reason: Reason) -> bool {
-    let mut machines = 1;
-    loop {
-        let load = Load::of(
-            planner.context,
-            vec![node],
-            Purpose::Due(reason),
-            NanoDollars::from_nano(ANY_COST),
-            machines,
-        );
-        if planner.request(&load) {
-            return true;
+    let context = planner.context;
+    let is_own = |pool: &PoolState| context.pool(&node.name) == Some(&pool.spec.name);
+    let mut builders = planner.builders(|pool| is_own(pool) || !pool.spec.is_static);
+    let rank = |pool: &PoolState| {
+        let is_needed = is_own(pool) && (pool.spec.is_static || context.pools.minimum.contains(&node.name));
+        Reverse((is_needed, pool.spec.weight, is_own(pool)))
+    };
+    builders.sort_by_key(|builder| builder.pool.map(rank));
+    let load = |machines| Load::of(context, vec![node], Purpose::Due(reason), ANY_COST, machines);
+    let whole = load(1);
+    for builder in builders {
+        let (mut result, mut machines) = (planner.request(builder, &whole), 1);
+        let mut is_divisible = whole.is_divisible();
+        while result == Requested::Refused && is_divisible {
+            machines *= 2;
+            let divided = load(machines);
+            is_divisible = divided.is_divisible() && divided.parts.len() == machines;
+            result = planner.request(builder, &divided);
         }
-        if !load.is_divisible() || load.parts.len() < machines {
-            return false;
+        if matches!(result, Requested::Yes | Requested::NotYet) {
+            return result == Requested::Yes;
         }
-        machines *= 2;
     }
+    false
 }

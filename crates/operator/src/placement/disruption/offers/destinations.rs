@@ -96,8 +96,10 @@ impl Offers {
                 && self.disruptions.is_target(&other.name)
                 && context.is_unused(other)
         };
+        let is_less_preferred = |other: &NodeState| !as_due && context.is_preferred(&node.name, &other.name);
         let stays = |other: &NodeState| {
             let is_excluded = is_for_another(other)
+                || is_less_preferred(other)
                 || (!as_due && context.is_emptying(other) && !targets.contains(&other.name))
                 || (as_due && context.due.reason(&other.name).is_some())
                 || (is_waiting && context.is_unused(other));
@@ -109,7 +111,7 @@ impl Offers {
             // Nor may an owned node take the room that the next paid one needs.
             if !as_due
                 && price(&node.name) == Some(0)
-                && self.disruptions.active().any(|(name, _)| name.and_then(|name| price(name)) > Some(0))
+                && self.disruptions.active().any(|(name, ..)| name.and_then(|name| price(name)) > Some(0))
             {
                 return Err(Obstacle::PaidFirst);
             }
@@ -127,7 +129,8 @@ impl Offers {
         if !context.reservations.asked.is_empty() {
             let is_spare =
                 |other: &NodeState| context.is_spare(other) && context.due.reason(&other.name).is_none();
-            let accepts = |other: &NodeState| is_spare(other) && !is_for_another(other);
+            let accepts =
+                |other: &NodeState| is_spare(other) && !is_for_another(other) && !is_less_preferred(other);
             result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
         }
         // The fullest node may fit an anchor but not the pods that have affinity to it.
@@ -150,8 +153,8 @@ impl Offers {
         result
     }
 
-    /// The unused nodes that would run a node's pods for half its effective cost or less, or with `as_due` at any cost,
-    /// best first. Those that were reserved are not reported empty, and come first so that a destination stays the same.
+    /// The unused nodes that would run a node's pods for half its effective cost or less, best first. In a preferred pool, or
+    /// with `as_due`, they may cost anything. Those that were reserved are not reported empty, and come first so that a destination stays the same.
     fn unused_nodes<'a>(
         &self,
         context: DisruptionContext<'a>,
@@ -159,10 +162,10 @@ impl Offers {
         as_due: bool,
     ) -> Vec<&'a Arc<str>> {
         let (cluster, penalty) = (context.cluster, context.penalties(node).interruption);
-        let limit = match context.cost(&node.name, penalty) {
-            _ if as_due => i64::MAX,
-            Some(cost) if cost.nano() > 0 => cost.nano() / 2,
-            _ => return Vec::new(),
+        let half = context.cost(&node.name, penalty).map(|cost| cost.nano() / 2).filter(|half| *half > 0);
+        let limit = |other: &str| match as_due || context.is_preferred(other, &node.name) {
+            true => Some(i64::MAX),
+            false => half.filter(|_| !context.is_preferred(&node.name, other)),
         };
         let needed = cluster.workload_pods(node).map(|pod| cluster.replacement_size(pod));
         let needed = needed.reduce(|sum, size| sum.add(&size)).unwrap_or_default();
@@ -180,6 +183,7 @@ impl Offers {
                 if other.jobs.recurring(context.now).is_some() && !as_due {
                     return None;
                 }
+                let limit = limit(name)?;
                 // Prices are unknown after a restart until the shard has sent them.
                 let cost = context.cost(name, penalty).map(|cost| cost.nano()).or(as_due.then_some(limit));
                 let cost = cost.filter(|cost| *cost <= limit)?;
