@@ -27,7 +27,7 @@ pub use self::reservations::status_json;
 pub use self::rollout::restart_obstacle;
 pub use self::storage::{claim, storage_class, volume};
 pub use self::workloads::{
-    daemon_set, pod, replica_set, replica_set_scale, stateful_set, stateful_set_scale,
+    daemon_set, pod, replica_set, replica_set_scale, scheduling_failure, stateful_set, stateful_set_scale,
 };
 use crate::crd;
 

@@ -356,6 +356,14 @@ impl ClusterShell for KubernetesShell {
         self.inner.metrics.rollup(build, enqueue);
     }
 
+    fn plans_in_background(&self) -> bool {
+        true
+    }
+
+    fn plan_took(&self, duration: Duration) {
+        self.inner.metrics.plan_seconds.observe(duration.as_secs_f64());
+    }
+
     fn upcoming_unchanged(&self, frames: u64) {
         self.inner.metrics.unchanged(frames);
     }

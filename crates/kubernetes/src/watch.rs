@@ -5,11 +5,11 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use bigfleet_net::backoff::Backoff;
-use futures::StreamExt;
 use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
 use kube::core::{DeserializeGuard, Status};
 use kube::runtime::watcher;
-use kube::{Api, Resource};
+use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
@@ -38,12 +38,16 @@ pub(crate) enum Change<K> {
     Denied,
 }
 
+type Events<K> = BoxStream<'static, watcher::Result<watcher::Event<DeserializeGuard<K>>>>;
+
 /// A watch of one kind.
 pub(crate) struct Watch<K> {
     kind: &'static str,
     api: Api<DeserializeGuard<K>>,
     config: watcher::Config,
-    stream: BoxStream<'static, watcher::Result<watcher::Event<DeserializeGuard<K>>>>,
+    stream: Events<K>,
+    /// Opens a stream that decodes each object directly, until one has been unreadable.
+    direct: Option<fn(Client, watcher::Config) -> Events<K>>,
     backoff: Backoff,
     failed: Option<Instant>,
     last_logged: Option<Instant>,
@@ -68,6 +72,7 @@ where
             api,
             config,
             stream,
+            direct: None,
             backoff,
             failed: None,
             last_logged: None,
@@ -75,6 +80,27 @@ where
             denied: false,
             failed_verb: "list",
         }
+    }
+
+    /// Decodes each object in one pass, as a `D`, for a watch of all namespaces. [`DeserializeGuard`] first builds two
+    /// generic trees, so that one unreadable object does not fail a whole list. The watch returns to it after such a failure.
+    pub(crate) fn decoding<D>(mut self) -> Self
+    where
+        D: Resource<DynamicType = ()> + Into<K> + Clone + Debug + DeserializeOwned + Send + 'static,
+    {
+        self.direct = Some(|client, config| {
+            let guarded = |object: D| DeserializeGuard(Ok(object.into()));
+            let convert = move |event| match event {
+                watcher::Event::Init => watcher::Event::Init,
+                watcher::Event::InitApply(object) => watcher::Event::InitApply(guarded(object)),
+                watcher::Event::InitDone => watcher::Event::InitDone,
+                watcher::Event::Apply(object) => watcher::Event::Apply(guarded(object)),
+                watcher::Event::Delete(object) => watcher::Event::Delete(guarded(object)),
+            };
+            watcher(Api::<D>::all(client), config).map_ok(convert).boxed()
+        });
+        self.restart();
+        self
     }
 
     /// Waits for the next change.
@@ -90,6 +116,7 @@ where
                     }
                     return Change::Event(event);
                 }
+                Some(Err(error)) if is_unreadable(&error) && self.direct.take().is_some() => self.restart(),
                 Some(Err(error)) => {
                     if self.failure(&error) && !std::mem::replace(&mut self.denied, true) {
                         return Change::Denied;
@@ -107,7 +134,10 @@ where
 
     /// Restarts the watch with a relist.
     pub(crate) fn restart(&mut self) {
-        self.stream = watcher(self.api.clone(), self.config.clone()).boxed();
+        self.stream = match self.direct {
+            Some(open) => open(self.api.clone().into_client(), self.config.clone()),
+            None => watcher(self.api.clone(), self.config.clone()).boxed(),
+        };
     }
 
     /// Logs the error and schedules a back-off delay. Returns whether the kind is forbidden or missing.
@@ -142,6 +172,11 @@ where
         }
         denied
     }
+}
+
+fn is_unreadable(error: &watcher::Error) -> bool {
+    use watcher::Error::{InitialListFailed, WatchFailed};
+    matches!(error, InitialListFailed(kube::Error::SerdeError(_)) | WatchFailed(kube::Error::SerdeError(_)))
 }
 
 fn status(error: &watcher::Error) -> Option<&Status> {

@@ -6,6 +6,7 @@
 
 mod acks;
 mod answers;
+mod background;
 mod binding;
 pub mod bootstrap;
 mod cadence;
@@ -38,6 +39,8 @@ use bigfleet_proto::v1alpha1::{Acknowledgement, ShardMessage};
 use bigfleet_types::chance::Seeded;
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
+use background::Background;
+pub use background::Plan;
 pub use counters::Counters;
 use counters::bump;
 use demand::{Demand, Session};
@@ -150,6 +153,7 @@ pub struct Core {
     session_error: Arc<str>,
     /// `None` if placement is disabled, in which case roll-ups are plain aggregates.
     placement: Option<placement::State>,
+    background: Background,
 }
 
 /// The queue of outputs for the I/O layer.
@@ -210,12 +214,16 @@ impl Core {
             housekeeping: UnixNanos(i64::MIN),
             session_error: "it has not answered".into(),
             placement: None,
+            background: Background::default(),
         }
     }
 
     /// Handles one input. Immediate responses are queued now; other work waits for the next [`Core::poll`].
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
         let now = self.advance(now);
+        if self.background.defers(&input) {
+            return self.background.defer(input.into());
+        }
         match input {
             Input::Request(request) => self.on_request(now, &request, false),
             Input::RequestUnreadable(uid) => self.on_request_unreadable(&uid),
@@ -292,6 +300,9 @@ impl Core {
     /// separately to measure its duration.
     pub fn poll_rollup(&mut self, now: UnixNanos) -> bool {
         let now = self.advance(now);
+        if self.background.is_planning() {
+            return false;
+        }
         let before = self.counters.rollups;
         self.poll_placement(now);
         self.send_evidence(now);
@@ -302,6 +313,9 @@ impl Core {
     /// Runs all work that is due at `now`.
     pub fn poll(&mut self, now: UnixNanos) {
         let now = self.advance(now);
+        if self.background.is_planning() {
+            return self.poll_bootstraps(now);
+        }
         self.poll_placement(now);
         self.send_evidence(now);
         self.rollup_if_due(now);
@@ -339,6 +353,9 @@ impl Core {
     /// input.
     #[must_use]
     pub fn next_wake(&self, now: UnixNanos) -> Option<UnixNanos> {
+        if self.background.is_planning() {
+            return self.turns.next_wake();
+        }
         let mut wakes = [None; 9];
         wakes[0] = self.next_drain_wake();
         wakes[1] = self.nodes_changed.then_some(now);

@@ -18,6 +18,7 @@ mod assignments;
 mod binding;
 mod disruption;
 mod model;
+mod observe;
 mod orders;
 mod persistence;
 mod plan;
@@ -27,7 +28,6 @@ mod report;
 mod reservation;
 mod scheduling;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -67,7 +67,6 @@ pub use self::model::reservation_objects::{
 };
 use self::model::reservations::Reservations;
 use self::model::supply::Supply;
-use self::model::volumes;
 use self::provisioning::pending::Pending;
 pub(crate) use self::provisioning::steering::Steer;
 use self::provisioning::steering::Steering;
@@ -79,9 +78,8 @@ use crate::io::Uid;
 
 /// The minimum time between two plans.
 const MIN_GAP: Duration = Duration::from_millis(250);
-/// The minimum gap per pending pod. With many pods it exceeds `MIN_GAP`, which bounds the share of time spent
-/// planning.
-const GAP_PER_POD: Duration = Duration::from_micros(20);
+/// From the start of a plan to that of the next, in durations of the first. It bounds the share of time spent planning.
+const GAP_FACTOR: u32 = 4;
 
 /// The model of one cluster and the last plan.
 #[derive(Debug, Default)]
@@ -112,6 +110,8 @@ pub(crate) struct Placement {
     effects: Vec<Effect>,
     stats: Stats,
     last_plan: Option<UnixNanos>,
+    /// How long the last plan took, if it ran in the background.
+    last_duration: Duration,
     next_tick: UnixNanos,
     /// Whether anything changed since the last plan.
     dirty: bool,
@@ -126,146 +126,6 @@ impl Placement {
         let mut this = Self { config, ..Self::default() };
         this.pools.changed = true;
         this
-    }
-
-    /// Applies an object change to the model. The caller handles all other observations.
-    pub(crate) fn observe(&mut self, now: UnixNanos, observation: Observation) {
-        let Self { config, cluster, pod_demand, .. } = self;
-        let changed = match observation {
-            Observation::Request(request, Some(pod)) if !request.deleting => {
-                let pod = cluster.shared_uid(pod);
-                let changed = cluster.requests.put(&request.uid, &request, &pod);
-                if changed {
-                    self.pending.unreported.request_seen(now, cluster.pods.get(&pod));
-                }
-                changed && self.touch_pod(&pod)
-            }
-            Observation::Request(request, _) => return self.request_gone(&request.uid),
-            Observation::Node(mut node, status) => {
-                self.dirty |= self.steering.observe_node(&mut node);
-                let was_unmanaged = pod_demand::is_unmanaged(config, cluster, &node.name);
-                let changed = cluster.put_node(now, node.clone(), status);
-                if was_unmanaged != pod_demand::is_unmanaged(config, cluster, &node.name) {
-                    pod_demand.update_node(now, config, cluster, &node.name);
-                }
-                changed
-            }
-            Observation::Pod(mut pod) => {
-                self.dirty |= self.steering.observe_pod(&mut pod);
-                let uid = pod.uid.clone();
-                let changed = cluster.put_pod(now, pod);
-                if changed {
-                    pod_demand.update(now, config, cluster, &uid);
-                    self.pending.unreported.pod_seen(cluster, &uid);
-                }
-                changed
-            }
-            Observation::PodGone(uid) => {
-                let changed = cluster.remove_pod(now, &uid).is_some();
-                pod_demand.update(now, config, cluster, &uid);
-                changed
-            }
-            Observation::DaemonSet(uid, spec) => {
-                cluster.daemon_sets.set(uid, spec)
-                    | cluster.daemon_sets.apply_defaults(&self.reservations.limits)
-            }
-            Observation::Controller(uid, requests) => cluster.workloads.set_requests(uid, requests),
-            Observation::Scale(uid, scale) => cluster.workloads.set_scale(&uid, Some(scale)),
-            Observation::Budget((namespace, name), budget) => {
-                let changed = set(cluster.budgets.entry(namespace.clone()).or_default(), name, budget);
-                if cluster.budgets.get(&namespace).is_some_and(BTreeMap::is_empty) {
-                    cluster.budgets.remove(&namespace);
-                }
-                changed
-            }
-            Observation::Claim(name, claim) => set(&mut cluster.storage.claims, name, claim),
-            Observation::Volume(name, mut volume) => {
-                volume
-                    .iter_mut()
-                    .flat_map(|volume| &mut volume.node_terms)
-                    .for_each(|terms| volumes::normalise(terms));
-                set(&mut cluster.storage.volumes, name, volume)
-            }
-            Observation::StorageClass(name, mut class) => {
-                class
-                    .iter_mut()
-                    .flat_map(|class| &mut class.node_terms)
-                    .for_each(|terms| volumes::normalise(terms));
-                set(&mut cluster.storage.classes, name, class)
-            }
-            Observation::Namespace(name, labels) => set(&mut cluster.namespaces, name, labels),
-            Observation::SavedState(text) => return self.restore(now, &text),
-            Observation::SavedStateRead(is_read) => self.set_state_read(is_read),
-            Observation::DisruptionFile(policy) => {
-                self.stats.disruption_file_invalid = policy.is_none();
-                self.pools.changed = true;
-                policy.map(|policy| config.disruption = policy).is_some()
-            }
-            Observation::Input(_) | Observation::Synced | Observation::Forbidden(_) => false,
-            other => self.observe_optional(now, other),
-        };
-        if changed {
-            self.invalidate();
-        }
-    }
-
-    /// Applies a change of a kind that placement can do without. Returns whether it matters.
-    fn observe_optional(&mut self, now: UnixNanos, observation: Observation) -> bool {
-        let (Cluster { devices, storage, load_balancers, daemon_sets, gangs, .. }, reservations) =
-            (&mut self.cluster, &mut self.reservations);
-        match observation {
-            Observation::AttachLimits(node, limits) => return set(&mut storage.attach_limits, node, limits),
-            Observation::AttachLimitsWatched(is) => storage.are_limits_watched = is,
-            Observation::DeviceClass(name, class) => devices.set_class(name, class),
-            Observation::ResourceSlice(name, slice) => devices.set_slice(name, slice),
-            Observation::DeviceClaim(name, claim) => devices.set_claim(name, claim),
-            Observation::DeviceClaimTemplate(name, claim) => return set(&mut devices.templates, name, claim),
-            Observation::DevicesWatched(is) => devices.is_watched = is,
-            Observation::Pool(name, pool) => {
-                let known = self.pools.objects.get(&name);
-                let is_same = known.zip(pool.as_deref()).is_some_and(|(known, pool)| known.has_spec_of(pool));
-                if known.is_none() && pool.is_some() && self.last_plan.is_some() {
-                    self.pools.created(now, &name);
-                }
-                // A pool counts even if it is deleted before the next plan.
-                self.pools.were_used |= pool.is_none() && self.pools.are_in_use(&self.config);
-                self.dirty |= set(&mut self.pools.objects, name, pool.map(|pool| *pool));
-                self.pools.changed |= !is_same;
-                return !is_same;
-            }
-            Observation::PoolsWatched(is) => (self.pools.are_unread, self.pools.changed) = (!is, true),
-            Observation::NodePool(name, pool) => {
-                self.pools.changed |= set(&mut self.pools.node_pools, name, pool.map(|pool| *pool));
-                return self.pools.changed;
-            }
-            Observation::DeviceTaintRule(name, rule) => return set(&mut devices.taint_rules, name, rule),
-            Observation::NodeService(name, true) => return load_balancers.services.insert(name),
-            Observation::NodeService(name, false) => return load_balancers.services.remove(&name),
-            Observation::ServicesWatched(is) => load_balancers.is_unknown = !is,
-            Observation::Reservation(uid, object) => {
-                reservations.changed |= set(&mut reservations.objects, uid, object.map(|object| *object))
-            }
-            Observation::PriorityClass(name, class) => {
-                reservations.changed |= set(&mut reservations.priorities, name, class)
-            }
-            Observation::PodTemplate(name, template) => {
-                reservations.changed |=
-                    set(&mut reservations.templates, name, template) && !reservations.objects.is_empty();
-                return reservations.changed;
-            }
-            Observation::LimitRange(name, defaults) => {
-                reservations.changed |= set(&mut reservations.limits.defaults, name, defaults);
-                return daemon_sets.apply_defaults(&reservations.limits) || !reservations.objects.is_empty();
-            }
-            Observation::ResourceQuota(name, left) => {
-                reservations.changed |=
-                    set(&mut reservations.limits.quotas, name, left) && !reservations.objects.is_empty();
-                return reservations.changed;
-            }
-            Observation::PodGroup(name, least) => return set(gangs, name, least),
-            _ => return false,
-        }
-        true
     }
 
     pub(crate) fn has_pod_demand(&self) -> bool {
@@ -430,9 +290,8 @@ impl Placement {
 
     /// When the next plan may run.
     pub(crate) fn earliest_plan(&self) -> UnixNanos {
-        let pods = u32::try_from(self.cluster.pending.len() + self.reservations.pods).unwrap_or(u32::MAX);
-        self.last_plan
-            .map_or(UnixNanos(i64::MIN), |last| last.after(MIN_GAP.max(GAP_PER_POD.saturating_mul(pods))))
+        let gap = MIN_GAP.max(self.last_duration.saturating_mul(GAP_FACTOR));
+        self.last_plan.map_or(UnixNanos(i64::MIN), |last| last.after(gap))
     }
 
     /// When the next plan is due.
@@ -472,14 +331,4 @@ impl Placement {
     pub(crate) fn stats(&self) -> &Stats {
         &self.stats
     }
-}
-
-/// Stores or removes a value; `true` when that changed the map.
-fn set<K: Ord, V: PartialEq>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) -> bool {
-    let changed = map.get(&key) != value.as_ref();
-    match value {
-        Some(value) => map.insert(key, value),
-        None => map.remove(&key),
-    };
-    changed
 }

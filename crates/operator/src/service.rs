@@ -68,6 +68,16 @@ pub trait ClusterShell: Send + Sync + 'static {
         let _ = (build, enqueue);
     }
 
+    /// Whether plans run on a thread of their own. That needs a real clock, so the default is `false`.
+    fn plans_in_background(&self) -> bool {
+        false
+    }
+
+    /// Metrics hook: how long a plan took on that thread.
+    fn plan_took(&self, duration: Duration) {
+        let _ = duration;
+    }
+
     /// Metrics hook: `frames` more node state updates left their `UpcomingNode` unchanged.
     fn upcoming_unchanged(&self, frames: u64) {
         let _ = frames;

@@ -48,6 +48,12 @@ pub struct Usage {
     /// For a minute in which 20 such nodes join, with all periodic work. Zero in the output of release 0.1.0.
     #[serde(default)]
     pub growing_ms: f64,
+    /// For a minute in which 60 pods arrive that have room, with all periodic work. Zero until release 0.3.0.
+    #[serde(default)]
+    pub changing_ms: f64,
+    /// The longest poll after start-up, with its plan. Zero until release 0.3.0.
+    #[serde(default)]
+    pub longest_plan_ms: f64,
 }
 
 /// Measures clusters of `pods` and ten times as many pods in turn, `runs` times, each in a process of `program`.
@@ -79,6 +85,8 @@ pub fn compare(program: &Path, pods: u32, runs: u32) -> Result<Figures> {
     row("CPU for one more pod and its new node", "ms", Some(2.0), |usage| usage.machine_ms);
     row("CPU for an idle minute", "ms", None, |usage| usage.idle_ms);
     row("CPU for a minute with new nodes", "ms", None, |usage| usage.growing_ms);
+    row("CPU for a minute with new pods", "ms", None, |usage| usage.changing_ms);
+    row("CPU for the longest plan", "ms", None, |usage| usage.longest_plan_ms);
     Ok(figures)
 }
 
@@ -116,6 +124,7 @@ pub fn measure(pods: u32) -> Result<Usage> {
     // Let the timers that begin at start-up expire.
     run.driver.pass(2 * MINUTE)?;
     run.expect_rest()?;
+    run.driver.longest_poll = Duration::ZERO;
 
     let (mut idle, mut small_pods) = (Duration::ZERO, Vec::new());
     for minute in 0..MINUTES {
@@ -134,6 +143,8 @@ pub fn measure(pods: u32) -> Result<Usage> {
         pod_ms: event_ms(&small_pods),
         machine_ms: event_ms(&large_pods),
         growing_ms: millis(large_pods.iter().flatten().sum()),
+        changing_ms: millis(small_pods.iter().flatten().sum()) / f64::from(MINUTES),
+        longest_plan_ms: millis(run.driver.longest_poll),
     })
 }
 
@@ -161,6 +172,7 @@ impl Run {
     /// pages.
     fn start(&mut self) -> Result<Duration> {
         let (mut objects, mut took) = (self.cluster.daemon_sets()?, Duration::ZERO);
+        cluster::pools().for_each(|pool| self.driver.observe(pool));
         for first in (0..self.nodes).step_by(BLOCK as usize) {
             objects.extend(self.cluster.block(first, self.nodes)?);
             took += cpu::timed(|| self.observe(&objects))?.1;

@@ -16,6 +16,8 @@ impl World {
     /// Sets flags, such as `--reclaim-after=15s`, for the next start of a program. Those of the operator replace
     /// its earlier ones. The shard's `--actuation-paused` and those of the provider apply at once.
     ///
+    /// The program `simulator` has `--plan-time` for the plans of operators that start later, and `--scheduler-lag`.
+    ///
     /// # Errors
     /// A flag is malformed, or the simulator does not have it.
     pub fn set_flags(&mut self, program: &str, flags: &str) -> Result<()> {
@@ -98,6 +100,7 @@ impl World {
                 self.provider.launches.spot_refusal = (!value.is_empty()).then(|| value.to_owned())
             }
             ("provider", "--image") => self.provider.image = value.parse()?,
+            ("provider", "--image-for-type") => self.provider.image_type = Some(value.into()),
             ("provider", "--ignore-labels") => self.provider.launches.ignores_labels = value.parse()?,
             ("provider", "--outdated") => {
                 let slot = self.provider.slot_of(value).context("no machine has this node")?;
@@ -112,6 +115,11 @@ impl World {
                 labels.retain(|key, value| &**key != keys::HOST_NOTICE || !value.is_empty());
             }
             ("provider", "--configure-latency") => self.provider.configure_time = duration()?,
+            ("simulator", "--plan-time") => self.flags.plan_time = duration()?,
+            ("simulator", "--scheduler-lag") => {
+                let lag = duration()?;
+                self.sites.iter_mut().for_each(|site| site.cluster.scheduler_lag = lag);
+            }
             ("pod-controller", "--unmanaged-node-selector") => {
                 let (label, value) = value.split_once('=').context("write the selector as LABEL=VALUE")?;
                 self.settings.unmanaged_nodes = Some((label.to_owned(), value.to_owned()));

@@ -25,6 +25,7 @@ mod volumes;
 mod workloads;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bigfleet_kubernetes::crd::CapacityRequest;
 use bigfleet_types::UnixNanos;
@@ -124,6 +125,8 @@ pub(crate) struct Cluster {
     timers: Timers<Timer>,
     controllers_at: Option<UnixNanos>,
     scheduler_at: Option<UnixNanos>,
+    /// How long the scheduler takes to get to a pod that is due.
+    pub(crate) scheduler_lag: Duration,
     /// Counts the changes that can make an unschedulable pod schedulable.
     generation: u64,
     /// Objects created so far.
@@ -162,6 +165,7 @@ impl Cluster {
             timers: Timers::default(),
             controllers_at: None,
             scheduler_at: None,
+            scheduler_lag: Duration::ZERO,
             generation: 1,
             serial: 0,
             rng,
@@ -269,7 +273,7 @@ impl Cluster {
     }
 
     fn wake_scheduler(&mut self) {
-        let at = self.now.after(self.rng.millis(20..=120));
+        let at = self.now.after(self.rng.millis(20..=120) + self.scheduler_lag);
         self.scheduler_at = earliest([self.scheduler_at, Some(at)]);
     }
 

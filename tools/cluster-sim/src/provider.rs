@@ -137,6 +137,8 @@ pub(crate) struct Provider {
     /// How many of the next hosts never start a kubelet.
     pub(crate) failing_joins: u32,
     pub(crate) image: Image,
+    /// If set, the other instance types boot a good image.
+    pub(crate) image_type: Option<Arc<str>>,
     /// While set, every Configure ends as Failed with this error and keeps its host.
     pub(crate) configure_error: Option<Arc<str>>,
     /// While set, every Drain does the same.
@@ -194,6 +196,7 @@ impl Provider {
             attempts: Vec::new(),
             failing_joins: 0,
             image: Image::Good,
+            image_type: None,
             configure_error: None,
             drain_error: None,
             dead_zones: BTreeSet::new(),
@@ -289,7 +292,9 @@ impl Provider {
             if let Mutation::Configure { cluster, blob, attribution } = mutation {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 (slot.owner, slot.identity) = (caller.to_owned(), identity.to_owned());
-                slot.image = self.image;
+                let is_affected =
+                    self.image_type.as_ref().is_none_or(|name| *name == slot.machine.instance_type);
+                slot.image = if is_affected { self.image } else { Image::Good };
                 (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
                 slot.labels.retain(|_, _| !self.launches.ignores_labels);
                 let label = || (keys::MACHINE_HASH.to_owned(), keys::machine_hash(id.as_str()));

@@ -62,6 +62,8 @@ pub(crate) struct Flags {
     pub(crate) shard: control::Config,
     pub(crate) operator: placement::Config,
     pub(crate) pod_demand: bool,
+    /// How long each plan of an operator takes.
+    pub(crate) plan_time: Duration,
     pub(crate) force_delete_at_deadline: bool,
     /// Whether the shard has a `PAUSE` file.
     pub(crate) is_paused: bool,

@@ -1,6 +1,7 @@
 //! Pods, and the controllers that create them from templates.
 
 use std::convert::Infallible;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use bigfleet_operator::io::{NodeTerm, Toleration};
@@ -66,9 +67,7 @@ pub fn pod(object: &v1::Pod) -> Option<Observation> {
         pod.nominated = daemon_target(&spec).or(nominated).map(Arc::from);
     }
     let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
-    pod.unschedulable = conditions().any(|one| {
-        one.type_ == "PodScheduled" && one.status == "False" && one.reason.as_deref() == Some("Unschedulable")
-    });
+    pod.unschedulable = unschedulable_condition(object).is_some();
     pod.readiness = if conditions().any(|one| one.type_ == "Ready" && one.status == "True") {
         Readiness::Ready
     } else if matches!(status.and_then(|status| status.phase.as_deref()), None | Some("Pending")) {
@@ -98,6 +97,20 @@ pub fn pod(object: &v1::Pod) -> Option<Observation> {
         declared.resource_claims.iter().flatten().map(|claim| generated(claim).unwrap_or_default()).collect();
     pod.spec = Arc::new(spec);
     Some(Observation::Pod(pod))
+}
+
+fn unschedulable_condition(object: &v1::Pod) -> Option<&v1::PodCondition> {
+    object.status.as_ref()?.conditions.as_ref()?.iter().find(|one| {
+        one.type_ == "PodScheduled" && one.status == "False" && one.reason.as_deref() == Some("Unschedulable")
+    })
+}
+
+/// The observation that follows that of an Unschedulable pod; `None` for any other pod, and without a message.
+#[must_use]
+pub fn scheduling_failure(object: &v1::Pod) -> Option<Observation> {
+    let mut hasher = DefaultHasher::new();
+    unschedulable_condition(object)?.message.as_ref()?.hash(&mut hasher);
+    Some(Observation::SchedulingFailure(object.metadata.uid.as_deref()?.into(), hasher.finish()))
 }
 
 /// A DaemonSet's pod template, with the tolerations that its controller adds. The template is `None` when the set is

@@ -18,6 +18,7 @@ pub(super) struct Metrics {
     pub(super) upcoming_writes: Family<Labels<2>, Counter>,
     pub(super) upcoming_seconds: Family<OwnedPhase, Histogram, Buckets>,
     pub(super) acknowledge_seconds: Histogram,
+    pub(super) plan_seconds: Histogram,
     rollup_seconds: Histogram,
     rollup_phase_seconds: Family<OwnedPhase, Histogram, Buckets>,
     pub(super) pod_events: Family<Labels<1>, Counter>,
@@ -33,6 +34,12 @@ pub(super) type OwnedPhase = [(&'static str, &'static str); 1];
 impl Metrics {
     pub(super) fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
+            plan_seconds: histogram(
+                registry,
+                "bigfleet_operator_plan_duration_seconds",
+                "Time of one plan, which finds room for pods and nodes to remove, in seconds",
+                Buckets::C,
+            ),
             rollup_seconds: histogram(
                 registry,
                 "bigfleet_operator_rollup_duration_seconds",

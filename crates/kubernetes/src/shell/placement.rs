@@ -5,6 +5,7 @@
 //! two modes.
 
 mod kinds;
+mod lean_pod;
 mod node_patch;
 pub(super) mod optional;
 mod pod_events;

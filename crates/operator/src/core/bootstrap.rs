@@ -168,7 +168,7 @@ impl Core {
                 bump(&mut self.counters.bootstrap, "rendered");
                 let resets = user_data.split(|byte| *byte == b'\n').any(|line| line.trim_ascii() == NEW_NODE);
                 if let Some(id) = MachineId::parse(&request.machine_id).ok().filter(|_| resets) {
-                    self.replace_previous_node(now, &id);
+                    self.expect_new_node(now, id);
                 }
                 self.send_bootstrap(BootstrapBlobResponse {
                     request_id: request.request_id.clone(),

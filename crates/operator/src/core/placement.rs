@@ -64,6 +64,9 @@ impl Core {
         if let Observation::Input(input) = observation {
             return self.handle(now, input);
         }
+        if self.background.is_planning() {
+            return self.background.defer(observation);
+        }
         match &observation {
             // The pod itself is the demand, so a pod controller that still runs must not add to it.
             Observation::Request(request, Some(_)) if self.has_pod_demand() => {
@@ -270,29 +273,48 @@ impl Core {
         })
     }
 
-    /// Runs the planner if it is due, and executes its commands.
+    /// Runs a plan if one is due and they do not run in the background, and starts the last plan's evictions.
     pub(super) fn poll_placement(&mut self, now: UnixNanos) {
+        let is_due = self.prepare_placement(now) && !self.background.is_enabled;
+        if let Some(model) = is_due.then(|| self.model_for_plan(now)).flatten() {
+            let is_urgent = model.plan(now);
+            self.conclude_plan(now, is_urgent);
+        }
+        self.with_placement(|model| model.confirm(now));
+        self.execute_commands(now);
+    }
+
+    /// Brings the model up to date. Returns whether a plan is due.
+    pub(super) fn prepare_placement(&mut self, now: UnixNanos) -> bool {
         self.take_pod_demand(now);
         self.sync_proposals();
-        if self.next_placement_wake(now).is_none_or(|at| now < at) {
-            return;
-        }
+        self.next_placement_wake(now).is_some_and(|at| at <= now)
+    }
+
+    /// The model, after it has read the machines that have changed.
+    pub(super) fn model_for_plan(&mut self, now: UnixNanos) -> Option<&mut Placement> {
         if std::mem::take(&mut self.nodes_changed) {
             self.update_links(now);
         }
-        let Some(mut placement) = self.placement.take() else { return };
+        let mut placement = self.placement.take()?;
         for id in std::mem::take(&mut placement.changed_machines) {
             placement.model.sync_machine(now, &id, self.machine_view(&id));
         }
         let has_shard = self.session.as_ref().is_some_and(|session| session.placement);
         placement.model.set_outage(now, (!has_shard).then_some(&self.session_error));
-        let urgent = placement.model.plan(now);
-        let commands = placement.model.drain_commands();
-        self.placement = Some(placement);
-        commands.into_iter().for_each(|command| self.execute(now, command));
-        if let Some(session) = self.session.as_mut().filter(|_| urgent) {
+        Some(&mut self.placement.insert(placement).model)
+    }
+
+    pub(super) fn conclude_plan(&mut self, now: UnixNanos, is_urgent: bool) {
+        self.execute_commands(now);
+        if let Some(session) = self.session.as_mut().filter(|_| is_urgent) {
             session.cadence.grew(now);
         }
+    }
+
+    fn execute_commands(&mut self, now: UnixNanos) {
+        let commands = self.placement.as_mut().map(|placement| placement.model.drain_commands());
+        commands.into_iter().flatten().for_each(|command| self.execute(now, command));
     }
 
     /// Passes the progress of proposal drains to placement.

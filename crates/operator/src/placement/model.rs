@@ -12,6 +12,7 @@ pub(super) mod listing;
 pub(super) mod machines;
 pub(crate) mod matching;
 pub(super) mod namespace_limits;
+mod node_state;
 pub(super) mod objects;
 pub(super) mod outages;
 pub(super) mod pod_demand;

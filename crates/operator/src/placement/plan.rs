@@ -2,7 +2,7 @@
 
 mod steps;
 
-use std::cell::LazyCell;
+use std::cell::{LazyCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,9 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::BootstrapRequest;
 use bigfleet_types::{MachineId, UnixNanos};
 
+use super::disruption::context::DisruptionContext;
 use super::disruption::controller::Progress;
+use super::model::cluster::PodState;
 use super::model::outages::MassFailure;
 use super::{Effect, Placement, PodEvent, PoolMode, pools};
 
@@ -39,7 +41,7 @@ impl Placement {
         pools::complete_bootstrap(&self.pools, request)
     }
 
-    /// Runs one plan. Returns `true` if the shard should get a roll-up soon.
+    /// Runs one plan, whose evictions wait for [`Self::confirm`]. Returns `true` if the shard should get a roll-up soon.
     pub(crate) fn plan(&mut self, now: UnixNanos) -> bool {
         let tick = now >= self.next_tick;
         if tick {
@@ -86,7 +88,7 @@ impl Placement {
         if tick {
             self.warn_of_annotations();
         }
-        if tick || (pools_changed && self.pools.were_used) || self.disruption.is_evicting() {
+        if tick || (pools_changed && self.pools.were_used) {
             self.save();
         }
         self.stats.nodes = self.report.counts(self.machines.all.len());
@@ -94,7 +96,52 @@ impl Placement {
         urgent
     }
 
+    /// Starts the evictions of the last plan, apart from those that later observations have put in doubt.
+    pub(crate) fn confirm(&mut self, now: UnixNanos) {
+        if !self.disruption.has_planned_moves() {
+            return;
+        }
+        let table = RefCell::new(std::mem::take(&mut self.assignments));
+        let Self { config, cluster, machines, types, pools, due, reservations, .. } = self;
+        let (assignments, mass_failure) = (&table, self.outages.mass_failure);
+        let context = DisruptionContext {
+            now,
+            config,
+            cluster,
+            machines,
+            assignments,
+            mass_failure,
+            due,
+            reservations,
+            types,
+            pools,
+        };
+        // The scheduler would give a new Unschedulable pod the room of the evicted ones.
+        let is_new = |pod: &PodState| pod.pod.unschedulable && Some(pod.since) > self.last_plan;
+        let is_outdated = pools.changed || cluster.pending_pods().any(is_new);
+        self.effects.extend(self.disruption.confirm(context, is_outdated));
+        self.assignments = table.into_inner();
+        // The next process must know which successors to wait for.
+        self.save();
+    }
+
+    /// Takes the model away for a plan on another thread. What stays behind can only answer bootstrap requests.
+    pub(crate) fn lend(&mut self) -> Self {
+        let (config, pools, steering) =
+            (self.config.clone(), self.pools.specs_only(), self.steering.answers_only());
+        std::mem::replace(
+            self,
+            Self { config, pools, steering, last_plan: self.last_plan, ..Self::default() },
+        )
+    }
+
+    /// Undoes [`Self::lend`], after a plan that has taken this long.
+    pub(crate) fn take_back(&mut self, model: Self, last_duration: Duration) {
+        *self = Self { dirty: model.dirty || self.dirty, last_duration, ..model };
+    }
+
     fn prepare_first_plan(&mut self, now: UnixNanos) {
+        self.pending.retries.assume_tried(now);
         // A new revision may be the fix for what made the last one fail.
         if self.due.revisions.record(now, self.config.revision()) {
             self.disruption.revise_bootstrap();

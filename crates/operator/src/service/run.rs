@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use bigfleet_types::Clock;
 use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::task::JoinError;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::{ClusterShell, Note, PlacementShell};
-use crate::core::{Core, Counters};
+use crate::core::{Core, Counters, Plan};
 use crate::io::{Input, Output, Write, WriteError, WriteId};
 use crate::placement::{Effect, Observation, Stats};
 use crate::session;
@@ -118,13 +119,12 @@ impl<S: ClusterShell> Runner<S> {
         for input in self.shell.first_inputs() {
             self.core.handle(self.clock.now(), input);
         }
+        if self.shell.plans_in_background() {
+            self.core.plan_in_background();
+        }
         let mut inputs = watch(&self.shell);
         loop {
-            let now = self.clock.now();
-            let sleep = match self.core.next_wake(now) {
-                Some(wake) => wake.since(now).min(LONGEST_SLEEP),
-                None => LONGEST_SLEEP,
-            };
+            let sleep = self.time_to_sleep();
             tokio::select! {
                 input = inputs.recv() => match input {
                     Some(input) => self.core.observe(self.clock.now(), input.into()),
@@ -144,9 +144,17 @@ impl<S: ClusterShell> Runner<S> {
                 () = tokio::time::sleep(sleep) => {}
                 () = stop.cancelled() => return,
             }
-            self.drain_pending_inputs(&mut inputs, &mut events);
+            self.drain_pending_inputs(&mut inputs, &mut events, BATCH);
             if let Some(error) = self.session.take_error() {
                 self.core.set_session_error(error.into());
+            }
+            if let Some(plan) = self.core.begin_plan(self.clock.now()) {
+                if stop.run_until_cancelled(self.await_plan(plan, &mut events)).await.is_none() {
+                    return;
+                }
+                // The plan's evictions are checked against what has happened meanwhile.
+                let waiting = inputs.len().max(BATCH);
+                self.drain_pending_inputs(&mut inputs, &mut events, waiting);
             }
             let began = Instant::now();
             let build = self.core.poll_rollup(self.clock.now()).then(|| began.elapsed());
@@ -165,12 +173,49 @@ impl<S: ClusterShell> Runner<S> {
         }
     }
 
+    fn time_to_sleep(&self) -> Duration {
+        let now = self.clock.now();
+        self.core.next_wake(now).map_or(LONGEST_SLEEP, |wake| wake.since(now).min(LONGEST_SLEEP))
+    }
+
+    /// Runs a plan on another thread, and answers bootstrap requests meanwhile. The watches wait in their channel, which
+    /// bounds the memory that they take.
+    async fn await_plan(&mut self, mut plan: Plan, events: &mut mpsc::Receiver<session::Event>) {
+        let mut planning = tokio::task::spawn_blocking(move || {
+            plan.run();
+            plan
+        });
+        // Outputs are sent on the current session, so a change of session waits for the plan, and so does what follows it.
+        let mut session_change = None;
+        let result = loop {
+            self.execute_outputs();
+            tokio::select! {
+                result = &mut planning => break result,
+                Some(event) = events.recv(), if session_change.is_none() => match event.input {
+                    Input::Connected | Input::Disconnected => session_change = Some(event),
+                    input => self.core.handle(self.clock.now(), input),
+                },
+                () = tokio::time::sleep(self.time_to_sleep()) => self.core.poll(self.clock.now()),
+            }
+        };
+        match result.map_err(JoinError::try_into_panic) {
+            Ok(plan) => self.shell.plan_took(self.core.end_plan(self.clock.now(), plan)),
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            // The runtime is shutting down.
+            Err(Err(_)) => return,
+        }
+        if let Some(event) = session_change {
+            self.on_event(event);
+        }
+    }
+
     fn drain_pending_inputs<I: Into<Observation>>(
         &mut self,
         inputs: &mut mpsc::Receiver<I>,
         events: &mut mpsc::Receiver<session::Event>,
+        most: usize,
     ) {
-        for _ in 0..BATCH {
+        for _ in 0..most {
             let mut any = false;
             if let Ok(event) = events.try_recv() {
                 self.on_event(event);

@@ -1,12 +1,18 @@
 //! Answers to bootstrap requests.
 
+use std::time::Duration;
+
+use bigfleet_operator::core::Plan;
 use bigfleet_operator::core::bootstrap::kubelet_version;
 use bigfleet_operator::io::Input;
 use bigfleet_proto::v1alpha1::operator_message::Payload as Up;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
-use bigfleet_proto::v1alpha1::{BootstrapBlobResponse, BootstrapRequest, NodeSelectorRequirement};
+use bigfleet_proto::v1alpha1::{
+    BootstrapBlobResponse, BootstrapRequest, MachineState, NodeSelectorRequirement,
+};
 
 use crate::core_kit::{CLUSTER, Rig, frame};
+use crate::placement_kit::spec;
 
 fn ask(rig: &mut Rig, machine: &str, cluster: &str, versions: &[&str]) -> BootstrapBlobResponse {
     let before = rig.sent.len();
@@ -143,4 +149,35 @@ fn bootstrap_requests_beyond_the_limit_wait_two_seconds_and_are_refused_then() {
     answers(&mut rig);
     burst(&mut rig, 1000, 500);
     assert_eq!(answers(&mut rig).len(), 500);
+}
+
+/// A core whose plan has begun, and has not ended.
+fn planning() -> (Rig, Plan) {
+    let mut rig = Rig::placing();
+    rig.core.plan_in_background();
+    rig.now = rig.now.after(Duration::from_secs(60));
+    let plan = rig.core.begin_plan(rig.now).unwrap();
+    (rig, plan)
+}
+
+#[test]
+fn a_request_is_answered_while_a_plan_runs_and_other_inputs_wait_for_its_end() {
+    let (mut rig, plan) = planning();
+    rig.state("m1", MachineState::Configuring);
+    assert_eq!(ask(&mut rig, "m1", CLUSTER, &[]).error, "");
+    assert_eq!(rig.phases(), []);
+    rig.core.end_plan(rig.now, plan);
+    rig.burst([]);
+    assert_eq!(rig.phases().len(), 1);
+}
+
+#[test]
+fn the_next_plan_waits_several_times_as_long_as_the_last_one_took() {
+    let (mut rig, plan) = planning();
+    let at = |seconds| rig.now.after(Duration::from_secs(seconds));
+    let (end, early, late) = (at(10), at(39), at(40));
+    rig.add_pod("web", &spec("web", "1"), None);
+    assert_eq!(rig.core.end_plan(end, plan), Duration::from_secs(10));
+    assert!(rig.core.begin_plan(early).is_none());
+    assert!(rig.core.begin_plan(late).is_some());
 }

@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use bigfleet_kubernetes::{crd, observe};
-use bigfleet_operator::placement::Observation;
+use bigfleet_operator::placement::{CapacityPool, Observation};
 use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate, PriceList, PricedOffering};
-use bigfleet_types::keys;
+use bigfleet_types::{attributes, keys};
 use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use serde_json::json;
 
+use super::driver::Driver;
 use super::objects::{Template, parse};
 use crate::catalogue::ZONES;
 use crate::factory::cluster;
@@ -23,6 +24,7 @@ use crate::realistic::amounts;
 pub(super) const PODS_PER_NODE: u32 = 25;
 pub(super) const BLOCK: u32 = 30;
 pub(super) const DEPLOYMENTS_PER_BLOCK: u32 = 23;
+const POOLS: [&str; 3] = ["general", "batch", "overflow"];
 const NAMESPACES: u32 = 20;
 
 /// An object as a watch delivers it.
@@ -52,6 +54,8 @@ impl Object {
 /// Builds the cluster's objects.
 pub(super) struct Cluster {
     daemon_sets: [Template; 2],
+    /// The labels that each pool gives its nodes.
+    pool_labels: [BTreeMap<String, String>; POOLS.len()],
     pods: u64,
 }
 
@@ -59,7 +63,15 @@ impl Cluster {
     pub(super) fn new() -> Result<Self> {
         let requests = amounts(100, 128, 0).to_strings();
         let set = |name| Template::new("kube-system", name, ("DaemonSet", name), &requests, json!({}));
-        Ok(Self { daemon_sets: [set("network")?, set("logs")?], pods: 0 })
+        let mut driver = Driver::new();
+        pools().for_each(|pool| driver.observe(pool));
+        driver.connect([])?;
+        let pool_labels = POOLS.map(|name| {
+            let mut labels = BTreeMap::from([(keys::POOL.to_owned(), name.to_owned())]);
+            driver.core.complete_node(&mut labels);
+            labels
+        });
+        Ok(Self { daemon_sets: [set("network")?, set("logs")?], pool_labels, pods: 0 })
     }
 
     pub(super) fn daemon_sets(&self) -> Result<Vec<Object>> {
@@ -95,6 +107,7 @@ impl Cluster {
             ("kubernetes.io/os".to_owned(), "linux".to_owned()),
             ("bigfleet.lucy.sh/machine-id".to_owned(), machine_id(number)),
         ]);
+        labels.extend(self.pool_labels[pool_of(number)].clone());
         let since = "2023-01-01T00:00:00Z";
         let mut objects = vec![Object::Node(parse(json!({
             "metadata": {"name": name, "uid": format!("uid-{name}"), "labels": labels, "creationTimestamp": since},
@@ -126,6 +139,19 @@ impl Cluster {
         self.pods += 1;
         self.pods
     }
+}
+
+/// Pools of equal weight, so that the cluster is at rest.
+pub(super) fn pools() -> impl Iterator<Item = Observation> {
+    POOLS.into_iter().map(|name| {
+        let object = json!({"metadata": {"name": name}, "spec": {"limits": {"nodes": "100000"}}});
+        Observation::Pool(name.to_owned(), Some(Box::new(CapacityPool::new(&object))))
+    })
+}
+
+/// The position in [`POOLS`] of a node's pool.
+fn pool_of(node: u32) -> usize {
+    (node / BLOCK) as usize % POOLS.len()
 }
 
 /// A fifth of the Deployments are spread over zones and a seventh have one pod per node.
@@ -169,6 +195,7 @@ pub(super) fn machine(number: u32) -> NodeStateUpdate {
 
 /// 300 instance types, whose price per core is at least that of the cluster's own. A merge saves too little on any.
 pub(super) fn prices() -> PriceList {
+    let keys = BTreeMap::from([(attributes::ARCH, "amd64"), (attributes::ACCELERATOR, "false")]);
     let offering = |number: u32| {
         let (cores, family) = (2 << (number % 6), number / 6);
         PricedOffering {
@@ -179,15 +206,18 @@ pub(super) fn prices() -> PriceList {
                 ("memory".to_owned(), format!("{}Gi", 4 * cores)),
             ]
             .into(),
+            label_values: keys.values().map(|value| (*value).to_owned()).collect(),
             price_per_hour: f64::from(cores) * (0.048 + 0.0005 * f64::from(family)),
             ..PricedOffering::default()
         }
     };
-    PriceList { offerings: (0..300).map(offering).collect(), ..PriceList::default() }
+    let label_keys = keys.keys().map(|key| (*key).to_owned()).collect();
+    PriceList { offerings: (0..300).map(offering).collect(), label_keys, ..PriceList::default() }
 }
 
 fn machine_labels(number: u32) -> BTreeMap<String, String> {
-    let labels = [(keys::INSTANCE_TYPE, "m16"), (keys::ZONE, ZONES[number as usize % ZONES.len()])];
+    let zone = ZONES[number as usize % ZONES.len()];
+    let labels = [(keys::INSTANCE_TYPE, "m16"), (keys::ZONE, zone), (keys::POOL, POOLS[pool_of(number)])];
     labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 

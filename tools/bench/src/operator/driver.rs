@@ -18,6 +18,7 @@ use bigfleet_types::{UnixNanos, keys};
 use prost::Message as _;
 
 use crate::catalogue::ZONES;
+use crate::cpu;
 use crate::factory::cluster;
 use crate::workload::START;
 
@@ -38,6 +39,9 @@ pub(crate) struct Driver {
     pub(crate) listed_pods: u64,
     /// Nodes that were patched. A cluster at rest has none.
     pub(super) node_patches: u64,
+    /// The most CPU time that one poll has taken. It includes the plan, if one was due.
+    pub(super) longest_poll: Duration,
+    has_pools: bool,
     update: PlacementUpdate,
 }
 
@@ -51,11 +55,14 @@ impl Driver {
             rollups: None,
             listed_pods: 0,
             node_patches: 0,
+            longest_poll: Duration::ZERO,
+            has_pools: false,
             update: PlacementUpdate::default(),
         }
     }
 
     pub(crate) fn observe(&mut self, observation: Observation) {
+        self.has_pools |= matches!(observation, Observation::Pool(..));
         self.core.observe(self.now, observation);
     }
 
@@ -65,8 +72,14 @@ impl Driver {
 
     /// Ends the initial lists and opens a session, in which the shard replays the cluster's machines.
     pub(crate) fn connect(&mut self, machines: impl IntoIterator<Item = NodeStateUpdate>) -> Result<()> {
+        let pools = self.has_pools;
         let ack = |echo: &str| {
-            Payload::Ack(Acknowledgement { echo: echo.to_owned(), placement: true, ..Default::default() })
+            Payload::Ack(Acknowledgement {
+                echo: echo.to_owned(),
+                placement: true,
+                pools,
+                ..Default::default()
+            })
         };
         self.core.handle(self.now, Input::Synced);
         self.observe(Observation::Synced);
@@ -93,7 +106,8 @@ impl Driver {
 
     fn poll(&mut self) -> Result<()> {
         loop {
-            self.core.poll(self.now);
+            let ((), took) = cpu::timed(|| self.core.poll(self.now))?;
+            self.longest_poll = self.longest_poll.max(took);
             let effects = self.core.drain_effects();
             self.node_patches +=
                 effects.iter().filter(|effect| matches!(effect, Effect::PatchNode(_))).count() as u64;

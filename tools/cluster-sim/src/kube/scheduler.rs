@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use bigfleet_operator::placement::STEERING_TAINT;
 
 use super::filter::View;
-use super::objects::Pod;
+use super::objects::{Node, Pod};
 use super::{Cluster, Kind, Timer};
 use crate::history::Event;
 use crate::time::{Rng, earliest, seconds};
@@ -21,17 +21,27 @@ enum Outcome {
 impl Cluster {
     pub(super) fn run_scheduler(&mut self) {
         let mut rng = self.rng.fork();
+        let message = self.failure_message();
         for (name, outcome) in self.schedule_batch(&mut rng) {
             match outcome {
                 Outcome::Bind(node) => self.bind(&name, node),
                 Outcome::Fail { nominated, victims } => {
                     victims.iter().for_each(|victim| self.delete_pod(victim, None));
-                    self.mark_unschedulable(&name, nominated);
+                    self.mark_unschedulable(&name, nominated, &message);
                 }
             }
         }
-        let next = self.queue().map(|pod| pod.backoff_until.max(self.now)).min();
+        let next = self.queue().map(|pod| pod.backoff_until.max(self.now.after(self.scheduler_lag))).min();
         self.scheduler_at = earliest([self.scheduler_at, next]);
+    }
+
+    /// As in the real message, the counts change when a node joins or opens, and not when pods come and go.
+    fn failure_message(&self) -> String {
+        let is_closed = |node: &&Node| {
+            node.is_cordoned() || node.taints().iter().any(|one| one.effect != "PreferNoSchedule")
+        };
+        let closed = self.nodes.values().filter(is_closed).count();
+        format!("0/{} nodes are available: {closed} node(s) had taints.", self.nodes.len())
     }
 
     /// The unbound pods that have not been tried since the last relevant change.
@@ -102,7 +112,7 @@ impl Cluster {
         self.retry_unschedulable();
     }
 
-    fn mark_unschedulable(&mut self, name: &str, nominated: Option<String>) {
+    fn mark_unschedulable(&mut self, name: &str, nominated: Option<String>, message: &str) {
         let Some(pod) = self.pods.get_mut(name) else { return };
         pod.backoff_until = self.now.after(seconds((1 << pod.attempts.min(4)).min(MAX_BACKOFF_SECONDS)));
         pod.attempts += 1;
@@ -113,9 +123,13 @@ impl Cluster {
             pod.set_condition("PodScheduled", false, Some("Unschedulable"), self.now);
             self.events.push(Event::Unschedulable { pod: name.to_owned() });
         }
+        let condition =
+            pod.status_mut().conditions.iter_mut().flatten().find(|one| one.type_ == "PodScheduled");
+        let is_news =
+            condition.is_some_and(|one| one.message.replace(message.to_owned()).as_deref() != Some(message));
         let before = std::mem::replace(&mut pod.status_mut().nominated_node_name, nominated);
         let moved = before.as_deref() != pod.nominated();
-        if is_first || moved {
+        if is_news || moved {
             self.changed(Kind::Pod, name);
         }
         if moved && before.is_some() {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_kubernetes::pods::direct::PodDemand;
-use bigfleet_operator::core::{Config, Core};
+use bigfleet_operator::core::{Config, Core, Plan};
 use bigfleet_operator::io::{Input, Output, Render, Rendered, Write, WriteId};
 use bigfleet_operator::placement::{DisruptionPolicy, Effect, Observation};
 use bigfleet_operator::template::Template;
@@ -73,6 +74,9 @@ pub(crate) struct Operator {
     unused_redirect: Option<usize>,
     connect_at: Option<UnixNanos>,
     core_wake: Option<UnixNanos>,
+    /// How long a plan takes, and the one that is running with its end.
+    plan_time: Duration,
+    plan: Option<(UnixNanos, Plan)>,
     /// The nodes whose pods are watched for a drain.
     drained_nodes: BTreeSet<String>,
     rng: Rng,
@@ -99,6 +103,9 @@ impl Operator {
             core.observe(now, Observation::DevicesWatched(true));
             core.observe(now, Observation::AttachLimitsWatched(true));
         }
+        if !flags.plan_time.is_zero() {
+            core.plan_in_background();
+        }
         let mut this = Self {
             core,
             index,
@@ -113,6 +120,8 @@ impl Operator {
             unused_redirect: None,
             connect_at: Some(now.after(rng.millis(1..=500))),
             core_wake: None,
+            plan_time: flags.plan_time,
+            plan: None,
             drained_nodes: BTreeSet::new(),
             rng,
         };
@@ -166,9 +175,9 @@ impl Operator {
             Change::Deleted { kind: Kind::Pod, uid, .. } => Some(Input::PodGone(uid.as_str().into())),
             _ => None,
         };
-        let scale = watch::scale(cluster, change).filter(|_| self.mode != Mode::Aggregate);
+        let follow_up = watch::follow_up(cluster, change).filter(|_| self.mode != Mode::Aggregate);
         for message in
-            message.into_iter().chain(scale.map(Message::Observed)).chain(for_drain.map(Message::Input))
+            message.into_iter().chain(follow_up.map(Message::Observed)).chain(for_drain.map(Message::Input))
         {
             self.inbox.send(cluster.now, stream, message);
         }
@@ -183,7 +192,10 @@ impl Operator {
     }
 
     pub(crate) fn next_wake(&self) -> Option<UnixNanos> {
-        earliest([self.inbox.next(), self.requests.next(), self.connect_at, self.core_wake])
+        match &self.plan {
+            Some((end, _)) => earliest([self.requests.next(), Some(*end)]),
+            None => earliest([self.inbox.next(), self.requests.next(), self.connect_at, self.core_wake]),
+        }
     }
 
     pub(crate) fn step(&mut self, cluster: &mut Cluster, stored: &mut Stored, mut shard: Option<&mut Shard>) {
@@ -194,6 +206,7 @@ impl Operator {
         if self.next_wake().is_none_or(|at| at > now) {
             return;
         }
+        let ended = self.plan.take().map(|(_, plan)| self.core.end_plan(now, plan));
         if self.connect_at.take_if(|at| *at <= now).is_some() {
             self.session =
                 shard.as_mut().and_then(|shard| shard.connect(now, self.index, cluster_id(self.id)));
@@ -218,6 +231,9 @@ impl Operator {
                     }
                 }
             }
+        }
+        if ended.is_none() {
+            self.plan = self.core.begin_plan(now).map(|plan| (now.after(self.plan_time), plan));
         }
         self.core.poll(now);
         for output in self.core.drain_outputs() {

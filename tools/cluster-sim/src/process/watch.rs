@@ -69,9 +69,10 @@ pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observat
     }
 }
 
-/// The observation that follows that of a ReplicaSet or StatefulSet.
-pub(super) fn scale(cluster: &Cluster, change: &Change) -> Option<Observation> {
+/// The observation that follows that of a pod, ReplicaSet or StatefulSet.
+pub(super) fn follow_up(cluster: &Cluster, change: &Change) -> Option<Observation> {
     match change {
+        Change::Put(Kind::Pod, name) => observe::scheduling_failure(&cluster.pods.get(name)?.object),
         Change::Put(Kind::ReplicaSet, name) => observe::replica_set_scale(cluster.replica_sets.get(name)?),
         Change::Put(Kind::StatefulSet, name) => observe::stateful_set_scale(cluster.stateful_sets.get(name)?),
         _ => None,

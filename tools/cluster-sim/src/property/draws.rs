@@ -59,5 +59,7 @@ pub(super) fn scenario(seed: u64, mode: Mode, pools: Pools) -> Scenario {
             add(&mut scenario, &mut rng);
         }
     }
+    // The real operator plans in the background, where a large cluster takes long.
+    scenario.plan_millis = streams.next(50).map_or(0, |mut rng| rng.range(1..=300));
     scenario
 }

@@ -54,6 +54,7 @@ impl Run {
         // A step that restarts the pod controller starts it in either case, as during a switch.
         world.set_pod_demand(scenario.pod_demand);
         world.flags.operator.steering = scenario.steering;
+        world.flags.plan_time = Duration::from_millis(scenario.plan_millis.into());
         let (costs, waits, next_wait_check, outage_ends, failed_joins) = Default::default();
         Ok(Self {
             world,

@@ -78,6 +78,8 @@ pub(super) struct Scenario {
     pub(super) settings: Settings,
     pub(super) pod_demand: bool,
     pub(super) steering: bool,
+    /// How long each plan of an operator takes.
+    pub(super) plan_millis: u32,
     pub(super) steps: Vec<Step>,
 }
 
@@ -120,7 +122,7 @@ impl Scenario {
             generator.steps.push(pause);
             (0..generator.rng.range(2..=6)).for_each(|_| generator.change());
         }
-        Self { settings, pod_demand: false, steering: false, steps: generator.steps }
+        Self { settings, pod_demand: false, steering: false, plan_millis: 0, steps: generator.steps }
     }
 
     pub(super) fn use_single_use_machines(&mut self, _: &mut Rng) {

@@ -55,12 +55,14 @@ struct File {
     boot_seconds: u64,
     pod_demand: bool,
     steering: bool,
+    #[serde(default)]
+    plan_millis: u32,
     fleet: Vec<MachineClass>,
     steps: Vec<Value>,
 }
 
 pub(super) fn parse(text: &str) -> Result<(Scenario, Expectations)> {
-    let File { expect, seed, clusters, boot_seconds, pod_demand, steering, fleet, steps } =
+    let File { expect, seed, clusters, boot_seconds, pod_demand, steering, plan_millis, fleet, steps } =
         serde_saphyr::from_str(text).context("cannot read the scenario")?;
     let steps = (1..).zip(steps).map(|(number, step)| {
         serde_json::from_value(step).with_context(|| format!("cannot read step {number} of the scenario"))
@@ -73,13 +75,16 @@ pub(super) fn parse(text: &str) -> Result<(Scenario, Expectations)> {
         trace: false,
         ..Settings::default()
     };
-    Ok((Scenario { settings, pod_demand, steering, steps: steps.collect::<Result<_>>()? }, expect))
+    Ok((
+        Scenario { settings, pod_demand, steering, plan_millis, steps: steps.collect::<Result<_>>()? },
+        expect,
+    ))
 }
 
 pub(super) fn write(scenario: &Scenario) -> String {
-    let Scenario { settings, pod_demand, steering, steps } = scenario;
+    let Scenario { settings, pod_demand, steering, plan_millis, steps } = scenario;
     let mut text = format!(
-        "expect:\n  reaches: []\nseed: {}\nclusters: {}\nboot_seconds: {}\npod_demand: {pod_demand}\nsteering: {steering}\n",
+        "expect:\n  reaches: []\nseed: {}\nclusters: {}\nboot_seconds: {}\npod_demand: {pod_demand}\nsteering: {steering}\nplan_millis: {plan_millis}\n",
         settings.seed,
         settings.clusters,
         settings.boot_time.as_secs()

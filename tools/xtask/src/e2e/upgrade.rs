@@ -3,6 +3,8 @@
 //! While a component is down, each cluster's pod of the previous step is replaced by one that needs another instance
 //! type. So every mix of versions must buy a machine, lend one between the shards, and release the two that the previous
 //! mix bound. The pods of step 0 stay, and must never be disturbed.
+//!
+//! At the end, an operator is upgraded while it replaces a node.
 
 mod cluster;
 mod fleet;
@@ -132,6 +134,32 @@ fn play(fleet: &mut Fleet, steps: &[(Component, Version)]) -> Result<()> {
         replace(fleet, step, component, version).context(name.clone())?;
         println!("e2e-upgrade: {:6.1} s  {name}", start.elapsed().as_secs_f64());
     }
+    upgrade_during_replacement(fleet, steps.len()).context("upgrading an operator during a replacement")
+}
+
+fn joins(fleet: &Fleet) -> Result<usize> {
+    Ok(std::fs::read_to_string(fleet.folder.join(JOURNAL))?.matches("\"created\"").count())
+}
+
+/// The old operator buys the successor of a node, and the new one must finish with that machine and one eviction.
+fn upgrade_during_replacement(fleet: &mut Fleet, last_step: usize) -> Result<()> {
+    let (before, operator) = (joins(fleet)?, Component::Operator(0));
+    let old_node = fleet.clusters[0].replace_first_node()?;
+    fleet.until("the new node to join", |fleet| {
+        (joins(fleet)? > before).then_some(()).context("it has not")
+    })?;
+    fleet.stop(operator)?;
+    ensure!(fleet.clusters[0].has_node(&old_node)?, "the replacement has ended before the upgrade");
+    fleet.start(operator, Version::New)?;
+    fleet.wait_ready()?;
+    fleet.until("the pod to move, and its old node to leave", |fleet| {
+        ensure!(!fleet.clusters[0].has_node(&old_node)?, "{old_node} is still there");
+        fleet.clusters[0].runs_only(&[0, last_step])
+    })?;
+    std::thread::sleep(QUIET);
+    let (bought, evictions) = (joins(fleet)? - before, fleet.clusters[0].evictions()?);
+    ensure!((bought, evictions) == (1, 1), "it took {bought} machines and {evictions} evictions");
+    println!("e2e-upgrade: the new operator has finished the old one's replacement");
     Ok(())
 }
 
@@ -199,8 +227,7 @@ fn check(fleet: &mut Fleet, step: usize) -> Result<()> {
         "a write is lost: {providers:?}"
     );
     fleet.until("`ctl doctor` to pass", Fleet::doctor)?;
-    let joins = std::fs::read_to_string(fleet.folder.join(JOURNAL))?.matches("\"created\"").count();
-    let machines = SIDES.len() * (step + 1);
+    let (joins, machines) = (joins(fleet)?, SIDES.len() * (step + 1));
     ensure!(joins == machines, "{machines} machines joined {joins} times; see {JOURNAL}");
     fleet.clusters.iter_mut().try_for_each(cluster::Cluster::check_undisturbed)
 }

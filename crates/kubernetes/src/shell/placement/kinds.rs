@@ -10,10 +10,14 @@ use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeCl
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::ObjectMeta;
+use kube::runtime::watcher::Config;
+use kube::{Api, Client};
 use serde::de::DeserializeOwned;
 
+use super::lean_pod;
 use crate::observe::{self, namespaced_name};
 use crate::pods::direct::PodDemand;
+use crate::watch::Watch;
 
 /// A kind that placement watches in all namespaces.
 pub(super) trait Watched:
@@ -31,10 +35,14 @@ pub(super) trait Watched:
 
     fn key(meta: &ObjectMeta) -> Option<Self::Key>;
 
+    fn watch(client: Client) -> Watch<Self> {
+        Watch::new(Self::KIND, Api::all(client), Config::default())
+    }
+
     fn observe(&self) -> Option<Observation>;
 
     /// An observation that follows that of [`Self::observe`].
-    fn scale(&self) -> Option<Observation> {
+    fn follow_up(&self) -> Option<Observation> {
         None
     }
 
@@ -45,7 +53,7 @@ pub(super) trait Watched:
 }
 
 macro_rules! watched {
-    ($kind:ty, $key:ty, $key_of:path, $observe:path, $gone:expr $(, $scale:path)?) => {
+    ($kind:ty, $key:ty, $key_of:path, $observe:path, $gone:expr $(, $follow_up:path)?) => {
         impl Watched for $kind {
             type Key = $key;
 
@@ -57,8 +65,8 @@ macro_rules! watched {
                 $observe(self)
             }
 
-            $(fn scale(&self) -> Option<Observation> {
-                $scale(self)
+            $(fn follow_up(&self) -> Option<Observation> {
+                $follow_up(self)
             })?
 
             fn gone(key: Self::Key) -> Option<Observation> {
@@ -79,6 +87,14 @@ impl Watched for Pod {
 
     fn observe(&self) -> Option<Observation> {
         observe::pod(self)
+    }
+
+    fn follow_up(&self) -> Option<Observation> {
+        observe::scheduling_failure(self)
+    }
+
+    fn watch(client: Client) -> Watch<Self> {
+        Watch::new("Pod", Api::all(client), Config::default()).decoding::<lean_pod::LeanPod>()
     }
 
     fn attach_demand(&self, demand: &PodDemand, observation: &mut Observation) {

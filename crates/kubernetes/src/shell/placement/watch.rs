@@ -5,16 +5,16 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use bigfleet_operator::placement::Observation;
+use kube::Resource as _;
 use kube::core::DeserializeGuard;
-use kube::runtime::watcher::{Config, Event};
-use kube::{Api, Resource as _};
+use kube::runtime::watcher::Event;
 
 use super::kinds::Watched;
 use super::progress::{Progress, Stage, describe_rights};
 use super::rights;
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
-use crate::watch::{Change, Watch};
+use crate::watch::Change;
 
 /// The objects that have been reported to placement.
 struct Known<K: Watched> {
@@ -34,7 +34,7 @@ pub(super) async fn follow<K: Watched>(
     loop {
         rights::wait_until_granted::<K>(&inner, &progress).await;
         progress.all_granted().await;
-        let list = || Watch::<K>::new(K::KIND, Api::all(inner.client.clone()), Config::default());
+        let list = || K::watch(inner.client.clone());
         let mut follower = list();
         loop {
             let event = tokio::select! {
@@ -72,7 +72,7 @@ impl<K: Watched> Known<K> {
             Event::InitApply(object) | Event::Apply(object) => self
                 .apply(inner, &object)
                 .into_iter()
-                .chain(object.0.as_ref().ok().and_then(K::scale))
+                .chain(object.0.as_ref().ok().and_then(K::follow_up))
                 .collect(),
             Event::Delete(object) => {
                 inner.unreadable.forget(K::KIND, object.meta());

@@ -136,9 +136,16 @@ impl DisruptionController {
         self.revisions.clone_from(&saved.revisions);
     }
 
-    /// Whether the last plan evicts pods, which the next process must know.
-    pub(crate) fn is_evicting(&self) -> bool {
-        self.commands.iter().any(|command| matches!(command, Command::Evict { .. }))
+    /// Whether the last plan has moves that await [`Self::confirm`].
+    pub(crate) fn has_planned_moves(&self) -> bool {
+        self.lifecycle.evictions.has_planned_moves()
+    }
+
+    /// Starts the moves of the last plan that are still right, or none if it `is_outdated`. Returns their effects.
+    pub(crate) fn confirm(&mut self, context: DisruptionContext<'_>, is_outdated: bool) -> Vec<Effect> {
+        let Lifecycle { evictions, offers, .. } = &mut self.lifecycle;
+        self.commands.extend(evictions.confirm(context, offers, is_outdated));
+        std::mem::take(&mut evictions.effects)
     }
 
     /// Makes the next plan end the waits of the previous rollout.

@@ -82,10 +82,8 @@ pub(super) enum Preferences {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Wait,
-    Evict(Vec<Uid>),
-    Delete(Uid),
-    /// Move this pod by a restart of its Deployment.
-    Restart(Uid, DeploymentRestart),
+    /// Move these pods, if the plan is still current when it has ended.
+    Move(Next),
     /// Cancel the evacuation, for this reason.
     Cancel(String),
     /// Cancel it for a reason that says nothing against this node.
@@ -94,6 +92,23 @@ pub(super) enum Step {
     NoRoom(String),
     /// The pods are gone, and the node's shutdown may begin.
     Emptied,
+}
+
+/// The pods that an evacuation moves next.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Next {
+    /// As many of these replicas as their workload can spare.
+    Replicas(Vec<Uid>),
+    /// This pod is deleted, because its eviction is refused.
+    Refused(Uid),
+}
+
+/// How some replicas are moved.
+#[derive(Debug)]
+pub(super) enum Departure {
+    Evict(Vec<Uid>),
+    /// By a restart of their Deployment.
+    Restart(DeploymentRestart),
 }
 
 #[derive(Debug)]
@@ -259,7 +274,7 @@ impl Evacuation {
         node: &NodeState,
         outcomes: &Outcomes<'_>,
         room: Room,
-        rounds: &mut Rounds,
+        rounds: &Rounds,
         successors: &mut Successors,
     ) -> Step {
         let DisruptionContext { now, cluster, .. } = context;
@@ -302,8 +317,7 @@ impl Evacuation {
             && context.deletes_pods(&node.name)
             && now.since(self.progress) >= stall_timeout
         {
-            self.progress = now;
-            return Step::Delete(pod.pod.uid.clone());
+            return Step::Move(Next::Refused(pod.pod.uid.clone()));
         }
         let refused = refused.map(|pod| format!("the eviction of pod {} was refused", pod.display()));
         let leaving = || cluster.workload_pods(node).filter(|pod| pod.is_leaving(now));
@@ -369,7 +383,7 @@ impl Evacuation {
         let Some(replicas) = replicas.filter(|_| obstacle.is_none()) else {
             return Step::Wait;
         };
-        self.move_replicas(context, node, replicas, rounds)
+        Step::Move(Next::Replicas(replicas.iter().map(|pod| pod.pod.uid.clone()).collect()))
     }
 
     /// Whether a pod may go while the replacements of earlier ones are still starting. A faulty destination then costs
@@ -379,23 +393,27 @@ impl Evacuation {
             && cluster.workloads.replicas(next.workload()).ready >= CAN_SPARE_ONE
     }
 
-    fn move_replicas(
+    pub(super) fn record_progress(&mut self, now: UnixNanos) {
+        self.progress = now;
+    }
+
+    /// Starts to move some of these replicas, unless they have to wait.
+    pub(super) fn move_replicas(
         &mut self,
         context: DisruptionContext<'_>,
         node: &NodeState,
         replicas: &[&PodState],
         rounds: &mut Rounds,
-    ) -> Step {
+    ) -> Option<Departure> {
         let DisruptionContext { now, cluster, .. } = context;
         if let Some(restart) = rollouts::restart(now, cluster, replicas[0]) {
             if protection::of_workload(cluster, replicas[0]).is_some() {
-                return Step::Wait;
+                return None;
             }
             let pod = replicas[0].pod.uid.clone();
             let (name, workload) = (replicas[0].display(), replicas[0].workload().clone());
-            (self.restarted, self.progress) =
-                (Some(Restarted { pod: pod.clone(), name, workload, at: now }), now);
-            return Step::Restart(pod, restart);
+            (self.restarted, self.progress) = (Some(Restarted { pod, name, workload, at: now }), now);
+            return Some(Departure::Restart(restart));
         }
         // Evict a single pod first, to check that the scheduler accepts this workload elsewhere.
         let workload = replicas[0].workload();
@@ -405,7 +423,7 @@ impl Evacuation {
             if self.workloads.contains_key(workload) { usize::MAX } else { 1 },
         );
         if wave.is_empty() {
-            return Step::Wait;
+            return None;
         }
         if !self.workloads.contains_key(workload) {
             let rules = preferences::rules(&Simulation::new(cluster), &replicas[0].pod.spec, node);
@@ -414,6 +432,6 @@ impl Evacuation {
         }
         self.permitted.extend(wave.iter().cloned());
         self.progress = now;
-        Step::Evict(wave)
+        Some(Departure::Evict(wave))
     }
 }

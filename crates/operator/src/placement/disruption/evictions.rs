@@ -1,5 +1,7 @@
 //! Steps all evacuations together. They share the destinations, and the rounds that keep each workload available.
 
+mod confirmation;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +9,7 @@ use std::time::Duration;
 use bigfleet_types::{Resources, UnixNanos};
 
 use super::context::DisruptionContext;
-use super::evacuation::{Command, Evacuation, Room, Step, is_spread};
+use super::evacuation::{Command, Evacuation, Next, Room, Step, is_spread};
 use super::holds::{Harm, Holds};
 use super::obstacle::Obstacle;
 use super::offers::Offers;
@@ -19,7 +21,7 @@ use super::shutdown::{self, Shutdown};
 use crate::io::{Node, Uid};
 use crate::placement::assignments::{Assignment, Owner, Tier};
 use crate::placement::model::cluster::{Cluster, NodeState};
-use crate::placement::model::io::{Effect, PodEvent};
+use crate::placement::model::io::Effect;
 use crate::placement::model::machines::Binding;
 use crate::placement::model::reason::Rollout;
 use crate::placement::provisioning::assign::Outcomes;
@@ -44,6 +46,8 @@ pub(super) struct Evictions {
     /// The workloads of cancelled evacuations, and until when they wait for the uncordon.
     returning: BTreeMap<Uid, UnixNanos>,
     rounds: Rounds,
+    /// The moves of the last plan, until they are confirmed.
+    planned: Vec<(Arc<str>, Next)>,
     pub(super) effects: Vec<Effect>,
 }
 
@@ -112,6 +116,7 @@ impl Evictions {
         outcomes: &Outcomes<'_>,
         overdue: &[(Uid, Harm)],
     ) -> (Vec<Command>, Vec<(Arc<str>, Ended)>) {
+        self.planned.clear();
         let (mut commands, mut ended) = (Vec::new(), arrivals(context, &offers.disruptions));
         let is_cordoned = |node: &&str| offers.disruptions.evacuation(node).is_some();
         let mut later: BTreeSet<&str> = simulation.vacated.iter().copied().filter(is_cordoned).collect();
@@ -144,27 +149,13 @@ impl Evictions {
                     intrusion(context, node, object).map_or(Step::Emptied, Step::Cancel)
                 }
                 Ok(room) => {
-                    evacuation.step(context, node, outcomes, room, &mut self.rounds, &mut offers.successors)
+                    evacuation.step(context, node, outcomes, room, &self.rounds, &mut offers.successors)
                 }
             };
             let (cancelled, is_failure) = match step {
                 Step::Wait => continue,
-                Step::Evict(pods) => {
-                    let rollout = evacuation.rollout.clone();
-                    for pod in pods.iter().filter_map(|uid| context.cluster.pods.get(uid)) {
-                        offers.holds.count_move(context.now, context.cluster, pod);
-                        offers.successors.evict(context, pod, &rollout);
-                    }
-                    commands.push(Command::Evict { node: name, pods });
-                    continue;
-                }
-                Step::Delete(pod) => {
-                    commands.push(Command::Delete { node: name, pod });
-                    continue;
-                }
-                Step::Restart(pod, restart) => {
-                    self.effects.extend(restart_event(context, &pod, &name).map(Effect::PodEvent));
-                    self.effects.push(Effect::RestartDeployment(restart));
+                Step::Move(next) => {
+                    self.planned.push((name, next));
                     continue;
                 }
                 // The provider is taking the host back, and the node has left its load balancers with the cordon.
@@ -312,18 +303,4 @@ fn reserved_room<'a>(context: DisruptionContext<'a>) -> Vec<(&'a NodeState, Reso
     let table = context.table();
     let room = table.all(|owner| owner.tier() == Tier::Reserved);
     room.filter_map(|one| Some((context.cluster.nodes.get(&one.node)?, one.size.clone()))).collect()
-}
-
-fn restart_event(context: DisruptionContext<'_>, pod: &Uid, node: &str) -> Option<PodEvent> {
-    let pod = &context.cluster.pods.get(pod)?.pod;
-    Some(PodEvent {
-        uid: pod.uid.clone(),
-        namespace: pod.spec.namespace.clone(),
-        name: pod.name.to_string(),
-        warning: false,
-        reason: "BigFleetRestarting",
-        message: format!(
-            "The pod's node {node} is being removed from the cluster, so its Deployment is restarted."
-        ),
-    })
 }

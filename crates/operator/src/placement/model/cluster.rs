@@ -14,19 +14,18 @@ use super::clocks::{Transitions, date_pod};
 use super::daemon_sets::DaemonSets;
 use super::device_objects::SliceDevice;
 use super::devices::Devices;
+use super::node_state::has_same_access;
+pub(crate) use super::node_state::{INDEXED, NodeState};
 use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
 pub(crate) use super::pod_state::PodState;
-use super::recent_jobs::RecentJobs;
 use super::requests::Requests;
-use super::templates::{PODS, Template, Templates};
+use super::templates::Templates;
 use super::volumes::Storage;
 use super::workloads::Workloads;
 use crate::io::{Node, Uid};
 
 /// The most bindings that are kept for the next plan.
 const MAX_BINDINGS: usize = 100_000;
-/// The resources by which nodes with room are indexed.
-pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];
 
 /// A map keyed by node name.
 pub(crate) type ByNode<T> = BTreeMap<Arc<str>, T>;
@@ -38,51 +37,6 @@ pub(crate) struct Bound {
     pub(crate) node: Arc<str>,
     /// When the pod appeared, if it was Unschedulable and so may have caused a purchase.
     pub(crate) waited_since: Option<UnixNanos>,
-}
-
-/// A node and its pods.
-#[derive(Debug, Default)]
-pub(crate) struct NodeState {
-    pub(crate) name: Arc<str>,
-    /// `None` if pods refer to the node but no Node object is known.
-    pub(crate) object: Option<Arc<Node>>,
-    /// Its times are on this process's clock.
-    pub(crate) status: NodeStatus,
-    transitions: Transitions,
-    pub(crate) pods: BTreeSet<Uid>,
-    pub(crate) used: Resources,
-    /// As of [`Cluster::settle`].
-    pub(crate) free: Resources,
-    /// When it became schedulable, or `None` if it is not.
-    pub(crate) schedulable_since: Option<UnixNanos>,
-    /// When a pod that does not run to completion was last added, removed or changed.
-    pub(crate) pods_changed: UnixNanos,
-    pub(crate) jobs: RecentJobs,
-    /// The amounts under which it is in [`Cluster::room`].
-    indexed: Option<[i64; 2]>,
-    /// Whether it is in [`Cluster::edited`].
-    is_edited: bool,
-}
-
-impl NodeState {
-    fn record_change(&mut self, now: UnixNanos, template: &Template) {
-        if template.runs_once() {
-            self.jobs.changed = Some(now);
-        } else {
-            self.pods_changed = now;
-            self.jobs.restart_count();
-        }
-    }
-
-    /// Its free amounts of [`INDEXED`], or `None` if it is unschedulable or has no free pod slot.
-    fn room(&self) -> Option<[i64; 2]> {
-        let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
-        takes_pods.then(|| INDEXED.map(|resource| self.free.get(resource)))
-    }
-
-    pub(crate) fn label(&self, key: &str) -> Option<&str> {
-        self.object.as_ref()?.labels.get(key).map(String::as_str)
-    }
 }
 
 /// The Services through which a load balancer may send traffic to any node.
@@ -297,6 +251,9 @@ impl Cluster {
         let schedulable = object.ready && !object.unschedulable && !status.deleting;
         self.index_labels(&object.name, &object.labels);
         self.edit_node(&object.name.clone(), |node| {
+            if node.object.as_deref().is_none_or(|before| !has_same_access(before, &object)) {
+                node.access_changed = now;
+            }
             node.schedulable_since = schedulable.then(|| node.schedulable_since.unwrap_or(now));
             node.object = Some(object);
             node.status = status;

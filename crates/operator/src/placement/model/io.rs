@@ -102,6 +102,9 @@ pub enum Observation {
     /// `false` if the saved state cannot be read, so that none may be saved. `true` follows once it has been read, after its
     /// [`Self::SavedState`] if there is one.
     SavedStateRead(bool),
+    /// Follows [`Self::Pod`] for an Unschedulable pod: a hash of the scheduler's message. That counts the nodes by their
+    /// obstacle, so a new hash shows that the scheduler has tried the pod again. Without it, only time shows that.
+    SchedulingFailure(Uid, u64),
 }
 
 impl From<Input> for Observation {

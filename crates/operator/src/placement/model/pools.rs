@@ -48,7 +48,7 @@ struct Estimates {
 /// A valid pool, and what the catalogue says about it.
 #[derive(Debug, Default)]
 pub(crate) struct PoolState {
-    pub(crate) spec: Pool,
+    pub(crate) spec: Arc<Pool>,
     pub(crate) kinds: Prices,
     /// Its requirements in the form that a row can have.
     pub(crate) conditions: Vec<NodeCondition>,
@@ -78,7 +78,8 @@ impl PoolState {
         }
         let chosen_keys = chosen.into_iter().map(|one| one.key.clone()).collect();
         let conditions = on_machines.into_iter().map(|one| for_row(one, catalogue)).collect();
-        let mut this = Self { spec, kinds, conditions, chosen_keys, problem, ..Self::default() };
+        let mut this =
+            Self { spec: Arc::new(spec), kinds, conditions, chosen_keys, problem, ..Self::default() };
         if this.spec.accelerators == Accelerators::LastResort {
             this.ordinary = ordinary(&this.kinds);
         }
@@ -344,6 +345,13 @@ impl Pools {
     pub(crate) fn get(&self, name: Option<&str>) -> Option<&PoolState> {
         let name = name?;
         self.valid.iter().find(|pool| &*pool.spec.name == name)
+    }
+
+    /// A copy with nothing but the specs that are in force.
+    pub(crate) fn specs_only(&self) -> Self {
+        let valid =
+            self.valid.iter().map(|pool| PoolState { spec: pool.spec.clone(), ..PoolState::default() });
+        Self { valid: valid.collect(), were_used: self.were_used, ..Self::default() }
     }
 
     /// Whether some pool is preferred to another.

@@ -62,8 +62,6 @@ pub(crate) struct Reservations {
     pub(crate) changed: bool,
     /// Those that have not ended: bookings, other requests, then buffers, each by age.
     pub(crate) asked: Vec<(Uid, Asked)>,
-    /// The number of virtual pods.
-    pub(crate) pods: usize,
     /// The namespace and name of the requests that have not been provisioned.
     unprovisioned: BTreeSet<(String, String)>,
 }
@@ -132,7 +130,7 @@ impl Reservations {
             };
             all.push((uid.clone(), asked));
         }
-        (self.asked, self.pods, self.changed) = (all, pods, false);
+        (self.asked, self.changed) = (all, false);
         largest
     }
 

@@ -88,7 +88,7 @@ fn matching_pool<'p>(
 ) -> Option<&'p Pool> {
     let derived = attributes(machine, node);
     let allowing = pools.valid.iter().filter(|pool| pool.is_met_by(&machine.labels, node, &derived));
-    let mut allowing = allowing.map(|pool| &pool.spec);
+    let mut allowing = allowing.map(|pool| &*pool.spec);
     let same = allowing.clone().find(|pool| node.labels.get(REVISION) == Some(&pool.revision));
     same.or_else(|| allowing.find(|pool| has_template(pools, pool, machine, node, types)))
 }

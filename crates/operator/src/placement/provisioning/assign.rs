@@ -18,7 +18,7 @@ use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::{Simulation, Site};
 
 /// A pod that no scheduler has attempted for this long no longer reserves capacity.
-const UNATTENDED_AFTER: Duration = Duration::from_secs(600);
+pub(super) const UNATTENDED_AFTER: Duration = Duration::from_secs(600);
 
 /// A plan's result for one pending pod.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -18,6 +18,7 @@ use super::explanation::Explainer;
 use super::gangs;
 use super::losses::Losses;
 use super::notices::{self, Notices};
+use super::rejections::{self, Retries};
 use super::scale_up;
 use super::steering::Steering;
 use super::unreported::{Absence, Unreported};
@@ -34,11 +35,7 @@ use crate::placement::model::reservations::Reservations;
 use crate::placement::orders::{Buyer, Orders};
 use crate::placement::scheduling::requirements::RequirementBuilder;
 use crate::placement::scheduling::simulation::Simulation;
-use crate::placement::scheduling::topology::repel_across_nodes;
 
-/// A busy scheduler, terminating pods or a new volume can extend the scheduler timeout by at most this
-/// factor.
-const MAX_EXTENSION: u32 = 10;
 /// During a mass failure, the request grows by 1/20 of the machines in each interval: the rate of reclaims.
 const MASS_FAILURE_DIVISOR: usize = 20;
 const MASS_FAILURE_INTERVAL: Duration = Duration::from_secs(10);
@@ -59,6 +56,7 @@ pub(crate) struct Pending {
     pub(crate) deadlines: Deadlines,
     pub(crate) destinations: Destinations,
     pub(crate) losses: Losses,
+    pub(crate) retries: Retries,
     pub(crate) unreported: Unreported,
     admission: Admission,
     /// Since when pods have needed machines during a mass failure.
@@ -250,8 +248,7 @@ impl Pending {
         }
     }
 
-    /// Finds workloads whose Unschedulable pods have seemed to fit for too long. Returns `true` if there are
-    /// any.
+    /// Finds workloads whose Unschedulable pods have seemed to fit for too long. Returns `true` if there are any.
     pub(crate) fn detect_rejections(
         &mut self,
         now: UnixNanos,
@@ -260,53 +257,10 @@ impl Pending {
         outcomes: &Outcomes<'_>,
         moving: &BTreeSet<&Uid>,
     ) -> bool {
-        let mut leaving: BTreeMap<&str, bool> = BTreeMap::new();
-        // By template: whether a terminating pod, on whichever node, may still hold the domain that it needs.
-        let (mut repelled, leaving_specs) = (BTreeMap::new(), LazyCell::new(|| cluster.leaving_specs(now)));
-        // By workload: whether the scheduler has a known reason to wait.
-        let (mut with_room, mut expecting) = (BTreeMap::new(), HashSet::new());
-        for (pod, outcome) in outcomes {
-            match outcome {
-                _ if self.awaiting_gang.contains(&pod.pod.uid) => {}
-                Outcome::Assigned(name) if pod.pod.unschedulable => {
-                    let pods = || cluster.nodes.get(name).into_iter().flat_map(|node| cluster.pods_on(node));
-                    let leaves =
-                        leaving.entry(name).or_insert_with(|| pods().any(|other| other.is_leaving(now)));
-                    // The condition stays Unschedulable while the scheduler waits for a volume on the node it chose.
-                    let provisions = cluster.storage.has_unbound_claim(&pod.pod.spec);
-                    let repelled = repelled.entry(pod.template.id).or_insert_with(|| {
-                        leaving_specs.values().any(|other| repel_across_nodes(cluster, &pod.pod.spec, other))
-                    });
-                    *with_room.entry(pod.workload()).or_insert(false) |= *leaves || *repelled || provisions;
-                }
-                // Its assigned pods may depend on the machines that are coming, as under a spread.
-                Outcome::Listed { short: false, .. } => drop(expecting.insert(pod.workload())),
-                _ => {}
-            }
-        }
-        let mut any = false;
-        for (workload, attempt) in self.attempts.iter_mut() {
-            let waits = with_room
-                .get(workload)
-                .filter(|_| !expecting.contains(workload) && !moving.contains(workload));
-            let Some(has_reason) = waits else {
-                attempt.waiting = None;
-                continue;
-            };
-            let (since, excused) = attempt.waiting.get_or_insert((now, now));
-            *excused = if *has_reason {
-                now
-            } else {
-                cluster.last_retry_bound.map_or(*excused, |at| at.max(*excused))
-            };
-            let timeout = config.scheduler_timeout;
-            if now.since(*excused) >= timeout || now.since(*since) >= timeout.saturating_mul(MAX_EXTENSION) {
-                tracing::info!(%workload, "pods stay Pending although nodes appear to have room; see their FailedScheduling events");
-                attempt.reject(now);
-                any = true;
-            }
-        }
-        any
+        let unbound = outcomes.iter().filter(|(pod, _)| !self.awaiting_gang.contains(&pod.pod.uid));
+        let mut delays = self.retries.delays(now, cluster, unbound);
+        delays.retain(|workload, _| !moving.contains(workload));
+        rejections::detect(now, config, cluster, &delays, &mut self.attempts)
     }
 
     /// The Events on pending pods that are due.

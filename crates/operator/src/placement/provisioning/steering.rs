@@ -122,6 +122,11 @@ impl Steering {
         self.machines.get(machine).cloned().unwrap_or(Steer::No)
     }
 
+    /// A copy that can only answer [`Self::steer`].
+    pub(crate) fn answers_only(&self) -> Self {
+        Self { machines: self.machines.clone(), ..Self::default() }
+    }
+
     /// Adds the tolerations that planned pods lack, and opens nodes. Without steering it opens them all.
     pub(crate) fn plan(
         &mut self,

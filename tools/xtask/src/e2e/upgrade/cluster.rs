@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::super::api::{Api, audited, forbidden};
@@ -69,6 +69,24 @@ impl Cluster {
         Ok(())
     }
 
+    /// Asks for the replacement of the node of step 0, and returns its name.
+    pub(super) fn replace_first_node(&self) -> Result<String> {
+        let pods = self.api.list(&format!("{PODS}?labelSelector=app%3D{}", workload(self.side, 0)))?;
+        let node =
+            pods.first().and_then(|pod| pod["spec"]["nodeName"].as_str()).context("no pod has a node")?;
+        let patch = json!({"metadata": {"annotations": {"bigfleet.lucy.sh/replace": "true"}}});
+        self.api.send("PATCH", &format!("/api/v1/nodes/{node}"), &patch)?;
+        Ok(node.to_owned())
+    }
+
+    pub(super) fn has_node(&self, node: &str) -> Result<bool> {
+        Ok(self.api.list("/api/v1/nodes")?.iter().any(|one| name(one) == node))
+    }
+
+    pub(super) fn evictions(&self) -> Result<usize> {
+        Ok(audited(&self.plane.audit_log(), r#""subresource":"eviction""#)?.len())
+    }
+
     /// Fails if the pod of step 0 was replaced, BigFleet tried to evict a pod, or RBAC denied it a request.
     pub(super) fn check_undisturbed(&mut self) -> Result<()> {
         let (side, log) = (self.side, self.plane.audit_log());
@@ -78,7 +96,7 @@ impl Cluster {
             uids.len() == 1 && *self.lasting.get_or_insert(uids.clone()) == uids,
             "the first pod of {side} was replaced"
         );
-        let evictions = audited(&log, r#""subresource":"eviction""#)?.len();
+        let evictions = self.evictions()?;
         ensure!(evictions == 0, "{side} had {evictions} evictions; see {}", log.display());
         let denied = forbidden(&log)?;
         ensure!(denied.is_empty(), "RBAC denied {denied:?} in {side}");

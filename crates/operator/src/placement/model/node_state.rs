@@ -1,0 +1,69 @@
+//! One node in placement's model of the cluster.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bigfleet_types::{Resources, UnixNanos};
+
+use super::clocks::Transitions;
+use super::matching::is_enforced;
+use super::objects::NodeStatus;
+use super::recent_jobs::RecentJobs;
+use super::templates::{PODS, Template};
+use crate::io::{Node, Uid};
+
+/// The resources by which nodes with room are indexed.
+pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];
+
+/// A node and its pods.
+#[derive(Debug, Default)]
+pub(crate) struct NodeState {
+    pub(crate) name: Arc<str>,
+    /// `None` if pods refer to the node but no Node object is known.
+    pub(crate) object: Option<Arc<Node>>,
+    /// Its times are on this process's clock.
+    pub(crate) status: NodeStatus,
+    pub(super) transitions: Transitions,
+    pub(crate) pods: BTreeSet<Uid>,
+    pub(crate) used: Resources,
+    /// As of [`super::cluster::Cluster::settle`].
+    pub(crate) free: Resources,
+    /// When it became schedulable, or `None` if it is not.
+    pub(crate) schedulable_since: Option<UnixNanos>,
+    /// When it appeared, or its readiness, cordon or enforced taints last changed.
+    pub(crate) access_changed: UnixNanos,
+    /// When a pod that does not run to completion was last added, removed or changed.
+    pub(crate) pods_changed: UnixNanos,
+    pub(crate) jobs: RecentJobs,
+    /// The amounts under which it is in [`super::cluster::Cluster::room`].
+    pub(super) indexed: Option<[i64; 2]>,
+    /// Whether it or its pods have changed since [`super::cluster::Cluster::settle`].
+    pub(crate) is_edited: bool,
+}
+
+impl NodeState {
+    pub(super) fn record_change(&mut self, now: UnixNanos, template: &Template) {
+        if template.runs_once() {
+            self.jobs.changed = Some(now);
+        } else {
+            self.pods_changed = now;
+            self.jobs.restart_count();
+        }
+    }
+
+    /// Its free amounts of [`INDEXED`], or `None` if it is unschedulable or has no free pod slot.
+    pub(super) fn room(&self) -> Option<[i64; 2]> {
+        let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
+        takes_pods.then(|| INDEXED.map(|resource| self.free.get(resource)))
+    }
+
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        self.object.as_ref()?.labels.get(key).map(String::as_str)
+    }
+}
+
+/// Whether two versions of a Node agree in readiness, cordon and enforced taints.
+pub(super) fn has_same_access(one: &Node, other: &Node) -> bool {
+    let [own, others] = [one, other].map(|node| node.taints.iter().filter(|taint| is_enforced(taint)));
+    (one.ready, one.unschedulable) == (other.ready, other.unschedulable) && own.eq(others)
+}
