@@ -342,7 +342,7 @@ impl Core {
             Command::Warn { node, reason, message } => self.event(("Node", &node), true, reason, message),
             Command::Cancel { node, machine, reason, is_kept } => {
                 tracing::warn!(%node, reason, "cancelled the node's scale-down");
-                let kept = if is_kept { " and the node is kept for an hour" } else { "" };
+                let kept = if is_kept { " and the node is kept for at least an hour" } else { "" };
                 let message = format!("the scale-down is cancelled{kept}: {reason}");
                 self.event(("Node", &node), true, "BigFleetScaleDownCancelled", message);
                 self.withdraw_acceptance(now, &node);

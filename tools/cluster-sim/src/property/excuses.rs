@@ -14,7 +14,7 @@ const EXCUSED_PERCENT: [(&str, u64); 19] = [
     ("a pod has a preference", 8),
     ("a replica has just left a due node", 25),
     ("the fit is not certain", 6),
-    ("the node is kept for an hour", 3),
+    ("the node is kept after a failure", 3),
     ("no node in the failed zone", 45),
     ("a machine never joins", 10),
     ("one for each Pending pod", 12),

@@ -32,7 +32,7 @@ const STALENESS: Duration = seconds(30);
 const RACE: Duration = seconds(3);
 /// How long an empty node may stay: the shard's `--reclaim-after`, its rate limit and some slack.
 const EMPTY_LIMIT: Duration = seconds(180);
-/// How long a node stays after a cancelled scale-down.
+/// How long a node stays after its first cancelled scale-down. Each further one doubles that.
 pub(super) const HOLD: Duration = seconds(3660);
 
 const DISPLACED: &str = "an Unschedulable successor of an evicted pod needs no new node";
@@ -98,6 +98,8 @@ struct Memory {
     awaited_trial: BTreeSet<String>,
     /// When a node was last kept after a failure.
     kept: UnixNanos,
+    /// By node: how often it was kept.
+    holds: BTreeMap<String, u32>,
     /// The machines that were bought for a replacement.
     replacements: BTreeSet<String>,
     /// The most pods that reservations have asked for, and nodes that minimums have, in this phase.
@@ -195,13 +197,19 @@ impl Monitor {
                 Event::Bound { pod, .. } if pod.starts_with(PERIODIC) => {}
                 Event::Called { call: Call::Delete, .. } => {}
                 // The scheduler may place pods otherwise than predicted. The node is then kept, and says until when.
-                Event::Annotated { .. } => {
+                Event::Annotated { node, .. } => {
                     coverage::judges(
                         Rule::WasteIsReleased,
                         NO_HOLD,
-                        &[(true, "the node is kept for an hour")],
+                        &[(true, "the node is kept after a failure")],
                     );
-                    self.busy_until = world.now.after(HOLD);
+                    let holds = self.clusters[entry.cluster.unwrap_or_default()]
+                        .holds
+                        .entry(node.clone())
+                        .or_default();
+                    let factor = if self.renewals.due.contains(node) { 1 } else { 1 << (*holds).min(5) };
+                    self.busy_until = self.busy_until.max(world.now.after(HOLD * factor));
+                    *holds += 1;
                 }
                 Event::Called { call: Call::Drain, .. } => {
                     coverage::judges(Rule::WasteIsReleased, NO_HOLD, &[]);

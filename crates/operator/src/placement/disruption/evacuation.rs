@@ -53,7 +53,7 @@ pub(crate) enum Command {
     Evict { node: Arc<str>, pods: Vec<Uid> },
     /// Delete a pod of a node, whose eviction is refused.
     Delete { node: Arc<str>, pod: Uid },
-    /// Stop evicting and uncordon. With `is_kept`, the node is not offered again for an hour.
+    /// Stop evicting and uncordon. With `is_kept`, the node is not offered again for an hour or more.
     Cancel { node: Arc<str>, machine: MachineId, reason: String, is_kept: bool },
     /// Record a Warning on a node.
     Warn { node: Arc<str>, reason: &'static str, message: String },

@@ -19,8 +19,9 @@ use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::reason::Rollout;
 use crate::placement::model::workloads::serves;
 
-/// How long a failed node and a much-moved workload are left alone, and the longest back-off.
+/// How long a node is kept after its first failure and a much-moved workload is left alone, and the longest back-off.
 const LONG_HOLD: Duration = Duration::from_secs(3600);
+const LONGEST_KEEP: Duration = Duration::from_secs(24 * 3600);
 const FIRST_BACKOFF: Duration = Duration::from_secs(300);
 /// How long a harmed workload is left alone if its recovery cannot be observed.
 const UNOBSERVED_HARM: Duration = Duration::from_secs(24 * 3600);
@@ -104,6 +105,8 @@ pub(super) enum Scope {
 enum Why {
     /// The node's removal has failed. Its annotation takes over from this entry, and survives a restart.
     Failed,
+    /// The node has been kept this many times. It is only a count, and ends with the node's machine.
+    Kept(u32),
     /// This many machines were bought for the node in vain. It is only a count, and ends with the node's machine.
     Unused(u32),
     /// An eviction has harmed the workload. It ends when the workload recovers, and is saved.
@@ -164,7 +167,7 @@ impl Holds {
             self.all().any(|(_, hold)| matches!(hold.why, Why::Unmerged { .. }) && now >= hold.until);
         self.retain(|scope, Hold { why, until }| match (scope, why) {
             (Scope::Node(node), Why::Failed) => now < *until && lacks_annotation(cluster, node, *until),
-            (Scope::Node(node), Why::Unused(_)) => context.machines.of_node(node).is_some(),
+            (Scope::Node(node), Why::Kept(_) | Why::Unused(_)) => context.machines.of_node(node).is_some(),
             (Scope::Workload(workload), Why::Harmed(harm)) => {
                 let most = cluster.workloads.scale(workload).map_or(u32::MAX, |scale| scale.replicas);
                 harm.persists(cluster, workload, most)
@@ -176,10 +179,16 @@ impl Holds {
         });
     }
 
-    /// Keeps a node for an hour, and returns the end.
-    pub(super) fn keep(&mut self, now: UnixNanos, node: &Arc<str>) -> UnixNanos {
-        self.put(Scope::Node(node.clone()), Why::Failed, now.after(LONG_HOLD));
-        now.after(LONG_HOLD)
+    /// Keeps a node after a failure, and returns the end. The time doubles with each failure, so that a wrong prediction
+    /// does not evict the same pods every hour. A node that `is_due` has to go, and is kept for an hour only.
+    pub(super) fn keep(&mut self, now: UnixNanos, node: &Arc<str>, is_due: bool) -> UnixNanos {
+        let scope = Scope::Node(node.clone());
+        let before = self.find(&scope, |why| if let Why::Kept(count) = why { Some(*count) } else { None });
+        let before = before.filter(|_| !is_due).map_or(0, |(count, _)| count);
+        let until = now.after(exponential(LONG_HOLD, LONGEST_KEEP, before));
+        self.put(scope.clone(), Why::Kept(before.saturating_add(1)), UnixNanos(i64::MAX));
+        self.put(scope, Why::Failed, until);
+        until
     }
 
     /// Until when a node is, or was last, kept after a failure.
@@ -282,7 +291,7 @@ impl Holds {
     /// Undoes [`Self::keep`].
     pub(super) fn end_keep(&mut self, node: &Arc<str>) {
         if let Some(holds) = self.0.get_mut(&Scope::Node(node.clone())) {
-            holds.retain(|hold| hold.why != Why::Failed);
+            holds.retain(|hold| !matches!(hold.why, Why::Failed | Why::Kept(_)));
         }
     }
 
@@ -336,6 +345,14 @@ fn lacks_annotation(cluster: &Cluster, node: &str, until: UnixNanos) -> bool {
 mod tests {
     use super::*;
     use crate::placement::model::reason::Reason;
+
+    #[test]
+    fn a_node_is_kept_twice_as_long_after_each_failure_unless_it_is_due() {
+        let (mut holds, node) = (Holds::default(), Arc::from("a"));
+        let mut hours = |is_due| holds.keep(UnixNanos(0), &node, is_due).since(UnixNanos(0)).as_secs() / 3600;
+        assert_eq!([false; 7].map(&mut hours), [1, 2, 4, 8, 16, 24, 24]);
+        assert_eq!([true; 2].map(hours), [1, 1]);
+    }
 
     #[test]
     fn the_wait_starts_at_the_second_failure_and_doubles_up_to_an_hour() {

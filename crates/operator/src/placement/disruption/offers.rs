@@ -170,7 +170,7 @@ impl Offers {
             return Err(Obstacle::Interrupted);
         }
         if let Some(until) = self.holds.kept_until(node).filter(|until| now < *until) {
-            let why = "its last scale-down failed, so it is kept for an hour".to_owned();
+            let why = "its last scale-down failed, so it is kept".to_owned();
             return Err(Obstacle::Held(why, Some(until)));
         }
         let (is_overdue, is_remedy) =

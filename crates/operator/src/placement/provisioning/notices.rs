@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bigfleet_net::backoff::exponential;
 use bigfleet_types::UnixNanos;
 use hashbrown::{HashMap, HashSet};
 
@@ -14,7 +15,7 @@ use crate::placement::model::io::PodEvent;
 const EVENTS_PER_SECOND: u128 = 100;
 /// Kubernetes deletes Events after an hour, so they are repeated while the pod is pending.
 const REPEAT_AFTER: Duration = Duration::from_secs(1800);
-/// The minimum time between two Events of one kind on one pod.
+/// The minimum time between two Events of one kind on one pod. It doubles with each such Event.
 const CHANGE_AFTER: Duration = Duration::from_secs(20);
 /// The same for what is unavailable, which widens with each failure while the pod waits.
 const UNAVAILABLE_CHANGE_AFTER: Duration = Duration::from_secs(5);
@@ -23,6 +24,10 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 /// With pod demand, one waiting replica of a workload is told at once that its machine is coming, and the others after
 /// this long. A scale-up that ends sooner then costs one Event instead of one for each pod. Warnings are not delayed.
 const REPLICAS_AFTER: Duration = Duration::from_secs(30);
+/// Those later Events say nothing new about the workload, and come when the control plane is busiest. So they have a lower
+/// rate of their own, and no plan is run only for them.
+const REPLICA_INTERVAL: Duration = Duration::from_millis(100);
+const MAX_REPLICAS_IN_PLAN: u128 = 50;
 
 const COMING: &str = "BigFleetMachineComing";
 const UNAVAILABLE: &str = "BigFleetCapacityUnavailable";
@@ -39,6 +44,14 @@ struct Sent {
     /// The machine that is coming, or the message of a Warning.
     subject: String,
     at: UnixNanos,
+    /// How many Events with this reason came directly before it.
+    repeats: u32,
+}
+
+impl Sent {
+    fn is_recent(&self, now: UnixNanos) -> bool {
+        now.since(self.at) < exponential(CHANGE_AFTER, REPEAT_AFTER, self.repeats)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -48,6 +61,8 @@ pub(crate) struct Notices {
     unavailable: HashMap<Uid, Sent>,
     /// The time up to which the rate limit's tokens are spent.
     used_until: Option<UnixNanos>,
+    /// When a further replica was last told that its machine is coming.
+    replica_told: Option<UnixNanos>,
     /// Whether the rate limit held Events back.
     pub(crate) behind: bool,
 }
@@ -59,6 +74,8 @@ impl Notices {
         self.sent.retain(|uid, _| cluster.pending.contains(uid));
         let saved_up = self.used_until.map_or(Duration::MAX, |at| now.since(at)).min(Duration::from_secs(1));
         let allowed = usize::try_from(saved_up.as_millis() * EVENTS_PER_SECOND / 1000).unwrap_or(0);
+        let idle = self.replica_told.map_or(Duration::MAX, |at| now.since(at));
+        let mut replicas = (idle.as_millis() / REPLICA_INTERVAL.as_millis()).min(MAX_REPLICAS_IN_PLAN);
         let mut events = Vec::new();
         self.behind = false;
         let is_told = |pod: &&PodState| self.sent.get(&pod.pod.uid).is_some_and(|last| last.reason == COMING);
@@ -70,20 +87,23 @@ impl Notices {
             else {
                 continue;
             };
-            if last.is_some_and(|last| {
-                last.reason == reason && (last.subject == subject || now.since(last.at) < CHANGE_AFTER)
-            }) {
+            let same = last.filter(|last| last.reason == reason);
+            if same.is_some_and(|last| last.subject == subject || last.is_recent(now)) {
                 continue;
             }
-            let may_wait = config.pod_demand && last.is_none() && now.since(pod.since) < REPLICAS_AFTER;
-            if reason == COMING && may_wait && owner(pod).is_some_and(|uid| !told_workloads.insert(uid)) {
-                continue;
+            let sent = Sent { reason, subject, at: now, repeats: same.map_or(0, |last| last.repeats + 1) };
+            let is_first_news = config.pod_demand && reason == COMING && last.is_none();
+            if is_first_news && owner(pod).is_some_and(|uid| !told_workloads.insert(uid)) {
+                if replicas == 0 || now.since(pod.since) < REPLICAS_AFTER {
+                    continue;
+                }
+                (replicas, self.replica_told) = (replicas - 1, Some(now));
             }
             if events.len() == allowed {
                 self.behind = true;
                 break;
             }
-            self.sent.insert(pod.pod.uid.clone(), Sent { reason, subject, at: now });
+            self.sent.insert(pod.pod.uid.clone(), sent);
             events.push(event(pod, reason, message));
         }
         self.tell_unavailable(explainer, outcomes, (&mut events, allowed));
@@ -115,8 +135,8 @@ impl Notices {
                 self.behind = true;
                 continue;
             }
-            self.unavailable
-                .insert(pod.workload().clone(), Sent { reason: UNAVAILABLE, subject: what.clone(), at: now });
+            let sent = Sent { reason: UNAVAILABLE, subject: what.clone(), at: now, repeats: 0 };
+            self.unavailable.insert(pod.workload().clone(), sent);
             let message =
                 format!("Other machines are preferred for this pod, and may cost more, while {what}.");
             events.push(event(pod, UNAVAILABLE, truncated(message)));

@@ -40,7 +40,7 @@ impl Monitor {
             *moved += 1.0 / f64::from(replicas.max(1));
             // A workload that has been moved three times is left alone for an hour.
             if *moved > 2.99 {
-                self.busy_until = world.now.after(HOLD);
+                self.busy_until = self.busy_until.max(world.now.after(HOLD));
             }
         }
         memory.evicted.extend(successor_key(pod).map(|owner| (owner.to_owned(), world.now)));

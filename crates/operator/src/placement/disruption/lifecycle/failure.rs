@@ -83,9 +83,8 @@ impl Lifecycle {
             Failure::Cancelled(why) => (nodes.iter().collect(), Obstacle::Cancelled(why).to_string()),
         };
         for node in kept {
-            let until = self.offers.holds.keep(now, node);
-            self.offers
-                .explain(node, Obstacle::Held(format!("{why}, so it is kept for an hour"), Some(until)));
+            let until = self.offers.holds.keep(now, node, context.due.reason(node).is_some());
+            self.offers.explain(node, Obstacle::Held(format!("{why}, so it is kept"), Some(until)));
         }
     }
 }
