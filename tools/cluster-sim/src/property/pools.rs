@@ -1,5 +1,6 @@
 //! What the checks need to know of CapacityPools, and the checks of their limits and minimums.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bigfleet_types::{MachineState, keys};
@@ -58,6 +59,10 @@ impl<'a> Pool<'a> {
 
     pub(super) fn minimum(self) -> usize {
         self.spec["minNodes"].as_u64().and_then(|nodes| usize::try_from(nodes).ok()).unwrap_or(0)
+    }
+
+    pub(super) fn weight(self) -> i64 {
+        self.spec["weight"].as_i64().unwrap_or(0)
     }
 
     pub(super) fn is_limited(self) -> bool {
@@ -284,4 +289,13 @@ pub(super) fn judge_orphan(world: &World, at: usize, slot: &Slot, old: [Excuse; 
     Rule::ScaleDownIsHarmless.require("a deleted pool's node goes only when empty", !has_pods, &old, || {
         format!("{name} has pods and is cordoned, although its pool was deleted")
     })
+}
+
+/// The nodes to which the pods of a machine must not move to save money.
+pub(super) fn nodes_of_lower_weight<'a>(world: &'a World, slot: &Slot) -> BTreeSet<&'a str> {
+    let weight = |slot| Pool::of(world, slot).map(Pool::weight);
+    let others = world.provider.bound_to(slot.cluster().unwrap_or_default());
+    let lower =
+        others.filter(|other| weight(other).zip(weight(slot)).is_some_and(|(other, own)| other < own));
+    lower.filter_map(Slot::joined_node).collect()
 }

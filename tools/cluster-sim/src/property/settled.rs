@@ -376,15 +376,18 @@ fn check_needed<'a>(
     let takes_pods = |node: &NodeView<'_>| {
         node.free.cpu >= 0 && (buffer.is_none() || node.pods.iter().any(|pod| pod.is_workload()))
     };
-    let view = &view;
+    let (view, lower) = (&view, pools::nodes_of_lower_weight(world, slot));
+    let is_allowed = |other: usize| {
+        other != at && (renewals.due.contains(name) || !lower.contains(view.nodes[other].node.name()))
+    };
     let is_certain = certainly_fit(view, at, &pods, |other| {
         let name = view.nodes[other].node.name();
-        other != at
+        is_allowed(other)
             && takes_pods(&view.nodes[other])
             && !cluster.awaits_daemon(name)
             && !renewals.requested.contains(name)
     });
-    let fits = is_certain || may_fit(view, at, &pods);
+    let fits = is_certain || may_fit(view, at, &pods, is_allowed);
     let excuses = [(!is_certain, "the fit is not certain")];
     Rule::WasteIsReleased.require("a node's pods fit on no others", !fits, &excuses, || {
         format!("the pods of {name} fit on other nodes, and it stays")
@@ -438,15 +441,14 @@ fn certainly_fit<'a>(
 
 /// Whether any of many orders and placements fits the pods of node `from` on the others. Unlike [`certainly_fit`],
 /// it knows nothing of how BigFleet evicts.
-fn may_fit<'a>(view: &View<'a>, from: usize, pods: &[&'a Pod]) -> bool {
+fn may_fit<'a>(view: &View<'a>, from: usize, pods: &[&'a Pod], allowed: impl Fn(usize) -> bool) -> bool {
     let (mut pods, mut chance) = (pods.to_vec(), Seeded::new(0));
     pods.sort_by_key(|pod| Reverse((pod.requests.cpu, pod.requests.memory)));
     // A spread counts no terminating pod, and the emptied node stays one of its domains.
     let is_spread = pods.iter().any(|pod| enforced_spread(pod).next().is_some());
     [Some(1), None].into_iter().cycle().take(RANDOM_PLACEMENTS).any(|direction| {
-        let mut fits_if = |terminated| {
-            place(view, (from, terminated), &pods, &|other| other != from, direction, &mut chance)
-        };
+        let mut fits_if =
+            |terminated| place(view, (from, terminated), &pods, &allowed, direction, &mut chance);
         let fits = fits_if(false) && (!is_spread || fits_if(true));
         pods.sort_by_cached_key(|_| chance.next_u64());
         fits

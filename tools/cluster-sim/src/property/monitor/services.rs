@@ -76,7 +76,10 @@ impl Monitor {
         let is_successor =
             |pod: &&Pod| successor_key(pod).is_some_and(|key| self.clusters[at].evicted.contains_key(key));
         let moved = BTreeSet::from_iter(cluster.pods.values().filter(is_successor).map(Pod::owner_uid));
-        let unready = cluster.pods.values().filter(|pod| pod.is_active() && !pod.ready).map(Pod::owner_uid);
+        // A StatefulSet creates no successor while its old pod hangs.
+        let hangs = |pod: &Pod| pod.is_overdue(cluster.now) && successor_key(pod) == Some(pod.name());
+        let unready = cluster.pods.values().filter(|pod| (pod.is_active() && !pod.ready) || hangs(pod));
+        let unready = unready.map(Pod::owner_uid);
         BTreeSet::from_iter(unready).intersection(&moved).count()
     }
 
