@@ -36,7 +36,7 @@ fn seconds_to_drain(sim: &mut Sim) -> u64 {
     sim.kubectl("delete deployment web");
     sim.until(200, |world| !excluded(world).is_empty());
     let since = sim.world.elapsed();
-    sim.next(900, is_drain);
+    sim.until(900, |world| world.history().iter().any(|entry| is_drain(&entry.event)));
     (sim.world.elapsed() - since).as_secs()
 }
 

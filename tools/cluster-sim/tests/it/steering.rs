@@ -78,10 +78,10 @@ fn longest_wait_in_a_stream(seed: u64, steering: bool) -> u64 {
 
 #[test]
 fn a_pod_does_not_keep_losing_its_node_to_newer_pods() {
-    let mut waits = Vec::from_iter((0..8).map(|seed| longest_wait_in_a_stream(seed, false)));
+    let mut waits = Vec::from_iter((0..24).map(|seed| longest_wait_in_a_stream(seed, false)));
     waits.sort_unstable();
     // Usually two boots, and never until the stream ends after 150 s.
-    assert!(waits[4] <= 60 && waits[7] <= 120, "{waits:?}");
+    assert!(waits[12] <= 60 && waits[23] <= 120, "{waits:?}");
 }
 
 #[test]

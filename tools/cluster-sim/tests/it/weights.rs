@@ -28,9 +28,11 @@ fn publish_new_revision(sim: &mut Sim) {
 fn scale_down_empties_the_lower_weight_first_whatever_it_costs() {
     for nodes in [2, 4] {
         let mut sim = two_pools(&format!("limits: {{nodes: '{nodes}'}}"));
+        sim.apply(&Workload::deployment("web", 0, "2"));
+        sim.apply(&Workload::deployment("batch", 0, "2"));
         for replicas in (2..=4 * nodes).step_by(2) {
-            sim.apply(&Workload::deployment("web", replicas, "2"));
-            sim.run(&Workload::deployment("batch", replicas, "2"), 2 * replicas as usize);
+            sim.kubectl(&format!("scale deployment web batch --replicas={replicas}"));
+            sim.reach(300, &format!("running=={}", 2 * replicas));
         }
         let joins = format!("joins=={}", 2 * nodes);
         sim.expect(&joins);

@@ -151,9 +151,9 @@ impl<'a> DisruptionContext<'a> {
 
     /// Whether a node is unused once its stopping pods are gone. Their room already counts as free.
     pub(super) fn is_emptying(&self, node: &NodeState) -> bool {
-        self.may_be_released(node)
+        self.cluster.workload_pods(node).all(|pod| pod.pod.deletion.is_some())
             && self.cluster.has_workload(node)
-            && self.cluster.workload_pods(node).all(|pod| pod.pod.deletion.is_some())
+            && self.may_be_released(node)
     }
 
     /// Whether only its own pods can keep a node. A new node without a machine may still get one: a host that

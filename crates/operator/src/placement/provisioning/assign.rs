@@ -108,7 +108,7 @@ pub(crate) fn largest_first(pod: &PodState) -> impl Ord + use<> {
 pub(crate) struct Guidance<'a, 'g> {
     /// The node that was bought for a pod. It is tried first, because a search can miss a tight packing.
     pub(crate) planned: &'g dyn Fn(&PodState) -> Option<&'a NodeState>,
-    /// The node on which the last plan expected a pod.
+    /// The node on which the last plan expected a pod, unless the scheduler has tried it there.
     pub(crate) last_site: &'g dyn Fn(&PodState) -> Option<&'a NodeState>,
     /// Whether steering keeps a pod off a node.
     pub(crate) is_kept_off: &'g dyn Fn(&PodState, &NodeState) -> bool,

@@ -145,7 +145,9 @@ impl Pending {
         let (cluster, sites) = (builder.cluster, table.sites(&Owner::Pending));
         let guidance = Guidance {
             planned: &|pod| self.destinations.node(&pod.pod.uid, cluster, machines),
-            last_site: &|pod| cluster.nodes.get(sites.get(&pod.pod.uid)?),
+            last_site: &|pod| {
+                cluster.nodes.get(sites.get(&pod.pod.uid)?).filter(|node| self.retries.is_untried(pod, node))
+            },
             // Otherwise the shard would give the pod's room to another, while the pod can still go only there.
             is_kept_off: &|pod, node| {
                 steering.is_closed(&node.name) && self.destinations.awaits_machine(&pod.pod.uid, machines)

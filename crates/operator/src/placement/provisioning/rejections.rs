@@ -47,7 +47,8 @@ impl Retries {
         self.0.values_mut().for_each(|(_, at)| *at = now);
     }
 
-    fn is_untried(&self, pod: &PodState, node: &NodeState) -> bool {
+    /// Whether the scheduler has not tried a pod since a node has opened.
+    pub(super) fn is_untried(&self, pod: &PodState, node: &NodeState) -> bool {
         self.0.get(&pod.pod.uid).is_some_and(|(_, tried)| *tried < node.access_changed)
     }
 

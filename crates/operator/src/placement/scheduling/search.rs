@@ -221,10 +221,12 @@ impl<'a> Search<'a> {
         let [by_cpu, by_memory] = &mut self.ranges;
         for (_, name) in [by_cpu.next()?, by_memory.next()?] {
             let Some((node, object)) = simulation.cluster.node(name) else { continue };
+            // Cheapest test first. In a scan for removable nodes, earlier candidates have filled most of these.
             if node.free.covers(self.devices.size_on(node, &self.size).as_ref().unwrap_or(&self.size))
                 && self.seen.insert(name)
-                && usable(node)
+                && self.has_room(simulation, node)
                 && self.may_use(simulation, object)
+                && usable(node)
             {
                 self.open.push(node);
             }
