@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bigfleet_engine::fleet_policy::{FleetPolicy, Measure};
 use bigfleet_input::{Limits, ParseError, shown};
-use bigfleet_types::{ResourceName, is_resource_name};
+use bigfleet_types::{NanoDollars, ResourceName, is_resource_name};
 
 use crate::input::fleet_policy;
 
@@ -60,20 +60,33 @@ impl PolicyFile {
         }
     }
 
-    /// The policy of one shard. Its part of each fleet limit is rounded down, so the parts never exceed the whole.
+    /// The policy of one shard. Its part of each fleet limit and commitment is rounded down, so the parts never exceed the whole.
     #[must_use]
     pub fn for_shard(&self, id: &str, has_coordinator: bool) -> Arc<FleetPolicy> {
         let mut policy = self.whole.clone();
         if self.lacks_share(id, has_coordinator) {
             // Limits of zero on price or resources would still allow machines that are free or lack the resource.
             Arc::make_mut(&mut policy).fleet_limits = [(Measure::Machines, 0)].into();
-        } else if let Some(share) = self.shares.get(id) {
-            let total: i128 = self.shares.values().copied().map(i128::from).sum();
-            for limit in Arc::make_mut(&mut policy).fleet_limits.values_mut() {
-                *limit = i64::try_from(i128::from(*limit) * i128::from(*share) / total).unwrap_or(*limit);
+        } else if self.shares.contains_key(id) {
+            Arc::make_mut(&mut policy)
+                .fleet_limits
+                .values_mut()
+                .for_each(|limit| *limit = self.part(id, *limit));
+        }
+        if !self.shares.is_empty() {
+            for one in Arc::make_mut(&mut Arc::make_mut(&mut policy).commitments) {
+                (one.amount, one.price) =
+                    (self.part(id, one.amount), NanoDollars::from_nano(self.part(id, one.price.nano())));
             }
         }
         policy
+    }
+
+    /// A shard's part of an amount, by its share.
+    fn part(&self, id: &str, whole: i64) -> i64 {
+        let total: i128 = self.shares.values().copied().map(i128::from).sum();
+        let share = self.shares.get(id).copied().unwrap_or(0);
+        i64::try_from(i128::from(whole) * i128::from(share) / total.max(1)).unwrap_or(whole)
     }
 
     /// The policy for a saved fleet, which does not record its shard. Without shares it gets the whole limits.
@@ -82,8 +95,12 @@ impl PolicyFile {
     /// The file divides limits between several shards, and `shard` is none of them.
     pub fn for_saved_fleet(&self, shard: Option<&str>) -> Result<Arc<FleetPolicy>, String> {
         let is_known = shard.map_or(self.shares.len() == 1, |id| self.shares.contains_key(id));
-        if is_known || self.shares.is_empty() || self.whole.fleet_limits.is_empty() {
-            return Ok(self.for_shard(shard.unwrap_or_default(), false));
+        if is_known
+            || self.shares.is_empty()
+            || (self.whole.fleet_limits.is_empty() && self.whole.commitments.is_empty())
+        {
+            let only = self.shares.keys().next().map(String::as_str);
+            return Ok(self.for_shard(shard.or(only).unwrap_or_default(), false));
         }
         let known = Vec::from_iter(self.shares.keys().take(10).map(String::as_str)).join(", ");
         Err(match shard {

@@ -1,13 +1,18 @@
-//! The fleet policy: limits, floors, priority ceilings and preemption rates, and the usage that they bound.
+//! The fleet policy: limits, floors, priority ceilings and preemption rates, the usage that they bound, and
+//! what the fleet has prepaid.
 //!
 //! A policy restricts what a decision may acquire and preempt. It never releases a machine.
 
 mod access;
+mod pricing;
 mod restraint;
 mod rules;
 mod usage;
 
 pub use self::access::{ClusterAccess, ProviderAccess};
+pub use self::pricing::{HostPrice, Pricing};
 pub use self::restraint::Restraint;
-pub use self::rules::{Bounds, ClusterRules, FleetPolicy, Measure, PreemptionRate};
+pub use self::rules::{Bounds, ClusterRules, FleetPolicy, PreemptionRate};
 pub use self::usage::{ClusterUsage, Tally, Usage, is_elastic};
+pub use crate::model::commitments::{Commitment, CommitmentUse, Coverage};
+pub use crate::model::measure::Measure;

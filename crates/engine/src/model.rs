@@ -2,10 +2,12 @@
 
 pub(crate) mod attribution;
 pub(crate) mod class;
+pub(crate) mod commitments;
 pub(crate) mod cost;
 pub(crate) mod decision;
 pub(crate) mod event;
 pub(crate) mod matching;
+pub(crate) mod measure;
 pub(crate) mod place;
 pub(crate) mod policy;
 pub(crate) mod resource_vector;

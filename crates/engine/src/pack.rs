@@ -22,6 +22,7 @@ mod packer;
 mod plan;
 mod planner;
 mod pools;
+mod prepaid;
 mod result;
 mod shared_supply;
 mod single;

@@ -9,6 +9,7 @@ mod offer;
 mod order;
 mod pool_limits;
 mod queue;
+mod savings;
 mod supply_cache;
 mod view;
 
@@ -19,5 +20,6 @@ pub(crate) use self::domain_capacity::{DomainCapacityIndex, GangShape};
 pub(crate) use self::offer::{BestDomains, Coverage, Offer, OfferKind};
 pub(crate) use self::order::{Order, SpreadKey};
 pub(crate) use self::queue::{Queue, Queues, Skipped};
+pub(crate) use self::savings::{Savings, coverage};
 pub(crate) use self::supply_cache::{Matched, SupplyCache};
 pub(crate) use self::view::{Domain, Tier};

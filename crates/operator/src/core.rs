@@ -439,6 +439,9 @@ impl Core {
             Some(Payload::AvailableCapacity(update)) => self.on_hint(now, update),
             Some(Payload::PlacementUpdate(update)) => self.on_placement_update(now, update),
             Some(Payload::PriceList(list)) => self.with_placement(|placement| placement.set_prices(list)),
+            Some(Payload::PriceAdjustments(all)) => {
+                self.with_placement(|placement| placement.adjust_prices(all))
+            }
             None => bump(&mut self.counters.frames_ignored, "unknown_payload"),
         }
     }

@@ -31,13 +31,14 @@ mod scheduling;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceList};
+use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceAdjustments, PriceList};
 use bigfleet_types::{MachineId, UnixNanos};
 
 use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
 pub(crate) use self::disruption::evacuation::{Command, DrainState};
 pub use self::disruption::protection::lasting_protection;
+use self::model::adjustments::Adjustments;
 use self::model::cluster::Cluster;
 pub use self::model::device_objects::{
     Attribute, ClaimSource, Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice,
@@ -75,6 +76,7 @@ use self::report::saved::Saved;
 use self::report::workloads::Workloads;
 use self::reservation::Reserver;
 use crate::io::Uid;
+use bigfleet_types::keys;
 
 /// The minimum time between two plans.
 const MIN_GAP: Duration = Duration::from_millis(250);
@@ -223,7 +225,25 @@ impl Placement {
 
     pub(crate) fn set_prices(&mut self, list: PriceList) {
         (self.supply.prices, self.pools.changed) = (Prices::new(list), true);
+        self.supply.prices.adjust(&self.machines.adjustments);
         self.disruption.holds().end_refusals();
+        self.invalidate();
+    }
+
+    pub(crate) fn adjust_prices(&mut self, message: PriceAdjustments) {
+        let new = Adjustments::new(message);
+        if new == self.machines.adjustments {
+            return;
+        }
+        if !new.has_same_offerings(&self.machines.adjustments) {
+            self.supply.prices.adjust(&new);
+            self.pools.changed = true;
+            self.disruption.holds().end_refusals();
+        }
+        for (id, machine) in &mut self.machines.all {
+            machine.adjustment = new.of_machine(id.as_str(), machine.label(keys::CAPACITY_TYPE));
+        }
+        self.machines.adjustments = new;
         self.invalidate();
     }
 

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_engine::fleet_policy::Restraint;
+use bigfleet_engine::fleet_policy::{HostPrice, Restraint};
 use bigfleet_engine::{Packing, Placed, UnitPacking, Unserved};
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{
-    LabelValues, MachineComing, NodeStateUpdate, NoteKind, PriceList, PricedOffering, RowVerdict, UnitVerdict,
+    CoveredMachine, LabelValues, MachineComing, NodeStateUpdate, NoteKind, PriceAdjustments, PriceList,
+    PricedOffering, RowVerdict, UnitVerdict,
 };
 use bigfleet_proto::validate::session::{MAX_CATALOGUE_OFFERINGS, MAX_OFFERINGS};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NanoDollars, keys, pool};
@@ -132,6 +133,18 @@ pub fn price_list<'a>(
             unavailable,
         });
     PriceList { offerings: offerings.collect(), label_keys: keys.iter().map(ToString::to_string).collect() }
+}
+
+/// The adjustments for a cluster's own machines and nodes.
+pub(crate) fn price_adjustments(node_cost: NanoDollars, hosts: &[HostPrice]) -> PriceAdjustments {
+    let machine = |host: &HostPrice| CoveredMachine {
+        machine_id: host.machine.to_string(),
+        marginal: host.marginal,
+        // Every purchase changes each host's share a little, which is not worth a message to every cluster.
+        billed: (100.0 * host.billed.nano() as f64 / host.list.nano().max(1) as f64).round() / 100.0,
+    };
+    let machines = hosts.iter().map(machine).collect();
+    PriceAdjustments { node_cost_per_hour: node_cost.dollars(), machines, ..PriceAdjustments::default() }
 }
 
 /// The coalescing key of a machine's state updates.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_engine::Decisions;
+use bigfleet_engine::fleet_policy::{FleetPolicy, Pricing};
+use bigfleet_proto::v1alpha1::CommitmentStatus;
 use bigfleet_proto::v1alpha1::RowVerdict;
 use bigfleet_proto::validate::rollup::Extension;
 use bigfleet_types::{ClusterId, NeedKey, Resources, UnixNanos};
@@ -37,8 +39,17 @@ pub struct Note {
 pub(crate) struct Bills {
     /// Every cluster that has machines.
     pub(crate) clusters: BTreeMap<ClusterId, f64>,
-    /// The machines without a cluster.
+    /// The machines without a cluster, and the commitments that no machine uses.
     pub(crate) idle: f64,
+    pub(crate) commitments: Vec<CommitmentStatus>,
+}
+
+/// What the fleet policy adds to list prices.
+#[derive(Debug, Default)]
+pub(crate) struct CostTerms {
+    pub(crate) policy: Option<Arc<FleetPolicy>>,
+    pub(crate) pricing: Option<Arc<Pricing>>,
+    pub(crate) commitments: Vec<CommitmentStatus>,
 }
 
 /// Units, pending pods and deliveries as of the last cycle.

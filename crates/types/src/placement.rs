@@ -10,6 +10,8 @@ use crate::{MachineId, NanoDollars, PenaltyBucket, Requirement, Resources, pool}
 
 /// The maximum number of units in one row.
 pub const MAX_UNITS: usize = 64;
+/// The maximum number of machines that one row replaces.
+pub const MAX_REPLACED: usize = 64;
 
 /// The maximum number of terms in all of a row's [`ConditionalOverhead`].
 pub const MAX_OVERHEAD_TERMS: usize = 64;
@@ -60,6 +62,9 @@ pub struct UnitDemand {
     /// With `max_effective_cost`: whether the replaced nodes are not in the row's pool. Such a row never passes that
     /// pool's limits.
     pub grows_pool: bool,
+    /// With `max_effective_cost`: the machines that it replaces, by id, each with the marginal hourly price that the limit
+    /// assumes, without a node cost. Only such a row's limit is compared with marginal prices.
+    pub replaces: Vec<(MachineId, NanoDollars)>,
     /// Whether the scheduler will put the pods where they are planned. Otherwise plans leave it some slack.
     pub steered: bool,
     /// What further DaemonSets request on some machines.

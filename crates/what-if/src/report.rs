@@ -3,8 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bigfleet_engine::fleet_policy::is_elastic;
 use bigfleet_engine::{Action, ActionKind, Decisions, Engine, UnmetReason, Unserved};
-use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NanoDollars, NeedKey, Resources};
+use bigfleet_types::{
+    CapacityType, ClusterId, Machine, MachineState, NanoDollars, NeedKey, Resources, UnixNanos,
+};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -26,6 +29,8 @@ pub(crate) struct Outcome {
     released: Sums,
     /// The billed machines at rest.
     fleet: Sums,
+    /// What commitments and node costs add to their list prices, in nano-dollars an hour.
+    policy_change: i128,
     /// Those of them that are in a cluster.
     pub(crate) bound: Vec<Arc<Machine>>,
     /// Machines by the victim's and the preemptor's cluster and priority.
@@ -89,11 +94,21 @@ impl Outcome {
         mut self,
         machines: impl Iterator<Item = Arc<Machine>>,
         last: &Decisions,
-        engine: &Engine,
+        (engine, now): (&Engine, UnixNanos),
     ) -> Self {
-        let packings = engine.packings();
+        let (packings, pricing) = (engine.packings(), engine.pricing(now));
+        let waste =
+            pricing.iter().flat_map(|all| all.coverage.uses()).map(|one| i128::from(one.waste.nano()));
+        self.policy_change = waste.sum();
         for machine in machines.filter(|machine| machine.state != MachineState::Speculative) {
             add(&mut self.fleet, machine.cluster.as_ref(), &machine);
+            let billed = pricing.as_ref().map_or(machine.price, |all| all.coverage.billed(&machine));
+            let node = engine
+                .fleet_policy()
+                .zip(machine.cluster.as_ref())
+                .filter(|_| is_elastic(machine.capacity_type));
+            let node_cost = node.map_or(0, |(policy, cluster)| policy.rules(cluster).node_cost.nano());
+            self.policy_change += i128::from(billed.nano() - machine.price.nano()) + i128::from(node_cost);
             self.bound.extend(machine.cluster.is_some().then_some(machine));
         }
         for verdict in last.verdicts.unordered().filter(|verdict| !verdict.satisfied) {
@@ -153,7 +168,7 @@ impl Outcome {
     }
 
     fn price(&self) -> i128 {
-        self.fleet.values().map(|(_, price)| price).sum()
+        self.fleet.values().map(|(_, price)| price).sum::<i128>() + self.policy_change
     }
 
     fn totals(&self) -> Totals {
@@ -187,7 +202,7 @@ fn reason(reason: UnmetReason, of_pods: Option<Unserved>) -> &'static str {
 #[schemars(rename = "WhatIfTotals")]
 #[non_exhaustive]
 pub struct Totals {
-    /// At declared prices.
+    /// At declared prices, with the fleet policy's commitments and node costs.
     pub dollars_per_hour: f64,
     /// Without Speculative slots.
     pub machines: i64,

@@ -188,7 +188,7 @@ impl World {
             let waiting = cluster.operator.iter().flat_map(|operator| operator.waiting());
             self.outcome.waiting.extend(waiting.map(|pods| (id.clone(), pods)));
         }
-        self.outcome.finish(self.machines.into_values().map(|(machine, _)| machine), last, engine)
+        self.outcome.finish(self.machines.into_values().map(|(machine, _)| machine), last, (engine, self.now))
     }
 
     /// Returns whether the engine has learned anything.

@@ -233,7 +233,10 @@ impl Session {
                     }
                 }
             }
-            Payload::AvailableCapacity(_) | Payload::PlacementUpdate(_) | Payload::PriceList(_) => {}
+            Payload::AvailableCapacity(_)
+            | Payload::PlacementUpdate(_)
+            | Payload::PriceList(_)
+            | Payload::PriceAdjustments(_) => {}
         }
         Ok(())
     }

@@ -35,6 +35,12 @@ impl Row {
         Self { by, value: label, machines, dollars_per_hour, idle_machines, idle_waste_per_hour }
     }
 
+    /// A line that is no group of the machines.
+    fn apart(by: &'static str, value: &str, machines: i64, (price, waste): (f64, f64)) -> Self {
+        let value = value.to_owned();
+        Self { by, value, machines, dollars_per_hour: price, idle_machines: 0, idle_waste_per_hour: waste }
+    }
+
     fn cells(&self) -> [String; HEADERS.len()] {
         [
             self.by.to_owned(),
@@ -76,7 +82,22 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     for by in dimensions {
         rows.extend(cost::lines(&[&answer], by).into_iter().map(|line| Row::new(by.name(), line)));
     }
-    rows.push(Row::new("total", cost::total(&[&answer])));
+    let mut total = Row::new("total", cost::total(&[&answer]));
+    // What nobody uses of a commitment belongs to no cluster.
+    for one in answer.commitments.iter().filter(|one| cluster.is_empty() && !one.has_expired) {
+        rows.push(Row::apart(
+            "commitment",
+            &one.name,
+            one.machines,
+            (one.dollars_per_hour, one.waste_per_hour),
+        ));
+        total.dollars_per_hour = cost::exact(total.dollars_per_hour + one.waste_per_hour);
+        total.idle_waste_per_hour = cost::exact(total.idle_waste_per_hour + one.waste_per_hour);
+    }
+    rows.push(total);
+    rows.extend(
+        answer.node_cost.iter().map(|sum| Row::apart("nodeCost", "", sum.count, (sum.dollars_per_hour, 0.0))),
+    );
     if text(matches, "output") == "csv" {
         let headers = context.headers.then_some(&CSV_HEADERS[..]);
         return print(&spreadsheet::csv(headers, rows.iter().map(Row::csv_cells))?);

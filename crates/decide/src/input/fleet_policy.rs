@@ -1,5 +1,7 @@
 //! Reads a policy file, and the members `fleetPolicy` and `excludedProviders` of a saved fleet.
 
+mod commitments;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +19,8 @@ const FORMAT: &str = "bigfleet.policy/v1";
 const CAPACITY_TYPES: [CapacityType; 4] =
     [CapacityType::BareMetal, CapacityType::Reserved, CapacityType::OnDemand, CapacityType::Spot];
 /// The keys that hold other keys, and so are empty when those are commented out.
-const SECTIONS: [&str; 8] =
-    ["fleet", "shares", "defaults", "clusters", "limits", "floor", "resources", "preemption"];
+const SECTIONS: [&str; 9] =
+    ["commitments", "fleet", "shares", "defaults", "clusters", "limits", "floor", "resources", "preemption"];
 
 /// The policy with the limits of the whole fleet, and the positive weights by shard id, in billionths.
 type Content = (Arc<FleetPolicy>, BTreeMap<String, i64>);
@@ -87,6 +89,7 @@ fn sections(mut object: Object<'_>) -> Result<Content, Refused> {
         shares = fleet.take("shares", weights).unwrap_or_default();
         fleet.finish()
     });
+    policy.commitments = object.take("commitments", commitments::list).unwrap_or_default().into();
     let defaults = object.take("defaults", |node| rules(node, ClusterRules::default()));
     policy.defaults = Arc::new(defaults.unwrap_or_default());
     let clusters = object.take("clusters", Ok);
@@ -129,6 +132,7 @@ fn rules(node: Node<'_>, mut rules: ClusterRules) -> Result<ClusterRules, Refuse
     rules.max_priority = object.take("maxPriority", Node::int32).or(rules.max_priority);
     object.take("preemption", |node| preemption(node, &mut rules));
     rules.capacity_types = object.take("capacityTypes", capacity_types).or(rules.capacity_types);
+    rules.node_cost = object.take("nodeCost", price).unwrap_or(rules.node_cost);
     rules.surge = object.take("surge", Node::boolean).unwrap_or(rules.surge);
     object.finish()?;
     for (measure, floor) in &rules.floor {

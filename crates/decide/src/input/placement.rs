@@ -6,9 +6,10 @@ use bigfleet_input::{Ids, Node, Object, Refused};
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_proto::validate::rollup::{MAX_NODES, MAX_PODS, MAX_TYPES};
 use bigfleet_types::placement::{
-    ConditionalOverhead, MAX_UNITS, NodeReport, NodeUsage, NodeUse, TypeAllocatable, Unit, UnitDemand,
+    ConditionalOverhead, MAX_REPLACED, MAX_UNITS, NodeReport, NodeUsage, NodeUse, TypeAllocatable, Unit,
+    UnitDemand,
 };
-use bigfleet_types::{MachineId, PenaltyBucket, Rounding, pool};
+use bigfleet_types::{MachineId, NanoDollars, PenaltyBucket, Rounding, pool};
 
 use super::values::{amounts, bucket, enum_number, price, requirement, unknown};
 
@@ -25,6 +26,8 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     demand.atomic = need.take("atomic", Node::boolean).unwrap_or_default();
     demand.headroom = need.take("headroom", Node::boolean).unwrap_or_default();
     demand.grows_pool = need.take("growsPool", Node::boolean).unwrap_or_default();
+    let replaces = need.take("replaces", |node| limited(replaced(node), MAX_REPLACED, "machines"));
+    demand.replaces = replaces.unwrap_or_default();
     demand.steered = need.take("steered", Node::boolean).unwrap_or_default();
     demand.conditional_overhead =
         need.take("conditionalOverhead", |node| node.each(|_, node| overhead(node))).unwrap_or_default();
@@ -37,6 +40,9 @@ pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, R
     match by_units {
         _ if demand.grows_pool && demand.max_effective_cost.is_none() => {
             Err(Refused::at("growsPool", "has no effect without maxEffectiveCost; add that"))
+        }
+        _ if !demand.replaces.is_empty() && demand.max_effective_cost.is_none() => {
+            Err(Refused::at("replaces", "has no effect without maxEffectiveCost; add that"))
         }
         _ if demand.headroom && demand.max_effective_cost.is_none() => {
             Err(Refused::at("headroom", "has no effect without maxEffectiveCost; add that"))
@@ -60,6 +66,15 @@ fn limited<T>(list: Result<Vec<T>, Refused>, most: usize, things: &str) -> Resul
         }
         list => list,
     }
+}
+
+fn replaced(node: Node<'_>) -> Result<Vec<(MachineId, NanoDollars)>, Refused> {
+    let read = |(id, node): (String, Node<'_>)| {
+        let machine = MachineId::parse(&id).map_err(|error| Refused::here(format_args!("the id {error}")));
+        machine.and_then(|machine| Ok((machine, price(node)?))).map_err(|refused| refused.within(&id))
+    };
+    let machines: BTreeMap<_, _> = node.entries()?.into_iter().map(read).collect::<Result<_, _>>()?;
+    Ok(machines.into_iter().collect())
 }
 
 fn overhead(node: Node<'_>) -> Result<ConditionalOverhead, Refused> {
@@ -98,6 +113,9 @@ pub(super) fn merge(first: Option<&mut UnitDemand>, other: Option<UnitDemand>) -
     };
     if first.max_effective_cost != other.max_effective_cost {
         return refuse("but another maxEffectiveCost; give it another group");
+    }
+    if first.replaces != other.replaces {
+        return refuse("but replaces other machines; give it another group");
     }
     if first.never_preempts != other.never_preempts {
         return refuse("but another neverPreempts; give it another group");

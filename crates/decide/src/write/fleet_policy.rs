@@ -1,16 +1,22 @@
 //! Writes the members `fleetPolicy` and `excludedProviders` of a saved fleet.
 
-use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, FleetPolicy, Measure, ProviderAccess};
+use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, Commitment, FleetPolicy, Measure, ProviderAccess};
 use bigfleet_input::Node;
 use bigfleet_types::{NanoDollars, Resources, duration};
+use jiff::Timestamp;
 use serde_json::{Map, Value, json};
+
+use super::placement::requirement;
 
 /// Returns the member as JSON. `beside` gets a sentence if it does not read back as the same policy.
 pub(super) fn member(policy: &FleetPolicy, beside: &mut Vec<String>) -> String {
     let clusters = Map::from_iter(policy.clusters.iter().map(|(id, own)| (id.to_string(), rules(own))));
     let fleet = json!({ "limits": bounds(&policy.fleet_limits) });
-    let text =
-        json!({ "fleet": fleet, "defaults": rules(&policy.defaults), "clusters": clusters }).to_string();
+    let mut all = json!({ "fleet": fleet, "defaults": rules(&policy.defaults), "clusters": clusters });
+    if !policy.commitments.is_empty() {
+        all["commitments"] = policy.commitments.iter().map(commitment).collect();
+    }
+    let text = all.to_string();
     if !Node::parse(&text).and_then(crate::input::fleet_policy::member).is_ok_and(|read| *read == *policy) {
         beside.push("fleetPolicy cannot express the fleet policy exactly".to_owned());
     }
@@ -38,6 +44,9 @@ fn rules(rules: &ClusterRules) -> Value {
         "preemption": { "sparePinned": rules.spare_pinned },
         "surge": rules.surge,
     });
+    if rules.node_cost != NanoDollars::ZERO {
+        all["nodeCost"] = rules.node_cost.dollars().into();
+    }
     if let Some(ceiling) = rules.max_priority {
         all["maxPriority"] = ceiling.into();
     }
@@ -49,6 +58,25 @@ fn rules(rules: &ClusterRules) -> Value {
     }
     if let Some(types) = &rules.capacity_types {
         all["capacityTypes"] = types.iter().filter_map(|allowed| allowed.label()).collect();
+    }
+    all
+}
+
+fn commitment(one: &Commitment) -> Value {
+    let covers = match &one.measure {
+        Measure::Dollars => json!({ "listDollarsPerHour": NanoDollars::from_nano(one.amount).dollars() }),
+        Measure::Resource(name) => {
+            json!({ name.as_str(): Resources::quantity(name.as_str(), one.amount).to_string() })
+        }
+        _ => json!({ "machines": one.amount }),
+    };
+    let requirements = Vec::from_iter(one.requirements.iter().map(requirement));
+    let mut all = json!({ "name": &*one.name, "requirements": requirements, "covers": covers, "dollarsPerHour": one.price.dollars() });
+    if let Some(provider) = one.provider.as_deref() {
+        all["provider"] = provider.into();
+    }
+    if let Some(until) = one.until.and_then(|until| Timestamp::from_nanosecond(until.0.into()).ok()) {
+        all["until"] = until.to_string().into();
     }
     all
 }

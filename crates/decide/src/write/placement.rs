@@ -32,6 +32,8 @@ pub(super) struct UnitDemandView {
     steered: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     grows_pool: bool,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    replaces: BTreeMap<String, f64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     conditional_overhead: Vec<Value>,
 }
@@ -50,11 +52,12 @@ pub(crate) fn unit(unit: &Unit) -> UnitView {
     UnitView { resources: unit.resources.to_strings(), count: unit.count, max_per_machine }
 }
 
+pub(super) fn requirement(one: &Requirement) -> Value {
+    let values = Vec::from_iter(one.values.iter().map(|value| &**value));
+    json!({"key": &*one.key, "operator": NodeSelectorRequirement::from(one).operator().as_str_name(), "values": values})
+}
+
 fn overhead(overhead: &ConditionalOverhead) -> Value {
-    let requirement = |one: &Requirement| {
-        let values = Vec::from_iter(one.values.iter().map(|value| &**value));
-        json!({"key": &*one.key, "operator": NodeSelectorRequirement::from(one).operator().as_str_name(), "values": values})
-    };
     let terms = overhead
         .terms
         .iter()
@@ -73,6 +76,7 @@ pub(super) fn unit_demand(demand: &UnitDemand) -> UnitDemandView {
         headroom: demand.headroom,
         steered: demand.steered,
         grows_pool: demand.grows_pool,
+        replaces: demand.replaces.iter().map(|(id, price)| (id.to_string(), price.dollars())).collect(),
         conditional_overhead: demand.conditional_overhead.iter().map(overhead).collect(),
     }
 }

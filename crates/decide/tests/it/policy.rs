@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bigfleet_decide::State;
 use bigfleet_decide::policy::PolicyFile;
-use bigfleet_engine::fleet_policy::{Bounds, Measure, PreemptionRate};
+use bigfleet_engine::fleet_policy::{Bounds, Commitment, Measure, PreemptionRate};
 use bigfleet_types::{CapacityType, ClusterId};
 use serde_json::{Value, json};
 
@@ -175,4 +175,65 @@ fn the_decision_and_its_explanation_name_the_rule() {
 fn a_saved_fleet_has_no_shares() {
     let file = fleet_with(&json!({ "fleet": { "shares": { "a": 1 } } }));
     assert_eq!(State::read(&file).unwrap_err().path, "$.fleetPolicy.fleet.shares");
+}
+
+const PREPAID: &str = "\
+commitments:
+  - name: m6i-2027
+    requirements: [{key: bigfleet.lucy.sh/instance-family, operator: In, values: [m6i]}]
+    covers: {cpu: 400}
+    dollarsPerHour: 12
+    until: 2028-03-01
+    provider: aws
+  - {name: plan, covers: {listDollarsPerHour: 8}, until: '2028-03-01T01:00:00+01:00'}
+  - {name: '7', covers: {machines: 10}}
+defaults: {nodeCost: 0.03}
+clusters: {own: {nodeCost: 0}}
+";
+
+#[test]
+fn commitments_are_divided_by_the_shares_and_saved_with_a_fleet() {
+    let file = parse(&format!("{PREPAID}fleet: {{shares: {{a: 3, b: 1}}}}")).unwrap();
+    let parts = |shard| {
+        let policy = file.for_shard(shard, true);
+        let part =
+            |one: &Commitment| format!("{} ${}", one.measure.describe(one.amount), one.price.dollars());
+        Vec::from_iter(policy.commitments.iter().map(part)).join(", ")
+    };
+    assert_eq!(parts("a"), "300 cpu $9, $6 an hour $0, 7 machines $0");
+    assert_eq!(parts("other"), "0 cpu $0, $0 an hour $0, 0 machines $0");
+    assert!(file.for_saved_fleet(None).unwrap_err().contains("--shard"));
+
+    let policy = parse(PREPAID).unwrap().for_shard("any", true);
+    assert_eq!(policy.commitments[0].amount, 400_000);
+    assert_eq!(policy.commitments[0].until, policy.commitments[1].until);
+    let node_cost = |id| policy.rules(&ClusterId::trusted(id)).node_cost.dollars().to_string();
+    assert_eq!(["own", "other"].map(node_cost), ["0", "0.03"]);
+    let (mut state, mut written) = (State::read(FLEET.as_bytes()).unwrap(), Vec::new());
+    state.placement.fleet_policy = Some(policy);
+    assert!(state.write(&mut written).unwrap().is_empty());
+    assert_eq!(State::read(&written).unwrap(), state);
+}
+
+#[test]
+fn an_invalid_commitment_is_refused_with_its_field() {
+    for (from, to, field) in [
+        ("cpu: 400", "cpu: -400", "[0].covers.cpu: \"-400\" is negative"),
+        ("cpu: 400", "", "[0].covers: has 0 amounts"),
+        ("cpu: 400", "cpu: 400, machines: 2", "[0].covers: has 2 amounts"),
+        ("cpu: 400", "cpus: 400", "covers.cpus: is unknown"),
+        ("cpu: 400", "cpu: ", "covers.cpu: has no value"),
+        ("    covers: {cpu: 400}\n", "", "[0].covers: is missing"),
+        ("Hour: 12", "Hour: -12", "[0].dollarsPerHour: -12 is not"),
+        ("name: plan", "name: m6i-2027", "[1].name: \"m6i-2027\" is used twice"),
+        ("name: plan", "name: '=SUM(A1)'", "is no name"),
+        ("until: 2028-03-01", "until: 1.3.2028", "[0].until: \"1.3.2028\" is no time"),
+        ("until: 2028-03-01", "until: '2028-03-01T12:00'", "is no time"),
+        ("values: [m6i]", "values: []", "requirements[0].values: is empty"),
+        ("operator: In", "operator: Same", "requirements[0].operator: must be In"),
+        ("nodeCost: 0.03", "nodeCost: -1", "defaults.nodeCost: -1 is not"),
+    ] {
+        let error = parse(&PREPAID.replace(from, to)).unwrap_err();
+        assert!(error.contains(field), "{to}: {error}");
+    }
 }

@@ -1,8 +1,9 @@
-//! Acquisition of free machines: Idle ones before any that must be bought, and the cheapest first.
+//! Acquisition of free machines: Idle ones, then those that a commitment covers, then any others, each the cheapest first.
 
 use super::trim;
 use crate::base::index::{PoolIx, Slot};
 use crate::demand::Row;
+use crate::fleet_policy::Coverage;
 use crate::model::resource_vector::ResourceVector;
 use crate::pass::{Allowance, Domain, GangShape, Pass, Queue, Queues, Tier, Visit};
 
@@ -34,19 +35,28 @@ pub(super) fn acquire(
 ) -> Vec<Slot> {
     let mut taken = Vec::new();
     let missing = remaining.clone();
-    let visit = fill(row, (remaining, allowance), &mut taken);
-    if let Some(domain) = within.domain {
-        let (index, supply) = pass.domain_capacity(GangShape::of(row), domain.key);
-        let inside = index.candidates(supply, row, domain.value, within.tiers());
-        pass.walk(&inside, visit);
-    } else {
-        let requested = pass.symbols.dimensions.extended_in(&row.aggregate, &row.min_unit);
-        let queue = queues.plain.entry((row.profile, requested.clone())).or_insert_with(|| {
-            let order = pass.acquisition_order(row, &requested);
-            Queue::new(pass, order)
-        });
-        queue.refresh(pass, |pass, pool| pass.acquisition_key(row, &requested, pool));
-        queue.walk(pass, visit);
+    let has_prepaid = allowance.coverage().is_some_and(Coverage::has_room);
+    for only_paid in [true, false].into_iter().skip(usize::from(!has_prepaid)) {
+        let visit = |pass: &mut Pass<'_>, slot, pool| {
+            let class = pass.fleet.classes.get(pass.fleet.class_of(pool));
+            if only_paid && pass.tier(pool) == Some(Tier::Speculative) && allowance.prepaid(class) < 1.0 {
+                return if remaining.is_zero() { Visit::Stop } else { Visit::SkipPool };
+            }
+            fill(row, (remaining, allowance), &mut taken)(pass, slot, pool)
+        };
+        if let Some(domain) = within.domain {
+            let (index, supply) = pass.domain_capacity(GangShape::of(row), domain.key);
+            let inside = index.candidates(supply, row, domain.value, within.tiers());
+            pass.walk(&inside, visit);
+        } else {
+            let requested = pass.symbols.dimensions.extended_in(&row.aggregate, &row.min_unit);
+            let queue = queues.plain.entry((row.profile, requested.clone())).or_insert_with(|| {
+                let order = pass.acquisition_order(row, &requested);
+                Queue::new(pass, order)
+            });
+            queue.refresh(pass, |pass, pool| pass.acquisition_key(row, &requested, pool));
+            queue.walk(pass, visit);
+        }
     }
     // A later, larger machine may have made earlier ones redundant.
     if remaining.is_zero() && taken.len() > 1 {

@@ -5,7 +5,9 @@ use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
 use bigfleet_types::placement::UnitDemand;
-use bigfleet_types::{ClusterId, Need, NeedKey, PenaltyBucket, Profile, UnixNanos, is_extended};
+use bigfleet_types::{
+    ClusterId, MachineId, NanoDollars, Need, NeedKey, PenaltyBucket, Profile, UnixNanos, is_extended,
+};
 
 use crate::base::index::{AttributionIx, ClusterIx, ProfileIx};
 use crate::model::attribution::{NeedAttribution, Owner, OwnerName};
@@ -87,6 +89,11 @@ impl Row {
 
     pub(crate) fn is_headroom(&self) -> bool {
         self.units.as_ref().is_some_and(|demand| demand.headroom)
+    }
+
+    /// See [`UnitDemand::replaces`].
+    pub(crate) fn replaces(&self) -> &[(MachineId, NanoDollars)] {
+        self.units.as_ref().map_or(&[], |demand| &demand.replaces)
     }
 
     pub(crate) fn grows_pool(&self) -> bool {

@@ -436,6 +436,10 @@ impl Demand {
         self.clusters.get(cluster)
     }
 
+    pub(crate) fn rows(&self) -> impl Iterator<Item = &Row> {
+        self.rows.iter().flatten()
+    }
+
     pub(crate) fn row(&self, ix: RowIx) -> Option<&Row> {
         self.rows[ix.at()].as_ref()
     }

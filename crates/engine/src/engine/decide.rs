@@ -21,7 +21,7 @@ use crate::model::policy::Policy;
 use crate::model::stats::{DecisionStats, Phase};
 use crate::model::symbols::Symbols;
 use crate::pack::Packer;
-use crate::pass::{Budgets, Pass, PolicyInput};
+use crate::pass::{Budgets, Pass, PolicyInput, coverage};
 use crate::preempt;
 use crate::reclaim;
 use crate::report::{Explainer, Explanation, Question, actions, restraints, unit_verdict, verdict};
@@ -259,6 +259,7 @@ impl Engine {
         if explainer.is_some() {
             self.fleet.changes.all();
         }
+        self.symbols.classes_stale |= self.commitments() != self.symbols.commitments;
         if self.symbols.classes_stale || self.needs_compaction() || self.fleet.classes.mostly_empty() {
             self.rebuild(false);
         }
@@ -275,7 +276,12 @@ impl Engine {
         self.policy_input.iter_mut().for_each(|input| input.settle(&self.symbols));
         let Self { fleet, demand, symbols, matching, incremental, policy, reported_by_cluster, kept, .. } =
             self;
-        let budgets = Budgets::new(self.policy_input.as_ref(), symbols, now);
+        let budgets = Budgets::new(
+            self.policy_input.as_ref(),
+            symbols,
+            now,
+            coverage(fleet, symbols, now).map(Arc::new),
+        );
         // The pass owns the claims and the supply cache while it runs, and returns them below.
         let carried =
             (std::mem::take(&mut incremental.claims), std::mem::take(&mut incremental.supply_cache));
@@ -433,7 +439,7 @@ impl Engine {
     /// With `by_host`, every hostname gets its own class. This invalidates all incremental state.
     fn rebuild(&mut self, by_host: bool) {
         let mut symbols = Symbols::default();
-        symbols.distinct_hosts = by_host;
+        (symbols.distinct_hosts, symbols.commitments) = (by_host, self.commitments());
         self.symbols.dedicated.iter().for_each(|cluster| _ = symbols.dedicate(cluster));
         symbols.epoch = self.symbols.epoch.wrapping_add(1);
         self.matching = Matching::default();

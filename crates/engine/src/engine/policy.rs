@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_types::NeedKey;
+use bigfleet_types::{NeedKey, UnixNanos};
 
 use super::decide::Engine;
-use crate::fleet_policy::{FleetPolicy, ProviderAccess, Restraint, Usage};
+use crate::base::index::ClusterIx;
+use crate::fleet::Member;
+use crate::fleet_policy::{Commitment, FleetPolicy, HostPrice, Pricing, ProviderAccess, Restraint, Usage};
+use crate::pass::{Savings, coverage};
 
 impl Engine {
     /// Sets, replaces or removes the fleet policy. While there is one, call [`Self::apply_usage`] before each decision.
@@ -33,6 +36,48 @@ impl Engine {
     #[must_use]
     pub fn fleet_policy(&self) -> Option<&Arc<FleetPolicy>> {
         self.policy_input.as_ref()?.policy()
+    }
+
+    pub(super) fn commitments(&self) -> Arc<[Commitment]> {
+        self.policy_input.as_ref().map(|input| input.commitments().clone()).unwrap_or_default()
+    }
+
+    /// What the policy's commitments make of list prices at `now`; `None` without any. Call it after a decision, before
+    /// applying anything else. It takes time in proportion to the clusters' machines and rows.
+    #[must_use]
+    pub fn pricing(&self, now: UnixNanos) -> Option<Pricing> {
+        let Self { fleet, demand, symbols, .. } = self;
+        let (coverage, savings) = (coverage(fleet, symbols, now)?, Savings::new(fleet, demand, symbols, now));
+        let price = |member: &Member| {
+            let class = fleet.classes.get(member.class);
+            let billed = coverage.billed_for(class.traits.consumption.as_ref()?, class.price);
+            let (machine, marginal) = (fleet.ids.id(member.slot), savings.of(fleet, member.slot));
+            fleet.binding(member.slot).map(|_| HostPrice { machine, list: class.price, marginal, billed })
+        };
+        let of_cluster = |cluster: ClusterIx| {
+            let mut hosts = Vec::from_iter(fleet.membership.of(cluster).iter().filter_map(price));
+            hosts.sort_unstable_by(|a, b| a.machine.cmp(&b.machine));
+            (!hosts.is_empty()).then(|| (symbols.name(cluster).clone(), hosts))
+        };
+        let hosts: BTreeMap<_, _> =
+            (0..symbols.cluster_count()).map(ClusterIx::new).filter_map(of_cluster).collect();
+        let (mut instance_types, mut matched) = (BTreeMap::new(), 0);
+        let changes = hosts.values().flatten().map(|host| i128::from(host.billed.nano() - host.list.nano()));
+        let mut unbound_change = -changes.sum::<i128>();
+        for class in fleet.classes.iter().filter(|class| class.is_populated()) {
+            let Some((host, count)) = class.consumption() else { continue };
+            let change = coverage.billed_for(host, class.price).nano() - class.price.nano();
+            unbound_change += i128::from(count) * i128::from(change);
+            matched |= host.matched;
+            let part = coverage.of_next(host);
+            if let Some(name) = symbols.value_text(class.traits.instance_type).filter(|_| part < 1.0) {
+                let least = instance_types.entry(name.clone()).or_insert(part);
+                *least = part.min(*least);
+            }
+        }
+        let is_matched =
+            (0..symbols.commitments.len()).map(|at| at < Commitment::MAX && matched >> at & 1 == 1);
+        Some(Pricing { coverage, hosts, unbound_change, instance_types, is_matched: is_matched.collect() })
     }
 
     /// Takes the changes of `usage` since the last call with it. Does nothing without a fleet policy.

@@ -208,6 +208,7 @@ impl Fleet {
         } else if place != PlaceIx::NONE {
             self.membership.touch(owner, slot);
         }
+        self.classes.count_host(class, state, change);
         // A withheld machine is not supply, but a Configured one is never withheld.
         let is_supply = state == MachineState::Configured || eligibility != EligibilityBits::WITHHELD;
         if is_supply && self.classes.supply_mut(class).count(state, change) {
@@ -287,6 +288,16 @@ impl Fleet {
     /// The cluster of a bound machine.
     pub(crate) fn cluster(&self, slot: Slot) -> Option<ClusterIx> {
         self.binding(slot).map(|_| self.owner(slot).cluster)
+    }
+
+    /// Those of a row's replaced machines that are bound to its cluster.
+    pub(crate) fn replaced_by(
+        &self,
+        cluster: ClusterIx,
+        machines: &[(MachineId, NanoDollars)],
+    ) -> impl Iterator<Item = Slot> {
+        let slots = machines.iter().filter_map(|(id, _)| self.ids.find(id.as_str()));
+        slots.filter(move |slot| self.cluster(*slot) == Some(cluster))
     }
 
     /// The hostname of a machine.

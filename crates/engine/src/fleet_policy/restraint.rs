@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::rules::Measure;
+use crate::model::measure::Measure;
 
 /// The rule that keeps machines from a Need. Its text is for users, and names no other cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]

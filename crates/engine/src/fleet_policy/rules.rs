@@ -4,41 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{CapacityType, ClusterId, Machine, NanoDollars, ResourceName, Resources, UnixNanos};
+use bigfleet_types::{CapacityType, ClusterId, NanoDollars, ResourceName, UnixNanos};
 
-/// What a limit or a floor counts.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum Measure {
-    /// Machines.
-    Machines,
-    /// Their price, in nano-dollars an hour.
-    Dollars,
-    /// Their capacity of one resource, in the units of [`Resources`].
-    Resource(ResourceName),
-}
-
-impl Measure {
-    /// How much one machine counts.
-    #[must_use]
-    pub fn of(&self, machine: &Machine) -> i64 {
-        match self {
-            Self::Machines => 1,
-            Self::Dollars => machine.price.nano(),
-            Self::Resource(name) => machine.capacity().get(name.as_str()),
-        }
-    }
-
-    /// An amount in words, such as `20 machines`, `$1.5 an hour` or `16 nvidia.com/gpu`.
-    #[must_use]
-    pub fn describe(&self, amount: i64) -> String {
-        match self {
-            Self::Machines => format!("{amount} machine{}", if amount == 1 { "" } else { "s" }),
-            Self::Dollars => format!("${} an hour", NanoDollars::from_nano(amount).dollars()),
-            Self::Resource(name) => format!("{} {name}", Resources::quantity(name.as_str(), amount)),
-        }
-    }
-}
+use crate::model::commitments::Commitment;
+use crate::model::measure::Measure;
 
 /// Limits or floors. A measure without an entry is not bounded.
 pub type Bounds = BTreeMap<Measure, i64>;
@@ -94,12 +63,15 @@ pub struct ClusterRules {
     pub capacity_types: Option<Vec<CapacityType>>,
     /// A replacement may pass a limit by one machine, unless a limit holds back a pod.
     pub surge: bool,
+    /// What each of its on-demand and spot nodes costs in an hour besides its machine. Limits do not count it.
+    pub node_cost: NanoDollars,
 }
 
 impl Default for ClusterRules {
     fn default() -> Self {
         let (limits, floor, max_priority, preemption_rate, spare_pinned, capacity_types) = Default::default();
-        Self { limits, floor, max_priority, preemption_rate, spare_pinned, capacity_types, surge: true }
+        let (surge, node_cost) = (true, NanoDollars::ZERO);
+        Self { limits, floor, max_priority, preemption_rate, spare_pinned, capacity_types, surge, node_cost }
     }
 }
 
@@ -127,6 +99,8 @@ pub struct FleetPolicy {
     pub defaults: Arc<ClusterRules>,
     /// The complete rules of the other clusters.
     pub clusters: BTreeMap<ClusterId, Arc<ClusterRules>>,
+    /// The shard's part of what the fleet has prepaid, in the order in which it applies.
+    pub commitments: Arc<[Commitment]>,
 }
 
 impl FleetPolicy {
@@ -136,12 +110,12 @@ impl FleetPolicy {
         self.clusters.get(cluster).unwrap_or(&self.defaults)
     }
 
-    /// The resources that its limits and floors name.
+    /// The resources that its limits, floors and commitments name.
     #[must_use]
     pub fn resources(&self) -> BTreeSet<&ResourceName> {
         let rules = self.clusters.values().chain([&self.defaults]);
         let bounds = rules.flat_map(|rules| [&rules.limits, &rules.floor]).chain([&self.fleet_limits]);
-        let measures = bounds.flat_map(Bounds::keys);
+        let measures = bounds.flat_map(Bounds::keys).chain(self.commitments.iter().map(|one| &one.measure));
         measures
             .filter_map(|measure| if let Measure::Resource(name) = measure { Some(name) } else { None })
             .collect()

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, ResourceName, UnixNanos};
 
-use super::rules::{Measure, PreemptionRate};
+use super::rules::PreemptionRate;
 use crate::model::event::{CreatedFor, Facts, Purpose};
+use crate::model::measure::Measure;
 
 /// Whether machines of a type are bought on request, and so count against the fleet's limits.
 #[must_use]

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bigfleet_types::{CapacityType, MachineState, NanoDollars, Probability, keys, provider};
 use smallvec::SmallVec;
 
+use super::commitments::Consumption;
 use super::policy::Policy;
 use super::resource_vector::ResourceVector;
 use super::shape::MachineShape;
@@ -37,6 +38,8 @@ pub(crate) struct Traits {
     pub(crate) node_class: ValueIx,
     /// The only cluster that can take the machines, or [`ValueIx::ABSENT`].
     pub(crate) only_cluster: ValueIx,
+    /// What a host takes of the policy's commitments, if any applies.
+    pub(crate) consumption: Option<Consumption>,
     /// Whether an Idle machine is only a reservation.
     is_single_use: bool,
     /// The values of the label keys that requirements mention, by `KeyIx`.
@@ -69,6 +72,7 @@ impl Traits {
             only_cluster: shape
                 .attribute(keys::ONLY_CLUSTER)
                 .map_or(ValueIx::ABSENT, |id| symbols.dedicate(id)),
+            consumption: Consumption::of_shape(&symbols.commitments, shape),
             is_single_use: shape.attribute(keys::SINGLE_USE) == Some("true"),
             attributes,
         }
@@ -115,9 +119,16 @@ pub(crate) struct Class {
     /// A copy of `traits.price`, which saves following the pointer.
     pub(crate) price: NanoDollars,
     population: u32,
+    /// Its machines that have or are getting a host, and are not about to lose it.
+    hosts: u32,
 }
 
 impl Class {
+    /// What each of its hosts takes of the commitments, and their number.
+    pub(crate) fn consumption(&self) -> Option<(&Consumption, i64)> {
+        Some((self.traits.consumption.as_ref()?, self.hosts.into()))
+    }
+
     /// Whether the class has a machine in any state.
     pub(crate) fn is_populated(&self) -> bool {
         self.population > 0
@@ -175,7 +186,7 @@ impl Classes {
             }
             self.attributes[key].push(*value);
         }
-        self.all.push(Class { price: traits.price, traits, capacity, population: 0 });
+        self.all.push(Class { price: traits.price, traits, capacity, population: 0, hosts: 0 });
         self.supplies.push(Supply::default());
         self.empty += 1;
         ix
@@ -192,6 +203,19 @@ impl Classes {
     /// A version that changes whenever a class gains its first machine or loses its last one.
     pub(crate) fn populated_version(&self) -> u64 {
         self.populated_version
+    }
+
+    /// Adds `change` to the hosts of a class if a machine in this state has one.
+    #[inline]
+    pub(crate) fn count_host(&mut self, ix: ClassIx, state: MachineState, change: i32) {
+        if !matches!(state, MachineState::Speculative | MachineState::Deleting | MachineState::Failed) {
+            let hosts = &mut self.all[ix.at()].hosts;
+            *hosts = hosts.saturating_add_signed(change);
+        }
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Class> {
+        self.all.iter()
     }
 
     pub(crate) fn supply_mut(&mut self, ix: ClassIx) -> &mut Supply {

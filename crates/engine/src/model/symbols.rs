@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bigfleet_types::ClusterId;
 
 use super::attribution::{NeedAttribution, Owner, OwnerName};
+use super::commitments::Commitment;
 use super::resource_vector::Dimensions;
 use crate::base::dictionary::{Dictionary, Strings};
 use crate::base::hash::Set;
@@ -88,6 +89,8 @@ pub(crate) struct Symbols {
     pub(crate) distinct_hosts: bool,
     /// The clusters that have had machines which no other cluster can join. A rebuild keeps them.
     pub(crate) dedicated: BTreeSet<String>,
+    /// The commitments that the classes reflect. A change needs a rebuild.
+    pub(crate) commitments: Arc<[Commitment]>,
     pub(crate) dimensions: Dimensions,
     /// A requirement mentions a key or hostname that the classes do not reflect, so a rebuild is needed.
     pub(crate) classes_stale: bool,
@@ -113,6 +116,7 @@ impl Default for Symbols {
             hosts: Set::default(),
             distinct_hosts: false,
             dedicated: BTreeSet::new(),
+            commitments: Arc::default(),
             dimensions: Dimensions::default(),
             classes_stale: false,
             ranks: Vec::new(),

@@ -9,12 +9,12 @@ use super::cache::PlanCache;
 use super::job::Job;
 use super::limited::{Limited, Stock};
 use super::offer::Offers;
-use super::plan::{Plan, Pods};
+use super::plan::{Fill, Plan, Pods};
 use super::source::{Availability, Source};
 use super::tier::Tier;
 use super::tiers::{self, Inventory};
 use crate::base::index::Slot;
-use crate::pass::Allowance;
+use crate::pass::{Allowance, Pass};
 
 /// The machines to pack into, and the result so far.
 #[derive(Default, Clone)]
@@ -54,6 +54,9 @@ impl Attempt<'_> {
             left = self.take_from(availability, offers, plan_cache, (number, job), &left, is_own);
         }
         self.share(number, job, &mut left);
+        if left.iter().any(|pods| *pods > 0) && self.has_prepaid(availability.pass, job) {
+            return self.take_with_prepaid(availability, (offers, plan_cache), (number, job), &left);
+        }
         self.take_from(availability, offers, plan_cache, (number, job), &left, |source| {
             source.tier != Tier::Victim
         })
@@ -77,7 +80,8 @@ impl Attempt<'_> {
         }
     }
 
-    fn take_from(
+    /// Packs pods into the allowed sources, at the list prices of those that are bought. Returns the pods that remain.
+    pub(super) fn take_from(
         &mut self,
         availability: Availability<'_, '_>,
         offers: &mut Offers<'_>,
@@ -89,7 +93,7 @@ impl Attempt<'_> {
         if pods.iter().all(|pods| *pods == 0) {
             return pods.clone();
         }
-        let usable = self.usable(job, is_allowed);
+        let usable = self.usable(availability.pass, job, is_allowed);
         if usable.is_empty() {
             return pods.clone();
         }
@@ -107,6 +111,7 @@ impl Attempt<'_> {
     /// The kinds and indices of the allowed sources that a job may use.
     pub(super) fn usable(
         &self,
+        pass: &Pass<'_>,
         job: &Job<'_>,
         is_allowed: impl Fn(&Source<'_>) -> bool,
     ) -> Vec<(usize, usize)> {
@@ -115,13 +120,13 @@ impl Attempt<'_> {
                 let kind = job.kind(source.class).filter(|_| source.pool.shares_with(job.pool))?;
                 // A replacement would keep a machine that joins for another row, whatever it costs.
                 let is_foreign = source.rank > 0 && !job.demand.headroom;
-                let limit = job.demand.max_effective_cost.filter(|_| {
-                    matches!(source.tier, Tier::Idle | Tier::Speculative)
-                        || (is_foreign && matches!(source.tier, Tier::Joining | Tier::Borrowed))
-                });
-                limit
-                    .is_none_or(|limit| job.catalog.kind(kind).cost.is_within(limit.nano()))
-                    .then_some((kind, at))
+                let is_limited = matches!(source.tier, Tier::Idle | Tier::Speculative)
+                    || (is_foreign && matches!(source.tier, Tier::Joining | Tier::Borrowed));
+                let is_within = || {
+                    let part = if source.tier == Tier::Idle { self.part_of_idle(pass, source) } else { 1.0 };
+                    job.may_pay(pass, source.class, part)
+                };
+                (!is_limited || is_within()).then_some((kind, at))
             },
         );
         usable.collect()
@@ -269,18 +274,29 @@ impl Attempt<'_> {
         let batches = plan.batches.iter().filter(|batch| batch.kind == kind);
         debug_assert_eq!(batches.clone().map(|batch| batch.machines).sum::<u64>(), picks.len() as u64);
         let loads = batches.flat_map(|batch| (0..batch.machines).map(|_| &batch.pods));
-        for ((slot, at), pods) in picks.into_iter().zip(loads) {
-            let Source { class, tier, rank, pool, .. } = self.sources[at];
-            let offer = offers.of(pass, class).clone();
-            let mut bin = Bin::new(slot, pass.fleet.class(slot), tier, number, offer).in_pool(pool);
-            for (shape, pods) in pods {
-                let (number, job, unit) = unit_of(*shape);
-                let taken = bin.take(number, job, unit, *pods);
-                debug_assert_eq!(taken, *pods, "a machine holds what was planned for its kind");
-            }
-            self.bins.push(bin);
-            self.ranks.push(rank);
+        for (pick, pods) in picks.into_iter().zip(loads) {
+            self.open_one((pass, offers), number, (pick, pods), &unit_of);
         }
+    }
+
+    /// Creates the bin of one machine.
+    pub(super) fn open_one<'j, 'a: 'j>(
+        &mut self,
+        (pass, offers): (&Pass<'_>, &mut Offers<'_>),
+        number: usize,
+        ((slot, at), pods): (Pick, &Fill),
+        unit_of: impl Fn(usize) -> (usize, &'j Job<'a>, usize),
+    ) {
+        let Source { class, tier, rank, pool, .. } = self.sources[at];
+        let offer = offers.of(pass, class).clone();
+        let mut bin = Bin::new(slot, pass.fleet.class(slot), tier, number, offer).in_pool(pool);
+        for (shape, pods) in pods {
+            let (number, job, unit) = unit_of(*shape);
+            let taken = bin.take(number, job, unit, *pods);
+            debug_assert_eq!(taken, *pods, "a machine holds what was planned for its kind");
+        }
+        self.bins.push(bin);
+        self.ranks.push(rank);
     }
 }
 

@@ -108,4 +108,9 @@ impl Catalog {
     pub(super) fn worth(&self, pods: &[u64]) -> u64 {
         rounded(pods.iter().zip(&self.values).fold(0.0, |sum, (pods, value)| sum + *pods as f64 * value))
     }
+
+    /// The total value of the pods of one machine, comparable with [`Cost::weight`].
+    pub(super) fn value(&self, pods: &Fill) -> f64 {
+        pods.iter().fold(0.0, |sum, (shape, pods)| sum + *pods as f64 * self.values[*shape])
+    }
 }

@@ -58,7 +58,8 @@ impl<'a> Cluster<'a> {
             row_states.filter(|(_, row_state)| row_state.mode != Mode::NoUnits).collect();
         let packed = row_states.iter().copied().filter(|(_, row_state)| row_state.mode.is_packed());
         let demands = packed.clone().filter_map(|(_, row_state)| demand.row(row_state.ix)?.units.as_deref());
-        let mut offers = Offers::new(demands, fleet.reports.get(&cluster).map(|report| &**report));
+        let node_cost = pass.budgets.rules(cluster).map(|rules| rules.node_cost).unwrap_or_default();
+        let mut offers = Offers::new(demands, fleet.reports.get(&cluster).map(|report| &**report), node_cost);
         let offers_id = shared_supply.plan_cache.offers(offers.inputs());
 
         let mut jobs = Vec::with_capacity(packed.clone().count());

@@ -14,6 +14,7 @@ use super::offer::Offers;
 use super::plan::{Plan, Pods};
 use super::source::Availability;
 use super::tier::Tier;
+use crate::pass::Pass;
 
 /// A job's unserved pods, and those of its companions.
 pub(super) struct Companions {
@@ -59,12 +60,13 @@ impl Companions {
     }
 
     /// Whether all machines would be bought freely. Otherwise the companions must not take what is left for their turn.
-    pub(super) fn may_buy(&self, attempt: &Attempt<'_>, job: &Job<'_>) -> bool {
+    pub(super) fn may_buy(&self, pass: &Pass<'_>, attempt: &Attempt<'_>, job: &Job<'_>) -> bool {
         let mut others = attempt
             .sources
             .iter()
             .filter(|source| !matches!(source.tier, Tier::Speculative | Tier::Borrowed));
         !attempt.allowance.restricts_acquisition()
+            && !attempt.has_prepaid(pass, job)
             && !others.any(|source| {
                 job.kind(source.class).is_some_and(|kind| self.catalog.holds_any(kind, &self.pods))
             })
@@ -79,7 +81,8 @@ impl Companions {
         jobs: &[Job<'_>],
     ) -> Vec<Load> {
         let (number, before) = (self.units[0].0, attempt.bins.len());
-        let usable = attempt.usable(&jobs[number], |source| source.tier == Tier::Speculative);
+        let usable =
+            attempt.usable(availability.pass, &jobs[number], |source| source.tier == Tier::Speculative);
         let mut inventory = vec![0; self.catalog.kind_count()];
         usable.iter().for_each(|(kind, at)| inventory[*kind] += attempt.sources[*at].free);
         let mut plan = Plan::clone(&plan_cache.plan(&self.catalog, &inventory, &self.pods));

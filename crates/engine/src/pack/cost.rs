@@ -34,6 +34,15 @@ impl Cost {
         if self.finite == 0 { self } else { Self { finite: self.finite.saturating_add(surcharge), ..self } }
     }
 
+    /// The cost of one machine whose hourly price is higher or lower by some nano-dollars.
+    pub(super) fn repriced(self, change: i64) -> Self {
+        let changed = |cost: u128| cost.saturating_add_signed(2 * i128::from(change));
+        match self.infinite {
+            0 => Self { finite: changed(self.finite), ..self },
+            infinite => Self { infinite: changed(infinite).max(1), ..self },
+        }
+    }
+
     /// Raises the ordinary part of the cost by some thousandths.
     pub(super) fn plus_per_mille(self, per_mille: u128) -> Self {
         Self { finite: self.finite.saturating_add(self.finite.saturating_mul(per_mille) / 1000), ..self }

@@ -20,7 +20,7 @@ pub(super) const SHARED: [(Tier, PlaceIx); 3] = [
 ];
 
 /// The populated classes that match some profiles. The classes of a group match the same profiles, and have
-/// one provider, instance type, node class, capacity type, capacity and cost.
+/// one provider, instance type, node class, capacity type, capacity, cost and set of commitments.
 #[derive(Debug, Default)]
 pub(super) struct Groups {
     pub(super) of_class: Map<ClassIx, usize>,
@@ -48,6 +48,7 @@ impl Groups {
                 class.price,
                 traits.probability,
                 traits.avoidance,
+                traits.consumption.as_ref().map(|host| host.matched),
                 matched,
             );
             let group = *numbers.entry(key).or_insert_with(|| {

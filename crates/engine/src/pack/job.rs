@@ -1,9 +1,10 @@
 //! A job: the packing state of one row with units during a pass.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use bigfleet_types::placement::{Unit, UnitDemand};
-use bigfleet_types::{is_extended, keys};
+use bigfleet_types::{MachineId, NanoDollars, is_extended, keys};
 use smallvec::SmallVec;
 
 use super::cache::Id;
@@ -18,6 +19,8 @@ use super::pools::PoolTag;
 use super::shared_supply::SharedSupply;
 use crate::base::index::{ClassIx, KeyIx, ProfileIx, RowIx};
 use crate::demand::Row;
+use crate::fleet_policy::is_elastic;
+use crate::model::commitments::scaled;
 use crate::model::cost::acquire_key;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::model::step::RowHandle;
@@ -90,6 +93,7 @@ pub(super) struct Job<'a> {
     pub(super) leader: usize,
     /// The domain chosen for its gang.
     pub(super) domain: Option<Arc<str>>,
+    overstated: OnceCell<i64>,
     /// The index of its outcome.
     pub(super) outcome: usize,
 }
@@ -118,7 +122,8 @@ impl<'a> Job<'a> {
             let key = acquire_key(classes.get(*ix), row.need.profile.interruption(), &requested, dimensions);
             let mut offer = offers.of(pass, *ix).clone();
             offer.subtract(overheads.of_group(group));
-            Kind { cost: Cost::of(key), offer }
+            let is_rented = is_elastic(classes.get(*ix).traits.capacity_type);
+            Kind { cost: Cost::of(key).repriced(i64::from(is_rented) * offers.node_cost.nano()), offer }
         };
         let build =
             || Kinds::new(groups.classes.iter().map(|classes| &classes[0]).enumerate().map(&mut kind));
@@ -151,6 +156,7 @@ impl<'a> Job<'a> {
             left: demand.units.iter().map(|unit| unit.count).collect(),
             leader: number,
             domain: None,
+            overstated: OnceCell::new(),
             outcome: 0,
         })
     }
@@ -195,6 +201,38 @@ impl<'a> Job<'a> {
 
     pub(super) fn is_replacement(&self) -> bool {
         self.demand.max_effective_cost.is_some()
+    }
+
+    /// What a machine of a matching class costs it, if only a part of the list price is paid.
+    pub(super) fn cost(&self, pass: &Pass<'_>, class: ClassIx, part: f64) -> Cost {
+        let discount = scaled(pass.fleet.classes.get(class).price, 1.0 - part);
+        self.kind(class)
+            .map(|kind| self.catalog.kind(kind).cost.repriced(-discount.nano()))
+            .unwrap_or_default()
+    }
+
+    /// Whether that cost is within the row's limit.
+    pub(super) fn may_pay(&self, pass: &Pass<'_>, class: ClassIx, part: f64) -> bool {
+        let Some(limit) = self.demand.max_effective_cost else { return true };
+        // An operator that names no machine knows only list prices. It would replace a covered node by its like for ever.
+        let part = if self.demand.replaces.is_empty() { 1.0 } else { part };
+        let limit = limit.nano() - self.overstated.get_or_init(|| self.overstated_saving(pass));
+        limit >= 0 && self.cost(pass, class, part).is_within(limit)
+    }
+
+    /// By how much the operator has overstated what each new machine saves, in nano-dollars an hour. Another cluster may
+    /// have freed the same part of a commitment first.
+    fn overstated_saving(&self, pass: &Pass<'_>) -> i64 {
+        let overstated = |(id, assumed): &(MachineId, NanoDollars)| {
+            let slot = pass.fleet.ids.find(id.as_str())?;
+            let class = pass.fleet.classes.get(pass.fleet.class(slot));
+            class.traits.consumption.as_ref()?;
+            let part = pass.budgets.savings(pass.fleet, pass.demand).of(pass.fleet, slot);
+            Some((assumed.nano() - scaled(class.price, part).nano()).max(0))
+        };
+        let sum = self.demand.replaces.iter().filter_map(overstated).fold(0, i64::saturating_add);
+        let machines = self.demand.units.iter().fold(0, |sum: u64, unit| sum.saturating_add(unit.count));
+        sum / i64::try_from(machines.max(1)).unwrap_or(i64::MAX)
     }
 
     /// Whether it is packed whole or not at all.

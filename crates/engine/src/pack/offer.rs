@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_types::placement::{ATTACHABLE_VOLUMES, NodeReport, UnitDemand};
-use bigfleet_types::{ResourceName, Resources, is_extended, provider};
+use bigfleet_types::{NanoDollars, ResourceName, Resources, is_extended, provider};
 
 use crate::base::hash::Map;
 use crate::base::index::{CapacityIx, ClassIx, ValueIx};
@@ -15,8 +15,9 @@ pub(super) const PODS: &str = "pods";
 const DEFAULT_PODS: i64 = 110;
 
 /// All that a cluster's offers depend on besides the class: the resource names, the smallest reservation, the
-/// smallest memory overhead, and each reported type with its allocatable resources and overhead.
-pub(super) type OfferInputs = (Vec<ResourceName>, ResourceVector, i64, Vec<(Arc<str>, [ResourceVector; 2])>);
+/// smallest memory overhead, each reported type with its allocatable resources and overhead, and the node cost.
+pub(super) type OfferInputs =
+    (Vec<ResourceName>, ResourceVector, i64, Vec<(Arc<str>, [ResourceVector; 2])>, NanoDollars);
 
 /// Translates resources into a cluster's own dimensions: the resources that its units request, sorted by
 /// name.
@@ -27,6 +28,8 @@ pub(super) struct Offers<'a> {
     reserved: ResourceVector,
     /// The memory that DaemonSets take in every row. A machine needs it even for pods that request none.
     daemon_memory: i64,
+    /// What each on-demand or spot node costs in an hour besides its machine.
+    pub(super) node_cost: NanoDollars,
     /// By provider, instance type, node class and declared capacity.
     known: Map<(ValueIx, ValueIx, ValueIx, CapacityIx), ResourceVector>,
 }
@@ -35,6 +38,7 @@ impl<'a> Offers<'a> {
     pub(super) fn new<'d>(
         demands: impl Iterator<Item = &'d UnitDemand> + Clone,
         report: Option<&'a NodeReport>,
+        node_cost: NanoDollars,
     ) -> Self {
         let daemon_memory = demands.clone().map(|demand| demand.overhead.get("memory")).min().unwrap_or(0);
         let requested = demands.flat_map(|demand| &demand.units).flat_map(|unit| unit.resources.iter());
@@ -50,7 +54,7 @@ impl<'a> Offers<'a> {
             types.and_then(|types| types.values().map(|known| known.reserved.get(name.as_str())).min())
         };
         let reserved = names.iter().map(|name| smallest(name).unwrap_or(0)).collect();
-        Self { names, report, reserved, daemon_memory, known: Map::default() }
+        Self { names, report, reserved, daemon_memory, node_cost, known: Map::default() }
     }
 
     pub(super) fn inputs(&self) -> OfferInputs {
@@ -58,7 +62,7 @@ impl<'a> Offers<'a> {
         let types = types.map(|(name, known)| {
             (name.clone(), [&known.allocatable, &known.overhead].map(|one| self.vector(one)))
         });
-        (self.names.clone(), self.reserved.clone(), self.daemon_memory, types.collect())
+        (self.names.clone(), self.reserved.clone(), self.daemon_memory, types.collect(), self.node_cost)
     }
 
     pub(super) fn has_report(&self) -> bool {

@@ -125,7 +125,9 @@ impl<'a> Cluster<'a> {
                 &mut attempt.sources,
             );
             let (offers, plan_cache) = (&mut self.offers, &mut shared_supply.plan_cache);
-            if let Some(companions) = companions.filter(|companions| companions.may_buy(&attempt, job)) {
+            if let Some(companions) =
+                companions.filter(|companions| companions.may_buy(availability.pass, &attempt, job))
+            {
                 placed = companions.buy(availability, (offers, plan_cache), &mut attempt, &self.jobs);
                 placed.iter().filter(|load| load.job == number).for_each(|load| left[load.unit] -= load.pods);
             }

@@ -69,7 +69,7 @@ fn substitutes(pass: &Pass<'_>, job: &Job<'_>, planned: usize, counts: &mut Coun
         let kind = job.catalog.kind(kind);
         if is_similar(planned, kind)
             && is_spot(pass, class)
-            && job.demand.max_effective_cost.is_none_or(|limit| kind.cost.is_within(limit.nano()))
+            && job.may_pay(pass, class, 1.0)
             && let Some(pool) = fleet.pools.find(class, PlaceIx::SPECULATIVE)
             && let Some(first) = fleet.pools.get(pool).members().first()
         {

@@ -1,15 +1,17 @@
 //! What a fleet policy allows one row. An allowance is a copy of the budgets, so a gang can try several domains and
 //! commit one.
 
+use std::sync::Arc;
+
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{Fingerprint, MachineState, NanoDollars, pool};
 use smallvec::SmallVec;
 
 use super::budgets::{Account, Meter, PoolAccount, Refusal, Room, Rooms, charge};
 use super::context::Pass;
-use crate::base::index::{CapacityIx, ClusterIx, RowIx, Slot};
+use crate::base::index::{CapacityIx, ClassIx, ClusterIx, RowIx, Slot};
 use crate::demand::{Mode, Row};
-use crate::fleet_policy::is_elastic;
+use crate::fleet_policy::{Coverage, is_elastic};
 use crate::model::class::Class;
 
 /// The default allows everything, and is what every row gets without a policy.
@@ -24,6 +26,9 @@ struct Spending {
     is_plain: bool,
     own: Account,
     fleet: Rooms,
+    /// Without the hosts in `replaced`, so that a successor can take over their part of a commitment.
+    coverage: Option<Arc<Coverage>>,
+    replaced: Vec<ClassIx>,
     /// The pools that it has spent from. Only a gang can have several.
     pools: Vec<PoolAccount>,
     /// The index in `pools` of the pool of the row that is being packed.
@@ -152,6 +157,9 @@ impl Spending {
         charge(&mut self.own.to_floor, class, machines.into());
         if is_purchase(pass, slot) {
             charge(&mut self.fleet, class, machines.into());
+            if let Some((coverage, host)) = self.coverage.as_mut().zip(class.traits.consumption.as_ref()) {
+                Arc::make_mut(coverage).count(host, machines);
+            }
         }
         if let Some((cluster, mut account)) = self.victim(pass, slot) {
             charge(&mut account.above_floor, class, machines.into());
@@ -176,6 +184,30 @@ impl Allowance {
             spending.pool = known.or(new.as_ref().map(|_| spending.pools.len()));
             spending.pools.extend(new);
         }
+    }
+
+    /// The use of the commitments, with the purchases that it has spent. `None` without commitments.
+    pub(crate) fn coverage(&self) -> Option<&Coverage> {
+        self.0.as_ref()?.coverage.as_deref()
+    }
+
+    /// How many further machines of a class the commitments cover, with fractions. An offering that is avoided counts
+    /// for none.
+    pub(crate) fn prepaid(&self, class: &Class) -> f64 {
+        let host = class.traits.consumption.as_ref().filter(|_| class.traits.avoidance == 0);
+        self.coverage().zip(host).map_or(0.0, |(coverage, host)| coverage.room_for(host))
+    }
+
+    /// Whether a machine of a class would leave a limit passed once the replaced ones have gone. A covered machine may be
+    /// larger, or have a higher list price, than the one that it replaces to save money.
+    pub(crate) fn would_exceed(&self, pass: &Pass<'_>, class: &Class) -> bool {
+        self.0.as_deref().is_some_and(|Spending { own, fleet, pools, pool, replaced, .. }| {
+            let of_pool = pool.iter().flat_map(|at| &pools[*at].limits);
+            own.limits.iter().chain(fleet).chain(of_pool).any(|room| {
+                let freed: i128 = replaced.iter().map(|old| room.amount(pass.fleet.classes.get(*old))).sum();
+                room.amount(class) > freed + room.left.max(0)
+            })
+        })
     }
 
     /// Whether it may refuse a free machine.
@@ -262,6 +294,9 @@ impl Pass<'_> {
             // A floor is for pods that wait.
             own.to_floor.clear();
         }
+        let replaced = Vec::from_iter(
+            self.fleet.replaced_by(row.cluster, row.replaces()).map(|slot| self.fleet.class(slot)),
+        );
         Box::new(Spending {
             cluster: row.cluster,
             profile: row.need.profile.fingerprint(),
@@ -269,6 +304,8 @@ impl Pass<'_> {
             surges: (may_surge && !own.holds_pods, may_surge && !budgets.fleet_holds_pods),
             own,
             fleet: budgets.fleet.clone(),
+            coverage: self.with_hosts(budgets.coverage.clone(), &replaced, -1),
+            replaced,
             pools: Vec::new(),
             pool: None,
             may_surge: may_surge && !row.grows_pool(),
@@ -279,9 +316,26 @@ impl Pass<'_> {
         })
     }
 
+    /// Adds `count` hosts of each class.
+    fn with_hosts(
+        &self,
+        coverage: Option<Arc<Coverage>>,
+        classes: &[ClassIx],
+        count: i64,
+    ) -> Option<Arc<Coverage>> {
+        let mut coverage = coverage?;
+        for host in
+            classes.iter().filter_map(|class| self.fleet.classes.get(*class).traits.consumption.as_ref())
+        {
+            Arc::make_mut(&mut coverage).count(host, count);
+        }
+        Some(coverage)
+    }
+
     /// Writes an allowance back to the budgets. `unmet` are the rows that it was for and that still lack machines.
     pub(crate) fn commit(&mut self, allowance: Allowance, unmet: impl IntoIterator<Item = RowIx>) {
         let Some(mut spending) = allowance.0 else { return };
+        let coverage = self.with_hosts(spending.coverage.take(), &spending.replaced, 1);
         let budgets = &mut self.budgets;
         if let Some(refusal) = spending.refusal {
             for row in unmet {
@@ -299,7 +353,7 @@ impl Pass<'_> {
                 budgets.account(spending.cluster).map(|own| own.to_floor).unwrap_or_default();
         }
         budgets.awaits_refill |= spending.met_rate;
-        budgets.fleet = spending.fleet;
+        (budgets.fleet, budgets.coverage) = (spending.fleet, coverage);
         budgets
             .pools
             .extend(spending.pools.into_iter().map(|pool| ((pool.cluster, pool.name.clone()), pool)));

@@ -1,15 +1,19 @@
 //! What a fleet policy still allows in one pass. Without a policy, nothing here costs time or changes a result.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use bigfleet_types::{UnixNanos, pool};
 use smallvec::SmallVec;
 
+use super::savings::Savings;
 use crate::base::hash::{KeyedMap, Map};
 use crate::base::index::{ClusterIx, RowIx};
-use crate::demand::Row;
+use crate::demand::{Demand, Row};
+use crate::fleet::Fleet;
 use crate::fleet_policy::{
-    Bounds, ClusterAccess, ClusterRules, FleetPolicy, Measure, ProviderAccess, Restraint, Usage,
+    Bounds, ClusterAccess, ClusterRules, Commitment, Coverage, FleetPolicy, Measure, ProviderAccess,
+    Restraint, Usage,
 };
 use crate::model::class::Class;
 use crate::model::symbols::Symbols;
@@ -32,6 +36,10 @@ pub(crate) struct PolicyInput {
 impl PolicyInput {
     pub(crate) fn policy(&self) -> Option<&Arc<FleetPolicy>> {
         self.has_policy.then_some(&self.policy)
+    }
+
+    pub(crate) fn commitments(&self) -> &Arc<[Commitment]> {
+        &self.policy.commitments
     }
 
     pub(crate) fn set_policy(&mut self, policy: Option<Arc<FleetPolicy>>) {
@@ -164,6 +172,11 @@ pub(crate) struct Budgets<'a> {
     input: Option<&'a PolicyInput>,
     symbols: &'a Symbols,
     now: UnixNanos,
+    /// The use of the commitments at the start of the pass, and with its purchases so far. `None` without any.
+    initial_coverage: Option<Arc<Coverage>>,
+    pub(super) coverage: Option<Arc<Coverage>>,
+    /// Computed when the first replacement needs it.
+    savings: OnceCell<Savings>,
     /// The accounts that the pass has changed.
     pub(super) accounts: Map<ClusterIx, Account>,
     pub(super) pools: KeyedMap<(ClusterIx, Arc<str>), PoolAccount>,
@@ -178,7 +191,12 @@ pub(crate) struct Budgets<'a> {
 }
 
 impl<'a> Budgets<'a> {
-    pub(crate) fn new(input: Option<&'a PolicyInput>, symbols: &'a Symbols, now: UnixNanos) -> Self {
+    pub(crate) fn new(
+        input: Option<&'a PolicyInput>,
+        symbols: &'a Symbols,
+        now: UnixNanos,
+        coverage: Option<Arc<Coverage>>,
+    ) -> Self {
         let fleet = |PolicyInput { policy, usage, .. }: &PolicyInput| {
             rooms(&policy.fleet_limits, symbols, |measure, limit| {
                 limit - i128::from(usage.fleet().get(measure))
@@ -190,6 +208,9 @@ impl<'a> Budgets<'a> {
             input,
             symbols,
             now,
+            initial_coverage: coverage.clone(),
+            coverage,
+            savings: OnceCell::new(),
             accounts,
             pools,
             fleet,
@@ -202,7 +223,11 @@ impl<'a> Budgets<'a> {
 
     /// The budgets as they were at the start of the pass.
     pub(super) fn unspent(&self) -> Self {
-        Self::new(self.input, self.symbols, self.now)
+        Self::new(self.input, self.symbols, self.now, self.initial_coverage.clone())
+    }
+
+    pub(crate) fn savings(&self, fleet: &Fleet, demand: &Demand) -> &Savings {
+        self.savings.get_or_init(|| Savings::new(fleet, demand, self.symbols, self.now))
     }
 
     pub(crate) fn has_policy(&self) -> bool {

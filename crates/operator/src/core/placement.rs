@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use bigfleet_proto::v1alpha1::{PlacementUpdate, ReclaimInstruction};
+use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceAdjustments, ReclaimInstruction};
 use bigfleet_types::{MachineId, MachineState, UnixNanos};
 
 use super::Core;
@@ -162,6 +162,7 @@ impl Core {
     pub(super) fn on_shard_placement(&mut self, understood: bool, has_pools: bool) {
         let Some(placement) = &mut self.placement else { return };
         placement.model.set_shard_has_pools(has_pools);
+        placement.model.adjust_prices(PriceAdjustments::default());
         if !understood && !placement.plain_shard {
             tracing::warn!(
                 "the shard does not support placement, so roll-ups are aggregates: pods may stay \

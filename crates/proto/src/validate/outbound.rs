@@ -91,6 +91,8 @@ impl Extension {
             (row.never_preempts, row.steered) = (demand.never_preempts, demand.steered);
             (row.atomic, row.headroom) = (demand.atomic, demand.headroom);
             row.grows_pool = demand.grows_pool;
+            row.replaces =
+                demand.replaces.iter().map(|(id, price)| (id.to_string(), price.dollars())).collect();
             row.conditional_overhead = demand.conditional_overhead.iter().map(Into::into).collect();
         }
         row.pending_pods = self.pending_pods.try_into().unwrap_or(i64::MAX);

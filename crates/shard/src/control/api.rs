@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bigfleet_decide::State;
 use bigfleet_engine::{Engine, Event};
 use bigfleet_proto::v1alpha1::{
-    GetStatusResponse, ListSessionsResponse, NeedObstacle, ReportAck, ShardProblem, ShardReport,
+    GetStatusResponse, ListSessionsResponse, NeedObstacle, PolicyStatus, ReportAck, ShardProblem, ShardReport,
 };
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos, provider};
@@ -15,6 +15,7 @@ use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixN
 use crate::control::driver::Control;
 use crate::control::inputs::coordinator::CoordinatorHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
+use crate::control::inspect::commitments::CommitmentView;
 use crate::control::inspect::engine_state::EngineStateView;
 use crate::control::inspect::export::Exporter;
 use crate::control::inspect::fleet_policy::PolicyView;
@@ -35,7 +36,7 @@ use crate::io::{CallId, PlacementView, SessionId};
 use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, ProviderMetrics, SafetyMetrics};
 use crate::ownership;
 use crate::providers::ProviderEntry;
-use crate::published::Bills;
+use crate::published::{Bills, CostTerms};
 
 impl Control {
     /// Replaces the default settings. Call it before the first input.
@@ -352,13 +353,21 @@ impl Control {
     }
 
     /// What the machines cost. `None` before the first List.
-    pub(crate) fn bills(&self) -> Option<Bills> {
-        self.ready().then(|| self.inventory.gauges().bills())
+    pub(crate) fn bills(&self, now: UnixNanos) -> Option<Bills> {
+        self.ready().then(|| CommitmentView!(self).bills(now))
+    }
+
+    /// What a cost report needs of the fleet policy.
+    pub(crate) fn cost_terms(&self, now: UnixNanos) -> CostTerms {
+        let (policy, pricing) = (self.ctx.fleet_policy.in_force.clone(), self.results.pricing.clone());
+        CostTerms { policy, pricing, commitments: CommitmentView!(self).statuses(now) }
     }
 
     /// The fields of the status that the core knows.
     pub(crate) fn status(&self, now: UnixNanos) -> GetStatusResponse {
-        let (policy, problems) = (Some(PolicyView!(self).status()), self.problems(now));
+        let commitments = CommitmentView!(self).statuses(now);
+        let (policy, problems) =
+            (Some(PolicyStatus { commitments, ..PolicyView!(self).status() }), self.problems(now));
         GetStatusResponse { policy, problems, ..StatusView!(self).status(now) }
     }
 

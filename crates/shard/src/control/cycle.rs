@@ -9,6 +9,7 @@ pub(super) mod hints;
 pub(super) mod loans;
 pub(super) mod node_reports;
 pub(super) mod obstacles;
+pub(super) mod pricing;
 pub(super) mod provider_access;
 pub(super) mod provider_faults;
 pub(super) mod quotas;

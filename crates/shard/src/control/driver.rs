@@ -27,6 +27,7 @@ use crate::control::cycle::hints::HintPublisher;
 use crate::control::cycle::loans::LoanReviewer;
 use crate::control::cycle::node_reports::NodeReportSync;
 use crate::control::cycle::obstacles::{Notes, ObstacleFinder};
+use crate::control::cycle::pricing::PricingPublisher;
 use crate::control::cycle::provider_access::AccessReviewer;
 use crate::control::cycle::quotas::QuotaReviewer;
 use crate::control::cycle::records::RecordKeeper;
@@ -413,6 +414,9 @@ impl Control {
         QuotaReviewer!(self).find_oversized_gangs(now, &decisions.actions);
         LimitReviewer!(self).review_limit(now);
         let notes = ObstacleFinder!(self).find_obstacles(now, decisions);
+        if is_sweep {
+            PricingPublisher!(self).publish_pricing(now);
+        }
         VerdictPublisher!(self).publish_verdicts(now);
         ProposalHandler!(self).review_proposals(now, &decisions.actions);
         if self.ctx.is_paused() || self.ctx.config.dry_run {

@@ -1,5 +1,6 @@
 //! Layer 7: answers for inspection services and the coordinator, computed on request. They decide nothing.
 
+pub(super) mod commitments;
 pub(super) mod doubts;
 pub(super) mod engine_state;
 pub(super) mod export;

@@ -1,9 +1,10 @@
-//! `GetCost`: declared prices summed in one scan of the machines.
+//! `GetCost`: prices summed in one scan of the machines.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use bigfleet_engine::fleet_policy::is_elastic;
 use bigfleet_proto::v1alpha1::{self as wire, CostFlag, Disposition, GetCostResponse};
 use bigfleet_types::{CapacityType, Machine, MachineState, StampedPenalty, UnixNanos, keys};
 
@@ -12,6 +13,7 @@ use super::filter::{Collector, billed};
 use super::page::dollars;
 use crate::audit::penalty_in_dollars;
 use crate::control::MachineStanding;
+use crate::published::CostTerms;
 
 const DIMENSIONS: [&str; 7] =
     ["cluster", "instance_type", "zone", "capacity_type", "state", "provider", "pool"];
@@ -27,6 +29,8 @@ type OfferingKey = (Arc<str>, Arc<str>, CapacityType, Option<Arc<str>>);
 #[derive(Debug)]
 pub(super) struct Cost {
     now: UnixNanos,
+    terms: CostTerms,
+    node_cost: Sum,
     billed: Sums,
     waste: Sums,
     penalties: Counter,
@@ -47,7 +51,7 @@ impl Sums {
         Self { total: Sum::default(), by: DIMENSIONS.map(Counter::new) }
     }
 
-    fn add(&mut self, machine: &Machine, pool: &str) {
+    fn add(&mut self, machine: &Machine, pool: &str, price: i64) {
         let values = [
             machine.cluster.as_ref().map_or("", |cluster| cluster.as_str()),
             &machine.instance_type,
@@ -57,7 +61,7 @@ impl Sums {
             machine.provider(),
             pool,
         ];
-        let sum = Sum::one(machine.price.nano());
+        let sum = Sum::one(price);
         self.total.add(sum);
         self.by.iter_mut().zip(values).for_each(|(counter, value)| counter.add(value, sum));
     }
@@ -70,9 +74,11 @@ impl Sums {
 }
 
 impl Cost {
-    pub(super) fn new(now: UnixNanos) -> Self {
+    pub(super) fn new(now: UnixNanos, terms: CostTerms) -> Self {
         Self {
             now,
+            terms,
+            node_cost: Sum::default(),
             billed: Sums::new(),
             waste: Sums::new(),
             penalties: Counter::new("penalty"),
@@ -182,6 +188,8 @@ impl Cost {
         };
         GetCostResponse {
             freshness: None,
+            commitments: self.terms.commitments,
+            node_cost: Some(self.node_cost.to_wire(String::new())).filter(|sum| sum.count > 0),
             total,
             billed,
             total_waste,
@@ -205,7 +213,16 @@ impl Collector for Cost {
     ) -> ControlFlow<()> {
         self.add_to_offering(machine);
         let pool = || machine.cluster.as_ref().and_then(|_| standing().pool.as_deref()).unwrap_or_default();
-        let price = billed(machine, &standing).inspect(|_| self.billed.add(machine, pool())).unwrap_or(0);
+        let share =
+            |list| self.terms.pricing.as_ref().map_or(list, |all| all.coverage.billed(machine).nano());
+        let price = billed(machine, &standing).map(share);
+        let price = price.inspect(|price| self.billed.add(machine, pool(), *price)).unwrap_or(0);
+        if let Some((policy, cluster)) = self.terms.policy.as_ref().zip(machine.cluster.as_ref())
+            && let cost @ 1.. = policy.rules(cluster).node_cost.nano()
+            && is_elastic(machine.capacity_type)
+        {
+            self.node_cost.add(Sum::one(cost));
+        }
         if machine.capacity_type == CapacityType::Spot && machine.interruption_probability.nano() == 0 {
             self.flag("spot_without_risk", machine, price);
         }
@@ -215,7 +232,7 @@ impl Collector for Cost {
                 self.flag("failed_with_host", machine, price)
             }
             (MachineState::Idle, CapacityType::OnDemand | CapacityType::Spot) if machine.incurs_cost() => {
-                self.waste.add(machine, "");
+                self.waste.add(machine, "", price);
                 let MachineStanding { since, until, disposition, .. } = *standing();
                 let twice_the_hold = until.map(|until| until.after(until.since(since)));
                 if disposition == Disposition::Held && twice_the_hold.is_some_and(|end| end < self.now) {

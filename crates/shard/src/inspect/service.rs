@@ -226,7 +226,8 @@ impl ShardInspect for InspectService {
     async fn get_cost(&self, request: Request<wire::GetCostRequest>) -> Answer<wire::GetCostResponse> {
         let _reading = admit(&self.readers)?;
         let freshness = self.freshness();
-        let cost = Cost::new(self.sources.clock.now());
+        let cost =
+            Cost::new(self.sources.clock.now(), self.gateway.ask(|core, now| core.cost_terms(now)).await?);
         let response = match self.machine_filter(request.into_inner().filter).await? {
             Some(filter) => filter.scan(&self.gateway, String::new(), cost).await?.finish(),
             None => wire::GetCostResponse::default(),

@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
+use bigfleet_engine::fleet_policy::Commitment;
 use bigfleet_net::metrics::{OwnedLabels, gauges};
 use itertools::Itertools as _;
 use prometheus_client::metrics::family::Family;
@@ -31,6 +32,8 @@ pub(crate) struct CostMetrics {
     namespaces: Series<2, FloatGauge>,
     workloads: Series<4, FloatGauge>,
     unreported_pods: Series<1, Gauge>,
+    commitment_use: Series<1, FloatGauge>,
+    commitment_waste: Series<1, FloatGauge>,
 }
 
 impl CostMetrics {
@@ -42,8 +45,11 @@ impl CostMetrics {
             "unused_dollars_per_hour",
             "The part of the hourly price of a cluster's machines that no pod requests",
         );
-        let idle =
-            float(r, "idle_dollars_per_hour", "Hourly price of the machines that belong to no cluster");
+        let idle = float(
+            r,
+            "idle_dollars_per_hour",
+            "Hourly price of the machines that belong to no cluster, and of unused commitments",
+        );
         let namespaces = float_owned(
             r,
             "namespace_dollars_per_hour",
@@ -59,7 +65,16 @@ impl CostMetrics {
             "unreported_pods",
             "Pending pods that nothing reports as demand, so that no machine is bought for them",
         );
+        let commitment_use =
+            float_owned(r, "commitment_used_ratio", "The part of a commitment that hosts use");
+        let commitment_waste = float_owned(
+            r,
+            "commitment_waste_dollars_per_hour",
+            "Hourly price of the unused part of a commitment",
+        );
         Self {
+            commitment_use: Series::new(commitment_use, ["commitment"], Commitment::MAX),
+            commitment_waste: Series::new(commitment_waste, ["commitment"], Commitment::MAX),
             clusters: Series::new(clusters, ["cluster"], CLUSTERS),
             unused: Series::new(unused, ["cluster"], CLUSTERS),
             idle,
@@ -77,6 +92,14 @@ impl CostMetrics {
     pub(crate) fn publish_costs(&mut self, bills: &Bills, rates: &Sheet) {
         let of = |category| rates.iter().filter(move |(key, _)| key.category == category);
         self.idle.set(bills.idle);
+        let active = bills.commitments.iter().filter(|one| !one.has_expired);
+        let uses = active.clone().filter_map(|one| {
+            let covers = one.covers.as_ref().filter(|covers| covers.bound > 0.0)?;
+            Some(([one.name.as_str()], covers.used / covers.bound))
+        });
+        self.commitment_use.replace(uses, None, FloatGauge::set);
+        let waste = active.map(|one| ([one.name.as_str()], one.waste_per_hour));
+        self.commitment_waste.replace(waste, None, FloatGauge::set);
         let clusters = bills.clusters.iter().map(|(cluster, rate)| ([cluster.as_str()], *rate));
         self.clusters.replace(clusters, Some([OTHER_CLUSTERS]), FloatGauge::set);
         let unused = of(Category::Unused).map(|(key, rate)| ([key.cluster.as_str()], *rate));

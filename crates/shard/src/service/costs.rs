@@ -57,7 +57,7 @@ impl Sampler {
     async fn sample(mut self, pause: Duration) -> Option<()> {
         loop {
             // Not through the readers' gateway: many readers must not leave gaps in the history.
-            let bills = ask(&self.inputs, |core, _| core.bills()).await?;
+            let bills = ask(&self.inputs, |core, now| core.bills(now)).await?;
             let record = move || {
                 let now = self.clock.now();
                 self.reports.forget_expired(now);

@@ -173,13 +173,13 @@ spec:
 {{/* The policy file. Takes $. */}}
 {{- define "bigfleet.policy" -}}
 {{- $policy := deepCopy .Values.shard.policy }}
-{{- /* With a coordinator and fleet limits, a shard without a share buys nothing. */}}
-{{- if and .Values.coordinator.enabled ($policy.fleet).limits (not ($policy.fleet).shares) }}
+{{- /* With a coordinator and fleet limits, a shard without a share buys nothing. Without shares, each would count the whole commitments. */}}
+{{- if and .Values.coordinator.enabled (or ($policy.fleet).limits $policy.commitments) (not ($policy.fleet).shares) }}
   {{- $shares := dict }}
   {{- range until (int .Values.shard.replicas) }}
     {{- $_ := set $shares (include "bigfleet.name" (list $ (print "bigfleet-shard-" .))) 1 }}
   {{- end }}
-  {{- $_ := set $policy.fleet "shares" $shares }}
+  {{- $_ := set $policy "fleet" (set ($policy.fleet | default dict) "shares" $shares) }}
 {{- end -}}
 format: bigfleet.policy/v1
 {{ toYaml $policy }}

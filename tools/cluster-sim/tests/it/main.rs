@@ -6,6 +6,7 @@ mod awkward_pods;
 mod bad_image;
 mod cases;
 mod clocks;
+mod commitments;
 mod devices;
 mod disruption_kit;
 mod failed_seeds;

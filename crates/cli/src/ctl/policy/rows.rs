@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_inspect::policy;
-use bigfleet_proto::v1alpha1::{BoundUse, GetStatusResponse, PolicyStatus, SessionRow};
+use bigfleet_proto::v1alpha1::{BoundUse, CommitmentStatus, GetStatusResponse, PolicyStatus, SessionRow};
 use bigfleet_types::duration;
 use serde::Serialize;
 
@@ -39,6 +39,41 @@ fn joined(bounds: &[Bound]) -> String {
 }
 
 #[derive(Serialize)]
+struct Commitment {
+    name: String,
+    covers: Option<Bound>,
+    machines: i64,
+    dollars_per_hour: f64,
+    waste_per_hour: f64,
+    until: Option<String>,
+    expired: bool,
+}
+
+impl Commitment {
+    fn new(status: &CommitmentStatus) -> Self {
+        Self {
+            name: status.name.clone(),
+            covers: bounds(status.covers.as_slice()).pop(),
+            machines: status.machines,
+            dollars_per_hour: status.dollars_per_hour,
+            waste_per_hour: status.waste_per_hour,
+            until: time::timestamp(status.until_unix_nanos),
+            expired: status.has_expired,
+        }
+    }
+
+    fn line(&self) -> String {
+        let Self { name, dollars_per_hour, waste_per_hour, .. } = self;
+        if self.expired {
+            return format!("{name}: expired");
+        }
+        let until = self.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
+        let covers = joined(self.covers.as_slice());
+        format!("{name}: {covers}, ${waste_per_hour:.2} of ${dollars_per_hour:.2} an hour unused{until}")
+    }
+}
+
+#[derive(Serialize)]
 pub(super) struct ShardRow {
     shard: String,
     /// Empty for a shard without a policy, as is `sha256`.
@@ -51,6 +86,8 @@ pub(super) struct ShardRow {
     lacks_share: bool,
     /// The shard's share.
     fleet_limits: Vec<Bound>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    commitments: Vec<Commitment>,
     problems: Vec<String>,
     #[serde(skip)]
     summary: String,
@@ -69,6 +106,7 @@ impl ShardRow {
             limited: policy.is_limited,
             lacks_share: policy.lacks_share,
             fleet_limits: bounds(&policy.fleet_limits),
+            commitments: policy.commitments.iter().map(Commitment::new).collect(),
             problems: policy::of_shard(policy).into_iter().map(|finding| finding.message).collect(),
             summary: format!("{}, sha256 {}, loaded {age} ago", policy.file, policy::short_hash(policy)),
         }
@@ -84,7 +122,13 @@ impl ShardRow {
             field("File", if self.has_file() { &self.summary } else { "none" }),
             field("Fleet", joined(&self.fleet_limits)),
         ];
-        lines.into_iter().flatten().chain(fields("Problem", self.problems.clone())).collect()
+        let commitments = fields("Prepaid", Vec::from_iter(self.commitments.iter().map(Commitment::line)));
+        lines
+            .into_iter()
+            .flatten()
+            .chain(commitments)
+            .chain(fields("Problem", self.problems.clone()))
+            .collect()
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, FleetPolicy, Measure, Tally, is_elastic};
+use bigfleet_engine::fleet_policy::{
+    Bounds, ClusterRules, Commitment, FleetPolicy, Measure, Tally, is_elastic,
+};
 use bigfleet_engine::{Action, ActionKind, Event, Question};
 use bigfleet_types::placement::{NodeUse, Unit};
-use bigfleet_types::{CapacityType, MachineState, Need, ResourceName, StampedPenalty};
+use bigfleet_types::{CapacityType, MachineState, NanoDollars, Need, ResourceName, StampedPenalty};
 use proptest::option::weighted;
 use proptest::prelude::*;
 
@@ -27,9 +29,10 @@ fn any_rules() -> impl Strategy<Value = Arc<ClusterRules>> {
     let types =
         proptest::sample::subsequence(Vec::from_iter((0..5).filter_map(CapacityType::from_number)), 1..5);
     let parts = (any_bounds(0.25, true), any_bounds(0.3, false), ceiling, weighted(0.3, 0..3u32));
-    (parts, any::<bool>(), weighted(0.2, types)).prop_map(
-        |((limits, floor, ceiling, rate), spares, types)| {
+    (parts, any::<bool>(), weighted(0.2, types), weighted(0.3, 0..1_000_000_000_i64)).prop_map(
+        |((limits, floor, ceiling, rate), spares, types, node_cost)| {
             let mut rules = ClusterRules::default();
+            rules.node_cost = NanoDollars::from_nano(node_cost.unwrap_or(0));
             (rules.limits, rules.floor, rules.max_priority) = (limits, floor, ceiling);
             rules.preemption_rate = rate.map(super::rate);
             (rules.spare_pinned, rules.capacity_types) = (spares, types);
@@ -39,8 +42,11 @@ fn any_rules() -> impl Strategy<Value = Arc<ClusterRules>> {
 }
 
 fn any_policy() -> impl Strategy<Value = Arc<FleetPolicy>> {
-    (any_bounds(0.2, true), [any_rules(), any_rules(), any_rules()]).prop_map(|(limits, rules)| {
+    let parts = (any_bounds(0.2, true), any_bounds(0.3, true), [any_rules(), any_rules(), any_rules()]);
+    parts.prop_map(|(limits, prepaid, rules)| {
         let mut policy = FleetPolicy::default();
+        policy.commitments =
+            prepaid.into_iter().map(|(measure, amount)| Commitment::new("", measure, amount)).collect();
         (policy.fleet_limits, policy.clusters) =
             (limits, CLUSTERS.map(cluster).into_iter().zip(rules).collect());
         Arc::new(policy)

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_types::{Group, NanoDollars, Resources, keys};
+use bigfleet_types::{Group, MachineId, NanoDollars, Resources, keys};
 
 use super::context::DisruptionContext;
 use super::holds::{Demand, Scope};
@@ -83,6 +83,8 @@ pub(super) struct Load<'a> {
     pub(super) parts: Vec<Resources>,
     /// What the nodes cost in an hour, in dollars.
     price: f64,
+    /// See [`Row::replaces`].
+    machines: Vec<(MachineId, NanoDollars)>,
 }
 
 impl<'a> Load<'a> {
@@ -124,7 +126,12 @@ impl<'a> Load<'a> {
         let penalties =
             nodes.iter().fold(Penalties::NONE, |highest, node| highest.max(context.penalties(node)));
         let prices = nodes.iter().filter_map(|node| context.machines.of_node(&node.name)?.1.price());
+        let marginal = |node: &&NodeState| {
+            let (id, machine) = context.machines.of_node(&node.name)?;
+            Some((id.clone(), machine.adjustment.marginal(machine.list_price()?)))
+        };
         Self {
+            machines: nodes.iter().filter_map(marginal).collect(),
             price: prices.map(NanoDollars::dollars).sum(),
             pool: nodes.first().and_then(|node| context.pool(&node.name)),
             wants_accelerator: pods.iter().any(|(pod, _)| wants_accelerator(&pod.pod.spec)),
@@ -195,6 +202,7 @@ impl ReplacementRequest {
                 load.demand.limit.nano() / i64::try_from(load.parts.len()).ok()?,
             )),
             grows_pool: pool.as_deref() != load.pool,
+            replaces: load.machines.clone(),
             atomic: load.parts.len() > 1,
             purpose: Some(load.describe().into()),
             ..row

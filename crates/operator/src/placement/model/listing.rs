@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_proto::v1alpha1::{self as wire, CapacityNeed};
 use bigfleet_proto::validate::MAX_AMOUNT;
 use bigfleet_types::placement::{ConditionalOverhead, MAX_UNITS};
-use bigfleet_types::{Fingerprint, Group, NanoDollars, Profile, Resources};
+use bigfleet_types::{Fingerprint, Group, MachineId, NanoDollars, Profile, Resources};
 use hashbrown::HashMap;
 
 /// Separates a group from the number of its part, when a row has too many units for one message.
@@ -28,6 +28,8 @@ pub(crate) struct Row {
     pub(crate) headroom: bool,
     /// Whether it replaces nodes of another pool.
     pub(crate) grows_pool: bool,
+    /// The machines that it replaces, with the marginal prices that its limit assumes.
+    pub(crate) replaces: Vec<(MachineId, NanoDollars)>,
     /// For display: what its machines are for, unless that is pending pods.
     pub(crate) purpose: Option<Arc<str>>,
 }
@@ -111,6 +113,7 @@ impl Listing {
         need.never_preempts = row.never_preempts;
         (need.atomic, need.headroom) = (row.atomic, row.headroom);
         need.grows_pool = row.grows_pool;
+        need.replaces = row.replaces.iter().map(|(id, price)| (id.to_string(), price.dollars())).collect();
         let mut parts = units.chunks(MAX_UNITS).map(|units| units.iter().map(Unit::message).collect());
         need.units = parts.next().unwrap_or_default();
         if row.profile.same().is_some() || row.atomic || row.headroom {

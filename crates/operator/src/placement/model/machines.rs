@@ -9,6 +9,7 @@ use bigfleet_types::{
 };
 use hashbrown::HashMap;
 
+use super::adjustments::{Adjustment, Adjustments};
 use super::cluster::Cluster;
 use super::instance_types::{InstanceTypes, Sample, facts_key};
 use super::io::Config;
@@ -91,7 +92,9 @@ pub(crate) struct Machine {
     pub(crate) labels: Labels,
     /// What its provider declares.
     pub(crate) resources: Resources,
+    /// With its list price.
     cost: Option<(NanoDollars, Probability)>,
+    pub(crate) adjustment: Adjustment,
     /// The keys of the unknown taints that its node had while it was new.
     early_taints: BTreeSet<String>,
 }
@@ -107,15 +110,20 @@ impl Machine {
         self.health == Health::Joining || self.joined_at.is_some_and(|at| now.since(at) < time)
     }
 
-    /// Its hourly price, or `None` until the shard has sent it.
-    pub(crate) fn price(&self) -> Option<NanoDollars> {
+    /// Its declared hourly price, or `None` until the shard has sent it.
+    pub(crate) fn list_price(&self) -> Option<NanoDollars> {
         self.cost.map(|(price, _)| price)
+    }
+
+    /// What its removal saves in an hour.
+    pub(crate) fn price(&self) -> Option<NanoDollars> {
+        self.list_price().map(|list| self.adjustment.price(list))
     }
 
     /// The hourly effective cost for pods with this interruption penalty, or `None` if it is unknown or
     /// infinite.
     pub(crate) fn effective_cost(&self, penalty: PenaltyBucket) -> Option<NanoDollars> {
-        effective_cost(self.cost?, penalty)
+        effective_cost((self.price()?, self.cost?.1), penalty)
     }
 
     pub(crate) fn is_spot(&self) -> bool {
@@ -171,6 +179,7 @@ impl Machine {
 pub(crate) struct Machines {
     pub(crate) all: BTreeMap<MachineId, Machine>,
     by_node: HashMap<Arc<str>, MachineId>,
+    pub(crate) adjustments: Adjustments,
     /// Machines that are not healthy. Time alone can change their state.
     pub(crate) unsettled: BTreeSet<MachineId>,
     /// Machines whose entry in the node report must be recomputed.
@@ -228,6 +237,8 @@ impl Machines {
         }) {
             self.announced.push(view.id.clone());
         }
+        machine.adjustment =
+            self.adjustments.of_machine(view.id.as_str(), machine.label(keys::CAPACITY_TYPE));
         self.all.insert(view.id.clone(), machine);
     }
 
@@ -407,6 +418,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         labels: Labels::new(),
         resources: Resources::EMPTY,
         cost: None,
+        adjustment: Adjustment::default(),
         early_taints: BTreeSet::new(),
     }
 }

@@ -7,6 +7,7 @@ use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
 use bigfleet_proto::validate::session::{MAX_CATALOGUE_OFFERINGS, MAX_OFFERINGS};
 use bigfleet_types::{EffectiveCost, NanoDollars, PenaltyBucket, Probability, Resources, is_extended, keys};
 
+use super::adjustments::Adjustments;
 use super::cluster::INDEXED;
 use super::matching::holds;
 use super::pool::implied_value;
@@ -23,7 +24,7 @@ pub(crate) fn effective_cost(
     i64::try_from(cost.half_nano / 2).ok().filter(|_| !cost.infinite).map(NanoDollars::from_nano)
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Offering {
     instance_type: String,
     capacity_type: String,
@@ -34,6 +35,8 @@ struct Offering {
     /// Its amounts of [`INDEXED`], which are compared far more often than the others.
     size: [i64; 2],
     resources: Resources,
+    list_price: NanoDollars,
+    /// With the adjusted price.
     cost: (NanoDollars, Probability),
 }
 
@@ -69,6 +72,7 @@ impl Prices {
                 capacity_type: offering.capacity_type,
                 size: INDEXED.map(|name| resources.get(name)),
                 resources,
+                list_price: price,
                 cost: (price, Probability::new(offering.interruption_probability)?),
             }))
         };
@@ -77,6 +81,17 @@ impl Prices {
         let mut offerings: Vec<_> = list.offerings.into_iter().take(most).filter_map(read).collect();
         offerings.sort_by_key(|offering| offering.cost.0);
         Self { offerings, keys: list.label_keys.into(), is_complete }
+    }
+
+    /// Replaces the adjustments of all list prices.
+    pub(crate) fn adjust(&mut self, adjustments: &Adjustments) {
+        for one in &mut self.offerings {
+            let price = adjustments.of_offering(&one.instance_type, &one.capacity_type).price(one.list_price);
+            if price != one.cost.0 {
+                Arc::make_mut(one).cost.0 = price;
+            }
+        }
+        self.offerings.sort_by_key(|offering| (offering.cost.0, offering.list_price));
     }
 
     pub(crate) fn is_empty(&self) -> bool {

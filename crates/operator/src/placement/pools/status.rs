@@ -75,7 +75,7 @@ impl Statuses {
                     .is_some_and(|(pool, (_, node))| pool.is_drifted(&machine.labels, node)),
             );
             totals.nano_dollars =
-                totals.nano_dollars.saturating_add(machine.price().map_or(0, NanoDollars::nano));
+                totals.nano_dollars.saturating_add(machine.list_price().map_or(0, NanoDollars::nano));
             totals.resources = totals.resources.add(&machine.resources);
         }
     }

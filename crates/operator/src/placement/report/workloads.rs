@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bigfleet_proto::names::{DEFAULT_KIND, pod_hash};
 use bigfleet_proto::v1alpha1::{NodeLoad, PendingState, WorkloadReport};
-use bigfleet_types::{NanoDollars, Resources, UnixNanos};
+use bigfleet_types::{Resources, UnixNanos};
 use hashbrown::HashMap;
 
 use super::budget::{self, Group, Key, Workload};
@@ -171,7 +171,7 @@ fn nodes<'a>(cluster: &'a Cluster, machines: &Machines) -> (Vec<NodeLoad>, HashM
             cluster.devices.on_node(&node.name).filter(|one| one.device.driver.contains("gpu")).count();
         // Pods that were bound without the scheduler can request more than the node has.
         let whole = (weight(allocatable) + gpus as f64 * CORES_PER_GPU).max(weight(used));
-        let price = machine.price().map_or(0, NanoDollars::nano) as f64;
+        let price = machine.list_price().map_or(0, |list| machine.adjustment.billed(list).nano()) as f64;
         let rate = if whole > 0.0 { price / whole } else { 0.0 };
         rates.insert(&*node.name, (u32::try_from(loads.len()).unwrap_or(0), rate));
     }

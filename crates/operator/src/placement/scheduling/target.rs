@@ -126,6 +126,7 @@ impl RequirementBuilder<'_> {
             atomic: false,
             headroom: false,
             grows_pool: false,
+            replaces: Vec::new(),
             purpose: None,
         };
         Ok((row, labels))

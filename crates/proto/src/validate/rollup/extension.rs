@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use bigfleet_types::placement::{ConditionalOverhead, MAX_OVERHEAD_TERMS, MAX_UNITS, Unit, UnitDemand};
-use bigfleet_types::{NanoDollars, Need, Operator};
+use bigfleet_types::placement::{
+    ConditionalOverhead, MAX_OVERHEAD_TERMS, MAX_REPLACED, MAX_UNITS, Unit, UnitDemand,
+};
+use bigfleet_types::{MachineId, NanoDollars, Need, Operator};
 
 use super::{Error, MAX_REQUIREMENTS, Problem, Texts, accept_requirement, amounts, length, limit};
 use crate::v1alpha1 as wire;
@@ -129,12 +131,22 @@ fn accept_demand(row: &wire::CapacityNeed, texts: &mut Texts) -> Result<Option<A
             .push(accept_unit(unit, texts).map_err(|error| error.within(format_args!("units[{i}]")))?);
     }
     if let Some(dollars) = row.max_effective_cost {
-        demand.max_effective_cost = Some(NanoDollars::from_dollars(dollars).ok_or_else(|| {
-            let expected = "a cost: it must be finite and not negative";
-            Error::at("max_effective_cost", Problem::OutOfRange { found: dollars.to_string(), expected })
-        })?);
+        demand.max_effective_cost = Some(cost("max_effective_cost", dollars)?);
+        limit("replaces", row.replaces.len(), MAX_REPLACED)?;
+        for (id, dollars) in &row.replaces {
+            let id = MachineId::parse(id).map_err(|error| Error::at("replaces", Problem::Id(error)))?;
+            demand.replaces.push((id, cost("replaces", *dollars)?));
+        }
+        demand.replaces.sort_unstable();
     }
     Ok(by_units.then(|| Arc::new(demand)))
+}
+
+fn cost(field: &'static str, dollars: f64) -> Result<NanoDollars, Error> {
+    NanoDollars::from_dollars(dollars).ok_or_else(|| {
+        let expected = "a cost: it must be finite and not negative";
+        Error::at(field, Problem::OutOfRange { found: dollars.to_string(), expected })
+    })
 }
 
 fn accept_overhead(

@@ -312,6 +312,7 @@ fn hash_profile(row: &CapacityNeed, hasher: &mut impl Hasher) {
         headroom: _,
         steered: _,
         grows_pool: _,
+        replaces: _,
         conditional_overhead: _,
     } = row;
     requirements.len().hash(hasher);

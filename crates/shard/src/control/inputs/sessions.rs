@@ -155,6 +155,7 @@ impl SessionHandler<'_> {
         self.sent.hints.forget(cluster);
         self.sent.updates.forget(cluster);
         self.sent.prices.forget(cluster);
+        self.sent.adjustments.remove(cluster);
         ProposalHandler!(self).end_proposals_of(cluster, detail);
         self.tombstones.written(now, cluster, opened);
         for id in self.operators.requests.of(cluster).to_vec() {

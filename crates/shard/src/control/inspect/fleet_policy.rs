@@ -12,31 +12,32 @@ use crate::convert::{count, dollars};
 const NAMED: usize = 100;
 
 fn uses(bounds: &Bounds, tally: &Tally) -> Vec<BoundUse> {
-    let describe = |(measure, bound): (&Measure, &i64)| {
-        // In billionths of the unit, and as text.
-        let show = |amount: i64| match measure {
-            Measure::Dollars => (amount.into(), dollars(amount.into()).to_string()),
-            Measure::Resource(name) => {
-                let quantity = Resources::quantity(name.as_str(), amount);
-                (quantity.nano(), quantity.to_string())
-            }
-            _ => (i128::from(amount) * 1_000_000_000, amount.to_string()),
-        };
-        let ((bound, bound_text), (used, used_text)) = (show(*bound), show(tally.get(measure)));
-        let measure = match measure {
-            Measure::Dollars => "dollarsPerHour",
-            Measure::Resource(name) => name.as_str(),
-            _ => "machines",
-        };
-        BoundUse {
-            measure: measure.to_owned(),
-            bound: dollars(bound),
-            used: dollars(used),
-            bound_text,
-            used_text,
+    bounds.iter().map(|(measure, bound)| bound_use(measure, *bound, tally.get(measure))).collect()
+}
+
+pub(super) fn bound_use(measure: &Measure, bound: i64, used: i64) -> BoundUse {
+    // In billionths of the unit, and as text.
+    let show = |amount: i64| match measure {
+        Measure::Dollars => (amount.into(), dollars(amount.into()).to_string()),
+        Measure::Resource(name) => {
+            let quantity = Resources::quantity(name.as_str(), amount);
+            (quantity.nano(), quantity.to_string())
         }
+        _ => (i128::from(amount) * 1_000_000_000, amount.to_string()),
     };
-    bounds.iter().map(describe).collect()
+    let ((bound, bound_text), (used, used_text)) = (show(bound), show(used));
+    let measure = match measure {
+        Measure::Dollars => "dollarsPerHour",
+        Measure::Resource(name) => name.as_str(),
+        _ => "machines",
+    };
+    BoundUse {
+        measure: measure.to_owned(),
+        bound: dollars(bound),
+        used: dollars(used),
+        bound_text,
+        used_text,
+    }
 }
 
 handler! {

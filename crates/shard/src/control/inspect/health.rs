@@ -6,10 +6,11 @@ use bigfleet_proto::v1alpha1::ShardProblem;
 use bigfleet_types::{ResourceName, UnixNanos, keys};
 
 use crate::control::handler::handler;
+use crate::control::inspect::commitments::CommitmentView;
 use crate::control::inspect::doubts::DoubtView;
 use crate::control::state::sessions::ABSENT_AFTER;
 use crate::control::state::{
-    Context, Demand, Inventory, Ownership, Placement, Reconcile, Restrictions, Sessions,
+    Context, CycleResults, Demand, Inventory, Ownership, Placement, Reconcile, Restrictions, Sessions,
 };
 use crate::convert::{count, dollars};
 use crate::problem::{Kind, counted, of_cluster, problem};
@@ -28,6 +29,7 @@ handler! {
             demand: Demand,
             reconcile: Reconcile,
             placement: Placement,
+            results: CycleResults,
         }
     }
 }
@@ -45,6 +47,7 @@ impl HealthView<'_> {
         found.extend(self.of_operator_states());
         found.extend(self.of_system_nodes());
         found.extend(self.of_policy());
+        found.extend(CommitmentView!(self).problems(now));
         found.extend(self.of_simulation());
         found.sort_by_key(|problem| !problem.is_failure);
         found.truncate(MAX_PROBLEMS);

@@ -5,6 +5,7 @@ pub(crate) mod open_verdicts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bigfleet_engine::fleet_policy::Pricing;
 use bigfleet_types::NeedKey;
 
 use self::open_verdicts::OpenVerdicts;
@@ -17,6 +18,8 @@ pub(crate) struct CycleResults {
     pub(crate) open_verdicts: OpenVerdicts,
     pub(crate) obstacles: BTreeMap<NeedKey, Obstacle>,
     pub(crate) view: Arc<PlacementView>,
+    /// As of the last sweep; `None` without commitments.
+    pub(crate) pricing: Option<Arc<Pricing>>,
 }
 
 impl CycleResults {

@@ -4,6 +4,11 @@ pub(crate) mod hints;
 pub(crate) mod prices;
 pub(crate) mod updates;
 
+use std::collections::BTreeMap;
+
+use bigfleet_proto::v1alpha1::PriceAdjustments;
+use bigfleet_types::ClusterId;
+
 use self::hints::SentHints;
 use self::prices::SentPrices;
 use self::updates::SentUpdates;
@@ -14,4 +19,6 @@ pub(crate) struct SentCaches {
     pub(crate) hints: SentHints,
     pub(crate) prices: SentPrices,
     pub(crate) updates: SentUpdates,
+    /// Without their instance types, which are the same for all clusters.
+    pub(crate) adjustments: BTreeMap<ClusterId, PriceAdjustments>,
 }

@@ -19,8 +19,8 @@ impl WorkloadInspect for InspectService {
         let _reading = admit(&self.readers)?;
         let query = WorkloadQuery::try_from(request.into_inner())?;
         let machine = query.machine.clone();
-        let read = move |core: &mut Control, _| {
-            (core.bills(), machine.and_then(|id| core.machine(&id)?.cluster.clone()))
+        let read = move |core: &mut Control, now| {
+            (core.bills(now), machine.and_then(|id| core.machine(&id)?.cluster.clone()))
         };
         let (bills, owner) = self.gateway.ask(read).await?;
         let reports = self.sources.reports.clone();

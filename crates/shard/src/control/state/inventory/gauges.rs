@@ -180,6 +180,7 @@ impl InventoryGauges {
         Bills {
             clusters: clusters.collect(),
             idle: dollars(self.billed.get(&None).map_or(0, |(_, price)| *price)),
+            commitments: Vec::new(),
         }
     }
 

@@ -1,0 +1,114 @@
+//! Reads the `commitments` of a policy.
+
+use std::collections::BTreeSet;
+
+use bigfleet_engine::fleet_policy::{Commitment, Measure};
+use bigfleet_input::{Node, Refused, shown};
+use bigfleet_types::{
+    Operator, Requirement, ResourceName, Rounding, UnixNanos, is_resource_name, keys, provider,
+};
+use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+
+use super::members;
+use crate::input::values::{amount, price, requirement};
+
+const MAX_NAME_BYTES: usize = 63;
+const ONE_AMOUNT: &str = "write one of machines, listDollarsPerHour, or a resource such as cpu";
+
+pub(super) fn list(node: Node<'_>) -> Result<Vec<Commitment>, Refused> {
+    let mut names = BTreeSet::new();
+    node.each(|at, node| {
+        if at == Commitment::MAX {
+            return Err(Refused::here(format_args!(
+                "is one too many; merge some, so that at most {at} remain"
+            )));
+        }
+        let one = commitment(node)?;
+        if !names.insert(one.name.clone()) {
+            return Err(Refused::at("name", format_args!("{} is used twice; rename one", shown(&one.name))));
+        }
+        Ok(one)
+    })
+}
+
+fn commitment(node: Node<'_>) -> Result<Commitment, Refused> {
+    let mut object = members(node)?;
+    let (name, covers) = (object.take("name", name), object.take("covers", covers));
+    let requirements = object.take("requirements", |node| node.each(|_, node| condition(node)));
+    let provider = object.take("provider", |node| {
+        let name = node.text()?;
+        provider::check_name(&name)
+            .map_err(|error| Refused::here(format_args!("{} {error}", shown(&name))))?;
+        Ok(name.into())
+    });
+    let (price, until) = (object.take("dollarsPerHour", price), object.take("until", until));
+    object.finish()?;
+    let name = name.ok_or_else(|| Refused::at("name", "is missing; write a name for reports"))?;
+    let (measure, amount) =
+        covers.ok_or_else(|| Refused::at("covers", format_args!("is missing; {ONE_AMOUNT}")))?;
+    let mut one = Commitment::new(&name, measure, amount);
+    (one.requirements, one.provider) = (requirements.unwrap_or_default(), provider);
+    (one.price, one.until) = (price.unwrap_or_default(), until);
+    Ok(one)
+}
+
+fn name(node: Node<'_>) -> Result<String, Refused> {
+    let name = node.text()?;
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.chars().all(is_allowed) {
+        let rule = format!("1 to {MAX_NAME_BYTES} letters, digits, dashes, underscores and dots");
+        return Err(Refused::here(format_args!("{} is no name; use {rule}", shown(&name))));
+    }
+    Ok(name)
+}
+
+fn covers(node: Node<'_>) -> Result<(Measure, i64), Refused> {
+    let entries = node.entries()?;
+    let [(key, value)] = &entries[..] else {
+        return Err(Refused::here(format_args!("has {} amounts; {ONE_AMOUNT}", entries.len())));
+    };
+    let read = || match key.as_str() {
+        _ if value.is_null() => Err(Refused::here("has no value; give it one")),
+        "machines" => Ok((Measure::Machines, value.integer(0, i32::MAX.into())?)),
+        "listDollarsPerHour" => Ok((Measure::Dollars, price(*value)?.nano())),
+        name if is_resource_name(name) => {
+            let amount = amount(name, &value.lenient().text()?, Rounding::Down)?;
+            Ok((Measure::Resource(ResourceName::new(name)), amount))
+        }
+        _ => Err(Refused::here(format_args!("is unknown; {ONE_AMOUNT}"))),
+    };
+    read().map_err(|refused| refused.within(key))
+}
+
+fn condition(node: Node<'_>) -> Result<Requirement, Refused> {
+    let one = requirement(node, &mut false)?;
+    match (one.operator, one.values.is_empty()) {
+        _ if &*one.key == keys::HOSTNAME => {
+            Err(Refused::at("key", "names single hosts; select by instance type, family or zone"))
+        }
+        (Operator::Same, _) => Err(Refused::at("operator", "must be In, NotIn, Exists or DoesNotExist")),
+        (Operator::In | Operator::NotIn, true) => {
+            Err(Refused::at("values", "is empty; list at least one value"))
+        }
+        (Operator::Exists | Operator::DoesNotExist, false) => {
+            Err(Refused::at("values", "has no effect with this operator; remove it, or use In"))
+        }
+        _ => Ok(one),
+    }
+}
+
+/// A date alone means the start of that day in UTC.
+fn until(node: Node<'_>) -> Result<UnixNanos, Refused> {
+    let text = node.text()?;
+    let of_date = || {
+        let date: Date = text.parse().ok().filter(|_| !text.contains(':'))?;
+        Some(date.to_zoned(TimeZone::UTC).ok()?.timestamp())
+    };
+    let time = text.parse::<Timestamp>().ok().or_else(of_date);
+    time.and_then(|time| i64::try_from(time.as_nanosecond()).ok()).map(UnixNanos).ok_or_else(|| {
+        let examples = "a date such as 2028-03-01, or a time such as 2028-03-01T12:00:00Z";
+        Refused::here(format_args!("{} is no time before the year 2262; write {examples}", shown(&text)))
+    })
+}

@@ -1,0 +1,90 @@
+//! What the fleet's commitments and its cost for each node make of list prices.
+
+use std::collections::BTreeMap;
+
+use bigfleet_proto::v1alpha1::{CoveredMachine, PriceAdjustments};
+use bigfleet_types::{CapacityType, NanoDollars};
+
+/// How one machine's prices differ from its list price.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Adjustment {
+    marginal: f64,
+    billed: f64,
+    node_cost: NanoDollars,
+}
+
+impl Default for Adjustment {
+    fn default() -> Self {
+        Self { marginal: 1.0, billed: 1.0, node_cost: NanoDollars::ZERO }
+    }
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "the cast saturates")]
+fn scaled(list: NanoDollars, factor: f64) -> NanoDollars {
+    if factor == 1.0 { list } else { NanoDollars::from_nano((list.nano() as f64 * factor).round() as i64) }
+}
+
+impl Adjustment {
+    /// What the machine adds to the fleet's bill, without the node cost.
+    pub(crate) fn marginal(self, list: NanoDollars) -> NanoDollars {
+        scaled(list, self.marginal)
+    }
+
+    /// The price in decisions.
+    pub(crate) fn price(self, list: NanoDollars) -> NanoDollars {
+        NanoDollars::from_nano(self.marginal(list).nano().saturating_add(self.node_cost.nano()))
+    }
+
+    /// The price in reports.
+    pub(crate) fn billed(self, list: NanoDollars) -> NanoDollars {
+        scaled(list, self.billed)
+    }
+}
+
+/// The default changes no price.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Adjustments {
+    node_cost: NanoDollars,
+    /// The marginal and the billed part, by machine id.
+    machines: BTreeMap<String, (f64, f64)>,
+    instance_types: BTreeMap<String, f64>,
+}
+
+impl Adjustments {
+    /// Malformed entries are skipped, so their list prices apply.
+    pub(crate) fn new(message: PriceAdjustments) -> Self {
+        let is_part = |part: &f64| (0.0..=1.0).contains(part);
+        let machine = |CoveredMachine { machine_id, marginal, billed }| {
+            (is_part(&marginal) && billed.is_finite()).then_some((machine_id, (marginal, billed)))
+        };
+        Self {
+            node_cost: NanoDollars::from_dollars(message.node_cost_per_hour).unwrap_or_default(),
+            machines: message.machines.into_iter().filter_map(machine).collect(),
+            instance_types: message.instance_types.into_iter().filter(|(_, part)| is_part(part)).collect(),
+        }
+    }
+
+    pub(crate) fn has_same_offerings(&self, other: &Self) -> bool {
+        (self.node_cost, &self.instance_types) == (other.node_cost, &other.instance_types)
+    }
+
+    fn node_cost(&self, capacity_type: Option<&str>) -> NanoDollars {
+        let is_rented =
+            [CapacityType::OnDemand, CapacityType::Spot].iter().any(|one| one.label() == capacity_type);
+        if is_rented { self.node_cost } else { NanoDollars::ZERO }
+    }
+
+    /// `capacity_type` is the value of that label.
+    pub(crate) fn of_machine(&self, id: &str, capacity_type: Option<&str>) -> Adjustment {
+        let (marginal, billed) = self.machines.get(id).copied().unwrap_or((1.0, 1.0));
+        Adjustment { marginal, billed, node_cost: self.node_cost(capacity_type) }
+    }
+
+    /// The same for a further machine of a type.
+    pub(crate) fn of_offering(&self, instance_type: &str, capacity_type: &str) -> Adjustment {
+        let is_on_demand = CapacityType::OnDemand.label() == Some(capacity_type);
+        let marginal =
+            self.instance_types.get(instance_type).copied().filter(|_| is_on_demand).unwrap_or(1.0);
+        Adjustment { marginal, billed: 1.0, node_cost: self.node_cost(Some(capacity_type)) }
+    }
+}
