@@ -138,6 +138,33 @@ fn after_a_start_without_one_provider_its_last_usage_counts_against_the_limit() 
     assert_eq!(bound(), 2);
 }
 
+#[test]
+fn a_commitment_at_the_dearer_provider_is_used_first_and_reported() {
+    let lab = Lab::start();
+    let policy = lab.folder.path().join("policy.yaml");
+    let commitments = "[{name: deal, provider: default, covers: {cpu: 8}, dollarsPerHour: 4}]";
+    let text =
+        format!("{{format: bigfleet.policy/v1, defaults: {{nodeCost: 0.5}}, commitments: {commitments}}}");
+    std::fs::write(&policy, text).unwrap();
+    let shard = lab
+        .shard(None, &format!("--provider-addr=ONE --provider=cloud=TWO --policy-file={}", policy.display()));
+    // The first provider has only three slots for the four machines that are covered.
+    lab.serve(&shard, &["default", "cloud"], [3, 1]);
+    crate::ctl::assert_has(&shard.ctl(0, "policy"), &["deal: cpu 6/8, $1.00 of $4.00 an hour unused"]);
+    let lines =
+        ["cluster,c,4,4,0,0", "commitment,deal,3,4,0,1", "total,(total),4,5,0,1", "nodeCost,,4,2,0,0"];
+    crate::ctl::assert_has(&shard.ctl(0, "cost --by cluster -o csv").replace('"', ""), &lines);
+    for (series, value) in [
+        ("commitment_used_ratio{commitment=\"deal\"}", 0.75),
+        ("cluster_dollars_per_hour{cluster=\"c\"}", 4.0),
+        ("idle_dollars_per_hour", 1.0),
+    ] {
+        eventually(series, || {
+            (metric(shard.metrics, &format!("bigfleet_shard_{series}")) == Some(value)).then_some(())
+        });
+    }
+}
+
 /// `OLDER_BIGFLEET` names a release for the first shard.
 #[test]
 fn a_shard_with_bound_machines_gains_a_provider_without_an_action_and_loses_it_once_that_is_unused() {

@@ -10,9 +10,11 @@ use super::placement::requirement;
 
 /// Returns the member as JSON. `beside` gets a sentence if it does not read back as the same policy.
 pub(super) fn member(policy: &FleetPolicy, beside: &mut Vec<String>) -> String {
-    let clusters = Map::from_iter(policy.clusters.iter().map(|(id, own)| (id.to_string(), rules(own))));
+    let clusters = Map::from_iter(
+        policy.clusters.iter().map(|(id, own)| (id.to_string(), rules(own, &policy.defaults))),
+    );
     let fleet = json!({ "limits": bounds(&policy.fleet_limits) });
-    let mut all = json!({ "fleet": fleet, "defaults": rules(&policy.defaults), "clusters": clusters });
+    let mut all = json!({ "fleet": fleet, "defaults": rules(&policy.defaults, &ClusterRules::default()), "clusters": clusters });
     if !policy.commitments.is_empty() {
         all["commitments"] = policy.commitments.iter().map(commitment).collect();
     }
@@ -37,14 +39,14 @@ pub(super) fn excluded_providers(access: &ProviderAccess, beside: &mut Vec<Strin
     clusters.into()
 }
 
-fn rules(rules: &ClusterRules) -> Value {
+fn rules(rules: &ClusterRules, inherited: &ClusterRules) -> Value {
     let mut all = json!({
         "limits": bounds(&rules.limits),
         "floor": bounds(&rules.floor),
         "preemption": { "sparePinned": rules.spare_pinned },
         "surge": rules.surge,
     });
-    if rules.node_cost != NanoDollars::ZERO {
+    if rules.node_cost != inherited.node_cost {
         all["nodeCost"] = rules.node_cost.dollars().into();
     }
     if let Some(ceiling) = rules.max_priority {

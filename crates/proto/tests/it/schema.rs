@@ -8,6 +8,7 @@ use crate::golden::fixture;
 const OURS: [&str; 39] = [
     "bigfleet.v1alpha1.AssignmentSet",
     "bigfleet.v1alpha1.ClusterOwner",
+    "bigfleet.v1alpha1.CoveredMachine",
     "bigfleet.v1alpha1.HostNotice",
     "bigfleet.v1alpha1.LabelValues",
     "bigfleet.v1alpha1.MachineComing",
@@ -29,6 +30,7 @@ const OURS: [&str; 39] = [
     "bigfleet.v1alpha1.PendingPods",
     "bigfleet.v1alpha1.PendingState",
     "bigfleet.v1alpha1.PlacementUpdate",
+    "bigfleet.v1alpha1.PriceAdjustments",
     "bigfleet.v1alpha1.PriceList",
     "bigfleet.v1alpha1.PricedOffering",
     "bigfleet.v1alpha1.PoolCount",

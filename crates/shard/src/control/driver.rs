@@ -410,13 +410,13 @@ impl Control {
         let is_in_transition =
             |id: &MachineId| self.inventory.get(id).is_some_and(|record| record.state().is_transitional());
         self.effects.timers.prune(is_in_transition);
+        if is_sweep {
+            PricingPublisher!(self).publish_pricing(now);
+        }
         HintPublisher!(self).send_hints(now, is_sweep);
         QuotaReviewer!(self).find_oversized_gangs(now, &decisions.actions);
         LimitReviewer!(self).review_limit(now);
         let notes = ObstacleFinder!(self).find_obstacles(now, decisions);
-        if is_sweep {
-            PricingPublisher!(self).publish_pricing(now);
-        }
         VerdictPublisher!(self).publish_verdicts(now);
         ProposalHandler!(self).review_proposals(now, &decisions.actions);
         if self.ctx.is_paused() || self.ctx.config.dry_run {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::repository;
 
 /// It is part of the reader of saved fleets, but has a page of its own.
-const POLICY_READER: &str = "crates/decide/src/input/fleet_policy.rs";
+const POLICY_READER: &str = "crates/decide/src/input/fleet_policy";
 
 /// A page, and the source code that reads or writes its format.
 const FORMATS: [(&str, &str); 6] = [
@@ -24,7 +24,7 @@ fn every_key_of_a_file_format_is_documented() {
         if !source.ends_with(".rs") {
             sources.extend(repository::sources(&format!("{source}.rs")));
         }
-        sources.retain(|(path, _)| source == POLICY_READER || !path.ends_with(POLICY_READER));
+        sources.retain(|(path, _)| source == POLICY_READER || !path.contains(POLICY_READER));
         let keys = sources.iter().flat_map(|(_, code)| taken_keys(code).chain(deserialized_fields(code)));
         assert_documented(page, &keys.collect());
     }

@@ -34,6 +34,8 @@ const SECTIONS: [(&str, &str, &str); 6] = [
 const LABELS: &[(&str, &[&str])] = &[
     ("_api_requests", &["verb", "resource", "code"]),
     ("_cache_synced", &["kind"]),
+    ("_commitment_used_ratio", &["commitment"]),
+    ("_commitment_waste_dollars_per_hour", &["commitment"]),
     ("_invalid_objects", &["kind"]),
     ("controller_approximated", &["reason"]),
     ("controller_notices", &["reason"]),

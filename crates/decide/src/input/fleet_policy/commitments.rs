@@ -109,6 +109,6 @@ fn until(node: Node<'_>) -> Result<UnixNanos, Refused> {
     let time = text.parse::<Timestamp>().ok().or_else(of_date);
     time.and_then(|time| i64::try_from(time.as_nanosecond()).ok()).map(UnixNanos).ok_or_else(|| {
         let examples = "a date such as 2028-03-01, or a time such as 2028-03-01T12:00:00Z";
-        Refused::here(format_args!("{} is no time before the year 2262; write {examples}", shown(&text)))
+        Refused::here(format_args!("{} is no time that BigFleet can read; write {examples}", shown(&text)))
     })
 }
