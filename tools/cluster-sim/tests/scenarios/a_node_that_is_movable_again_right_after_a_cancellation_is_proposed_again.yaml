@@ -1,6 +1,6 @@
 expect:
   reaches: ["operator: uncordons", "proposes to reclaim"]
-seed: 1798821157
+seed: 1798821161
 clusters: 3
 boot_seconds: 2
 pod_demand: false

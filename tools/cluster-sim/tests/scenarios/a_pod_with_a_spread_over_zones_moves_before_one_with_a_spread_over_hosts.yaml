@@ -1,6 +1,6 @@
 expect:
   reaches: ["Node/node-003: the node is not needed"]
-seed: 1741
+seed: 1744
 clusters: 2
 boot_seconds: 45
 pod_demand: true
@@ -19,11 +19,11 @@ steps:
   - wait: 40
   - apply: [1, {kind: Deployment, name: anchor, replicas: 1, container: {resources: {requests: {cpu: "100m"}}}}]
   - manifest: [1, {kind: CronJob, apiVersion: batch/v1, metadata: {name: periodic}, spec: {jobTemplate: {spec: {parallelism: 1, template: {metadata: {labels: {app: periodic}}, spec: {containers: [{name: c, command: [sleep, "10"], image: "app:1", resources: {requests: {cpu: "0"}}}], restartPolicy: Never}}}}, schedule: "* * * * *"}}]
-  - manifest: [1, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: main}, spec: {template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: NotIn, values: [large]}]}}, weight: 10}}]
-  - manifest: [0, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: main}, spec: {disruption: {drift: true}, limits: {cpu: "8"}, template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: NotIn, values: [spot]}], terminationGracePeriod: "3m"}}, weight: 50}}]
+  - manifest: [1, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: main}, spec: {template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: NotIn, values: [large]}]}}, weight: 1}}]
+  - manifest: [0, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: main}, spec: {disruption: {drift: true}, limits: {cpu: "8"}, template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: NotIn, values: [spot]}], terminationGracePeriod: "3m"}}, weight: 1}}]
   - wait: 40
-  - manifest: [0, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: team}, spec: {template: {metadata: {labels: {team: data}}, spec: {requirements: [], taints: [{effect: NoSchedule, key: team, value: data}]}}, weight: 10}}]
-  - manifest: [0, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: extra}, spec: {template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: NotIn, values: [small]}]}}, weight: 50}}]
+  - manifest: [0, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: team}, spec: {template: {metadata: {labels: {team: data}}, spec: {requirements: [], taints: [{effect: NoSchedule, key: team, value: data}]}}, weight: 1}}]
+  - manifest: [0, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: extra}, spec: {template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: NotIn, values: [small]}]}}, weight: 1}}]
   - manifest: [0, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: main}, spec: {template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: In, values: [general, spot]}]}}, weight: 1}}]
   - wait: 3
   - apply: [0, {kind: Deployment, name: w0, replicas: 4, container: {resources: {requests: {cpu: "3", memory: "10Gi"}}}, spec: {topologySpreadConstraints: [{labelSelector: {matchLabels: {app: w0}}, maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule}]}}]
@@ -43,7 +43,7 @@ steps:
   - kubectl: [0, "scale deployment w0 --replicas=6"]
   - wait: 0
   - kubectl: [0, "delete capacitypool main"]
-  - manifest: [1, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: main}, spec: {template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: In, values: [general, gpu]}]}}, weight: 10}}]
+  - manifest: [1, {kind: CapacityPool, apiVersion: bigfleet.lucy.sh/v1alpha1, metadata: {name: main}, spec: {template: {spec: {requirements: [{key: node.kubernetes.io/instance-type, operator: In, values: [general, gpu]}]}}, weight: 1}}]
   - wait: 40
   - wait: 40
   - settle

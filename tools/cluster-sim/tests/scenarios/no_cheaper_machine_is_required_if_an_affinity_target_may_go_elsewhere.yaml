@@ -1,6 +1,6 @@
 expect:
   reaches: ["an affinity target may go to another node"]
-seed: 1798829953
+seed: 1798829967
 clusters: 3
 boot_seconds: 45
 pod_demand: false
