@@ -28,7 +28,7 @@ impl Monitor {
         if pod.ready && self.renewals.may_be_due(node) {
             services::judge_rollout(cluster, memory, pod, self.renewals.drifted.unwrap_or_default())?;
         } else if pod.ready {
-            services::judge_saving(cluster, memory, pod)?;
+            services::judge_saving(world, cluster, memory, pod)?;
         }
         let was_met = memory.met_at_cordon.remove(pod.name()).flatten();
         memory.was_met.extend(successor_key(pod).map(|key| (key.to_owned(), was_met)));

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bigfleet_types::{MachineState, UnixNanos};
 
 use super::{Memory, Monitor, RACE, successor_key};
+use crate::history::Event;
 use crate::kube::Cluster;
 use crate::kube::amounts::milli;
 use crate::kube::filter::View;
@@ -20,15 +21,25 @@ use crate::world::World;
 const CREATION_TIME: Duration = seconds(15);
 
 /// Checks the eviction of a Ready pod from a node that is not due.
-pub(super) fn judge_saving(cluster: &Cluster, memory: &Memory, pod: &Pod) -> Result<(), Violation> {
+pub(super) fn judge_saving(
+    world: &World,
+    cluster: &Cluster,
+    memory: &Memory,
+    pod: &Pod,
+) -> Result<(), Violation> {
     let is_recent =
         |evicted: UnixNanos| evicted > memory.changed && cluster.now.since(evicted) > CREATION_TIME;
-    let mut down = BTreeSet::new();
+    let recent = world.history().iter().rev().take_while(|entry| entry.at == world.elapsed());
+    let evicted_now = recent.filter_map(|entry| match &entry.event {
+        Event::Evicted { pod, .. } => Some(pod.as_str()),
+        _ => None,
+    });
+    let (evicted_now, mut down) = (BTreeSet::from_iter(evicted_now.chain([pod.name()])), BTreeSet::new());
     for (name, set) in &cluster.replica_sets {
         let uid = set.metadata.uid.as_deref();
         let Some(evicted) = uid.and_then(|uid| memory.evicted.get(uid)) else { continue };
-        // The pod that is being judged has had no time to get a successor.
-        let counts = |other: &&Pod| other.is_active() || other.name() == pod.name();
+        // The pods that are being evicted have had no time to get a successor.
+        let counts = |other: &&Pod| other.is_active() || evicted_now.contains(other.name());
         let pods = cluster.pods.values().filter(|other| other.owner_uid() == uid).filter(counts).count();
         if is_recent(*evicted) && pods < usize::try_from(set.spec.replicas.unwrap_or(0)).unwrap_or(0) {
             down.insert(name);
