@@ -212,7 +212,7 @@ pub(super) fn prices() -> PriceList {
         }
     };
     let label_keys = keys.keys().map(|key| (*key).to_owned()).collect();
-    PriceList { offerings: (0..300).map(offering).collect(), label_keys, ..PriceList::default() }
+    PriceList { offerings: (0..300).map(offering).collect(), label_keys }
 }
 
 fn machine_labels(number: u32) -> BTreeMap<String, String> {

@@ -26,7 +26,7 @@ fn publish_new_revision(sim: &mut Sim) {
 
 #[test]
 fn scale_down_empties_the_lower_weight_first_whatever_it_costs() {
-    for nodes in [2, 4] {
+    for nodes in [2_usize, 4] {
         let mut sim = two_pools(&format!("limits: {{nodes: '{nodes}'}}"));
         sim.apply(&Workload::deployment("web", 0, "2"));
         sim.apply(&Workload::deployment("batch", 0, "2"));
@@ -38,7 +38,7 @@ fn scale_down_empties_the_lower_weight_first_whatever_it_costs() {
         sim.expect(&joins);
         sim.kubectl("delete deployment batch");
         sim.wait(3600);
-        assert_eq!(sim.labels(POOL), vec!["first"; nodes as usize]);
+        assert_eq!(sim.labels(POOL), vec!["first"; nodes]);
         sim.expect(&format!("{joins} pending==0"));
     }
 }
