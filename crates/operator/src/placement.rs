@@ -219,8 +219,16 @@ impl Placement {
             (true, false) => Steer::NotYet,
             (true, true) => self.steering.steer(machine),
         };
-        self.dirty |= steer == Steer::NotYet;
+        if steer == Steer::NotYet {
+            self.dirty = true;
+            self.steering.delayed.insert(machine.clone());
+        }
         steer
+    }
+
+    /// See [`Steering::is_progressing`].
+    pub(crate) fn is_writing_tolerations(&self, now: UnixNanos) -> bool {
+        self.steering.is_progressing(now)
     }
 
     pub(crate) fn set_prices(&mut self, list: PriceList) {

@@ -33,6 +33,8 @@ const SKEW: u32 = 3;
 /// How long a rate-limited request may wait before it is refused, and how long one then waits for its pods'
 /// tolerations before it is answered without steering.
 const MAX_QUEUE_WAIT: Duration = Duration::from_secs(2);
+/// How long it waits for tolerations while a busy API server keeps accepting some. Half of a shard's default timeout.
+const MAX_STEERING_WAIT: Duration = Duration::from_secs(15);
 
 /// The rate limit for bootstrap requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,6 +62,8 @@ pub(super) struct RateLimiter {
     waiting: VecDeque<(UnixNanos, BootstrapRequest)>,
     /// The requests that wait for tolerations, and since when. The oldest first.
     steered: Vec<(UnixNanos, BootstrapRequest)>,
+    /// When they were last looked at.
+    checked: UnixNanos,
 }
 
 impl RateLimiter {
@@ -85,7 +89,15 @@ impl RateLimiter {
 
     /// When the next queued request is due.
     pub(super) fn next_wake(&self) -> Option<UnixNanos> {
-        let steered = self.steered.first().map(|(since, _)| since.after(MAX_QUEUE_WAIT));
+        let next_check = |(since, _): &(UnixNanos, _)| {
+            let first = since.after(MAX_QUEUE_WAIT);
+            if self.checked < first {
+                first
+            } else {
+                self.checked.after(MAX_QUEUE_WAIT).min(since.after(MAX_STEERING_WAIT))
+            }
+        };
+        let steered = self.steered.iter().map(next_check).min();
         self.waiting.front().map(|(turn, _)| *turn).into_iter().chain(steered).min()
     }
 }
@@ -108,6 +120,7 @@ impl Core {
 
     /// Answers the queued requests that are due.
     pub(super) fn poll_bootstraps(&mut self, now: UnixNanos) {
+        self.turns.checked = now;
         for (since, request) in std::mem::take(&mut self.turns.steered) {
             self.steer_bootstrap(now, since, request);
         }
@@ -131,7 +144,11 @@ impl Core {
         {
             self.with_placement(|placement| steer = placement.steer(&id, since));
         }
-        if steer == Steer::NotYet && now.since(since) < MAX_QUEUE_WAIT {
+        let is_writing =
+            self.placement.as_ref().is_some_and(|placement| placement.model.is_writing_tolerations(now));
+        if steer == Steer::NotYet
+            && now.since(since) < if is_writing { MAX_STEERING_WAIT } else { MAX_QUEUE_WAIT }
+        {
             return self.turns.steered.push((since, request));
         }
         let mut request = completed.unwrap_or(request);

@@ -32,7 +32,7 @@ impl Placement {
                 changed
             }
             Observation::Pod(mut pod) => {
-                self.dirty |= self.steering.observe_pod(&mut pod);
+                self.dirty |= self.steering.observe_pod(now, &mut pod);
                 let uid = pod.uid.clone();
                 let changed = cluster.put_pod(now, pod);
                 if changed {

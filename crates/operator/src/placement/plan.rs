@@ -81,8 +81,10 @@ impl Placement {
             | self.plan_pods(now, Progress { tick, pools_changed, settled: &settled, announced: &announced })
             | (!self.pending.is_filling_nodes() && std::mem::take(&mut self.awaits_rollup));
         self.update_destinations(now);
-        let (model, destinations) =
-            ((&self.config, &self.cluster, &self.machines), &self.pending.destinations);
+        let (model, destinations) = (
+            (&self.config, &self.cluster, &self.machines),
+            (&self.pending.destinations, &self.pending.retries),
+        );
         self.steering.plan(now, model, destinations, &mut self.effects);
         self.stats.steered_nodes.clone_from(&self.steering.opened);
         if tick {

@@ -11,6 +11,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use hashbrown::HashMap;
 
 use super::destinations::Destinations;
+use super::rejections::Retries;
 use crate::io::{Node, Uid};
 use crate::node_labels::of_machine;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
@@ -23,12 +24,17 @@ use crate::placement::model::objects::Pod;
 const OPENS_AFTER: Duration = Duration::from_secs(15);
 /// How long it waits while the scheduler works through a backlog of steered pods.
 const OPENS_AT_LAST: Duration = Duration::from_mins(1);
+/// How long it waits for a scheduler that has not tried its pods yet.
+const OPENS_UNTRIED: Duration = Duration::from_mins(3);
+/// Tolerations count as being written for this long after the watch has shown one.
+const PROGRESS_LASTS: Duration = Duration::from_secs(10);
 /// A node's patch that the watch has not shown by then is repeated.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// The same for a toleration. It is the timeout of an API call, because a repeated patch adds the toleration twice.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The most tolerations that are being written at once. While writes fail, it is one.
-const MAX_WRITES: usize = 400;
+/// The most tolerations that are being written at once. While writes fail, it is one. More would only make the pods of a
+/// machine that is ready to join wait behind the others.
+const MAX_WRITES: usize = 100;
 /// Tolerations cannot be removed, so a pod whose machines keep failing gets no more than this.
 const MAX_TOLERATIONS: usize = 16;
 
@@ -60,6 +66,10 @@ pub(crate) struct Steering {
     writes: HashMap<Uid, UnixNanos>,
     /// A write has timed out, and none has succeeded since. No machine then waits for tolerations.
     is_failing: bool,
+    /// When the watch last showed a toleration that was requested.
+    last_written: Option<UnixNanos>,
+    /// The machines whose bootstrap data has waited for tolerations since the last plan.
+    pub(crate) delayed: BTreeSet<MachineId>,
     /// When a steered pod last stopped waiting.
     last_bound: UnixNanos,
     closed: ByNode<Closed>,
@@ -76,7 +86,7 @@ fn value_of(machine: &MachineId) -> String {
 impl Steering {
     /// Records a pod's steering tolerations and removes them, so that it stays like its replicas. Returns whether they
     /// have changed.
-    pub(crate) fn observe_pod(&mut self, pod: &mut Pod) -> bool {
+    pub(crate) fn observe_pod(&mut self, now: UnixNanos, pod: &mut Pod) -> bool {
         if !pod.spec.tolerations.iter().any(|one| one.key == STEERING_TAINT && one.operator != "Exists") {
             return false;
         }
@@ -87,7 +97,7 @@ impl Steering {
             return false;
         }
         self.tolerated.insert(pod.uid.clone(), values);
-        self.writes.remove(&pod.uid);
+        self.last_written = self.writes.remove(&pod.uid).map(|_| now).or(self.last_written);
         self.is_failing = false;
         true
     }
@@ -122,9 +132,14 @@ impl Steering {
         self.machines.get(machine).cloned().unwrap_or(Steer::No)
     }
 
-    /// A copy that can only answer [`Self::steer`].
+    /// Whether tolerations are being written, so that waiting for the rest is worthwhile.
+    pub(crate) fn is_progressing(&self, now: UnixNanos) -> bool {
+        self.last_written.is_some_and(|at| now.since(at) < PROGRESS_LASTS)
+    }
+
+    /// A copy that can only answer [`Self::steer`] and [`Self::is_progressing`].
     pub(crate) fn answers_only(&self) -> Self {
-        Self { machines: self.machines.clone(), ..Self::default() }
+        Self { machines: self.machines.clone(), last_written: self.last_written, ..Self::default() }
     }
 
     /// Adds the tolerations that planned pods lack, and opens nodes. Without steering it opens them all.
@@ -132,7 +147,7 @@ impl Steering {
         &mut self,
         now: UnixNanos,
         (config, cluster, machines): (&Config, &Cluster, &Machines),
-        destinations: &Destinations,
+        (destinations, retries): (&Destinations, &Retries),
         effects: &mut Vec<Effect>,
     ) {
         if self.tolerated.extract_if(|uid, _| !cluster.pending.contains(uid)).count() > 0 {
@@ -143,8 +158,14 @@ impl Steering {
         self.closed.retain(|name, _| cluster.node(name).is_some());
         self.machines.clear();
         // The values of the taints that pods still wait behind.
-        let mut awaited = BTreeSet::new();
-        for pod in config.steering.then(|| cluster.pending_pods()).into_iter().flatten() {
+        let (mut awaited, mut untried) = (BTreeSet::new(), BTreeSet::new());
+        let delayed = std::mem::take(&mut self.delayed);
+        let mut pods = Vec::from_iter(config.steering.then(|| cluster.pending_pods()).into_iter().flatten());
+        // A machine can be steered only when all its pods have their toleration.
+        pods.sort_by_cached_key(|pod| {
+            destinations.machine(&pod.pod.uid).map(|id| (!delayed.contains(id), id))
+        });
+        for pod in pods {
             let Pod { uid, name, spec, .. } = &pod.pod;
             let tolerated = self.tolerated.get(uid).map_or(&[][..], Vec::as_slice);
             let Some(machine) = destinations.machine(uid) else {
@@ -155,9 +176,11 @@ impl Steering {
             let value = value_of(machine);
             let steer = self.machines.entry(machine.clone()).or_insert_with(|| Steer::Yes(value.clone()));
             awaited.insert(value.clone());
+            let node = destinations.node(uid, cluster, machines);
+            untried.extend(node.filter(|node| retries.is_untried(pod, node)).map(|node| &node.name));
             let is_open =
                 |node: &NodeState| !self.closed.contains_key(&node.name) && !machines.is_joining(&node.name);
-            if tolerated.contains(&value) || destinations.node(uid, cluster, machines).is_some_and(is_open) {
+            if tolerated.contains(&value) || node.is_some_and(is_open) {
                 continue;
             }
             let may_add = tolerated.len() < MAX_TOLERATIONS;
@@ -178,7 +201,7 @@ impl Steering {
             let is_awaited = awaited.contains(&closed.value);
             let is_due = !is_awaited
                 || closed
-                    .deadline(self.last_bound, config, cluster, (node, object))
+                    .deadline((self.last_bound, untried.contains(name)), config, cluster, (node, object))
                     .is_some_and(|at| at <= now);
             if is_due && closed.opened.is_none_or(|at| now.since(at) >= RETRY_AFTER) {
                 if closed.opened.replace(now).is_none() {
@@ -200,7 +223,7 @@ impl Closed {
     /// When the node is opened although pods wait for it.
     fn deadline(
         &self,
-        last_bound: UnixNanos,
+        (last_bound, is_untried): (UnixNanos, bool),
         config: &Config,
         cluster: &Cluster,
         (node, object): (&NodeState, &Node),
@@ -212,7 +235,10 @@ impl Closed {
             let ready = node.status.ready_changed.filter(|_| object.ready);
             ready.map_or(node.status.created.after(config.startup_taint_timeout), |at| at.after(OPENS_AFTER))
         });
-        let end = |at: UnixNanos| at.max(last_bound).after(OPENS_AFTER).min(at.after(OPENS_AT_LAST));
+        let end = |at: UnixNanos| match is_untried {
+            true => at.after(OPENS_UNTRIED),
+            false => at.max(last_bound).after(OPENS_AFTER).min(at.after(OPENS_AT_LAST)),
+        };
         self.usable_since.map(end).into_iter().chain(without_daemon).min()
     }
 }
