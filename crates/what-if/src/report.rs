@@ -202,7 +202,7 @@ fn reason(reason: UnmetReason, of_pods: Option<Unserved>) -> &'static str {
 #[schemars(rename = "WhatIfTotals")]
 #[non_exhaustive]
 pub struct Totals {
-    /// At declared prices, with the fleet policy's commitments and node costs.
+    /// At declared prices.
     pub dollars_per_hour: f64,
     /// Without Speculative slots.
     pub machines: i64,

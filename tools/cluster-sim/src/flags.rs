@@ -16,7 +16,7 @@ impl World {
     /// Sets flags, such as `--reclaim-after=15s`, for the next start of a program. Those of the operator replace
     /// its earlier ones. The shard's `--actuation-paused` and those of the provider apply at once.
     ///
-    /// The program `simulator` has `--plan-time` for the plans of operators that start later, and `--scheduler-lag`.
+    /// The program `simulator` has `--plan-time` and `--pod-patch-time` for operators that start later, and `--scheduler-lag`.
     ///
     /// # Errors
     /// A flag is malformed, or the simulator does not have it.
@@ -116,6 +116,7 @@ impl World {
             }
             ("provider", "--configure-latency") => self.provider.configure_time = duration()?,
             ("simulator", "--plan-time") => self.flags.plan_time = duration()?,
+            ("simulator", "--pod-patch-time") => self.flags.pod_patch_time = duration()?,
             ("simulator", "--scheduler-lag") => {
                 let lag = duration()?;
                 self.sites.iter_mut().for_each(|site| site.cluster.scheduler_lag = lag);

@@ -64,6 +64,8 @@ pub(crate) struct Flags {
     pub(crate) pod_demand: bool,
     /// How long each plan of an operator takes.
     pub(crate) plan_time: Duration,
+    /// How long the API server takes for each patch of a pod.
+    pub(crate) pod_patch_time: Duration,
     pub(crate) force_delete_at_deadline: bool,
     /// Whether the shard has a `PAUSE` file.
     pub(crate) is_paused: bool,

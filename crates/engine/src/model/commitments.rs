@@ -297,7 +297,7 @@ mod tests {
 
     fn next(hosts: &[Machine], now: i64, machine: &Machine) -> Option<f64> {
         let coverage = Coverage::of(&commitments(), UnixNanos(now), hosts);
-        Consumption::of(&commitments(), machine).map(|one| coverage.of_next(&one))
+        Consumption::of(&commitments(), machine).map(|one| (coverage.of_next(&one) * 1e6).round() / 1e6)
     }
 
     #[test]

@@ -76,6 +76,8 @@ pub(crate) struct Operator {
     core_wake: Option<UnixNanos>,
     /// How long a plan takes, and the one that is running with its end.
     plan_time: Duration,
+    /// How long each patch of a pod takes, and when the last one ends. They do not overlap.
+    pod_patches: (Duration, UnixNanos),
     plan: Option<(UnixNanos, Plan)>,
     /// The nodes whose pods are watched for a drain.
     drained_nodes: BTreeSet<String>,
@@ -121,6 +123,7 @@ impl Operator {
             connect_at: Some(now.after(rng.millis(1..=500))),
             core_wake: None,
             plan_time: flags.plan_time,
+            pod_patches: (flags.pod_patch_time, UnixNanos(0)),
             plan: None,
             drained_nodes: BTreeSet::new(),
             rng,
@@ -296,7 +299,13 @@ impl Operator {
         if self.requests_until <= now {
             self.requests_until = now.after(self.rng.millis(2..=40));
         }
-        self.requests.set(self.requests_until, request);
+        let (time, end) = &mut self.pod_patches;
+        if matches!(request, Request::Effect(Effect::Tolerate(_))) && !time.is_zero() {
+            *end = now.max(*end).after(*time);
+            self.requests.set(*end, request);
+        } else {
+            self.requests.set(self.requests_until, request);
+        }
     }
 
     /// Executes a request as the API server would.

@@ -31,6 +31,7 @@ fn every_stored_scenario_has_a_test() {
 }
 
 scenarios! {
+    a_drain_onto_nodes_with_headroom_keeps_its_destinations,
     two_nodes_of_a_spread_workload_do_not_cancel_each_others_replacement,
     a_due_node_does_not_take_the_new_machine_of_another,
     a_node_that_joined_just_before_the_shard_stopped_can_drift,

@@ -103,6 +103,21 @@ fn steered_pods_need_only_the_machines_of_the_first_plan() {
 }
 
 #[test]
+fn every_node_is_steered_although_patches_and_the_scheduler_are_slow() {
+    let mut sim = start(1, true);
+    sim.world.set_flags("simulator", "--pod-patch-time=150ms").unwrap();
+    sim.restart(Process::Operator(0));
+    deploy(&mut sim, 100);
+    sim.until(60, |world| closed_nodes(world) > 0);
+    let planned = creates(&sim);
+    sim.world.set_flags("simulator", "--scheduler-lag=90s").unwrap();
+    sim.wait(60);
+    assert_eq!(closed_nodes(&sim.world), planned);
+    sim.reach(300, "running==100");
+    assert_eq!(creates(&sim), planned);
+}
+
+#[test]
 fn steered_pods_run_without_the_operator_and_their_nodes_open_when_it_returns() {
     for steering_afterwards in [true, false] {
         let mut sim = start(1, true);

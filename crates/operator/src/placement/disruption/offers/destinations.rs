@@ -97,13 +97,20 @@ impl Offers {
                 && context.is_unused(other)
         };
         let is_less_preferred = |other: &NodeState| !as_due && context.is_preferred(&node.name, &other.name);
+        // If the rest of a drain left such a node out, the scheduler would gather the pods on another, and take its headroom.
+        let is_spare_destination = |other: &NodeState| {
+            context.is_spare(other)
+                && self.disruptions.evacuation(&node.name).is_some()
+                && context.table().was_destination(&other.name)
+                && context.due.reason(&other.name).is_none()
+        };
         let stays = |other: &NodeState| {
             let is_excluded = is_for_another(other)
                 || is_less_preferred(other)
                 || (!as_due && context.is_emptying(other) && !targets.contains(&other.name))
                 || (as_due && context.due.reason(&other.name).is_some())
                 || (is_waiting && context.is_unused(other));
-            self.stays(context, other) && !is_excluded
+            (self.stays(context, other) || is_spare_destination(other)) && !is_excluded
         };
         // A destination is kept, so a cloud's node as the destination would outlast the owned nodes that have room.
         if context.types.has_named_provider() {
