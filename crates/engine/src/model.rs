@@ -10,6 +10,7 @@ pub(crate) mod matching;
 pub(crate) mod measure;
 pub(crate) mod place;
 pub(crate) mod policy;
+mod requirement;
 pub(crate) mod resource_vector;
 pub(crate) mod shape;
 pub(crate) mod stats;

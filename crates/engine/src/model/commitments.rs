@@ -4,11 +4,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_types::{
-    CapacityType, Machine, NanoDollars, Operator, Requirement, Resources, UnixNanos, keys, provider,
-};
+use bigfleet_types::{CapacityType, Machine, NanoDollars, Requirement, Resources, UnixNanos, keys, provider};
 
 use super::measure::Measure;
+use super::requirement::meets;
 use super::shape::MachineShape;
 
 /// Capacity that is paid for whether it is used or not, such as Reserved Instances or a Savings Plan.
@@ -49,16 +48,7 @@ impl Commitment {
     }
 
     fn matches<'v>(&self, value: &impl Fn(&str) -> Option<Cow<'v, str>>) -> bool {
-        let is_met = |Requirement { key, operator, values }: &Requirement| {
-            let value = value(key);
-            let is_listed = value.as_deref().is_some_and(|value| values.iter().any(|one| **one == *value));
-            match operator {
-                Operator::In => is_listed,
-                Operator::NotIn => !is_listed,
-                Operator::Exists | Operator::Same => value.is_some(),
-                Operator::DoesNotExist => value.is_none(),
-            }
-        };
+        let is_met = |one: &Requirement| meets(one, value(&one.key).as_deref());
         let is_own = |name: &str| value(keys::PROVIDER).as_deref().unwrap_or(provider::DEFAULT) == name;
         self.provider.as_deref().is_none_or(is_own) && self.requirements.iter().all(is_met)
     }
@@ -270,7 +260,7 @@ impl Coverage {
 
 #[cfg(test)]
 mod tests {
-    use bigfleet_types::{MachineId, MachineState, ResourceName};
+    use bigfleet_types::{MachineId, MachineState, Operator, ResourceName};
 
     use super::*;
 

@@ -8,6 +8,7 @@ use bigfleet_types::{
 use smallvec::SmallVec;
 
 use super::class::{Classes, Traits};
+use super::requirement::{holds, meets};
 use super::symbols::Symbols;
 use crate::base::bits::has;
 use crate::base::hash::KeyedMap;
@@ -23,22 +24,6 @@ pub fn matches(profile: &Profile, machine: &Machine) -> bool {
         .requirements()
         .iter()
         .all(|requirement| meets(requirement, machine.described(&requirement.key).as_deref()))
-}
-
-fn meets(requirement: &Requirement, value: Option<&str>) -> bool {
-    let listed = value.is_some_and(|value| requirement.values.iter().any(|listed| **listed == *value));
-    holds(requirement.operator, requirement.values.is_empty(), value.is_some(), value == Some(""), listed)
-}
-
-/// The truth table of a requirement.
-fn holds(operator: Operator, no_values: bool, present: bool, empty: bool, listed: bool) -> bool {
-    match operator {
-        Operator::In => listed,
-        Operator::NotIn => !listed,
-        Operator::Exists => present,
-        Operator::DoesNotExist => !present,
-        Operator::Same => present && !empty && (no_values || listed),
-    }
 }
 
 #[derive(Debug)]

@@ -161,7 +161,8 @@ fn a_cost_for_each_node_buys_fewer_and_merges_those_that_exist() {
     }
 }
 
-/// Two families in three sizes, of which a commitment covers the dearer one, and three clusters whose demand changes once.
+/// Two families in three sizes, of which a commitment covers the more expensive one, and three clusters whose demand
+/// changes once.
 fn settle_generated_fleet(seed: u64) {
     let mut rng = Rng::new(seed);
     let family = |name: &'static str, cents: u32| {
