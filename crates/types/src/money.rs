@@ -45,6 +45,13 @@ impl NanoDollars {
         self.0
     }
 
+    /// The amount times a factor, rounded to one nano-dollar and saturating. A negative factor gives zero.
+    #[must_use]
+    #[allow(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "the cast saturates")]
+    pub fn scaled(self, factor: f64) -> Self {
+        if factor == 1.0 { self } else { Self::from_nano((self.0 as f64 * factor).round() as i64) }
+    }
+
     /// The amount in dollars, for display and the wire.
     #[must_use]
     #[allow(clippy::cast_precision_loss, reason = "display and wire only; decisions use the integer")]

@@ -139,7 +139,7 @@ fn after_a_start_without_one_provider_its_last_usage_counts_against_the_limit() 
 }
 
 #[test]
-fn a_commitment_at_the_dearer_provider_is_used_first_and_reported() {
+fn a_commitment_at_the_more_expensive_provider_is_used_first_and_reported() {
     let lab = Lab::start();
     let policy = lab.folder.path().join("policy.yaml");
     let commitments = "[{name: deal, provider: default, covers: {cpu: 8}, dollarsPerHour: 4}]";

@@ -45,18 +45,19 @@ pub(crate) fn member(node: Node<'_>) -> Result<Arc<FleetPolicy>, Refused> {
     Ok(whole)
 }
 
+fn provider_name(node: Node<'_>) -> Result<Arc<str>, Refused> {
+    let name = node.text()?;
+    provider::check_name(&name).map_err(|error| Refused::here(format_args!("{} {error}", shown(&name))))?;
+    Ok(name.into())
+}
+
 /// Lists of provider names by cluster.
 pub(crate) fn excluded_providers(node: Node<'_>) -> Result<Arc<ProviderAccess>, Refused> {
     let mut all = ProviderAccess::default();
     each_entry(node, |id, names| {
         let id = ClusterId::parse(id).map_err(|error| Refused::here(format_args!("the id {error}")))?;
         let mut access = ClusterAccess::default();
-        access.excluded = names.each(|_, name| {
-            let name = name.text()?;
-            provider::check_name(&name)
-                .map_err(|error| Refused::here(format_args!("{} {error}", shown(&name))))?;
-            Ok((name.into(), None))
-        })?;
+        access.excluded = names.each(|_, name| Ok((provider_name(name)?, None)))?;
         all.clusters.insert(id, Arc::new(access));
         Ok(())
     })?;

@@ -133,22 +133,7 @@ fn part_of(amount: i64, part: f64) -> i64 {
     (amount as f64 * part).round() as i64
 }
 
-/// A part of a price.
-pub(crate) fn scaled(price: NanoDollars, part: f64) -> NanoDollars {
-    NanoDollars::from_nano(part_of(price.nano(), part))
-}
-
 impl Coverage {
-    /// The coverage of these machines at `now`. Each counts as a host, whatever its state.
-    pub fn of<'m>(
-        commitments: &Arc<[Commitment]>,
-        now: UnixNanos,
-        hosts: impl IntoIterator<Item = &'m Machine>,
-    ) -> Self {
-        let hosts = Vec::from_iter(hosts.into_iter().filter_map(|host| Consumption::of(commitments, host)));
-        Self::new(commitments, now, hosts.iter().map(|host| (host, 1)))
-    }
-
     pub(crate) fn new<'h>(
         commitments: &Arc<[Commitment]>,
         now: UnixNanos,
@@ -237,10 +222,10 @@ impl Coverage {
         let (mut uncovered, mut prepaid) = (1.0, 0_i64);
         for (at, amount) in host.amounts.iter().copied().filter(|(at, _)| self.size(*at) > 0.0) {
             let covered = uncovered * self.covered_part(at);
-            let share = scaled(self.commitments[at].price, covered * amount as f64 / self.size(at));
+            let share = self.commitments[at].price.scaled(covered * amount as f64 / self.size(at));
             (uncovered, prepaid) = (uncovered - covered, prepaid.saturating_add(share.nano()));
         }
-        NanoDollars::from_nano(prepaid.saturating_add(scaled(list, uncovered).nano()))
+        NanoDollars::from_nano(prepaid.saturating_add(list.scaled(uncovered).nano()))
     }
 
     /// The use of each commitment, in the order of the policy.
@@ -252,7 +237,7 @@ impl Coverage {
                 commitment,
                 hosts: own.map(|hosts| hosts.count).sum(),
                 used: part_of(1, self.size(at) - self.unused(at)),
-                waste: scaled(commitment.price, unused),
+                waste: commitment.price.scaled(unused),
             }
         })
     }
@@ -285,8 +270,13 @@ mod tests {
         [reserved, plan].into()
     }
 
+    fn coverage(hosts: &[Machine], now: i64) -> Coverage {
+        let hosts = Vec::from_iter(hosts.iter().filter_map(|host| Consumption::of(&commitments(), host)));
+        Coverage::new(&commitments(), UnixNanos(now), hosts.iter().map(|host| (host, 1)))
+    }
+
     fn next(hosts: &[Machine], now: i64, machine: &Machine) -> Option<f64> {
-        let coverage = Coverage::of(&commitments(), UnixNanos(now), hosts);
+        let coverage = coverage(hosts, now);
         Consumption::of(&commitments(), machine).map(|one| (coverage.of_next(&one) * 1e6).round() / 1e6)
     }
 
@@ -308,7 +298,7 @@ mod tests {
     #[test]
     fn the_hosts_and_the_waste_add_up_to_the_bill() {
         for (hosts, dollars) in [(vec![host("m", 5)], 10), (vec![host("m", 16), host("c", 4)], 15)] {
-            let coverage = Coverage::of(&commitments(), UnixNanos(0), &hosts);
+            let coverage = coverage(&hosts, 0);
             let billed = hosts.iter().map(|host| coverage.billed(host));
             let sum: i64 = billed.chain(coverage.uses().map(|one| one.waste)).map(NanoDollars::nano).sum();
             assert!((sum - dollars * DOLLAR).abs() < 10, "{sum}");

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use bigfleet_engine::fleet_policy::{Commitment, Measure};
 use bigfleet_input::{Node, Refused, shown};
 use bigfleet_types::{
-    Operator, Requirement, ResourceName, Rounding, UnixNanos, is_resource_name, keys, provider,
+    Operator, Requirement, ResourceName, Rounding, UnixNanos, is_resource_name, keys,
 };
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 
-use super::members;
+use super::{members, provider_name};
 use crate::input::values::{amount, price, requirement};
 
 const MAX_NAME_BYTES: usize = 63;
@@ -37,12 +37,7 @@ fn commitment(node: Node<'_>) -> Result<Commitment, Refused> {
     let mut object = members(node)?;
     let (name, covers) = (object.take("name", name), object.take("covers", covers));
     let requirements = object.take("requirements", |node| node.each(|_, node| condition(node)));
-    let provider = object.take("provider", |node| {
-        let name = node.text()?;
-        provider::check_name(&name)
-            .map_err(|error| Refused::here(format_args!("{} {error}", shown(&name))))?;
-        Ok(name.into())
-    });
+    let provider = object.take("provider", provider_name);
     let (price, until) = (object.take("dollarsPerHour", price), object.take("until", until));
     object.finish()?;
     let name = name.ok_or_else(|| Refused::at("name", "is missing; write a name for reports"))?;

@@ -19,15 +19,10 @@ impl Default for Adjustment {
     }
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "the cast saturates")]
-fn scaled(list: NanoDollars, factor: f64) -> NanoDollars {
-    if factor == 1.0 { list } else { NanoDollars::from_nano((list.nano() as f64 * factor).round() as i64) }
-}
-
 impl Adjustment {
     /// What the machine adds to the fleet's bill, without the node cost.
     pub(crate) fn marginal(self, list: NanoDollars) -> NanoDollars {
-        scaled(list, self.marginal)
+        list.scaled(self.marginal)
     }
 
     /// The price in decisions.
@@ -37,7 +32,7 @@ impl Adjustment {
 
     /// The price in reports.
     pub(crate) fn billed(self, list: NanoDollars) -> NanoDollars {
-        scaled(list, self.billed)
+        list.scaled(self.billed)
     }
 }
 
