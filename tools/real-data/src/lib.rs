@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 
 /// The extended resource of the pods' GPUs.
 pub const GPU: &str = "nvidia.com/gpu";
+const TRACE: &str = include_str!("../data/alibaba-2023-pods.csv");
 
 /// An EC2 instance type.
 #[derive(Debug, Clone, Deserialize)]
@@ -85,6 +86,19 @@ impl Pod {
     }
 }
 
+/// A pod of the production trace.
+#[derive(Debug, Clone, Copy)]
+pub struct Lifetime {
+    /// Its requests.
+    pub pod: Pod,
+    /// Whether the trace gives it the class of batch work.
+    pub is_best_effort: bool,
+    /// In seconds since the trace began.
+    pub created: u64,
+    /// In the same seconds.
+    pub deleted: u64,
+}
+
 /// Where pods come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source {
@@ -127,7 +141,7 @@ pub fn pods(source: Source, count: usize, seed: u64) -> Vec<Pod> {
             (0..count).map(|_| all[index(&all)]).collect()
         }
         Source::Cpu | Source::Gpu => {
-            let mut all: Vec<Pod> = rows(include_str!("../data/alibaba-2023-pods.csv"));
+            let mut all: Vec<Pod> = rows(TRACE);
             all.retain(|pod| source == Source::Gpu || pod.gpus == 0);
             all.iter().copied().cycle().skip(index(&all)).take(count).collect()
         }
@@ -137,6 +151,18 @@ pub fn pods(source: Source, count: usize, seed: u64) -> Vec<Pod> {
             parts.into_iter().flat_map(|(source, count)| pods(source, count, seed)).collect()
         }
     }
+}
+
+/// Every pod of the production trace, in the order of their arrival.
+#[must_use]
+pub fn lifetimes() -> Vec<Lifetime> {
+    let lifetime = |(millicores, mib, gpus, class, created, deleted): (_, _, _, String, _, _)| Lifetime {
+        pod: Pod { millicores, mib, gpus },
+        is_best_effort: class == "BE",
+        created,
+        deleted,
+    };
+    rows(TRACE).into_iter().map(lifetime).collect()
 }
 
 /// The number of pods of each shape in [`pods`].
@@ -156,6 +182,7 @@ mod tests {
         let spot = offerings().into_iter().filter(|one| one.capacity_type == "spot").count();
         assert_eq!((offerings().len(), spot), (2228, 883));
         assert_eq!(pods(Source::Gpu, 8152, 1).iter().filter(|pod| pod.gpus > 0).count(), 7064);
+        assert_eq!(lifetimes().len(), 8152);
         assert_eq!(rows::<Pod>(include_str!("../data/boutique-services.csv")).len(), 12);
     }
 }
