@@ -53,6 +53,7 @@ pub use model::event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purp
 pub use model::matching::matches;
 pub use model::policy::{Policy, VictimPolicy};
 pub use model::stats::{DecisionStats, Phase};
+pub use pack::plan_machines;
 pub use preempt::VictimRank;
 pub use report::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,

@@ -11,6 +11,7 @@ mod cluster;
 mod companions;
 mod cost;
 mod domains;
+mod estimate;
 mod gang;
 mod groups;
 mod job;
@@ -33,5 +34,6 @@ mod tier;
 mod tiers;
 
 pub(crate) use self::cache::PlanCache;
+pub use self::estimate::plan_machines;
 pub(crate) use self::packer::{Packer, Preempted, VictimList};
 pub(crate) use self::result::{Footprint, Machines, Packed};

@@ -100,7 +100,9 @@ impl Attempt<'_> {
         let withheld = self.withhold_forbidden(availability, plan_cache, (job, pods), &usable);
         let mut inventory = Inventory::default();
         for (kind, source) in usable.iter().map(|(kind, at)| (*kind, &self.sources[*at])) {
-            tiers::stock(&mut inventory, &job.catalog, (source.tier, kind), source.free);
+            // A host that exists is no better than a new one if it takes the others over their common limit.
+            let tier = if job.shares_limit() { source.tier.max(Tier::Speculative) } else { source.tier };
+            tiers::stock(&mut inventory, &job.catalog, (tier, kind), source.free);
         }
         let plan = tiers::plan(plan_cache, &job.catalog, &inventory, pods);
         self.take_planned(availability, offers, (number, &plan, usable), |unit| (number, job, unit));

@@ -20,7 +20,6 @@ use super::shared_supply::SharedSupply;
 use crate::base::index::{ClassIx, KeyIx, ProfileIx, RowIx};
 use crate::demand::Row;
 use crate::fleet_policy::is_elastic;
-use crate::model::commitments::scaled;
 use crate::model::cost::acquire_key;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::model::step::RowHandle;
@@ -205,19 +204,34 @@ impl<'a> Job<'a> {
 
     /// What a machine of a matching class costs it, if only a part of the list price is paid.
     pub(super) fn cost(&self, pass: &Pass<'_>, class: ClassIx, part: f64) -> Cost {
-        let discount = scaled(pass.fleet.classes.get(class).price, 1.0 - part);
+        let discount = pass.fleet.classes.get(class).price.scaled(1.0 - part);
         self.kind(class)
             .map(|kind| self.catalog.kind(kind).cost.repriced(-discount.nano()))
             .unwrap_or_default()
     }
 
-    /// Whether that cost is within the row's limit.
-    pub(super) fn may_pay(&self, pass: &Pass<'_>, class: ClassIx, part: f64) -> bool {
+    /// Whether its limit is for the mean of its machines, so that they may differ in size.
+    pub(super) fn shares_limit(&self) -> bool {
+        self.is_replacement() && self.demand.atomic && !self.demand.headroom && !self.shares_domain()
+    }
+
+    fn units(&self) -> i64 {
+        let units = self.demand.units.iter().fold(0, |sum: u64, unit| sum.saturating_add(unit.count));
+        i64::try_from(units.max(1)).unwrap_or(i64::MAX)
+    }
+
+    /// Whether the row's limit allows this cost for one machine, or for all if it [is shared](Self::shares_limit).
+    pub(super) fn is_within_limit(&self, pass: &Pass<'_>, cost: Cost) -> bool {
         let Some(limit) = self.demand.max_effective_cost else { return true };
+        let limit = limit.nano() - self.overstated.get_or_init(|| self.overstated_saving(pass));
+        limit >= 0 && cost.is_within(limit.saturating_mul(if self.shares_limit() { self.units() } else { 1 }))
+    }
+
+    /// Whether its limit allows a machine of a matching class, if only a part of the list price is paid.
+    pub(super) fn may_pay(&self, pass: &Pass<'_>, class: ClassIx, part: f64) -> bool {
         // An operator that names no machine knows only list prices. It would replace a covered node by its like for ever.
         let part = if self.demand.replaces.is_empty() { 1.0 } else { part };
-        let limit = limit.nano() - self.overstated.get_or_init(|| self.overstated_saving(pass));
-        limit >= 0 && self.cost(pass, class, part).is_within(limit)
+        !self.is_replacement() || self.is_within_limit(pass, self.cost(pass, class, part))
     }
 
     /// By how much the operator has overstated what each new machine saves, in nano-dollars an hour. Another cluster may
@@ -228,11 +242,9 @@ impl<'a> Job<'a> {
             let class = pass.fleet.classes.get(pass.fleet.class(slot));
             class.traits.consumption.as_ref()?;
             let part = pass.budgets.savings(pass.fleet, pass.demand).of(pass.fleet, slot);
-            Some((assumed.nano() - scaled(class.price, part).nano()).max(0))
+            Some((assumed.nano() - class.price.scaled(part).nano()).max(0))
         };
-        let sum = self.demand.replaces.iter().filter_map(overstated).fold(0, i64::saturating_add);
-        let machines = self.demand.units.iter().fold(0, |sum: u64, unit| sum.saturating_add(unit.count));
-        sum / i64::try_from(machines.max(1)).unwrap_or(i64::MAX)
+        self.demand.replaces.iter().filter_map(overstated).fold(0, i64::saturating_add) / self.units()
     }
 
     /// Whether it is packed whole or not at all.

@@ -7,6 +7,7 @@
 use std::cmp::Reverse;
 
 use super::attempt::Attempt;
+use super::bin::Bin;
 use super::cache::PlanCache;
 use super::cost::{Cost, rounded};
 use super::job::Job;
@@ -78,18 +79,38 @@ impl Attempt<'_> {
 
     /// The rank of an attempt that continues this one.
     fn rank(&self, pass: &Pass<'_>, job: &Job<'_>, attempt: &Self, left: &Pods) -> Rank {
-        let (new, mut coverage) = (&attempt.bins[self.bins.len()..], self.allowance.coverage().cloned());
+        let new = &attempt.bins[self.bins.len()..];
+        let bill = self.bill(pass, job, new.iter().filter(|bin| bin.tier == Tier::Speculative));
+        (job.catalog.worth(left), new.iter().filter(|bin| bin.tier > Tier::Speculative).count(), bill)
+    }
+
+    /// What the machines of some further bins add to the fleet's bill.
+    fn bill<'b>(&self, pass: &Pass<'_>, job: &Job<'_>, bins: impl Iterator<Item = &'b Bin> + Clone) -> Cost {
+        let host = |bin: &Bin| pass.fleet.classes.get(bin.class).traits.consumption.as_ref();
+        let mut coverage = self.allowance.coverage().cloned();
+        if let Some(coverage) = &mut coverage {
+            let existing = bins.clone().filter(|bin| bin.tier != Tier::Speculative);
+            existing.filter_map(host).for_each(|host| coverage.count(host, -1));
+        }
         let mut bill = Cost::default();
-        for bin in new.iter().filter(|bin| bin.tier == Tier::Speculative) {
-            let host = pass.fleet.classes.get(bin.class).traits.consumption.as_ref();
-            let part = coverage.as_mut().zip(host).map_or(1.0, |(coverage, host)| {
+        for bin in bins {
+            let part = coverage.as_mut().zip(host(bin)).map_or(1.0, |(coverage, host)| {
                 let part = coverage.of_next(host);
                 coverage.count(host, 1);
                 part
             });
             bill = bill + job.cost(pass, bin.class, part);
         }
-        (job.catalog.worth(left), new.iter().filter(|bin| bin.tier > Tier::Speculative).count(), bill)
+        bill
+    }
+
+    /// Whether the machines that `attempt` has added to this one for a job are within their common limit. Those that
+    /// have been bought for it already are not given up.
+    pub(super) fn keeps_shared_limit(&self, pass: &Pass<'_>, job: &Job<'_>, attempt: &Self) -> bool {
+        let new = &attempt.bins[self.bins.len()..];
+        let mut ranks = attempt.ranks[self.ranks.len()..].iter();
+        new.iter().all(|bin| (bin.tier, ranks.next()) == (Tier::Joining, Some(&0)))
+            || job.is_within_limit(pass, self.bill(pass, job, new.iter()))
     }
 
     /// The indices and kinds of the slots that the job may buy next, and of which the commitments cover a number that

@@ -70,6 +70,7 @@ fn substitutes(pass: &Pass<'_>, job: &Job<'_>, planned: usize, counts: &mut Coun
         if is_similar(planned, kind)
             && is_spot(pass, class)
             && job.may_pay(pass, class, 1.0)
+            && !job.shares_limit()
             && let Some(pool) = fleet.pools.find(class, PlaceIx::SPECULATIVE)
             && let Some(first) = fleet.pools.get(pool).members().first()
         {

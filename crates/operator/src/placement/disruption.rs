@@ -24,6 +24,7 @@ mod node_marks;
 mod obstacle;
 mod offers;
 pub(crate) mod protection;
+mod packing;
 mod purchase;
 mod record;
 mod relocation;

@@ -6,6 +6,7 @@ pub(super) mod attempts;
 mod claims;
 mod deadlines;
 pub(super) mod destinations;
+mod drains;
 pub(super) mod explanation;
 mod gangs;
 pub(super) mod losses;

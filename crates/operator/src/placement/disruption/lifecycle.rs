@@ -27,6 +27,7 @@ use super::evictions::{Ended, Evictions};
 use super::holds::Harm;
 use super::obstacle::Obstacle;
 use super::offers::Offers;
+use super::packing::Packings;
 use super::purchase::{Answer, Purchase};
 use super::record::{Disruption, Move, Stage};
 use super::replacement_request::ReplacementRequest;
@@ -42,6 +43,7 @@ use crate::placement::scheduling::simulation::Simulation;
 pub(super) struct Lifecycle {
     pub(super) offers: Offers,
     pub(super) evictions: Evictions,
+    pub(super) packings: Packings,
     /// Whether something has ended that may have kept other nodes from being removed.
     pub(super) needs_scan: bool,
     turns: u64,

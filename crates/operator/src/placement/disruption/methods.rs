@@ -11,14 +11,15 @@ mod returning;
 
 use super::method::Method;
 
-/// In the order in which they run: the nodes that must go, then the least disruptive.
+/// In the order in which they run: the nodes that must go, then the least disruptive. A merge comes before cheaper
+/// machines for single nodes, because it leaves fewer nodes.
 pub(super) static METHODS: &[&dyn Method] = &[
     &repair::Repair,
     &emptiness::Emptiness,
     &renewal::Renewal,
     &consolidation::Consolidation,
     &returning::Returning,
-    &cheaper::Cheaper,
     &merging::Merging,
+    &cheaper::Cheaper,
     &finishing::Finishing,
 ];

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::chance::Seeded;
-use bigfleet_types::{is_extended, keys};
+use bigfleet_types::keys;
 
 use super::context::DisruptionContext;
 use super::obstacle::Obstacle;
@@ -20,14 +20,13 @@ use crate::placement::provisioning::assign::by_size;
 use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
-use crate::placement::scheduling::topology::{is_follower, repel};
+use crate::placement::scheduling::topology::is_follower;
 
 /// How many random placements must succeed before a scale-down that has failed is tried again.
 const RANDOM_PLACEMENTS: u64 = 32;
-/// How many nodes a node selector is tested on to order the evictions, so that a scan does not grow with the cluster.
-const SAMPLED_NODES: usize = 32;
 
-/// The pods of a node that need capacity elsewhere, in eviction order. Followers come after their anchors.
+/// The pods of a node that need capacity elsewhere, in eviction order: those with the fewest possible nodes first, and then
+/// the largest. Followers come after their anchors.
 ///
 /// Terminating pods that their `StatefulSet` will recreate are included, because that happens only once they are gone. Other
 /// controllers have already created the replacement.
@@ -35,76 +34,32 @@ pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec
     let pods = cluster.workload_pods(node).filter(|pod| !has_successor(cluster, pod));
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || cluster.awaits_successor(pod)).collect();
-    let mut constraints = BTreeMap::new();
+    // A pod that has a node for each of the others cannot lose all of them, so counting stops there.
+    let (most, mut counts) = (pods.len(), BTreeMap::new());
+    let is_mixed = pods.iter().any(|pod| pod.template.id != pods[0].template.id);
     pods.sort_by_cached_key(|pod| {
-        let follows = is_follower(cluster, &pod.pod.spec);
-        // A volume usually leaves a pod the fewest destinations, and a node selector fewer than a spread over
-        // zones, and that fewer than one over hosts.
         let spec = &pod.pod.spec;
-        let (is_free, is_restricted) = *constraints.entry(pod.template.id).or_insert_with(|| {
-            (runs_anywhere(pod) && !is_repelled(cluster, spec), excludes_nodes(cluster, spec))
-        });
-        let by_host = spec.spread.iter().all(|spread| spread.topology_key == keys::HOSTNAME);
-        let freedom = (is_free, spec.claims.is_empty(), !is_restricted, by_host, spec.spread.is_empty());
+        let count = || if is_mixed { possible_nodes(cluster, node, pod, most) } else { 0 };
+        let possible = *counts.entry(pod.template.id).or_insert_with(count);
         let size = Reverse((spec.requests.get("cpu"), spec.requests.get("memory")));
-        (pod.pod.operator_itself, follows, size, freedom, by_size(pod))
+        (pod.pod.operator_itself, is_follower(cluster, spec), possible, size, by_size(pod))
     });
-    // A small pod that goes first may take the only room for a large one, so devices decide the order only if they must.
-    let devices_first =
-        |pod: &&PodState| (pod.pod.operator_itself, is_follower(cluster, &pod.pod.spec), !needs_device(pod));
-    if pods.iter().any(|pod| needs_device(pod))
-        && !pods.is_sorted_by_key(devices_first)
-        && !fit_in_order(cluster, node, &pods)
-    {
-        pods.sort_by_cached_key(devices_first);
-    }
     pods
 }
 
-/// Whether a pod needs a resource that only some nodes have.
-fn needs_device(pod: &PodState) -> bool {
-    let is_special = |name: &str| is_extended(name) || name.starts_with("hugepages-");
-    pod.pod.spec.resource_claims || pod.pod.spec.requests.iter().any(|(name, _)| is_special(name.as_str()))
+/// How many other nodes fit a pod of `node` now, up to `most`.
+fn possible_nodes(cluster: &Cluster, node: &NodeState, pod: &PodState, most: usize) -> usize {
+    let mut simulation = Simulation::new(cluster);
+    simulation.vacated.insert(&node.name);
+    let search = Search::new(&simulation, &pod.template, cluster.replacement_size(pod));
+    search.map_or(0, |mut search| search.count_destinations(&simulation, most))
 }
 
-/// Whether the pods of a node fit on the other nodes in use, both when each goes to the fullest and to the emptiest.
-fn fit_in_order(cluster: &Cluster, node: &NodeState, pods: &[&PodState]) -> bool {
-    let is_in_use = |other: &NodeState| cluster.workload_pods(other).next().is_some();
-    [PlacementStrategy::Fullest, PlacementStrategy::Emptiest].into_iter().all(|strategy| {
-        let mut simulation = Simulation::new(cluster);
-        simulation.vacated.insert(&node.name);
-        pods.chunk_by(|a, b| a.template.id == b.template.id).all(|replicas| {
-            let size = cluster.replacement_size(replicas[0]);
-            Search::new(&simulation, &replicas[0].template, size).is_ok_and(|mut search| {
-                replicas.iter().all(|_| match strategy {
-                    PlacementStrategy::Fullest => search.place(&mut simulation, &is_in_use).is_some(),
-                    _ => search.place_like_scheduler(&mut simulation, &is_in_use, None).is_some(),
-                })
-            })
-        })
-    })
-}
-
-/// Whether the anti-affinity of another pod keeps this one off its node.
-fn is_repelled(cluster: &Cluster, spec: &PodSpec) -> bool {
-    cluster.templates.repelling(spec).iter().any(|other| repel(cluster, spec, &other.template.spec))
-}
-
-/// Whether a pod's node selector rules out a node. One that every node meets, such as the operating system, does not.
-fn excludes_nodes(cluster: &Cluster, spec: &PodSpec) -> bool {
-    let mut nodes = cluster.nodes.values().filter_map(|node| node.object.as_deref()).take(SAMPLED_NODES);
-    selects_nodes(spec) && nodes.any(|node| !matching::selects_node(spec, node))
-}
-
-fn selects_nodes(spec: &PodSpec) -> bool {
-    !spec.node_selector.is_empty() || spec.node_terms.is_some()
-}
-
-/// Whether a pod has no placement constraints. It moves after constrained pods of the same size, so that it
-/// does not take their only destination.
+/// Whether a pod has no placement constraints.
 pub(super) fn runs_anywhere(pod: &PodState) -> bool {
     let spec = &pod.pod.spec;
-    !selects_nodes(spec)
+    spec.node_selector.is_empty()
+        && spec.node_terms.is_none()
         && spec.claims.is_empty()
         && !spec.resource_claims
         && spec.host_ports.is_empty()

@@ -9,7 +9,7 @@ use super::context::DisruptionContext;
 use super::holds::{Demand, Scope};
 use super::protection::has_failed_before;
 use super::relocation::pods_to_move;
-use super::split::{largest, split};
+use super::split::split;
 use crate::io::NodeTerm;
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
@@ -36,7 +36,7 @@ const GROUP: &str = "replacement";
 pub(super) enum Purpose {
     /// To replace one node at half its effective cost or less.
     HalfCost,
-    /// To replace up to four nodes by up to four machines, at a saving that pays for the evictions.
+    /// To replace some nodes by any machines, at a saving that pays for the evictions.
     Merge,
     /// To replace one node in a pool of a higher weight.
     Return,
@@ -88,12 +88,43 @@ pub(super) struct Load<'a> {
 }
 
 impl<'a> Load<'a> {
+    /// The pods of one node, divided evenly among some machines.
     pub(super) fn of(
         context: DisruptionContext<'a>,
-        nodes: Vec<&'a NodeState>,
+        node: &'a NodeState,
         purpose: Purpose,
         limit: NanoDollars,
         machines: usize,
+    ) -> Self {
+        let divide = |pods: &[(&PodState, &NodeState)], size: &Resources| {
+            if machines == 1 {
+                return vec![size.clone()];
+            }
+            let sizes = pods.iter().map(|(pod, _)| total_size(context.cluster, context.types, [*pod].into_iter()));
+            split(Vec::from_iter(sizes).iter(), size, machines)
+        };
+        Self::divided(context, vec![node], (purpose, limit), divide)
+    }
+
+    /// The pods of some nodes, given by the machine that each is planned for.
+    pub(super) fn merged(
+        context: DisruptionContext<'a>,
+        nodes: Vec<&'a NodeState>,
+        limit: NanoDollars,
+        machines: impl Iterator<Item = Vec<&'a PodState>>,
+    ) -> Self {
+        let mut parts =
+            Vec::from_iter(machines.map(|pods| total_size(context.cluster, context.types, pods.into_iter())));
+        parts.sort_by_cached_key(|part| Vec::from_iter(part.iter().map(|(name, amount)| (name.clone(), amount))));
+        Self::divided(context, nodes, (Purpose::Merge, limit), |_, _| parts)
+    }
+
+    /// `divide` gets the pods and their total size, and returns the size on each machine.
+    fn divided(
+        context: DisruptionContext<'a>,
+        nodes: Vec<&'a NodeState>,
+        (purpose, limit): (Purpose, NanoDollars),
+        divide: impl FnOnce(&[(&PodState, &NodeState)], &Resources) -> Vec<Resources>,
     ) -> Self {
         let cluster = context.cluster;
         let of_node = |node: &&'a NodeState| {
@@ -104,16 +135,7 @@ impl<'a> Load<'a> {
             nodes.iter().flat_map(|node| context.headroom(&node.name).into_iter().map(|pod| (pod, *node))),
         );
         let mut size = total_size(cluster, context.types, pods.iter().map(|(pod, _)| *pod));
-        let mut parts = if machines > 1 {
-            let sizes = Vec::from_iter(
-                pods.iter().map(|(pod, _)| total_size(cluster, context.types, [*pod].into_iter())),
-            );
-            let parts = split(sizes.iter(), &size, machines);
-            // The scheduler does not know the parts. A due node asks for them as they are, because nothing limits its cost.
-            if purpose == Purpose::Merge { vec![largest(&parts); parts.len()] } else { parts }
-        } else {
-            vec![size.clone()]
-        };
+        let mut parts = divide(&pods, &size);
         // A recurring Job will prefer a new machine, because it is empty, and must leave room for the pods.
         let between_runs = nodes.iter().filter(|node| !purpose.reason().is_due() && !cluster.has_job(node));
         for job in between_runs.filter_map(|node| node.jobs.recurring(context.now)) {

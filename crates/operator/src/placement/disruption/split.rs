@@ -33,11 +33,6 @@ pub(super) fn split<'r>(
     parts.into_iter().map(resources).collect()
 }
 
-/// The size that holds any of the parts.
-pub(super) fn largest(parts: &[Resources]) -> Resources {
-    parts.iter().fold(Resources::EMPTY, |most, part| most.max(part))
-}
-
 #[cfg(test)]
 mod tests {
     use bigfleet_types::ResourceName;

@@ -30,6 +30,9 @@ const MAX_BINDINGS: usize = 100_000;
 /// A map keyed by node name.
 pub(crate) type ByNode<T> = BTreeMap<Arc<str>, T>;
 
+/// Nodes by their free amount of one of [`INDEXED`] and their name, each with its free amounts of both.
+type RoomIndex = BTreeMap<(i64, Arc<str>), [i64; 2]>;
+
 /// A pod that the scheduler has bound since the last plan.
 #[derive(Debug)]
 pub(crate) struct Bound {
@@ -62,7 +65,7 @@ pub(crate) struct Cluster {
     pub(crate) templates: Templates,
     pub(crate) nodes: BTreeMap<Arc<str>, NodeState>,
     /// Schedulable nodes with a free `pods` slot, by their free amount of each of [`INDEXED`].
-    pub(crate) room: [BTreeSet<(i64, Arc<str>)>; 2],
+    pub(crate) room: [RoomIndex; 2],
     /// Nodes that changed since [`Self::settle`].
     edited: BTreeSet<Arc<str>>,
     /// The names of the nodes by label key and value.
@@ -90,10 +93,12 @@ pub(crate) struct Cluster {
     pub(crate) misannotated: BTreeSet<Uid>,
     /// When the scheduler last bound a pod that it had marked Unschedulable.
     pub(crate) last_retry_bound: Option<UnixNanos>,
+    /// When a workload pod last began to leave a node that someone else has cordoned.
+    pub(crate) last_drained: Option<UnixNanos>,
 }
 
 /// Updates a node's entries in the indexes of free capacity.
-fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
+fn reindex(indexes: &mut [RoomIndex; 2], node: &mut NodeState) {
     let room = node.room();
     let before = std::mem::replace(&mut node.indexed, room);
     for (at, index) in indexes.iter_mut().enumerate().filter(|_| before != room) {
@@ -101,7 +106,7 @@ fn reindex(indexes: &mut [BTreeSet<(i64, Arc<str>)>; 2], node: &mut NodeState) {
         if let Some(before) = before {
             index.remove(&entry(before));
         }
-        index.extend(room.map(entry));
+        index.extend(room.map(|room| (entry(room), room)));
     }
 }
 
@@ -193,6 +198,10 @@ impl Cluster {
         self.terminating.remove(uid);
         self.occupy(&mut state, false);
         if let Some(name) = &state.pod.node {
+            let was_running = state.must_leave() && state.pod.deletion.is_none() && !state.template.runs_once();
+            if was_running && self.nodes.get(name).is_some_and(NodeState::is_cordoned_by_others) {
+                self.last_drained = Some(now);
+            }
             self.edit_node(name, |node| {
                 node.pods.remove(uid);
                 node.record_change(now, &state.template);

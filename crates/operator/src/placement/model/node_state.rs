@@ -11,6 +11,7 @@ use super::objects::NodeStatus;
 use super::recent_jobs::RecentJobs;
 use super::templates::{PODS, Template};
 use crate::io::{Node, Uid};
+use crate::node_annotations::is_our_cordon;
 
 /// The resources by which nodes with room are indexed.
 pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];
@@ -55,6 +56,10 @@ impl NodeState {
     pub(super) fn room(&self) -> Option<[i64; 2]> {
         let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
         takes_pods.then(|| INDEXED.map(|resource| self.free.get(resource)))
+    }
+
+    pub(crate) fn is_cordoned_by_others(&self) -> bool {
+        self.object.as_deref().is_some_and(|node| node.unschedulable && !is_our_cordon(node))
     }
 
     pub(crate) fn label(&self, key: &str) -> Option<&str> {

@@ -241,15 +241,25 @@ impl Prices {
         self.is_complete && !affordable.any(|offering| offering.size[0] >= cpu && offering.size[1] >= memory)
     }
 
-    /// What a load would cost in an hour, in billionths of a dollar, if any fraction of a machine could be bought.
-    pub(crate) fn fractional_cost(&self, load: &Resources) -> i128 {
-        let amounts = INDEXED.map(|name| i128::from(load.get(name)));
-        let cost = |offering: &Arc<Offering>| {
-            let share = |at: usize| {
-                i128::from(offering.cost.0.nano()) * amounts[at] / i128::from(offering.size[at].max(1))
+    /// The resources and hourly effective cost of the available offerings that no other one beats in both, the cheapest
+    /// first.
+    pub(crate) fn unbeaten(
+        &self,
+        penalty: PenaltyBucket,
+        capacity_type: Option<&str>,
+    ) -> Vec<(&Resources, NanoDollars)> {
+        let wanted = self.available().filter(|one| capacity_type.is_none_or(|own| own == one.capacity_type));
+        let mut all = Vec::from_iter(wanted.filter_map(|one| Some((&**one, effective_cost(one.cost, penalty)?))));
+        all.sort_by_key(|(_, cost)| *cost);
+        let mut kept: Vec<(&Offering, NanoDollars)> = Vec::new();
+        for (own, cost) in all {
+            let beats = |(other, _): &(&Offering, _)| {
+                other.size[0] >= own.size[0] && other.size[1] >= own.size[1] && other.resources.covers(&own.resources)
             };
-            share(0).max(share(1))
-        };
-        self.available().map(cost).min().unwrap_or(0)
+            if !kept.iter().rev().any(beats) {
+                kept.push((own, cost));
+            }
+        }
+        kept.into_iter().map(|(one, cost)| (&one.resources, cost)).collect()
     }
 }

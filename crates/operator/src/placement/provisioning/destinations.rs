@@ -6,6 +6,7 @@ use bigfleet_types::{MachineId, Resources, UnixNanos};
 use hashbrown::HashMap;
 
 use super::assign::{Outcome, Outcomes};
+use super::drains::RoomAhead;
 use crate::io::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::listing::UnitKey;
@@ -30,6 +31,7 @@ pub(crate) struct Destinations {
     pods: HashMap<Uid, Record>,
     /// The pod that is listed with room for others, and that room. One at a time, which limits the waste.
     padded: Option<(Uid, Resources)>,
+    ahead: Option<RoomAhead>,
 }
 
 impl Destinations {
@@ -54,7 +56,17 @@ impl Destinations {
 
     /// The room to ask for beyond a pod's requests.
     pub(crate) fn padding(&self, pod: &str) -> Option<&Resources> {
-        self.padded.as_ref().filter(|(uid, _)| &**uid == pod).map(|(_, room)| room)
+        let ahead = self.ahead.as_ref().filter(|ahead| *ahead.pod == *pod && !ahead.room.is_empty());
+        let padded = self.padded.as_ref().filter(|(uid, _)| &**uid == pod);
+        padded.map(|(_, room)| room).or(ahead.map(|ahead| &ahead.room))
+    }
+
+    /// Finds the room that is bought for the rest of someone else's drain.
+    pub(crate) fn follow_drain(&mut self, now: UnixNanos, cluster: &Cluster, outcomes: &Outcomes<'_>) {
+        let kept = self.ahead.take().and_then(|ahead| ahead.updated(cluster));
+        let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
+        let unserved = waiting.filter(|pod| self.machine(&pod.pod.uid).is_none());
+        self.ahead = kept.or_else(|| RoomAhead::new(now, cluster, unserved));
     }
 
     /// Divides the machines of the shard's verdicts among the listed pods. A pod keeps its machine while that has room

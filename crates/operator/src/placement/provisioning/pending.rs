@@ -122,6 +122,7 @@ impl Pending {
         self.record_purchase_results(inputs, orders, &outcomes);
         self.record_losses(now, cluster, machines, &outcomes);
         self.destinations.find_losses(cluster, machines, &outcomes);
+        self.destinations.follow_drain(now, cluster, &outcomes);
         self.order_machines(simulation, inputs, gangs, orders, &mut outcomes);
 
         assign::record(simulation, table, &outcomes, nominations);

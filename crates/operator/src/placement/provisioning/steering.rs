@@ -1,7 +1,8 @@
 //! Makes the scheduler follow the shard's plan. A new node registers with a taint that only its planned pods tolerate,
 //! and the taint is removed once they are bound.
 //!
-//! A node gets the taint only after its pods have their tolerations, so they run even if the operator then dies.
+//! A node gets the taint only after its pods have their tolerations, so they run even if the operator then dies. If its
+//! provider does not pass on the bootstrap data, the operator sets the taint as soon as the Node appears.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -73,6 +74,8 @@ pub(crate) struct Steering {
     /// When a steered pod last stopped waiting.
     last_bound: UnixNanos,
     closed: ByNode<Closed>,
+    /// The machines with planned pods whose node has had the taint, or a patch for it.
+    tainted: BTreeSet<MachineId>,
     /// As of the last plan, for the machines that have planned pods.
     machines: BTreeMap<MachineId, Steer>,
     /// How many nodes were opened, by cause.
@@ -118,6 +121,11 @@ impl Steering {
 
     pub(crate) fn tolerates(&self, pod: &Uid, machine: &MachineId) -> bool {
         self.tolerated.get(pod).is_some_and(|values| values.contains(&value_of(machine)))
+    }
+
+    /// Whether the last tolerations could not be written, so that the scheduler will not follow a plan.
+    pub(crate) fn is_failing(&self) -> bool {
+        self.is_failing
     }
 
     pub(crate) fn is_closed(&self, node: &str) -> bool {
@@ -193,6 +201,7 @@ impl Steering {
                 effects.push(Effect::Tolerate(PodToleration { uid, namespace, name, value }));
             }
         }
+        self.close_new_nodes(cluster, machines, effects);
         for (name, closed) in &mut self.closed {
             let Some((node, object)) = cluster.node(name) else { continue };
             if !machines.is_joining(name) && object.ready {
@@ -212,6 +221,28 @@ impl Steering {
                     node,
                     uid,
                     ends_steering: true,
+                    ..NodePatch::default()
+                }));
+            }
+        }
+    }
+
+    /// Sets the taint, once, on the joining nodes that have registered without it and have no pod yet.
+    fn close_new_nodes(&mut self, cluster: &Cluster, machines: &Machines, effects: &mut Vec<Effect>) {
+        self.tainted.retain(|id| machines.is_coming(id));
+        for (id, steer) in &self.machines {
+            let name = machines.all.get(id).and_then(|machine| machine.node.as_deref());
+            if let Some((node, object)) = name.and_then(|name| cluster.node(name))
+                && let Steer::Yes(value) = steer
+                && machines.is_joining(&node.name)
+                && self.tainted.insert(id.clone())
+                && !self.is_closed(&node.name)
+                && !cluster.has_workload(node)
+            {
+                effects.push(Effect::PatchNode(NodePatch {
+                    node: object.name.clone(),
+                    uid: object.uid.clone(),
+                    added_taints: vec![(STEERING_TAINT.to_owned(), value.clone(), "NoSchedule".to_owned())],
                     ..NodePatch::default()
                 }));
             }

@@ -52,7 +52,7 @@ impl Placement {
             }
         });
         rows.needs.append(&mut parts);
-        if self.config.steering {
+        if self.config.steering && !self.steering.is_failing() {
             rows.needs.iter_mut().for_each(|need| need.steered = !need.units.is_empty());
         }
         rows

@@ -1,6 +1,6 @@
 //! Finds nodes for pods within a scheduling simulation.
 
-use std::collections::{BTreeSet, btree_set};
+use std::collections::{BTreeSet, btree_map};
 use std::sync::Arc;
 
 use bigfleet_types::Resources;
@@ -26,7 +26,9 @@ pub(crate) struct Search<'a> {
     pub(crate) devices: DeviceNeeds<'a>,
     attachments: BTreeSet<Attachment<'a>>,
     /// The nodes with enough of each indexed resource. A node that fits is in both, so the shorter range ends the search.
-    ranges: [btree_set::Range<'a, (i64, Arc<str>)>; 2],
+    ranges: [btree_map::Range<'a, (i64, Arc<str>), [i64; 2]>; 2],
+    /// Its amounts of [`INDEXED`].
+    indexed: [i64; 2],
     seen: HashSet<&'a str>,
     /// Visited nodes that may still fit a pod.
     open: Vec<&'a NodeState>,
@@ -67,6 +69,7 @@ impl<'a> Search<'a> {
             attachments: cluster.storage.attachments([&*template.spec]),
             topology: Topology::new(simulation, &template.spec),
             ranges: [0, 1].map(|at| cluster.room[at].range((size.get(INDEXED[at]), Arc::from(""))..)),
+            indexed: INDEXED.map(|name| size.get(name)),
             size,
             seen: HashSet::new(),
             open: Vec::new(),
@@ -127,11 +130,23 @@ impl<'a> Search<'a> {
         usable: &impl Fn(&NodeState) -> bool,
     ) -> Vec<&'a NodeState> {
         while self.scan_next_nodes(simulation, usable).is_some() {}
+        self.open.iter().copied().filter(|node| self.fits(simulation, node)).collect()
+    }
+
+    /// How many nodes fit one more pod, up to `most`. The search must be new.
+    pub(crate) fn count_destinations(&mut self, simulation: &Simulation<'a>, most: usize) -> usize {
+        let mut count = 0;
+        while count < most && self.scan_next_nodes(simulation, &|_| true).is_some() {
+            count += self.open.iter().filter(|node| self.fits(simulation, node)).count();
+            self.open.clear();
+        }
+        count.min(most)
+    }
+
+    /// Whether a visited node fits one more pod.
+    fn fits(&self, simulation: &Simulation<'a>, node: &'a NodeState) -> bool {
         let is_allowed = |object: &Node| !self.topology.excludes(object) && self.topology.allows(object);
-        let fits = |node: &&NodeState| {
-            self.has_room(simulation, node) && node.object.as_deref().is_some_and(is_allowed)
-        };
-        self.open.iter().copied().filter(fits).collect()
+        self.has_room(simulation, node) && node.object.as_deref().is_some_and(is_allowed)
     }
 
     /// Puts one pod at a site, whether or not it fits.
@@ -219,11 +234,11 @@ impl<'a> Search<'a> {
         usable: &impl Fn(&NodeState) -> bool,
     ) -> Option<()> {
         let [by_cpu, by_memory] = &mut self.ranges;
-        for (_, name) in [by_cpu.next()?, by_memory.next()?] {
-            let Some((node, object)) = simulation.cluster.node(name) else { continue };
-            // Cheapest test first. In a scan for removable nodes, earlier candidates have filled most of these.
-            if node.free.covers(self.devices.size_on(node, &self.size).as_ref().unwrap_or(&self.size))
+        for ((_, name), free) in [by_cpu.next()?, by_memory.next()?] {
+            // In a scan for removable nodes, earlier candidates have filled most of these, so the node is looked up last.
+            if simulation.has_indexed_room(name, *free, self.indexed)
                 && self.seen.insert(name)
+                && let Some((node, object)) = simulation.cluster.node(name)
                 && self.has_room(simulation, node)
                 && self.may_use(simulation, object)
                 && usable(node)

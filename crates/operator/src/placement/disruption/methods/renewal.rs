@@ -51,7 +51,7 @@ fn request<'a>(planner: &mut Planner<'a, '_>, node: &'a NodeState, reason: Reaso
         Reverse((is_needed, pool.spec.weight, is_own(pool)))
     };
     builders.sort_by_key(|builder| builder.pool.map(rank));
-    let load = |machines| Load::of(context, vec![node], Purpose::Due(reason), ANY_COST, machines);
+    let load = |machines| Load::of(context, node, Purpose::Due(reason), ANY_COST, machines);
     let whole = load(1);
     for builder in builders {
         let (mut result, mut machines) = (planner.request(builder, &whole), 1);

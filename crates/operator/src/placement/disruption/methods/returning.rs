@@ -43,7 +43,7 @@ fn load_in<'a>(planner: &Planner<'a, '_>, pool: &PoolState, node: &'a NodeState)
     let (context, mut machines) = (planner.context, 1);
     let daemons = context.cluster.per_node_requests(node);
     loop {
-        let load = Load::of(context, vec![node], Purpose::Return, ANY_COST, machines);
+        let load = Load::of(context, node, Purpose::Return, ANY_COST, machines);
         if !planner.statuses.has_room(pool, load.parts.len(), &load.demand.size) {
             return None;
         }

@@ -1,0 +1,207 @@
+//! The nodes that may be merged, and what new machines for their pods may cost.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, is_extended, keys};
+
+use crate::placement::disruption::context::DisruptionContext;
+use crate::placement::disruption::relocation::{pods_to_move, runs_anywhere};
+use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
+use crate::placement::model::machines::Machine;
+use crate::placement::model::matching::{ports_conflict, selects_by};
+use crate::placement::model::objects::PodSpec;
+use crate::placement::model::templates::{PODS, is_exclusive};
+use crate::placement::scheduling::preferences::{self, Rule};
+use crate::placement::scheduling::requirements::RequirementBuilder;
+use crate::placement::scheduling::simulation::Simulation;
+use crate::placement::scheduling::topology::repel;
+
+/// The most nodes of one merge.
+const MAX_NODES: usize = 32;
+/// A saving counts for at least this long,
+const SHORTEST_PAYBACK: Duration = Duration::from_hours(4);
+/// and at most for a month.
+const LONGEST_PAYBACK: Duration = Duration::from_hours(730);
+/// The old nodes count as paid for this long beside the new ones.
+const OVERLAP: Duration = Duration::from_mins(15);
+/// A merge saves at least this part of its nodes' cost. It is more than a purchase may add to spread spot machines.
+const LEAST_SAVING_DIVISOR: i128 = 16;
+/// From this many replicas, an eviction takes at most 2 % of a workload and counts as half the `evictionCost`.
+const MANY_REPLICAS: u32 = 50;
+const HALF_DOLLAR: i128 = 500_000_000;
+
+/// The offerings that are worth planning with, each with its hourly effective cost.
+type Menu<'a> = Vec<(&'a Resources, NanoDollars)>;
+/// A pool, the interruption penalty of some pods, and the capacity type that they need.
+type MenuKey<'a> = (Option<&'a str>, PenaltyBucket, Option<&'a str>);
+
+/// The menus of one scan.
+pub(super) struct Menus<'a> {
+    builder: RequirementBuilder<'a>,
+    known: BTreeMap<MenuKey<'a>, Menu<'a>>,
+}
+
+impl<'a> Menus<'a> {
+    pub(super) fn new(builder: RequirementBuilder<'a>) -> Self {
+        Self { builder, known: BTreeMap::new() }
+    }
+
+    pub(super) fn get(&mut self, key @ (pool, penalty, capacity_type): MenuKey<'a>) -> &Menu<'a> {
+        self.known.entry(key).or_insert_with(|| self.builder.prices(pool).unbeaten(penalty, capacity_type))
+    }
+
+    /// What a load would cost in an hour, in billionths of a dollar, if any fraction of one machine could be bought.
+    pub(super) fn fractional_cost(&mut self, key: MenuKey<'a>, load: &Resources) -> Option<i64> {
+        let cost = |(size, cost): &(&Resources, NanoDollars)| {
+            let amounts = load.iter().filter(|(name, _)| name.as_str() != PODS);
+            let shares = amounts.map(|(name, amount)| amount as f64 / size.get(name.as_str()) as f64);
+            Some(shares.fold(0.0, f64::max)).filter(|share| share.is_finite()).map(|share| cost.scaled(share).nano())
+        };
+        self.get(key).iter().filter_map(cost).min()
+    }
+}
+
+/// The amounts that decide which machine holds a pod. Providers declare no others.
+pub(super) fn planned(size: &Resources) -> Resources {
+    let is_planned = |name: &str| INDEXED.contains(&name) || name == PODS || is_extended(name);
+    if size.iter().all(|(name, _)| is_planned(name.as_str())) {
+        return size.clone();
+    }
+    let amounts = size.iter().filter(|(name, _)| is_planned(name.as_str()));
+    Resources::from_amounts(amounts.map(|(name, amount)| (name.clone(), amount)))
+}
+
+/// For how long the saving of a node's replacement counts. A node is expected to stay for as long again as it has, so
+/// pods are evicted once keeping it has cost as much. One that was taken over was not chosen for its pods at all.
+fn payback(context: DisruptionContext<'_>, node: &NodeState, machine: &Machine) -> Duration {
+    let ran_before = |pod: &PodState| pod.pod.started.is_some_and(|at| at < machine.bound_at);
+    if node.status.created < machine.bound_at && context.cluster.workload_pods(node).any(ran_before) {
+        return LONGEST_PAYBACK;
+    }
+    context.now.since(machine.bound_at).clamp(SHORTEST_PAYBACK, LONGEST_PAYBACK)
+}
+
+/// What the eviction of a pod costs, in billionths of a dollar; `None` if that is infinite.
+fn eviction_cost(context: DisruptionContext<'_>, node: &NodeState, pod: &PodState) -> Option<i128> {
+    let penalties = context.cluster.requests.penalties(&pod.pod);
+    let half_dollars = penalties.interruption.half_dollars()? + penalties.reclamation.half_dollars()?;
+    let divisor = if context.cluster.workloads.replicas(pod.workload()).live >= MANY_REPLICAS { 2 } else { 1 };
+    let base = context.policy(&node.name).eviction_cost.nano() / divisor;
+    Some(i128::from(base) + i128::from(half_dollars) * HALF_DOLLAR)
+}
+
+/// A node that could be merged. Costs are hourly effective costs, in billionths of a dollar.
+pub(super) struct Member<'a> {
+    pub(super) node: &'a NodeState,
+    pub(super) pool: Option<&'a str>,
+    pub(super) penalty: PenaltyBucket,
+    /// Its capacity type, if a pod may depend on that.
+    pub(super) capacity_type: Option<&'a str>,
+    /// Of its pods and its headroom.
+    pub(super) load: Resources,
+    /// What its DaemonSets and its kubelet take.
+    pub(super) overhead: Resources,
+    /// The most that its part of the new machines may cost.
+    pub(super) limit: i64,
+    /// An estimate of the least that it can cost.
+    pub(super) floor: i64,
+    /// Whether one machine of half its cost holds its pods, so that it is replaced in any case.
+    pub(super) is_oversized: bool,
+    /// In the order of their eviction. This and the next fields are set only in the [`shortlist`].
+    pub(super) pods: Vec<&'a PodState>,
+    /// The preferences that keep its pods apart from others.
+    preferences: Vec<Rule<'a>>,
+    /// Its zone, if a pod may depend on that.
+    zone: Option<&'a str>,
+}
+
+impl<'a> Member<'a> {
+    /// `None` unless the node costs more than its load is worth.
+    fn of(context: DisruptionContext<'a>, menus: &mut Menus<'a>, node: &'a NodeState) -> Option<Self> {
+        let (cluster, (_, machine)) = (context.cluster, context.machines.of_node(&node.name)?);
+        let (ending, pods): (Vec<_>, Vec<_>) = cluster.workload_pods(node).partition(|pod| pod.pod.deletion.is_some());
+        // The node would be paid beside the new machine until such a pod has ended, and its room may then suffice.
+        if ending.iter().any(|pod| pod.occupies) || pods.is_empty() {
+            return None;
+        }
+        let all = pods.iter().copied().chain(context.headroom(&node.name));
+        let load = planned(&all.fold(Resources::EMPTY, |sum, pod| sum.add(&cluster.replacement_size(pod))));
+        let (pool, penalty) = (context.pool(&node.name), context.penalties(node).interruption);
+        let capacity_type = (machine.label(keys::CAPACITY_TYPE))
+            .filter(|_| pods.iter().any(|pod| selects_by(&pod.pod.spec, keys::CAPACITY_TYPE)));
+        let cost = context.cost(&node.name, penalty)?.nano();
+        let floor = menus.fractional_cost((pool, penalty, capacity_type), &load).filter(|floor| *floor < cost)?;
+
+        let taken = machine.resources.saturating_sub(&node.status.allocatable).add(&cluster.per_node_requests(node));
+        let taken = taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()) || name.as_str() == PODS);
+        let overhead = Resources::from_amounts(taken.map(|(name, amount)| (name.clone(), amount)));
+        let alone = menus.builder.prices(pool).cheapest(&load.add(&overhead), penalty, capacity_type);
+        let halved = alone.map(NanoDollars::nano).filter(|alone| *alone <= cost / 2);
+
+        let evictions = pods.iter().map(|pod| eviction_cost(context, node, pod)).sum::<Option<i128>>()?;
+        let once = evictions * 3600 + i128::from(cost) * i128::from(OVERLAP.as_secs());
+        let saving = once / i128::from(payback(context, node, machine).as_secs());
+        let saving = saving.max(i128::from(cost) / LEAST_SAVING_DIVISOR);
+        // A limit that is far below zero must not overflow the sum of a set.
+        let limit = i64::try_from((i128::from(cost) - saving - 1).max(i128::from(i64::MIN) / 64)).ok()?;
+        Some(Self {
+            node,
+            pool,
+            penalty,
+            capacity_type,
+            load,
+            overhead,
+            limit: halved.map_or(limit, |halved| halved.max(limit)),
+            floor,
+            is_oversized: halved.is_some(),
+            pods: Vec::new(),
+            preferences: Vec::new(),
+            zone: None,
+        })
+    }
+
+    fn complete(&mut self, context: DisruptionContext<'a>) {
+        let (cluster, node) = (context.cluster, self.node);
+        self.pods = pods_to_move(cluster, node);
+        let has_preferences = |spec: &&PodSpec| context.keeps_preferences(node) && spec.has_preferences();
+        let specs = self.pods.iter().map(|pod| &*pod.pod.spec).filter(has_preferences);
+        let rules = specs.flat_map(|spec| preferences::rules(&Simulation::new(cluster), spec, node));
+        self.preferences = rules.filter(Rule::separates).collect();
+        let zone = context.machines.of_node(&node.name).and_then(|(_, machine)| machine.label(keys::ZONE));
+        self.zone = zone.filter(|_| !self.pods.iter().all(|pod| runs_anywhere(pod)));
+        self.pods.extend(context.headroom(&node.name));
+    }
+
+    /// Whether the pods of both can run on one machine, as far as that is known without a simulation.
+    pub(super) fn goes_with(&self, context: DisruptionContext<'_>, other: &Self) -> bool {
+        let agree =
+            |one: Option<&str>, other: Option<&str>| one.zip(other).is_none_or(|(one, other)| one == other);
+        self.pool == other.pool
+            && agree(self.zone, other.zone)
+            && agree(self.capacity_type, other.capacity_type)
+            && !self.excludes(context, other)
+            && !other.excludes(context, self)
+    }
+
+    fn excludes(&self, context: DisruptionContext<'_>, other: &Self) -> bool {
+        let others = || other.pods.iter().map(|pod| &*pod.pod.spec);
+        let mut exclusive = self.pods.iter().map(|pod| &*pod.pod.spec).filter(|spec| is_exclusive(spec));
+        self.preferences.iter().any(|rule| others().any(|other| rule.counts(context.cluster, other)))
+            || exclusive.any(|own| others().any(|other| ports_conflict(own, other) || repel(context.cluster, own, other)))
+    }
+}
+
+/// The nodes that may gain most, in that order.
+pub(super) fn shortlist<'a>(
+    context: DisruptionContext<'a>,
+    menus: &mut Menus<'a>,
+    nodes: impl Iterator<Item = &'a NodeState>,
+) -> Vec<Member<'a>> {
+    let mut members = Vec::from_iter(nodes.filter_map(|node| Member::of(context, menus, node)));
+    members.sort_by_key(|member| Reverse(member.limit - member.floor));
+    members.truncate(MAX_NODES);
+    members.iter_mut().for_each(|member| member.complete(context));
+    members
+}
