@@ -16,8 +16,8 @@ image:
 # so that an upgrade changes nothing; docs/install.md says how to switch.
 podDemand: false
 # Keeps each new node for the pods that it was bought for, which lowers the bill and their wait. It lets the operator add
-# tolerations to pods. See docs/steering.md.
-steering: false
+# tolerations to pods. "auto" is true if rbac.create is, except in aggregate mode. See docs/steering.md.
+steering: auto
 # What new machines boot with. See docs/joining.md.
 bootstrap:
   # kubeadm, k3s, eks, cluster-api or karpenter: uses the shipped template. The first two mint tokens in that distribution's group.

@@ -1,12 +1,17 @@
 {{/* The default CapacityPool and the flag --pools. All templates here take $. */}}
 
-{{/* Not empty if the operator's settings allow pools. */}}
-{{- define "bigfleet.allowsPools" -}}
+{{/* The operator's extra arguments and environment variables, as words. */}}
+{{- define "bigfleet.extraSettings" -}}
 {{- $settings := .Values.extraArgs | default list }}
 {{- range (include "bigfleet.podValues" (list . "bigfleet-operator" .Values) | fromJson).extraEnv }}
   {{- $settings = append $settings (print .name "=" .value) }}
 {{- end }}
-{{- $forbids := regexMatch "(?i)(rollup.mode=aggregate|[-_]pools=off)" (join " " $settings) }}
+{{- join " " $settings }}
+{{- end }}
+
+{{/* Not empty if the operator's settings allow pools. */}}
+{{- define "bigfleet.allowsPools" -}}
+{{- $forbids := regexMatch "(?i)(rollup.mode=aggregate|[-_]pools=off)" (include "bigfleet.extraSettings" .) }}
 {{- if not (or $forbids (has (toString .Values.pools) (list "off" "false"))) }}yes{{ end }}
 {{- end }}
 

@@ -49,7 +49,7 @@ subjects:
 {{- range $container.env }}{{ if .value }}{{ $literal = append $literal . }}{{ end }}{{ end }}
 {{- $args := list "clean-up" (print "--namespace=" $namespace) }}
 {{- /* Helm waits five minutes for a hook. */}}
-{{- if .Values.steering }}{{ $args = append $args "--wait=3m" }}{{ end }}
+{{- if include "bigfleet.steers" . }}{{ $args = append $args "--wait=3m" }}{{ end }}
 {{- $_ := set $container "env" $literal }}
 {{- $_ := set $container "args" $args }}
 {{- /* Every node may have one of the marks that it removes. */}}

@@ -35,7 +35,7 @@ spec:
             {{- with include "bigfleet.poolMode" . }}
             - --pools={{ . }}
             {{- end }}
-            {{- if .Values.steering }}
+            {{- if include "bigfleet.steers" . }}
             - --steering=true
             {{- end }}
             {{- if .Values.capacityBuffers }}

@@ -123,7 +123,7 @@ rules:
     resources: [deployments]
     verbs: [get, patch]
   {{- end }}
-  {{- if .Values.steering }}
+  {{- if include "bigfleet.steers" . }}
   # An admission policy limits this to tolerations.
   - apiGroups: [""]
     resources: [pods]

@@ -1,6 +1,6 @@
 {{- if include "bigfleet.enabled" . }}
 {{- /* RBAC cannot limit a patch to some fields, and a pod's image can be patched too. */}}
-{{- if and .Values.rbac.create .Values.steering }}
+{{- if and .Values.rbac.create (include "bigfleet.steers" .) }}
 {{- $it := list $ "bigfleet-operator" }}
 {{- $name := print (include "bigfleet.name" $it) "-steering" }}
 apiVersion: admissionregistration.k8s.io/v1

@@ -100,7 +100,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 fn serve(setup: &Setup<'_>, is_check: bool, stopping: &AtomicBool) -> Result<()> {
     println!("Starting the control plane and BigFleet ...");
     let mut bed = Testbed::new(setup, &["trial"], &catalogue()?, OPERATOR_RIGHTS)?;
-    bed.start(&[["shard", "--reclaim-cap-fraction=0.5"].map(str::to_owned).to_vec()])?;
+    let rights = workspace::root().join("deploy/rbac/operator-steering.yaml");
+    bed.clusters[0].kubectl().run(&["apply", "-f", &rights.to_string_lossy()])?;
+    let flags = [["shard", "--reclaim-cap-fraction=0.5"], ["operator", "--steering=true"]];
+    bed.start(&flags.map(|line| line.map(str::to_owned).to_vec()))?;
     let ([port], shard) = (free_ports()?, bed.shard.clone());
     let dashboard = format!("127.0.0.1:{port}");
     bed.launch(

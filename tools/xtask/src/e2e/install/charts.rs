@@ -108,7 +108,7 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
     ),
     (
         OPERATOR,
-        "clusterID=a,shardAddress=s:1,steering=true",
+        "clusterID=a,shardAddress=s:1",
         &["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"],
     ),
     (POD_CONTROLLER, "podMonitor.enabled=true", &["PodMonitor", "NetworkPolicy"]),
