@@ -102,6 +102,7 @@ impl World {
             ("provider", "--image") => self.provider.image = value.parse()?,
             ("provider", "--image-for-type") => self.provider.image_type = Some(value.into()),
             ("provider", "--ignore-labels") => self.provider.launches.ignores_labels = value.parse()?,
+            ("provider", "--ignore-taints") => self.provider.launches.ignores_taints = value.parse()?,
             ("provider", "--outdated") => {
                 let slot = self.provider.slot_of(value).context("no machine has this node")?;
                 Arc::make_mut(&mut slot.machine).labels.insert(keys::OUTDATED.into(), "true".into());

@@ -297,6 +297,7 @@ impl Provider {
                 slot.image = if is_affected { self.image } else { Image::Good };
                 (slot.labels, slot.taints) = bootstrap_data(&blob.into_bytes());
                 slot.labels.retain(|_, _| !self.launches.ignores_labels);
+                slot.taints.retain(|_| !self.launches.ignores_taints);
                 let label = || (keys::MACHINE_HASH.to_owned(), keys::machine_hash(id.as_str()));
                 slot.labels.extend(self.has_machine_labels.then(label));
                 let has = |label: &String| {

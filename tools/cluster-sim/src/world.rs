@@ -200,13 +200,17 @@ impl World {
         Ok(())
     }
 
-    /// Runs a `kubectl` command: `scale`, `delete`, `rollout restart`, `cordon`, `uncordon`, `taint`, `annotate` or
+    /// Runs a `kubectl` command: `scale`, `delete`, `rollout restart`, `cordon`, `uncordon`, `drain`, `taint`, `annotate` or
     /// `patch`. Annotating a node with `bigfleet-e2e/kubelet-off` stops its kubelet.
     ///
     /// # Errors
     /// The command is not supported, or its object does not exist.
     pub fn kubectl(&mut self, cluster: usize, command: &str) -> Result<()> {
         self.note(Some(cluster), format!("kubectl {command}"));
+        if command == "delete upcomingnodes --all" {
+            self.sites[cluster].stored.upcoming.clear();
+            return Ok(());
+        }
         let words = shlex::split(command).with_context(|| format!("unbalanced quotes in {command}"))?;
         let result =
             self.sites[cluster].cluster.kubectl(&words.iter().map(String::as_str).collect::<Vec<_>>());

@@ -40,6 +40,14 @@ pub(crate) enum Bench {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
+    /// The bill of simulated days on real data, by cause and beside that of the last release. Fails if it is higher, or
+    /// more pods are evicted.
+    #[command(disable_help_flag = true)]
+    Bill {
+        /// Passed to the simulator; `--help` lists them.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        flags: Vec<String>,
+    },
     /// The cost and the evictions of whole simulated days, beside those of the last release. Fails if either is higher.
     #[command(disable_help_flag = true)]
     Day {
@@ -138,7 +146,8 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         Bench::Fleet { flags } => return load("bigfleet-load", flags),
         Bench::Coordinator { flags } => return load("bigfleet-load-coordinator", flags),
         Bench::Dashboard { flags } => return load("bigfleet-load-dashboard", flags),
-        Bench::Day { flags } => return day(flags),
+        Bench::Bill { flags } => return beside_last_release("bill", flags),
+        Bench::Day { flags } => return beside_last_release("day", flags),
         Bench::Provider(_) => build_executable()?,
         _ => {}
     }
@@ -152,6 +161,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
         | Bench::Fleet { .. }
         | Bench::Coordinator { .. }
         | Bench::Dashboard { .. }
+        | Bench::Bill { .. }
         | Bench::Day { .. } => {}
         Bench::Engine(engine) => {
             command.arg("engine");
@@ -212,18 +222,24 @@ fn compare_instructions(baseline: &mut Command, current: &mut Command) -> Result
     workspace::run(current.args(["instructions", "--file"]).arg(counts.path()))
 }
 
-/// Runs the `day` program, and as its baseline the same source compiled in the last release.
-fn day(flags: &[String]) -> Result<()> {
-    const SOURCE: &str = "tools/cluster-sim/src/bin/day.rs";
-    let mut command = program("bigfleet-cluster-sim", "day");
+/// Runs a program of the simulator, and as its baseline the same source and data compiled in the last release.
+fn beside_last_release(bin: &str, flags: &[String]) -> Result<()> {
+    const FOLDERS: [&str; 3] = ["tools/cluster-sim/src/bin/bill", "tools/real-data/src", "tools/real-data/data"];
+    const DAY: &str = "tools/cluster-sim/src/bin/day.rs";
+    const WITHOUT_BASELINE: [&str; 5] = ["--baseline", "--commitment", "--json", "--help", "-h"];
+    let mut command = program("bigfleet-cluster-sim", bin);
     command.args(flags).current_dir(std::env::current_dir()?);
-    if !flags
-        .iter()
-        .any(|flag| matches!(flag.split('=').next(), Some("--baseline" | "--json" | "--help" | "-h")))
-    {
+    if !flags.iter().filter_map(|flag| flag.split('=').next()).any(|name| WITHOUT_BASELINE.contains(&name)) {
         let root = releases::check_out(releases::LAST)?;
-        std::fs::copy(workspace::root().join(SOURCE), root.join(SOURCE))?;
-        command.arg("--baseline").arg(releases::build_last("bigfleet-cluster-sim", "day", PROFILE)?);
+        std::fs::copy(workspace::root().join(DAY), root.join(DAY))?;
+        for folder in FOLDERS {
+            std::fs::create_dir_all(root.join(folder))?;
+            for file in std::fs::read_dir(workspace::root().join(folder))? {
+                let file = file?;
+                std::fs::copy(file.path(), root.join(folder).join(file.file_name()))?;
+            }
+        }
+        command.arg("--baseline").arg(releases::build_last("bigfleet-cluster-sim", bin, PROFILE)?);
     }
     workspace::run(&mut command)
 }

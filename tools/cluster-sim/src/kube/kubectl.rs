@@ -38,6 +38,17 @@ impl Cluster {
                 *deployment.metadata.generation.get_or_insert(1) += if verb == "undo" { -1 } else { 1 };
                 self.wake_controllers();
             }
+            ["cordon", selector] if flags == ["-l"] => {
+                let (key, value) = selector.split_once('=').context("-l needs KEY=VALUE")?;
+                let selected = self.nodes.iter().filter(|(_, node)| node.label(key) == Some(value));
+                let names = Vec::from_iter(selected.map(|(name, _)| name.clone()));
+                names.iter().try_for_each(|name| self.kubectl(&["cordon", name]))?;
+            }
+            ["drain", node] => {
+                self.kubectl(&["cordon", node])?;
+                let pods = self.pods_on(node).filter(|pod| pod.is_workload()).map(|pod| pod.name().to_owned());
+                Vec::from_iter(pods).iter().for_each(|pod| self.delete_pod(pod, None));
+            }
             [verb @ ("cordon" | "uncordon"), node] => {
                 let cordon = (verb == "cordon").then_some(true);
                 self.edit_existing_node(node, |node| {

@@ -235,8 +235,11 @@ impl Shard {
         if self.ignores_extensions {
             rollup = frames::strip_rollup(rollup);
         }
-        let limits =
-            rollup.needs.iter().filter(|need| !need.headroom).filter_map(|need| need.max_effective_cost);
+        // The machines of an atomic row share their limits.
+        let limits = rollup.needs.iter().filter(|need| !need.headroom).filter_map(|need| {
+            let units = need.units.iter().map(|unit| unit.count).sum::<i64>();
+            Some(need.max_effective_cost? * if need.atomic { units as f64 } else { 1.0 })
+        });
         self.replacement_limits.insert(session.cluster, limits.reduce(f64::max));
         if let Some(report) = &rollup.node_report {
             let reasons = ["its new machine has not joined yet", "a cheaper machine for its pods has been"];

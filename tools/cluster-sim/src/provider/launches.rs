@@ -12,6 +12,8 @@ use crate::time::seconds;
 pub(crate) struct Launches {
     /// Whether hosts join without the labels of their bootstrap data, as with Cluster API.
     pub(crate) ignores_labels: bool,
+    /// Whether they join without its taints, as through Karpenter.
+    pub(crate) ignores_taints: bool,
     /// The instance types whose launches fail, and are not reported as refused.
     pub(crate) failing: BTreeSet<Arc<str>>,
     /// While set, all spot launches are refused for this reason.

@@ -32,6 +32,7 @@ mod property;
 mod provisioning_requests;
 mod replacement;
 mod restarts;
+mod savings;
 mod scale_down;
 mod scale_up;
 mod shutdown;

@@ -103,6 +103,18 @@ fn steered_pods_need_only_the_machines_of_the_first_plan() {
 }
 
 #[test]
+fn the_operator_closes_the_nodes_of_a_provider_that_drops_the_taint() {
+    let mut sim = start(1, true);
+    sim.world.set_flags("provider", "--ignore-taints=true").unwrap();
+    deploy(&mut sim, 100);
+    sim.until(60, |world| closed_nodes(world) > 0);
+    let planned = creates(&sim);
+    sim.reach(30, "running==100");
+    sim.until(5, |world| closed_nodes(world) == 0);
+    assert_eq!(creates(&sim), planned);
+}
+
+#[test]
 fn every_node_is_steered_although_patches_and_the_scheduler_are_slow() {
     let mut sim = start(1, true);
     sim.world.set_flags("simulator", "--pod-patch-time=150ms").unwrap();

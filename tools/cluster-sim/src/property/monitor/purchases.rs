@@ -11,13 +11,11 @@ use crate::provider::Slot;
 use crate::world::World;
 
 impl Monitor {
-    /// Whether a node of the cluster is due or in a pool of lower weight, or four of them cost a fifteenth more than a machine
+    /// Whether a node of the cluster is due or in a pool of lower weight, or all of them cost a fifteenth more than a machine
     /// of this price.
     fn may_replace(&self, world: &World, at: usize, machine: &str, price: f64) -> bool {
         let others = || world.provider.bound_to(at).filter(|other| other.machine.id.as_str() != machine);
-        let mut prices: Vec<f64> = others().map(|other| other.class.price_per_hour).collect();
-        prices.sort_by(|one, other| other.total_cmp(one));
-        prices.iter().take(4).sum::<f64>() * 15.0 / 16.0 > price
+        others().map(|other| other.class.price_per_hour).sum::<f64>() * 15.0 / 16.0 > price
             || others().filter_map(Slot::node).any(|node| self.renewals.may_be_due(&node))
             || world
                 .provider
