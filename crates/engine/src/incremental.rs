@@ -23,7 +23,9 @@ use crate::pack::PlanCache;
 use crate::pass::SupplyCache;
 use crate::reclaim::{Candidates, Excess, Holds};
 use crate::report::verdict;
-use crate::state::{AcquisitionRequest, Claim, Claims, ClusterState, PlannedRow, PreemptionSet, Trigger};
+use crate::state::{
+    AcquisitionRequest, Claim, Claims, ClusterState, PlannedRow, PreemptionSet, StandingPlans, Trigger,
+};
 
 /// Everything that outlives a pass. Each field's type says what invalidates it.
 #[derive(Debug, Default)]
@@ -42,6 +44,7 @@ pub(crate) struct IncrementalState {
     pub(crate) claims: Claims,
     pub(crate) supply_cache: SupplyCache,
     pub(crate) plan_cache: PlanCache,
+    pub(crate) standing: StandingPlans,
     pub(crate) satisfied_gangs: SatisfiedGangs,
     pub(crate) holds: Holds,
     pub(crate) excess: Excess,
@@ -109,6 +112,10 @@ impl IncrementalState {
         for Owner { cluster, attribution } in &changes.drains {
             self.cluster_states[cluster.at()].changes.attribution_changed(*attribution);
             self.dirty.push(*cluster);
+        }
+        self.dirty.extend(&changes.reports);
+        if changes.policy {
+            self.dirty.extend(self.standing.clusters(symbols));
         }
         changes.membership_changes.iter().for_each(|change| self.apply_membership_change(change));
 
@@ -197,6 +204,10 @@ impl IncrementalState {
             *version = demand.version(*ix);
             if let Some(verdict) = self.verdicts.edit(RowHandle { cluster, at: *at }) {
                 verdict::update_demand(verdict, row);
+            }
+            // Its cluster's plan may have been standing.
+            if row.mode().is_packed() {
+                self.dirty.push(cluster);
             }
             if !cached_demands[*at as usize].keeps_machines(row) {
                 row_states[*at as usize].triggers = [Trigger::Always; 2];

@@ -7,6 +7,7 @@ mod claims;
 mod cluster;
 mod preemption_set;
 mod request;
+mod standing;
 
 pub(crate) use self::bounds::Deficit;
 pub(crate) use self::change_set::{ChangeSet, Trigger};
@@ -14,3 +15,4 @@ pub(crate) use self::claims::{Claim, Claims, Unclaimed};
 pub(crate) use self::cluster::{ClusterState, PlannedRow};
 pub(crate) use self::preemption_set::PreemptionSet;
 pub(crate) use self::request::{AcquisitionRequest, Shortage};
+pub(crate) use standing::StandingPlans;

@@ -439,6 +439,9 @@ impl Core {
             Some(Payload::AvailableCapacity(update)) => self.on_hint(now, update),
             Some(Payload::PlacementUpdate(update)) => self.on_placement_update(now, update),
             Some(Payload::PriceList(list)) => self.with_placement(|placement| placement.set_prices(list)),
+            Some(Payload::PriceChanges(changes)) => {
+                self.with_placement(|placement| placement.change_prices(&changes))
+            }
             Some(Payload::PriceAdjustments(all)) => {
                 self.with_placement(|placement| placement.adjust_prices(all))
             }

@@ -31,7 +31,7 @@ mod scheduling;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceAdjustments, PriceList};
+use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceAdjustments, PriceChanges, PriceList};
 use bigfleet_types::{MachineId, UnixNanos};
 
 use self::disruption::controller::DisruptionController;
@@ -232,7 +232,15 @@ impl Placement {
     }
 
     pub(crate) fn set_prices(&mut self, list: PriceList) {
-        (self.supply.prices, self.pools.changed) = (Prices::new(list), true);
+        self.use_prices(Prices::new(list));
+    }
+
+    pub(crate) fn change_prices(&mut self, changes: &PriceChanges) {
+        self.use_prices(self.supply.prices.changed(changes));
+    }
+
+    fn use_prices(&mut self, prices: Prices) {
+        (self.supply.prices, self.pools.changed) = (prices, true);
         self.supply.prices.adjust(&self.machines.adjustments);
         self.disruption.holds().end_refusals();
         self.invalidate();

@@ -27,5 +27,6 @@ mod published;
 mod secret;
 pub mod service;
 mod session;
+mod shared_frame;
 pub mod step;
 mod workload_reports;

@@ -1,5 +1,6 @@
 //! The queue of frames for one operator. It has a FIFO lane, which drops nothing, and a coalescing lane, in
-//! which a frame replaces a queued one with the same key.
+//! which a frame replaces a queued one with the same key. Price lists wait beside them, as bytes that all sessions
+//! share.
 //!
 //! The transport pulls from the queue, which is bounded, so an operator that stops reading blocks nothing
 //! else.
@@ -17,6 +18,7 @@ use hashbrown::HashMap;
 use tonic::Status;
 
 use crate::io::Lane;
+use crate::shared_frame::{PriceFrames, SharedFrame};
 
 /// The capacity of the FIFO lane, in frames.
 pub const FIFO_FRAMES: usize = 1024;
@@ -67,6 +69,7 @@ struct Queue {
     /// Keys in order of their oldest waiting frame.
     order: VecDeque<Arc<str>>,
     newest: HashMap<Arc<str>, ShardMessage, RandomState>,
+    prices: PriceFrames,
     end: End,
     /// Since when frames have been queued without one being read.
     stuck_since: Option<Instant>,
@@ -127,6 +130,24 @@ impl Outbox {
         Ok(Pushed::Queued)
     }
 
+    /// Queues prices, instead of any that still wait.
+    pub(crate) fn push_prices(&self, frames: PriceFrames, now: Instant) {
+        let mut queue = held(&self.0);
+        if matches!(queue.end, End::Open) {
+            queue.prices.replace(frames);
+            queue.stuck_since.get_or_insert(now);
+            queue.wake();
+        }
+    }
+
+    /// Takes the next frame with prices. Call it when [`Outgoing`] has no frame, whose waker then covers these too.
+    pub(crate) fn take_prices(&self) -> Option<SharedFrame> {
+        let mut queue = held(&self.0);
+        let frame = queue.prices.pop()?;
+        queue.note_read();
+        Some(frame)
+    }
+
     /// Ends the stream with `status`. Frames that still wait are dropped. Only the first end counts.
     pub fn end(&self, status: Status) {
         let mut queue = held(&self.0);
@@ -147,7 +168,7 @@ impl Outbox {
     #[must_use]
     pub fn depth(&self) -> Depth {
         let queue = held(&self.0);
-        Depth { fifo: queue.fifo.len(), coalescing: queue.newest.len() }
+        Depth { fifo: queue.fifo.len(), coalescing: queue.newest.len() + queue.prices.iter().count() }
     }
 }
 
@@ -172,7 +193,17 @@ impl Queue {
         self.fifo = VecDeque::new();
         self.order = VecDeque::new();
         self.newest = HashMap::with_hasher(self.newest.hasher().clone());
+        self.prices = PriceFrames::default();
         self.stuck_since = None;
+    }
+
+    fn note_read(&mut self) {
+        if self.fifo.is_empty() && self.order.is_empty() && self.prices.iter().next().is_none() {
+            // Thousands of sessions would otherwise each keep room for their largest burst.
+            self.clear();
+        } else {
+            self.stuck_since = Some(Instant::now());
+        }
     }
 
     fn wake(&mut self) {
@@ -188,13 +219,7 @@ impl Stream for Outgoing {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let mut queue = held(&self.0);
         if let Some(frame) = queue.take() {
-            let empty = queue.fifo.is_empty() && queue.order.is_empty();
-            if empty {
-                // Thousands of sessions would otherwise each keep room for their largest burst.
-                queue.clear();
-            } else {
-                queue.stuck_since = Some(Instant::now());
-            }
+            queue.note_read();
             return Poll::Ready(Some(Ok(frame)));
         }
         match std::mem::replace(&mut queue.end, End::Ended) {

@@ -13,8 +13,10 @@
 //! | the shard stops | UNAVAILABLE |
 
 mod message;
+mod planning_budget;
 mod registry;
 mod rollup;
+mod transport;
 mod workloads;
 
 use std::sync::Arc;
@@ -40,6 +42,7 @@ use crate::outbox::{Outbox, Outgoing};
 pub(crate) use message::{Message, Query, ask};
 pub(crate) use registry::Sessions;
 use rollup::Mailbox;
+use transport::WithPrices;
 use workloads::Inbox;
 pub(crate) use workloads::Intake;
 
@@ -83,10 +86,9 @@ impl SessionService {
     }
 
     /// The gRPC service, taking frames of up to `max_frame_bytes`.
-    pub(crate) fn into_server(self, max_frame_bytes: usize) -> ShardServer<Self> {
-        ShardServer::new(self)
-            .max_decoding_message_size(max_frame_bytes)
-            .max_encoding_message_size(bigfleet_net::limits::OPERATOR_FRAME_BYTES)
+    pub(crate) fn into_server(self, max_frame_bytes: usize) -> WithPrices<ShardServer<Self>> {
+        let server = ShardServer::new(self).max_decoding_message_size(max_frame_bytes);
+        WithPrices(server.max_encoding_message_size(bigfleet_net::limits::OPERATOR_FRAME_BYTES))
     }
 }
 
@@ -100,13 +102,15 @@ impl Shard for SessionService {
     ) -> Result<Response<Outgoing>, Status> {
         let (outbox, outgoing) = Outbox::new();
         let (service, connection) = (self.clone(), request.extensions().get::<Connection>().cloned());
+        let mut response = Response::new(outgoing);
+        response.extensions_mut().insert(outbox.clone());
         // Send the response headers at once, because an operator may wait for them before its Hello.
         let serving = async move {
             let end = service.run(request.into_inner(), connection, &outbox).await;
             outbox.end(end);
         };
         tokio::spawn(serving.instrument(self.span.clone()));
-        Ok(Response::new(outgoing))
+        Ok(response)
     }
 }
 
@@ -157,7 +161,7 @@ impl SessionService {
             warned: false,
         };
         let end = tokio::select! {
-            end = reader.run(&mut stream, &ended, &self.decode_budget) => end,
+            end = reader.run(&mut stream, &ended, self) => end,
             never = workloads.serve() => match never {},
         };
         drop(workloads);
@@ -204,9 +208,14 @@ impl Reader<'_> {
         mut self,
         stream: &mut Streaming<OperatorFrame>,
         ended: &CancellationToken,
-        budget: &Arc<Semaphore>,
+        service: &SessionService,
     ) -> Status {
-        let task = self.rollups.clone().serve(self.cluster.clone(), self.inputs.clone(), budget.clone());
+        let task = self.rollups.clone().serve(
+            self.cluster.clone(),
+            self.inputs.clone(),
+            service.decode_budget.clone(),
+            service.sessions.clone(),
+        );
         let _rollups = AbortOnDropHandle::new(tokio::spawn(task.in_current_span()));
         loop {
             let frame = tokio::select! {

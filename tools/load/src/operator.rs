@@ -236,6 +236,7 @@ impl Session {
             Payload::AvailableCapacity(_)
             | Payload::PlacementUpdate(_)
             | Payload::PriceList(_)
+            | Payload::PriceChanges(_)
             | Payload::PriceAdjustments(_) => {}
         }
         Ok(())

@@ -224,7 +224,8 @@ fn compare_instructions(baseline: &mut Command, current: &mut Command) -> Result
 
 /// Runs a program of the simulator, and as its baseline the same source and data compiled in the last release.
 fn beside_last_release(bin: &str, flags: &[String]) -> Result<()> {
-    const FOLDERS: [&str; 3] = ["tools/cluster-sim/src/bin/bill", "tools/real-data/src", "tools/real-data/data"];
+    const FOLDERS: [&str; 3] =
+        ["tools/cluster-sim/src/bin/bill", "tools/real-data/src", "tools/real-data/data"];
     const DAY: &str = "tools/cluster-sim/src/bin/day.rs";
     const WITHOUT_BASELINE: [&str; 5] = ["--baseline", "--commitment", "--json", "--help", "-h"];
     let mut command = program("bigfleet-cluster-sim", bin);

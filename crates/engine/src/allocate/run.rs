@@ -52,7 +52,7 @@ pub(crate) fn run<'a>(
             Reservations::of(pass, packer, &allocation.outcomes)
         };
         // The changes of satisfied rows are reported only once, so they stay in the allocation.
-        keep_open(std::mem::take(&mut allocation.outcomes), carried.again(), &mut clusters);
+        keep_open(std::mem::take(&mut allocation.outcomes), carried.again(), &Set::default(), &mut clusters);
         allocation.unclaimed = Default::default();
         clusters.sort_unstable();
         clusters.dedup();
@@ -138,16 +138,20 @@ fn allocate<'a>(
 
 /// Carries the rows that credit does not cover over to the next pass. A plain row repeats its request. A gang
 /// or a row with units makes its cluster dirty, because its result depends on the free machines and affects
-/// the other rows there.
+/// the other rows there. Rows with units do not if their cluster's plan is `standing`.
 pub(crate) fn keep_open(
     outcomes: Vec<Outcome>,
     Carried { cluster_states, requests, .. }: Carried<'_>,
+    standing: &Set<ClusterIx>,
     dirty: &mut Vec<ClusterIx>,
 ) {
     for Outcome { mut request, local, choice, is_packed, .. } in
         outcomes.into_iter().filter(|outcome| outcome.is_open() || outcome.is_packed)
     {
         let handle = request.handle;
+        if is_packed && standing.contains(&handle.cluster) {
+            continue;
+        }
         if choice.is_some() || is_packed {
             dirty.push(handle.cluster);
         } else {

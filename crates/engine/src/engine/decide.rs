@@ -8,6 +8,7 @@ use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, Need, NeedKey, Un
 
 use super::snapshot_builder::SnapshotBuilder;
 use crate::allocate;
+use crate::base::hash::Set;
 use crate::base::index::ClusterIx;
 use crate::base::sorted::are_distinct;
 use crate::demand::{Demand, FoldTemplates};
@@ -173,7 +174,7 @@ impl Engine {
     /// while it is created and joins, and only a higher priority takes that machine while it is Idle. Without this, each
     /// decision plans from scratch. Returns whether that input has changed.
     pub fn keep_packings(&mut self) -> bool {
-        let is_new = self.kept != self.last.packings;
+        let is_new = !Arc::ptr_eq(&self.kept, &self.last.packings) && self.kept != self.last.packings;
         self.kept = self.last.packings.clone();
         self.fleet.changes.none &= !is_new;
         is_new
@@ -318,12 +319,15 @@ impl Engine {
                 policy,
             );
         }
+        let standing = Set::from_iter(packer.standing(&pass, &packed));
         incremental.plan_cache = packer.into_cache();
         self.stats = DecisionStats { needs: allocation.rows, machines: pass.examined() };
         (incremental.claims, incremental.supply_cache) = pass.into_parts();
         incremental.supply_cache.evict();
-        let (carried, dirty) = incremental.for_allocation();
-        allocate::keep_open(allocation.outcomes, carried, dirty);
+        let (carried, next_dirty) = incremental.for_allocation();
+        allocate::keep_open(allocation.outcomes, carried, &standing, next_dirty);
+        let packings = packed.into_iter().map(|packed| packed.packing);
+        let packings = incremental.standing.merge(&self.last.packings, (&dirty, symbols), packings, standing);
         ended(Phase::Verdicts);
 
         self.stats.machines += incremental.excess.update(
@@ -336,7 +340,6 @@ impl Engine {
         fleet.changes.clear();
         let served = actions.len();
         let (actions, shortfalls) = (actions.into(), shortfalls.into());
-        let packings = packed.into_iter().map(|packed| packed.packing).collect();
         self.last = LastDecision { actions, served, shortfalls, packings, ..LastDecision::default() };
         let decisions = self.repeat(now, ended);
         let explanation = explainer

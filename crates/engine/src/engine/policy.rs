@@ -29,7 +29,7 @@ impl Engine {
     fn policy_changed(&mut self) {
         self.policy_input
             .take_if(|input| input.policy().is_none() && *input.access == ProviderAccess::default());
-        self.fleet.changes.none = false;
+        (self.fleet.changes.none, self.fleet.changes.policy) = (false, true);
     }
 
     /// The fleet policy, if there is one.

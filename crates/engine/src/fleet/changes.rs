@@ -3,7 +3,7 @@
 use bigfleet_types::MachineState;
 
 use super::membership::MembershipChange;
-use crate::base::index::{ClassIx, PoolIx, Slot};
+use crate::base::index::{ClassIx, ClusterIx, PoolIx, Slot};
 use crate::model::attribution::Owner;
 
 /// What changed since the last decision. The lists may contain duplicates.
@@ -23,6 +23,10 @@ pub(crate) struct Changes {
     pub(crate) idle: Vec<Slot>,
     /// Classes that gained their first free machine or lost their last one.
     pub(crate) flipped: Vec<ClassIx>,
+    /// Clusters that report other instance types or pools.
+    pub(crate) reports: Vec<ClusterIx>,
+    /// Whether the fleet policy has changed.
+    pub(crate) policy: bool,
 }
 
 impl Changes {
@@ -44,6 +48,8 @@ impl Changes {
         self.drains.clear();
         self.idle.clear();
         self.flipped.clear();
+        self.reports.clear();
+        self.policy = false;
     }
 
     /// Records that a machine entered or left a state.
@@ -59,6 +65,11 @@ impl Changes {
 
     pub(crate) fn membership(&mut self, change: MembershipChange) {
         self.membership_changes.extend(self.listed.then_some(change));
+    }
+
+    pub(crate) fn report(&mut self, cluster: ClusterIx) {
+        self.none = false;
+        self.reports.extend(self.listed.then_some(cluster));
     }
 
     pub(crate) fn pool(&mut self, pool: PoolIx) {

@@ -30,7 +30,7 @@ impl Fleet {
         let none = NodeReport::default();
         let (old, new) = (before.as_deref().unwrap_or(&none), report.as_deref().unwrap_or(&none));
         if old.types != new.types || old.pools != new.pools || before.is_some() != report.is_some() {
-            self.changes.none = false;
+            self.changes.report(cluster);
         }
         // Machines that are not members yet get their entries when they join.
         if self.membership.of(cluster).is_empty() {

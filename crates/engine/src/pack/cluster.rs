@@ -10,6 +10,7 @@ use super::kept::KeptLoads;
 use super::offer::Offers;
 use super::pools::{PoolTag, PoolTags};
 use super::shared_supply::SharedSupply;
+use super::tier::Tier;
 use crate::base::hash::{KeyedMap, Map, Set};
 use crate::base::index::{AttributionIx, ClusterIx, RowIx, Slot};
 use crate::demand::Mode;
@@ -38,6 +39,8 @@ pub(super) struct Cluster<'a> {
     /// Joining machines that the later row they were acquired for does not need.
     pub(super) surplus: Set<Slot>,
     pub(super) bins: Vec<Bin>,
+    /// Whether some job has looked for machines beyond those that were planned for it.
+    pub(super) has_searched: bool,
     /// The pools of the joining machines, if some row has one.
     pools: Map<AttributionIx, PoolTag>,
 }
@@ -112,6 +115,7 @@ impl<'a> Cluster<'a> {
             replacements,
             surplus: Set::default(),
             bins: Vec::new(),
+            has_searched: false,
         };
         Self { surplus: cluster.find_surplus(&mut shared_supply.plan_cache), ..cluster }
     }
@@ -120,6 +124,13 @@ impl<'a> Cluster<'a> {
     pub(super) fn unmet(&self, leader: usize) -> impl Iterator<Item = RowIx> {
         let jobs = self.members[leader].iter().map(|job| &self.jobs[*job]);
         jobs.filter(|job| !job.is_served() && !job.is_replacement()).map(|job| job.ix)
+    }
+
+    /// Whether every pod is on a joining machine, whatever the other clusters and the free machines are.
+    pub(super) fn is_self_contained(&self) -> bool {
+        !self.has_searched
+            && self.jobs.iter().all(|job| job.is_served() && !job.is_gang() && !job.is_replacement())
+            && self.bins.iter().all(|bin| bin.tier == Tier::Joining)
     }
 
     pub(super) fn pool_of(&self, member: &Member) -> PoolTag {

@@ -23,10 +23,12 @@ pub fn plan_machines(offers: &[(Resources, NanoDollars)], pods: &[(Resources, u6
         cost: Cost::of((0, EffectiveCost::new(*cost, Probability::ZERO, PenaltyBucket::ZERO), 0)),
         offer: dimensions.vector(room),
     }));
-    let shapes = pods.iter().map(|(request, _)| PodShape { request: dimensions.vector(request), limit: u64::MAX });
+    let shapes =
+        pods.iter().map(|(request, _)| PodShape { request: dimensions.vector(request), limit: u64::MAX });
     let catalog = Catalog::new(0, shapes.collect(), true, Arc::new(kinds));
     let counts = Vec::from_iter(pods.iter().map(|(_, count)| *count));
-    let stock = vec![counts.iter().fold(0, |sum: u64, count| sum.saturating_add(*count)); catalog.kind_count()];
+    let stock =
+        vec![counts.iter().fold(0, |sum: u64, count| sum.saturating_add(*count)); catalog.kind_count()];
     let plan = Some(planner::plan(&catalog, &stock, &counts).plan).filter(|plan| plan.unserved() == 0)?;
     let kinds = plan.batches.iter().flat_map(|batch| (0..batch.machines).map(|_| batch.kind));
     kinds.map(|kind| catalog.kinds.numbers.iter().position(|number| *number == kind)).collect()

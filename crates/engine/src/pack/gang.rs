@@ -241,7 +241,9 @@ impl<'a> Cluster<'a> {
         let job = (number, &self.jobs[number]);
         let before = job.1.shares_limit().then(|| attempt.clone());
         let mut left = attempt.pack(availability, &mut self.offers, plan_cache, job, &job.1.left);
-        if let Some(before) = before.filter(|before| !before.keeps_shared_limit(availability.pass, job.1, attempt)) {
+        if let Some(before) =
+            before.filter(|before| !before.keeps_shared_limit(availability.pass, job.1, attempt))
+        {
             *attempt = before;
             return false;
         }

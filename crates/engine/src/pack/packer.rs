@@ -127,6 +127,19 @@ impl<'a> Packer<'a> {
         self.clusters.keys().copied()
     }
 
+    /// The clusters whose plan stands: the next pass would repeat it unless the cluster itself changes. `packed` are the
+    /// results of this pass.
+    pub(crate) fn standing(&self, pass: &Pass<'_>, packed: &[Packed]) -> impl Iterator<Item = ClusterIx> {
+        let is_as_kept = move |cluster: &&[Packed]| {
+            let name = &cluster[0].packing.key.cluster;
+            let kept = self.kept[self.kept.partition_point(|one| one.key.cluster < *name)..].iter();
+            kept.take_while(|one| one.key.cluster == *name).eq(cluster.iter().map(|one| &one.packing))
+        };
+        let by_cluster = packed.chunk_by(|a, b| a.packing.key.cluster == b.packing.key.cluster);
+        let unchanged = by_cluster.filter(is_as_kept).map(|cluster| pass.rows[cluster[0].outcome].cluster);
+        unchanged.filter(|cluster| self.clusters[cluster].is_self_contained())
+    }
+
     /// Ends allocation. Calls `ended` for every row with the index of its outcome, its machines, and the
     /// cluster's machines that its step still has to claim.
     pub(crate) fn finish(

@@ -62,6 +62,7 @@ impl<'a> Cluster<'a> {
         }
         // A steered pod keeps its toleration, so it would have two machines after a move.
         if has_changed && !job.demand.steered {
+            self.has_searched = true;
             let mut again = Attempt { sources: self.own_sources(availability, number, &is_open), ..start };
             let is_unused = |member: &Member| is_open(member) && !places.contains_key(&member.slot);
             kept.sources = self.own_sources(availability, number, is_unused);
@@ -113,6 +114,7 @@ impl<'a> Cluster<'a> {
         }
         let mut placed = Vec::new();
         if job.catalog.is_any_possible(&left) {
+            self.has_searched = true;
             let companions = Companions::of(&self.jobs, number, &left, &mut shared_supply.plan_cache);
             let (catalog, pods) = companions.as_ref().map_or((&job.catalog, &left), Companions::demand);
             let is_useful = |class| job.kind(class).is_some_and(|kind| catalog.holds_any(kind, pods));

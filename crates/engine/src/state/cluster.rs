@@ -34,7 +34,7 @@ impl CachedDemand {
     /// Records the row's new demand. Returns whether it keeps the same machines, provided that no other row
     /// changes.
     pub(crate) fn keeps_machines(&mut self, row: &Row) -> bool {
-        // Rows with units are packed in every pass anyway.
+        // Rows with units are packed in every walk anyway.
         if row.units.is_some() {
             return true;
         }

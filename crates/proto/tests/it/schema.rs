@@ -31,6 +31,8 @@ const OURS: [&str; 41] = [
     "bigfleet.v1alpha1.PendingState",
     "bigfleet.v1alpha1.PlacementUpdate",
     "bigfleet.v1alpha1.PriceAdjustments",
+    "bigfleet.v1alpha1.PriceChange",
+    "bigfleet.v1alpha1.PriceChanges",
     "bigfleet.v1alpha1.PriceList",
     "bigfleet.v1alpha1.PricedOffering",
     "bigfleet.v1alpha1.PoolCount",

@@ -60,8 +60,9 @@ use crate::control::state::{
     ShortfallTracker, Tombstones,
 };
 use crate::convert::count;
-use crate::io::{AuditRecord, CallError, CallId, Input, Output, Published, SessionId};
+use crate::io::{AuditRecord, CallError, CallId, Input, Lane, Output, Published, SessionId};
 use crate::metrics::Metrics;
+use crate::shared_frame::{PriceFrames, SharedFrame};
 
 /// The minimum time between sweeps (hints and gauges of every cluster), per 100 sessions.
 const SWEEP_GAP: Duration = Duration::from_millis(100);
@@ -480,7 +481,21 @@ impl Control {
     /// Takes the pending outputs, in order.
     pub fn drain_outputs(&mut self) -> impl Iterator<Item = Output> + '_ {
         // The buffer goes too: it would stay as large as the burst when all operators connect.
-        std::mem::take(&mut self.effects.outputs).into_iter()
+        let outputs = std::mem::take(&mut self.effects.outputs);
+        let decoded = self.drain_prices().flat_map(|(session, frames)| {
+            let send = move |frame: SharedFrame| Output::Send {
+                session,
+                lane: Lane::Fifo,
+                message: Box::new(frame.decode()),
+            };
+            frames.whole.into_iter().chain(frames.changes).map(send)
+        });
+        outputs.into_iter().chain(decoded)
+    }
+
+    /// Takes the pending price lists in their shared form. [`Self::drain_outputs`] would decode one for each session.
+    pub(crate) fn drain_prices(&mut self) -> impl Iterator<Item = (SessionId, PriceFrames)> + use<> {
+        std::mem::take(&mut self.effects.prices).into_iter()
     }
 
     /// Takes the audit records, in order.

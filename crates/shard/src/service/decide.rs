@@ -160,6 +160,7 @@ impl Shell {
     }
 
     fn execute_all(&self, core: &mut Control) {
+        core.drain_prices().for_each(|(session, frames)| self.sessions.send_prices(session, frames));
         for output in core.drain_outputs().collect::<Vec<_>>() {
             self.execute(output, core);
         }
@@ -223,6 +224,7 @@ impl Shell {
             },
             Output::Audit(record) => self.record(*record, None),
             Output::Publish(published) => {
+                self.sessions.planning().refill();
                 // The old value can be as large as all demand, so another thread frees it.
                 let old = self.published.send_replace(published);
                 self.runtime.spawn_blocking(move || drop(old));

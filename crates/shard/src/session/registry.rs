@@ -11,14 +11,16 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
+use super::planning_budget::PlanningBudget;
 use super::{Message, stopping};
 use crate::control::Refusal;
 use crate::io::{CloseReason, Lane, SessionId};
 use crate::metrics::Metrics;
 use crate::outbox::{Depth, Outbox, Pushed};
+use crate::shared_frame::PriceFrames;
 
 /// Sessions that may be open at once.
-const MAX_SESSIONS: usize = 5_000;
+const MAX_SESSIONS: usize = 8_000;
 /// This many replacements for one cluster within [`FLAP_WINDOW`] indicate two operators with the same cluster
 /// id.
 const FLAPS: usize = 3;
@@ -34,6 +36,7 @@ pub(crate) struct Sessions(Arc<Inner>);
 struct Inner {
     table: Mutex<Table>,
     metrics: Metrics,
+    planning: PlanningBudget,
 }
 
 #[derive(Debug, Default)]
@@ -70,7 +73,7 @@ impl Flaps {
 impl Sessions {
     /// No sessions yet.
     pub(crate) fn new(metrics: Metrics) -> Self {
-        Self(Arc::new(Inner { table: Mutex::default(), metrics }))
+        Self(Arc::new(Inner { table: Mutex::default(), metrics, planning: PlanningBudget::default() }))
     }
 
     /// Makes the stream behind `outbox` the cluster's session, tells the core, and ends the one before. The
@@ -138,6 +141,18 @@ impl Sessions {
                 table.end(session, Status::resource_exhausted(full.to_string()));
             }
         }
+    }
+
+    /// Sends prices, instead of any that the session has not taken yet.
+    pub(crate) fn send_prices(&self, session: SessionId, frames: PriceFrames) {
+        if let Some(open) = self.table().open.get(&session) {
+            open.outbox.push_prices(frames, Instant::now());
+        }
+    }
+
+    /// What limits the new demand that the sessions pass on for one cycle.
+    pub(crate) fn planning(&self) -> &PlanningBudget {
+        &self.0.planning
     }
 
     /// Ends a session as the core asks; nothing when it has ended already.

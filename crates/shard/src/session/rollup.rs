@@ -15,7 +15,8 @@ use bytes::Bytes;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::time::Instant;
 
-use super::{DECODE_BUDGET_KIB, Message};
+use super::planning_budget::PendingRows;
+use super::{DECODE_BUDGET_KIB, Message, Sessions};
 use crate::control::Position;
 
 const SECURITY_LOG_PAUSE: Duration = Duration::from_secs(60);
@@ -74,10 +75,11 @@ impl Mailbox {
         cluster: ClusterId,
         inputs: mpsc::Sender<Message>,
         budget: Arc<Semaphore>,
+        sessions: Sessions,
     ) {
         let mut security_log = LogLimit::every(SECURITY_LOG_PAUSE);
         let mut ingest = Ingest::default();
-        let mut last_report = None;
+        let (mut last_report, mut pending) = (None, PendingRows::default());
         loop {
             let (position, rollup) = self.take().await;
             let heading = Heading::of(&rollup);
@@ -100,6 +102,9 @@ impl Mailbox {
                     // A newer roll-up ends the wait.
                     let _ = tokio::time::timeout_at(next_batch(), self.filled()).await;
                 }
+            }
+            if let Some(work) = update.as_ref().ok().and_then(|update| pending.update(update)) {
+                sessions.planning().admit(work).await;
             }
             if inputs.send(Message::Rollup { position, timestamp_unix_nanos, update }).await.is_err() {
                 return;

@@ -46,7 +46,8 @@ impl Cluster {
             }
             ["drain", node] => {
                 self.kubectl(&["cordon", node])?;
-                let pods = self.pods_on(node).filter(|pod| pod.is_workload()).map(|pod| pod.name().to_owned());
+                let pods =
+                    self.pods_on(node).filter(|pod| pod.is_workload()).map(|pod| pod.name().to_owned());
                 Vec::from_iter(pods).iter().for_each(|pod| self.delete_pod(pod, None));
             }
             [verb @ ("cordon" | "uncordon"), node] => {

@@ -30,7 +30,10 @@ pub(super) fn strip_rollup(rollup: ClusterCapacityNeeds) -> ClusterCapacityNeeds
 
 pub(super) fn strip_answer(mut payload: Payload) -> Option<Payload> {
     match &mut payload {
-        Payload::PlacementUpdate(_) | Payload::PriceList(_) | Payload::PriceAdjustments(_) => return None,
+        Payload::PlacementUpdate(_)
+        | Payload::PriceList(_)
+        | Payload::PriceChanges(_)
+        | Payload::PriceAdjustments(_) => return None,
         Payload::Ack(ack) => (ack.placement, ack.node_evidence, ack.pools) = (false, false, false),
         Payload::ReclaimInstruction(instruction) => {
             (instruction.proposal, instruction.awaits_evictions) = (false, false)

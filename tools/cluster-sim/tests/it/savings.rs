@@ -12,8 +12,17 @@ use crate::harness::Sim;
 use crate::pools::of_type;
 
 /// Millicores and MiB.
-const SHAPES: [(u32, u32); 9] =
-    [(250, 512), (500, 1024), (500, 2048), (1000, 2048), (1000, 4096), (2000, 4096), (100, 256), (250, 1024), (2000, 8192)];
+const SHAPES: [(u32, u32); 9] = [
+    (250, 512),
+    (500, 1024),
+    (500, 2048),
+    (1000, 2048),
+    (1000, 4096),
+    (2000, 4096),
+    (100, 256),
+    (250, 1024),
+    (2000, 8192),
+];
 /// The replicas of each shape in a cluster that fills twelve nodes of 8 CPUs to three quarters.
 const REPLICAS: [u32; 9] = [18, 16, 14, 12, 10, 8, 20, 12, 4];
 const DAEMON: (u32, u32) = (280, 256);
@@ -56,7 +65,8 @@ fn deploy(sim: &mut Sim, replicas: [u32; 9]) -> usize {
 
 fn pod(name: &str, node: &str, (kind, owner): (&str, &str), (cpu, mib): (u32, u32)) -> Value {
     let requests = json!({"cpu": format!("{cpu}m"), "memory": format!("{mib}Mi")});
-    let owner = json!({"apiVersion": "apps/v1", "kind": kind, "name": owner, "uid": owner, "controller": true});
+    let owner =
+        json!({"apiVersion": "apps/v1", "kind": kind, "name": owner, "uid": owner, "controller": true});
     json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "ownerReferences": [owner]},
            "spec": {"nodeName": node, "containers": [{"name": "c", "resources": {"requests": requests}}]}})
 }
@@ -97,7 +107,8 @@ fn evictions(sim: &Sim) -> usize {
 fn a_cluster_that_is_taken_over_settles_near_the_estimate_and_moves_its_pods_once() {
     for seed in seeds() {
         let (mut rng, mut sim) = (Rng::new(seed), start(seed, true));
-        let old_type = ["m6a.xlarge", "m6a.2xlarge", "r6a.xlarge", "r6a.2xlarge", "c6a.2xlarge"][rng.index(5)];
+        let old_type =
+            ["m6a.xlarge", "m6a.2xlarge", "r6a.xlarge", "r6a.2xlarge", "c6a.2xlarge"][rng.index(5)];
         sim.world.start_all();
         sim.pool("main", &of_type(old_type, "disruption: {drift: false}"));
         let pods = deploy(&mut sim, REPLICAS.map(|count| rng.range(count / 2..=count * 3 / 2)));
@@ -111,7 +122,9 @@ fn a_cluster_that_is_taken_over_settles_near_the_estimate_and_moves_its_pods_onc
         sim.world.start(Process::Operator(0));
         sim.wait(3 * 3600);
         let (cost, evictions) = (sim.world.cost(0), evictions(&sim));
-        println!("seed {seed}: {old_type} ${before:.2}, promised ${promised:.2}, ${cost:.2}, {evictions} of {pods} moved");
+        println!(
+            "seed {seed}: {old_type} ${before:.2}, promised ${promised:.2}, ${cost:.2}, {evictions} of {pods} moved"
+        );
         assert!(cost <= 1.1 * promised && evictions <= pods + pods / 10, "seed {seed}");
         sim.expect(&format!("running=={pods} killed==0 cordoned==0"));
     }
@@ -141,7 +154,10 @@ fn a_cluster_that_is_drained_one_node_at_a_time_settles_near_the_estimate() {
         }
         sim.wait(1800);
         let (cost, nodes) = (sim.world.cost(0), sim.world.nodes(0).len());
-        println!("seed {seed}, steering {steering}: promised ${promised:.2}, ${cost:.2} on {nodes} nodes, {} moved", evictions(&sim));
+        println!(
+            "seed {seed}, steering {steering}: promised ${promised:.2}, ${cost:.2} on {nodes} nodes, {} moved",
+            evictions(&sim)
+        );
         assert!(cost <= 1.1 * promised, "seed {seed}");
     }
 }

@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use bigfleet_engine::fleet_policy::{Commitment, Measure};
 use bigfleet_input::{Node, Refused, shown};
-use bigfleet_types::{
-    Operator, Requirement, ResourceName, Rounding, UnixNanos, is_resource_name, keys,
-};
+use bigfleet_types::{Operator, Requirement, ResourceName, Rounding, UnixNanos, is_resource_name, keys};
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;

@@ -58,8 +58,9 @@ impl Problem {
             let size = &self.nodes[node][at];
             let emptiness = |machine: &usize| -> i128 {
                 let (room, free) = (&self.offers[offers[*machine]].0, &free[*machine]);
-                let share =
-                    |name| 1000 * i128::from(free.get(name) - size.get(name)) / i128::from(room.get(name).max(1));
+                let share = |name| {
+                    1000 * i128::from(free.get(name) - size.get(name)) / i128::from(room.get(name).max(1))
+                };
                 INDEXED.into_iter().map(share).sum()
             };
             match (0..free.len()).filter(|machine| free[*machine].covers(size)).max_by_key(emptiness) {
@@ -85,7 +86,10 @@ impl Problem {
         // The shard is told only each machine's load, and may find a cheaper type for it.
         let loads = Vec::from_iter(first.machines.into_iter().filter(|pods| !pods.is_empty()));
         let bought = Vec::from_iter(loads.iter().filter_map(|pods| self.cheapest(pods)));
-        let orders = [self.rehearse(&bought, 0..self.nodes.len()), self.rehearse(&bought, (0..self.nodes.len()).rev())];
+        let orders = [
+            self.rehearse(&bought, 0..self.nodes.len()),
+            self.rehearse(&bought, (0..self.nodes.len()).rev()),
+        ];
         orders.into_iter().map(|one| one.left_over).find(|pods| !pods.is_empty()).map_or(Ok(loads), Err)
     }
 
@@ -99,7 +103,8 @@ impl Problem {
                     None => shapes.push((size, 1)),
                 }
             }
-            let offers = plan_machines(&self.offers, &shapes).filter(|all| all.len() <= self.most_machines)?;
+            let offers =
+                plan_machines(&self.offers, &shapes).filter(|all| all.len() <= self.most_machines)?;
             match self.fill(&offers) {
                 Ok(machines) => return Some(machines),
                 Err(left_over) => more = left_over,
@@ -131,7 +136,11 @@ pub(super) struct OutOfTime;
 
 impl Packings {
     /// Solves a problem, unless its result is known. A new one takes one off `allowed`.
-    pub(super) fn solve(&mut self, problem: &Problem, allowed: &mut usize) -> Result<Option<Arc<Packing>>, OutOfTime> {
+    pub(super) fn solve(
+        &mut self,
+        problem: &Problem,
+        allowed: &mut usize,
+    ) -> Result<Option<Arc<Packing>>, OutOfTime> {
         let mut hasher = DefaultHasher::new();
         problem.hash(&mut hasher);
         let key = hasher.finish();

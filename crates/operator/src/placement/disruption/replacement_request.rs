@@ -100,7 +100,8 @@ impl<'a> Load<'a> {
             if machines == 1 {
                 return vec![size.clone()];
             }
-            let sizes = pods.iter().map(|(pod, _)| total_size(context.cluster, context.types, [*pod].into_iter()));
+            let sizes =
+                pods.iter().map(|(pod, _)| total_size(context.cluster, context.types, [*pod].into_iter()));
             split(Vec::from_iter(sizes).iter(), size, machines)
         };
         Self::divided(context, vec![node], (purpose, limit), divide)
@@ -115,7 +116,9 @@ impl<'a> Load<'a> {
     ) -> Self {
         let mut parts =
             Vec::from_iter(machines.map(|pods| total_size(context.cluster, context.types, pods.into_iter())));
-        parts.sort_by_cached_key(|part| Vec::from_iter(part.iter().map(|(name, amount)| (name.clone(), amount))));
+        parts.sort_by_cached_key(|part| {
+            Vec::from_iter(part.iter().map(|(name, amount)| (name.clone(), amount)))
+        });
         Self::divided(context, nodes, (Purpose::Merge, limit), |_, _| parts)
     }
 

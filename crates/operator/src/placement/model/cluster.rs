@@ -198,7 +198,8 @@ impl Cluster {
         self.terminating.remove(uid);
         self.occupy(&mut state, false);
         if let Some(name) = &state.pod.node {
-            let was_running = state.must_leave() && state.pod.deletion.is_none() && !state.template.runs_once();
+            let was_running =
+                state.must_leave() && state.pod.deletion.is_none() && !state.template.runs_once();
             if was_running && self.nodes.get(name).is_some_and(NodeState::is_cordoned_by_others) {
                 self.last_drained = Some(now);
             }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_proto::v1alpha1::{PriceList, PricedOffering};
+use bigfleet_proto::v1alpha1::{PriceChange, PriceChanges, PriceList, PricedOffering};
 use bigfleet_proto::validate::session::{MAX_CATALOGUE_OFFERINGS, MAX_OFFERINGS};
 use bigfleet_types::{EffectiveCost, NanoDollars, PenaltyBucket, Probability, Resources, is_extended, keys};
 
@@ -56,6 +56,8 @@ pub(crate) struct Prices {
     keys: Arc<[String]>,
     /// Whether the shard has sent all that it has.
     is_complete: bool,
+    /// The shard's last whole list in its order, with `None` for a malformed entry.
+    whole: Arc<[Option<Arc<Offering>>]>,
 }
 
 impl Prices {
@@ -78,9 +80,35 @@ impl Prices {
         };
         let most = if list.label_keys.is_empty() { MAX_OFFERINGS } else { MAX_CATALOGUE_OFFERINGS };
         let is_complete = (1..most).contains(&list.offerings.len());
-        let mut offerings: Vec<_> = list.offerings.into_iter().take(most).filter_map(read).collect();
+        let whole = list.offerings.into_iter().take(most).map(read).collect();
+        Self { offerings: Vec::new(), keys: list.label_keys.into(), is_complete, whole }
+            .changed(&PriceChanges::default())
+    }
+
+    /// The shard's last whole list with these changes, and without adjustments. Malformed changes are skipped.
+    pub(crate) fn changed(&self, changes: &PriceChanges) -> Self {
+        let mut all = self.whole.to_vec();
+        let apply = |change: &PriceChange| {
+            let price = NanoDollars::from_dollars(change.price_per_hour)?;
+            let cost = (price, Probability::new(change.interruption_probability)?);
+            let offering = Arc::make_mut(all.get_mut(usize::try_from(change.position).ok()?)?.as_mut()?);
+            (offering.list_price, offering.cost, offering.is_available) = (price, cost, !change.unavailable);
+            Some(())
+        };
+        let applied = changes.offerings.iter().filter_map(apply).count();
+        if applied < changes.offerings.len() {
+            tracing::warn!(
+                skipped = changes.offerings.len() - applied,
+                "the shard has sent malformed price changes"
+            );
+        }
+        let mut offerings = Vec::from_iter(all.into_iter().flatten());
         offerings.sort_by_key(|offering| offering.cost.0);
-        Self { offerings, keys: list.label_keys.into(), is_complete }
+        self.with(offerings)
+    }
+
+    fn with(&self, offerings: Vec<Arc<Offering>>) -> Self {
+        Self { offerings, keys: self.keys.clone(), is_complete: self.is_complete, whole: self.whole.clone() }
     }
 
     /// Replaces the adjustments of all list prices.
@@ -152,8 +180,7 @@ impl Prices {
     }
 
     fn filtered(&self, keeps: impl Fn(&Offering) -> bool) -> Self {
-        let offerings = self.offerings.iter().filter(|offering| keeps(offering)).cloned().collect();
-        Self { offerings, keys: self.keys.clone(), is_complete: self.is_complete }
+        self.with(self.offerings.iter().filter(|offering| keeps(offering)).cloned().collect())
     }
 
     /// The offerings that may meet conditions. A label that the list does not have excludes none.
@@ -249,12 +276,15 @@ impl Prices {
         capacity_type: Option<&str>,
     ) -> Vec<(&Resources, NanoDollars)> {
         let wanted = self.available().filter(|one| capacity_type.is_none_or(|own| own == one.capacity_type));
-        let mut all = Vec::from_iter(wanted.filter_map(|one| Some((&**one, effective_cost(one.cost, penalty)?))));
+        let mut all =
+            Vec::from_iter(wanted.filter_map(|one| Some((&**one, effective_cost(one.cost, penalty)?))));
         all.sort_by_key(|(_, cost)| *cost);
         let mut kept: Vec<(&Offering, NanoDollars)> = Vec::new();
         for (own, cost) in all {
             let beats = |(other, _): &(&Offering, _)| {
-                other.size[0] >= own.size[0] && other.size[1] >= own.size[1] && other.resources.covers(&own.resources)
+                other.size[0] >= own.size[0]
+                    && other.size[1] >= own.size[1]
+                    && other.resources.covers(&own.resources)
             };
             if !kept.iter().rev().any(beats) {
                 kept.push((own, cost));

@@ -64,7 +64,8 @@ impl Destinations {
     /// Finds the room that is bought for the rest of someone else's drain.
     pub(crate) fn follow_drain(&mut self, now: UnixNanos, cluster: &Cluster, outcomes: &Outcomes<'_>) {
         let kept = self.ahead.take().and_then(|ahead| ahead.updated(cluster));
-        let waiting = outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
+        let waiting =
+            outcomes.iter().filter(|(_, outcome)| *outcome == Outcome::Waiting).map(|(pod, _)| *pod);
         let unserved = waiting.filter(|pod| self.machine(&pod.pod.uid).is_none());
         self.ahead = kept.or_else(|| RoomAhead::new(now, cluster, unserved));
     }

@@ -25,11 +25,15 @@ pub(super) struct RoomAhead {
 }
 
 /// The pods on the nodes that someone else has cordoned, as far as they can share any machine of `pod`.
-fn remaining<'a>(cluster: &'a Cluster, pod: &'a PodState) -> impl Iterator<Item = (&'a NodeState, Resources)> {
+fn remaining<'a>(
+    cluster: &'a Cluster,
+    pod: &'a PodState,
+) -> impl Iterator<Item = (&'a NodeState, Resources)> {
     let own = &pod.pod.spec;
     let is_alike = move |other: &&PodState| {
         let spec = &other.pod.spec;
-        (&spec.node_selector, &spec.node_terms, &spec.tolerations) == (&own.node_selector, &own.node_terms, &own.tolerations)
+        (&spec.node_selector, &spec.node_terms, &spec.tolerations)
+            == (&own.node_selector, &own.node_terms, &own.tolerations)
             && other.pod.deletion.is_none()
             && spec.owner.is_some()
             && spec.claims.is_empty()
@@ -41,7 +45,9 @@ fn remaining<'a>(cluster: &'a Cluster, pod: &'a PodState) -> impl Iterator<Item 
         Resources::from_amounts(amounts.map(|(name, amount)| (name.clone(), amount)))
     };
     let nodes = cluster.nodes.values().filter(|node| node.is_cordoned_by_others());
-    nodes.flat_map(move |node| cluster.workload_pods(node).filter(is_alike).map(move |other| (node, counted(other))))
+    nodes.flat_map(move |node| {
+        cluster.workload_pods(node).filter(is_alike).map(move |other| (node, counted(other)))
+    })
 }
 
 impl RoomAhead {
@@ -52,9 +58,11 @@ impl RoomAhead {
         unserved: impl Iterator<Item = &'a PodState>,
     ) -> Option<Self> {
         let drained = cluster.last_drained.filter(|at| now.since(*at) < WITHIN)?;
-        let unserved = unserved.filter(|pod| drained.since(pod.since) < WITHIN && !is_exclusive(&pod.pod.spec));
+        let unserved =
+            unserved.filter(|pod| drained.since(pod.since) < WITHIN && !is_exclusive(&pod.pod.spec));
         let pod = unserved.max_by_key(|pod| INDEXED.map(|name| pod.template.size.get(name)))?;
-        let largest = remaining(cluster, pod).fold(Resources::EMPTY, |most, (node, _)| most.max(&node.status.allocatable));
+        let largest = remaining(cluster, pod)
+            .fold(Resources::EMPTY, |most, (node, _)| most.max(&node.status.allocatable));
         let (most, mut room, mut beyond) = (largest.scale(NODES_AHEAD), Resources::EMPTY, Resources::EMPTY);
         for (_, size) in remaining(cluster, pod) {
             match room.add(&size) {

@@ -158,6 +158,7 @@ impl Report {
             types: self.types.clone(),
             label_keys: label_keys.iter().cloned().collect(),
             want_prices: true,
+            accepts_price_changes: true,
             pools: self.pools.clone(),
             catalogue_keys: self.catalogue_keys.clone(),
             needs_system_node: self.needs_system_node,

@@ -168,7 +168,8 @@ impl<'a> Simulation<'a> {
 
     /// Whether a node with these `free` amounts of [`INDEXED`] still has the `wanted` ones.
     pub(crate) fn has_indexed_room(&self, node: &str, free: [i64; 2], wanted: [i64; 2]) -> bool {
-        let is_left = |taken: &Resources| [0, 1].iter().all(|at| free[*at] - taken.get(INDEXED[*at]) >= wanted[*at]);
+        let is_left =
+            |taken: &Resources| [0, 1].iter().all(|at| free[*at] - taken.get(INDEXED[*at]) >= wanted[*at]);
         free[0] >= wanted[0] && free[1] >= wanted[1] && self.taken.get(node).is_none_or(is_left)
     }
 

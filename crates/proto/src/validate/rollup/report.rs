@@ -39,6 +39,8 @@ pub struct Report {
     pub retiring: BTreeSet<MachineId>,
     /// Whether the operator asks for a price list.
     pub wants_prices: bool,
+    /// Whether it understands changes to such a list.
+    pub accepts_price_changes: bool,
     /// The labels of the catalogue that it asks for instead, sorted and without duplicates.
     pub catalogue_keys: Vec<Arc<str>>,
     /// The pool of each machine that has one.
@@ -110,6 +112,7 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
         label_keys: accept_keys("label_keys", &report.label_keys, texts)?,
         catalogue_keys: accept_keys("catalogue_keys", &report.catalogue_keys, texts)?,
         wants_prices: report.want_prices,
+        accepts_price_changes: report.accepts_price_changes,
         needs_system_node: report.needs_system_node,
         known_taints: report.known_taints.iter().copied().collect(),
         ..checked

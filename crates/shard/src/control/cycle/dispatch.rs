@@ -26,6 +26,8 @@ use crate::ownership::Stage;
 /// The most open proposals in one cluster. Opening or cancelling all of them at once must fit in the
 /// session's outbox.
 const MAX_OPEN: usize = 256;
+/// More acquisitions of one priority than this take long enough for their order to matter.
+const FEW_ACQUISITIONS: usize = 128;
 
 handler! {
     /// Replaces the action queue after a decision.
@@ -78,6 +80,7 @@ impl Dispatcher<'_> {
             }
         }
         self.order_proposals(now, &mut actions);
+        self.take_turns(&mut actions);
         let is_admitted = |action: &&Action| {
             !halted && self.reaches_provider(now, action) && Admission!(self).admits(now, action)
         };
@@ -154,6 +157,35 @@ impl Dispatcher<'_> {
                 );
                 ActionRecorder!(self).write_audit_record(&work, "dryrun", "", "");
             }
+        }
+    }
+
+    /// Lets the clusters take turns among many acquisitions of equal priority, those with the fewest first.
+    fn take_turns(&self, actions: &mut [&Action]) {
+        if actions.len() <= FEW_ACQUISITIONS {
+            return;
+        }
+        let rank = |action: &Action| {
+            let need = action
+                .need
+                .as_ref()
+                .filter(|_| matches!(action.kind, ActionKind::Bootstrap | ActionKind::Provision))?;
+            Some((need.profile.priority(), self.demand.is_replacement(action.need_key.as_ref()?)))
+        };
+        let runs = actions.chunk_by_mut(|one, next| rank(one).is_some() && rank(one) == rank(next));
+        for equals in runs.filter(|equals| equals.len() > FEW_ACQUISITIONS) {
+            let mut counts: BTreeMap<Option<&ClusterId>, usize> = BTreeMap::new();
+            let mut turns = Vec::new();
+            for action in equals.iter().copied() {
+                let cluster = action.need_key.as_ref().map(|key| &key.cluster);
+                turns.push((
+                    *counts.entry(cluster).and_modify(|count| *count += 1).or_default(),
+                    cluster,
+                    action,
+                ));
+            }
+            turns.sort_by_cached_key(|(turn, cluster, _)| (*turn, counts[cluster]));
+            equals.iter_mut().zip(turns).for_each(|(place, (.., action))| *place = action);
         }
     }
 

@@ -17,6 +17,9 @@ use crate::providers::NameSet;
 
 /// An unchanged hint is sent again after this time, because operators expire hints.
 const REFRESH: Duration = Duration::from_secs(300);
+/// The most classes that are visited in a second to keep hints current. With many profiles and a large catalogue, each
+/// hint is computed less often.
+const VISITS_PER_SECOND: u64 = 100_000;
 
 handler! {
     /// Sends capacity hints to operators.
@@ -36,7 +39,9 @@ impl HintPublisher<'_> {
     /// Sends `all` changed hints that are due, or only those for new profiles: a hint visits every matching class.
     pub(crate) fn send_hints(&mut self, now: UnixNanos, all: bool) {
         let mut hints = std::mem::take(&mut self.sent.hints);
-        let mut computed: BTreeMap<_, CapacityHint> = BTreeMap::new();
+        let visits = hints.computed.len() as u64 * self.inventory.capacity_counts().len() as u64;
+        let lasts = Duration::from_secs(visits / VISITS_PER_SECOND).min(REFRESH);
+        hints.computed.retain(|_, (_, at, _)| !all || now.since(*at) < REFRESH);
         let mut demanded: BTreeMap<Fingerprint, &Profile> = BTreeMap::new();
         let mut frames = Vec::new();
         let none = BTreeMap::new();
@@ -60,9 +65,16 @@ impl HintPublisher<'_> {
                 if last.is_some_and(|(_, at)| !all || now.since(*at) < interval) {
                     continue;
                 }
-                let hint = *computed
-                    .entry((fingerprint, providers, scope))
-                    .or_insert_with(|| self.hint(now, profile, providers, scope, &mut hints.matching));
+                let key = (fingerprint, providers.clone(), scope.cloned());
+                let is_current = |(_, at, cycle): &(CapacityHint, UnixNanos, _)| {
+                    *cycle == self.ctx.cycle || now.since(*at) < lasts
+                };
+                let known = hints.computed.get(&key).copied().filter(is_current).map(|(hint, ..)| hint);
+                let hint =
+                    known.unwrap_or_else(|| self.hint(now, profile, providers, scope, &mut hints.matching));
+                if known.is_none() {
+                    hints.computed.insert(key, (hint, now, self.ctx.cycle));
+                }
                 if last.is_some_and(|(before, at)| !hint.differs_from(*before) && now.since(*at) < REFRESH) {
                     continue;
                 }

@@ -98,7 +98,7 @@ impl VerdictPublisher<'_> {
         metrics.pending_pods.set(count(view.pending.values().map(|row| row.pending_pods).sum::<u64>()));
         metrics.blocked_pods.set(count(view.pending.values().map(|row| row.blocked_pods).sum::<u64>()));
         metrics.machines_awaiting_repair.set(self.inventory.gauges().awaiting_repair());
-        self.send_price_lists(now, refused);
+        self.send_price_lists(now, refused, &view.verdicts);
         self.send_placement_updates(&view.verdicts);
         debug_assert!(view.undelivered.values().all(|machines| *machines > 0), "zero counts are left out");
         self.results.view = Arc::new(view);
@@ -157,28 +157,38 @@ impl VerdictPublisher<'_> {
         verdict
     }
 
-    /// Sends the price list to every cluster that asks for it and has not received it.
-    fn send_price_lists(&mut self, now: UnixNanos, refused: BTreeSet<ClusterId>) {
+    /// Sends prices to the clusters that ask for them and lack the present ones, as far as the rate allows. Those with
+    /// `verdicts` have pods that wait, and go first.
+    fn send_price_lists(
+        &mut self,
+        now: UnixNanos,
+        refused: BTreeSet<ClusterId>,
+        verdicts: &BTreeMap<NeedKey, RowVerdict>,
+    ) {
         let SentCaches { prices, updates, .. } = &mut *self.sent;
         let counts = self.inventory.capacity_counts();
-        let mut outdated = prices.watch_stock(now, refused, (counts, &self.restrictions.avoidance));
-        outdated.extend(prices.refresh(now, counts));
-        for cluster in outdated.iter().chain(&updates.stale) {
-            if let Some(known) = self.placement.reports.get(cluster).filter(|known| known.report.wants_prices)
-                && self.sessions.of(cluster) == Some(known.position.session)
-                && let Some(list) = prices.take_for(
-                    cluster,
-                    (self.sessions.providers_of(cluster), &known.report.catalogue_keys),
-                    self.inventory.capacity_counts(),
-                )
-            {
-                self.effects.outputs.push_back(Output::Send {
-                    session: known.position.session,
-                    lane: Lane::Coalescing("prices".to_owned()),
-                    message: Box::new(ShardMessage { payload: Some(Payload::PriceList(list)) }),
-                });
+        let asking = |cluster: &ClusterId| {
+            let known = self.placement.reports.get(cluster).filter(|known| known.report.wants_prices)?;
+            (self.sessions.of(cluster) == Some(known.position.session)).then_some(known)
+        };
+        prices.watch_stock(now, refused, (counts, &self.restrictions.avoidance));
+        prices.refresh(now, counts);
+        for (cluster, known) in updates.stale.iter().filter_map(|cluster| Some((cluster, asking(cluster)?))) {
+            prices.require(cluster, &known.report.catalogue_keys);
+        }
+        let mut waiting = verdicts.keys().map(|key| &key.cluster);
+        while !prices.due.is_empty() && prices.may_send(now) {
+            let next =
+                waiting.find_map(|cluster| prices.due.take(cluster)).or_else(|| prices.due.pop_first());
+            if let Some((known, cluster)) = next.and_then(|cluster| Some((asking(&cluster)?, cluster))) {
+                let (providers, report) = (self.sessions.providers_of(&cluster), &known.report);
+                let wanted = (providers, &report.catalogue_keys[..], report.accepts_price_changes);
+                self.effects
+                    .prices
+                    .push((known.position.session, prices.take_for(now, &cluster, wanted, counts)));
             }
         }
+        self.effects.needs_cycle |= !prices.due.is_empty();
     }
 
     /// Sends an update to every cluster that reports on its nodes and has not received the same one.

@@ -16,10 +16,13 @@ use self::log_limiter::LogLimiter;
 use self::timers::Timers;
 use crate::control::state::inventory::host::Permit;
 use crate::io::{CallId, Lane, Mutation, Output, SessionId};
+use crate::shared_frame::PriceFrames;
 
 /// What handlers have asked for and has not happened yet.
 pub(crate) struct Effects {
     pub(crate) outputs: VecDeque<Output>,
+    /// Price lists to send, which `Output` could carry only as a copy for each session.
+    pub(crate) prices: Vec<(SessionId, PriceFrames)>,
     pub(crate) timers: Timers,
     /// Set when something changed that the next cycle must see. Cleared just before the engine decides.
     pub(crate) needs_cycle: bool,
@@ -34,6 +37,7 @@ impl Effects {
     pub(crate) fn new(rng: Box<dyn Rng>) -> Self {
         Self {
             outputs: VecDeque::new(),
+            prices: Vec::new(),
             timers: Timers::default(),
             needs_cycle: false,
             needs_list: BTreeSet::new(),

@@ -1,6 +1,7 @@
 //! Caches of the messages last sent to each operator, so that unchanged ones are not repeated.
 
 pub(crate) mod hints;
+mod price_list;
 pub(crate) mod prices;
 pub(crate) mod updates;
 

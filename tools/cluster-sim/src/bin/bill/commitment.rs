@@ -31,14 +31,17 @@ pub(crate) struct Commitment {
 impl Commitment {
     pub(crate) fn declare(world: &mut World, sharing: Sharing, loads: &[Load]) -> Result<Self> {
         // The family's machines have an even number of CPUs.
-        let shares = Vec::from_iter(loads.iter().map(|load| (COVERED * load.mean_cpus() / 2.0).round() * 2.0));
+        let shares =
+            Vec::from_iter(loads.iter().map(|load| (COVERED * load.mean_cpus() / 2.0).round() * 2.0));
         let cpus: f64 = shares.iter().sum();
         let family = |operator: &str| json!([{"key": FAMILY_KEY, "operator": operator, "values": [FAMILY]}]);
         match sharing {
             Sharing::Shared => {
-                let commitment = json!({"name": FAMILY, "requirements": family("In"), "covers": {"cpu": cpus}});
+                let commitment =
+                    json!({"name": FAMILY, "requirements": family("In"), "covers": {"cpu": cpus}});
                 let text = json!({"format": "bigfleet.policy/v1", "commitments": [commitment]}).to_string();
-                let file = PolicyFile::parse("policy", text.as_bytes()).map_err(|error| anyhow!("{error}"))?;
+                let file =
+                    PolicyFile::parse("policy", text.as_bytes()).map_err(|error| anyhow!("{error}"))?;
                 let policy = file.for_saved_fleet(None).map_err(|error| anyhow!("{error}"))?;
                 let now = world.now();
                 world.shard(0).context("the shard does not run")?.set_fleet_policy(now, Some(policy));

@@ -98,7 +98,8 @@ impl Figures {
             of_nodes += cost;
         }
         let all: f64 = hosts.iter().map(|host| host.price.dollars() * hours).sum();
-        let have_left = hosts.iter().filter(|host| matches!(host.state, MachineState::Idle | MachineState::Deleting));
+        let have_left =
+            hosts.iter().filter(|host| matches!(host.state, MachineState::Idle | MachineState::Deleting));
         let have_left: f64 = have_left.map(|host| host.price.dollars() * hours).sum();
         self.bill += all;
         self.leaving += have_left;

@@ -60,7 +60,11 @@ impl Load {
         Self { apps, shift, end }
     }
 
-    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "between 1 and the pod count")]
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "between 1 and the pod count"
+    )]
     fn replicas(&self, app: &App, second: u64) -> u32 {
         match app.kind {
             Kind::Service { night, peak, offset } => {

@@ -21,8 +21,7 @@ impl Method for Cheaper {
         for node in planner.stable(&candidates) {
             let cost = context.cost(&node.name, context.penalties(node).interruption);
             let Some(cost) = cost.filter(|cost| cost.nano() > 0) else { continue };
-            let load =
-                Load::of(context, node, Purpose::HalfCost, NanoDollars::from_nano(cost.nano() / 2), 1);
+            let load = Load::of(context, node, Purpose::HalfCost, NanoDollars::from_nano(cost.nano() / 2), 1);
             if !planner
                 .builder
                 .prices(context.pool(&node.name))

@@ -40,7 +40,8 @@ impl Method for Merging {
             let is_wanted = |node: &&NodeState| {
                 planner.is_free(node) && planner.pool_may_save(node) && !planner.is_paused(node)
             };
-            let members = shortlist(context, &mut menus, candidates.iter().map(|one| one.node).filter(is_wanted));
+            let members =
+                shortlist(context, &mut menus, candidates.iter().map(|one| one.node).filter(is_wanted));
             if merge_onto_unused(planner, &sets(context, &members), &unused) {
                 return;
             }
@@ -54,7 +55,12 @@ impl Method for Merging {
             Vec::from_iter(machine.iter().map(|(member, at)| set.members[*member].pods[*at]))
         };
         let limit = NanoDollars::from_nano(set.limit);
-        planner.request_cheaper(&Load::merged(context, set.nodes(), limit, packing.machines.iter().map(pods)));
+        planner.request_cheaper(&Load::merged(
+            context,
+            set.nodes(),
+            limit,
+            packing.machines.iter().map(pods),
+        ));
         // The next scan tries another set, beside this one or instead of it.
         *planner.next_pass = context.now;
     }
@@ -90,7 +96,9 @@ fn best<'a, 'm>(
         };
         let is_left_to_cheaper = matches!(set.members[..], [Member { is_oversized: true, .. }]);
         let rank = (set.limit - packing.cost.nano(), set.members.len());
-        if rank > to_beat && (packing.machines.len() > 1 || !(is_left_to_cheaper || set.gathers_replicas(context))) {
+        if rank > to_beat
+            && (packing.machines.len() > 1 || !(is_left_to_cheaper || set.gathers_replicas(context)))
+        {
             (best, to_beat) = (Some((set, packing)), rank);
         }
     }
@@ -107,19 +115,26 @@ fn unused_nodes<'a>(planner: &Planner<'a, '_>) -> Vec<&'a NodeState> {
 }
 
 /// Gives all unused nodes, or else one of them, the set that gains most by it. Returns whether there is one.
-fn merge_onto_unused<'a>(planner: &mut Planner<'a, '_>, sets: &[Set<'a, '_>], unused: &[&'a NodeState]) -> bool {
+fn merge_onto_unused<'a>(
+    planner: &mut Planner<'a, '_>,
+    sets: &[Set<'a, '_>],
+    unused: &[&'a NodeState],
+) -> bool {
     let context = planner.context;
     for new in Some(unused).filter(|all| all.len() > 1).into_iter().chain(unused.chunks(1)) {
         let free = new.iter().fold(Resources::EMPTY, |sum, node| sum.add(&node.free));
         let gain = |set: &Set<'_, '_>| {
             let costs = new.iter().map(|node| Some(context.cost(&node.name, set.penalty)?.nano()));
             let gain = set.limit - costs.sum::<Option<i64>>()?;
-            (gain >= 0 && free.covers(&set.load) && (new.len() > 1 || !set.gathers_replicas(context))).then_some(gain)
+            (gain >= 0 && free.covers(&set.load) && (new.len() > 1 || !set.gathers_replicas(context)))
+                .then_some(gain)
         };
-        let best = sets.iter().filter_map(|set| Some((gain(set)?, set))).min_by_key(|(gain, _)| Reverse(*gain));
+        let best =
+            sets.iter().filter_map(|set| Some((gain(set)?, set))).min_by_key(|(gain, _)| Reverse(*gain));
         let Some(nodes) = best.map(|(_, set)| set.nodes()) else { continue };
         let targets = Vec::from_iter(new.iter().map(|node| node.name.clone()));
-        let keeps_weight = |node: &&NodeState| targets.iter().all(|new| !context.is_preferred(&node.name, new));
+        let keeps_weight =
+            |node: &&NodeState| targets.iter().all(|new| !context.is_preferred(&node.name, new));
         if nodes.iter().all(keeps_weight) && fit_on(planner.simulation, context, &nodes, &targets) {
             planner.lifecycle.adopt(context, nodes.iter().map(|node| node.name.clone()).collect(), targets);
             *planner.next_pass = context.now;

@@ -42,8 +42,12 @@ impl Pacing {
     /// The shortest time between the last cycle and the next.
     pub(crate) fn gap(&self, min_gap: Duration, in_flight: usize, cycle_time: Duration) -> Duration {
         let work = self.backlog + in_flight / IN_FLIGHT_PER_ACTION;
-        if work <= ACTIONS_PER_GAP || min_gap.is_zero() {
+        if min_gap.is_zero() || (work <= ACTIONS_PER_GAP && self.backlog == 0) {
             return min_gap;
+        }
+        // Answers are handled between cycles, and each lets a waiting action start.
+        if work <= ACTIONS_PER_GAP {
+            return min_gap.max(cycle_time.saturating_mul(2));
         }
         let number = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
         let by_size = min_gap.saturating_mul(number(work)) / number(ACTIONS_PER_GAP);
@@ -82,6 +86,7 @@ mod tests {
         };
         assert_eq!(gap_after(10_000, 0), ms(500));
         assert_eq!(gap_after(10_000, 200), ms(4000));
-        assert_eq!(gap_after(2000, 200), ms(100));
+        assert_eq!(gap_after(2000, 200), ms(400));
+        assert_eq!(gap_after(0, 200), ms(100));
     }
 }

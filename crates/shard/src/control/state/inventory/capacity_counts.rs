@@ -68,6 +68,11 @@ impl CapacityCounts {
         self.classes.range(first..).map(|(number, class)| (*number, class))
     }
 
+    /// The number of classes.
+    pub(crate) fn len(&self) -> usize {
+        self.classes.len()
+    }
+
     pub(crate) fn class(&self, number: usize) -> Option<&Class> {
         self.classes.get(&number)
     }

@@ -7,6 +7,7 @@ use bigfleet_proto::v1alpha1::available_capacity_update::Confidence;
 use bigfleet_types::{ClusterId, Fingerprint, NanoDollars, PenaltyBucket, Profile, Requirement, UnixNanos};
 
 use crate::control::state::inventory::capacity_counts::{CapacityCounts, Class};
+use crate::providers::NameSet;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct CapacityHint {
@@ -24,11 +25,16 @@ impl CapacityHint {
     }
 }
 
+/// A profile, the providers that a cluster uses, and its [`CapacityCounts::scope`].
+pub(crate) type HintKey = (Fingerprint, NameSet, Option<ClusterId>);
+
 /// A cluster's sent hints are dropped when its session ends.
 #[derive(Debug, Default)]
 pub(crate) struct SentHints {
     pub(crate) sent: BTreeMap<ClusterId, BTreeMap<Fingerprint, (CapacityHint, UnixNanos)>>,
     pub(crate) matching: Matching,
+    /// The hints that clusters share, each with the time and the cycle in which it was computed.
+    pub(crate) computed: BTreeMap<HintKey, (CapacityHint, UnixNanos, u64)>,
     /// Clusters that connected or changed their demand since the last cycle.
     pub(crate) stale: BTreeSet<ClusterId>,
 }

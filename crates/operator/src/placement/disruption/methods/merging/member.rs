@@ -57,7 +57,9 @@ impl<'a> Menus<'a> {
         let cost = |(size, cost): &(&Resources, NanoDollars)| {
             let amounts = load.iter().filter(|(name, _)| name.as_str() != PODS);
             let shares = amounts.map(|(name, amount)| amount as f64 / size.get(name.as_str()) as f64);
-            Some(shares.fold(0.0, f64::max)).filter(|share| share.is_finite()).map(|share| cost.scaled(share).nano())
+            Some(shares.fold(0.0, f64::max))
+                .filter(|share| share.is_finite())
+                .map(|share| cost.scaled(share).nano())
         };
         self.get(key).iter().filter_map(cost).min()
     }
@@ -87,7 +89,8 @@ fn payback(context: DisruptionContext<'_>, node: &NodeState, machine: &Machine) 
 fn eviction_cost(context: DisruptionContext<'_>, node: &NodeState, pod: &PodState) -> Option<i128> {
     let penalties = context.cluster.requests.penalties(&pod.pod);
     let half_dollars = penalties.interruption.half_dollars()? + penalties.reclamation.half_dollars()?;
-    let divisor = if context.cluster.workloads.replicas(pod.workload()).live >= MANY_REPLICAS { 2 } else { 1 };
+    let divisor =
+        if context.cluster.workloads.replicas(pod.workload()).live >= MANY_REPLICAS { 2 } else { 1 };
     let base = context.policy(&node.name).eviction_cost.nano() / divisor;
     Some(i128::from(base) + i128::from(half_dollars) * HALF_DOLLAR)
 }
@@ -121,7 +124,8 @@ impl<'a> Member<'a> {
     /// `None` unless the node costs more than its load is worth.
     fn of(context: DisruptionContext<'a>, menus: &mut Menus<'a>, node: &'a NodeState) -> Option<Self> {
         let (cluster, (_, machine)) = (context.cluster, context.machines.of_node(&node.name)?);
-        let (ending, pods): (Vec<_>, Vec<_>) = cluster.workload_pods(node).partition(|pod| pod.pod.deletion.is_some());
+        let (ending, pods): (Vec<_>, Vec<_>) =
+            cluster.workload_pods(node).partition(|pod| pod.pod.deletion.is_some());
         // The node would be paid beside the new machine until such a pod has ended, and its room may then suffice.
         if ending.iter().any(|pod| pod.occupies) || pods.is_empty() {
             return None;
@@ -132,10 +136,13 @@ impl<'a> Member<'a> {
         let capacity_type = (machine.label(keys::CAPACITY_TYPE))
             .filter(|_| pods.iter().any(|pod| selects_by(&pod.pod.spec, keys::CAPACITY_TYPE)));
         let cost = context.cost(&node.name, penalty)?.nano();
-        let floor = menus.fractional_cost((pool, penalty, capacity_type), &load).filter(|floor| *floor < cost)?;
+        let floor =
+            menus.fractional_cost((pool, penalty, capacity_type), &load).filter(|floor| *floor < cost)?;
 
-        let taken = machine.resources.saturating_sub(&node.status.allocatable).add(&cluster.per_node_requests(node));
-        let taken = taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()) || name.as_str() == PODS);
+        let taken =
+            machine.resources.saturating_sub(&node.status.allocatable).add(&cluster.per_node_requests(node));
+        let taken =
+            taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()) || name.as_str() == PODS);
         let overhead = Resources::from_amounts(taken.map(|(name, amount)| (name.clone(), amount)));
         let alone = menus.builder.prices(pool).cheapest(&load.add(&overhead), penalty, capacity_type);
         let halved = alone.map(NanoDollars::nano).filter(|alone| *alone <= cost / 2);
@@ -189,7 +196,9 @@ impl<'a> Member<'a> {
         let others = || other.pods.iter().map(|pod| &*pod.pod.spec);
         let mut exclusive = self.pods.iter().map(|pod| &*pod.pod.spec).filter(|spec| is_exclusive(spec));
         self.preferences.iter().any(|rule| others().any(|other| rule.counts(context.cluster, other)))
-            || exclusive.any(|own| others().any(|other| ports_conflict(own, other) || repel(context.cluster, own, other)))
+            || exclusive.any(|own| {
+                others().any(|other| ports_conflict(own, other) || repel(context.cluster, own, other))
+            })
     }
 }
 

@@ -41,14 +41,17 @@ pub(super) fn sets<'a, 'm>(context: DisruptionContext<'a>, members: &'m [Member<
             if at < PARTNERS && member.goes_with(context, &members[seed]) {
                 found.insert(BTreeSet::from([seed, at]));
             }
-            if pods + member.pods.len() <= MAX_PODS && set.iter().all(|one| member.goes_with(context, &members[*one])) {
+            if pods + member.pods.len() <= MAX_PODS
+                && set.iter().all(|one| member.goes_with(context, &members[*one]))
+            {
                 pods += member.pods.len();
                 set.insert(at);
                 found.insert(set.clone());
             }
         }
     }
-    let of_positions = |set: BTreeSet<usize>| Set::of(context.cluster, set.iter().map(|at| &members[*at]).collect());
+    let of_positions =
+        |set: BTreeSet<usize>| Set::of(context.cluster, set.iter().map(|at| &members[*at]).collect());
     found.into_iter().map(of_positions).collect()
 }
 
@@ -71,16 +74,17 @@ impl<'a, 'm> Set<'a, 'm> {
     /// An estimate of the least that its pods can cost, in the unit of its limit.
     pub(super) fn floor(&self, menus: &mut Menus<'a>) -> i64 {
         let apart = self.members.iter().fold(0, |sum: i64, one| sum.saturating_add(one.floor));
-        let together = menus.fractional_cost((self.members[0].pool, self.penalty, self.capacity_type), &self.load);
+        let together =
+            menus.fractional_cost((self.members[0].pool, self.penalty, self.capacity_type), &self.load);
         together.map_or(apart, |together| together.min(apart))
     }
 
     /// Whether its pods may go to several machines. A pod with affinity could be parted from its anchor. How the scheduler
     /// divides pods is an estimate, which after a failure would buy the same useless machines every hour.
     pub(super) fn is_divisible(&self) -> bool {
-        self.members
-            .iter()
-            .all(|one| !has_failed_before(one.node) && one.pods.iter().all(|pod| pod.pod.spec.affinity.is_empty()))
+        self.members.iter().all(|one| {
+            !has_failed_before(one.node) && one.pods.iter().all(|pod| pod.pod.spec.affinity.is_empty())
+        })
     }
 
     pub(super) fn problem(&self, menus: &mut Menus<'a>, most_machines: usize) -> Problem {
