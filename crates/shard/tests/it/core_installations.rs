@@ -1,14 +1,17 @@
 //! Two installations with the same provider, shard and cluster names in one account. Each provider lists the hosts of both.
 
-use bigfleet_proto::v1alpha1::{NodeEvidence, ReleaseClusterRequest};
+use bigfleet_proto::v1alpha1::node_usage::Use;
+use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, NodeEvidence, NodeReport, ReleaseClusterRequest};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::control::ReleaseError;
-use bigfleet_shard::io::SessionId;
+use bigfleet_shard::io::{Ingest, SessionId};
 use bigfleet_types::Machine;
 use bigfleet_types::MachineState::{Configured, Idle};
+use prost::Message as _;
 
 use crate::core_coordinated::Coordinated;
 use crate::core_model::{Op, bound, cluster, gpu, id, need};
+use crate::core_reporter::{listed, node, usage};
 
 /// The UIDs of the two Kubernetes clusters, which both use the id `prod`.
 const FIRST: &str = "uid-1";
@@ -100,6 +103,27 @@ fn a_shard_that_has_lost_its_disk_recognises_its_hosts_by_their_identity_or_by_a
         connect(&mut shard, FIRST, serving, 0);
         assert_eq!(shard.model.calls, [(id("b"), Op::Drain), (id("a"), Op::Drain)], "{launched_for:?}");
         assert_eq!(problems(&shard), ["hosts_foreign"]);
+    }
+}
+
+#[test]
+fn an_operator_of_release_0_3_0_is_served_by_a_shard_without_its_disk_once_it_reports_pods_on_a_host() {
+    for (launched_for, node_use, configures) in
+        [("", Use::Busy, 1), ("", Use::Failed, 0), (SECOND, Use::Busy, 0)]
+    {
+        let free = Machine { resources: node("free", "prod").resources, ..gpu("free", Idle) };
+        let mut shard = Coordinated::new([host("a", launched_for), free]);
+        connect(&mut shard, FIRST, &[], 0);
+        let rollup = ClusterCapacityNeeds {
+            needs: vec![listed(0, &[(1, 1)])],
+            placement: true,
+            node_report: Some(NodeReport { nodes: vec![usage("a", node_use)], ..NodeReport::default() }),
+            ..ClusterCapacityNeeds::default()
+        };
+        let (now, session) = (shard.now, shard.sessions[&cluster("prod")]);
+        shard.core.handle_rollup_bytes(now, session, &mut Ingest::default(), rollup.encode_to_vec().into());
+        shard.wait(30);
+        assert_eq!(shard.calls(Op::Configure), configures, "{launched_for:?} {node_use:?}");
     }
 }
 
