@@ -19,6 +19,7 @@ mod handler;
 mod inputs;
 mod inspect;
 mod machines;
+mod outputs;
 mod policy;
 mod state;
 

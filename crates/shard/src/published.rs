@@ -53,7 +53,7 @@ pub(crate) struct CostTerms {
 }
 
 /// Units, pending pods and deliveries as of the last cycle.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct PlacementView {
     /// The rows that have units or pending pods.

@@ -60,3 +60,22 @@ impl PriceFrames {
         self.whole.iter().chain(&self.changes)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bigfleet_proto::v1alpha1::{PriceChange, PriceChanges, PriceList};
+
+    use super::*;
+
+    #[test]
+    fn a_session_that_reads_nothing_holds_one_list_and_its_last_changes() {
+        let list = SharedFrame::new(Payload::PriceList(PriceList::default()));
+        let changes = |position| {
+            let offerings = vec![PriceChange { position, ..PriceChange::default() }];
+            SharedFrame::new(Payload::PriceChanges(PriceChanges { offerings }))
+        };
+        let mut waiting = PriceFrames { whole: Some(list.clone()), changes: None };
+        (0..9).for_each(|n| waiting.replace(PriceFrames { whole: None, changes: Some(changes(n)) }));
+        assert_eq!(Vec::from_iter(waiting.iter().cloned()), [list, changes(8)]);
+    }
+}

@@ -1,7 +1,7 @@
 //! Caches the results of packing's pure functions from one pass to the next.
 //!
-//! Every key contains all inputs of its result, so no entry needs invalidation. An entry is evicted when a
-//! pass does not use it.
+//! Every key contains all inputs of its result, so no entry needs invalidation. Most entries are evicted when a
+//! pass does not use them.
 
 use std::hash::Hash;
 use std::sync::Arc;
@@ -21,25 +21,37 @@ use crate::model::matching::Serial;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::pass::Pass;
 
-/// The values that this pass or the previous one used. The flag marks use in this pass.
-#[derive(Debug)]
-struct Recent<K, V>(KeyedMap<K, (Arc<V>, bool)>);
+/// A cluster is packed again when its machines join, long after its plan has come to stand. This many of the values that
+/// take a visit to every class are kept for that.
+const SPARE: usize = 128;
 
-impl<K, V> Default for Recent<K, V> {
+/// The values that this pass or the previous one used, and the `KEPT` others that were used last. Each has the number
+/// of passes since its use.
+#[derive(Debug)]
+struct Recent<K, V, const KEPT: usize = 0>(KeyedMap<K, (Arc<V>, u64)>);
+
+impl<K, V, const KEPT: usize> Default for Recent<K, V, KEPT> {
     fn default() -> Self {
         Self(KeyedMap::default())
     }
 }
 
-impl<K: Hash + Eq, V> Recent<K, V> {
+impl<K: Hash + Eq, V, const KEPT: usize> Recent<K, V, KEPT> {
     fn get(&mut self, key: K, compute: impl FnOnce(&K) -> V) -> Arc<V> {
-        let (value, is_used) = self.0.entry(key).or_insert_with_key(|key| (Arc::new(compute(key)), true));
-        *is_used = true;
+        let (value, age) = self.0.entry(key).or_insert_with_key(|key| (Arc::new(compute(key)), 0));
+        *age = 0;
         value.clone()
     }
 
     fn end_pass(&mut self) {
-        self.0.retain(|_, (_, is_used)| std::mem::take(is_used));
+        let mut too_old = if KEPT == 0 { 1 } else { u64::MAX };
+        if KEPT > 0 && self.0.len() > KEPT {
+            let mut ages = Vec::from_iter(self.0.values().map(|(_, age)| *age).filter(|age| *age > 0));
+            if ages.len() > KEPT {
+                too_old = *ages.select_nth_unstable(KEPT).1;
+            }
+        }
+        self.0.retain(|_, (_, age)| std::mem::replace(age, *age + 1) < too_old);
         // Each pass visits the whole table, which must not stay as large as the largest burst.
         self.0.shrink_to(4 * self.0.len());
     }
@@ -72,10 +84,10 @@ struct Variant {
 /// Class groups, domain layouts, kinds, catalogs and plans.
 #[derive(Debug, Default)]
 pub(crate) struct PlanCache {
-    groups: Recent<Selection, Groups>,
+    groups: Recent<Selection, Groups, SPARE>,
     layouts: Recent<(Selection, KeyIx), Layout>,
-    offers: Recent<OfferInputs, Id>,
-    kinds: Recent<KindsKey, (Id, Arc<Kinds>)>,
+    offers: Recent<OfferInputs, Id, SPARE>,
+    kinds: Recent<KindsKey, (Id, Arc<Kinds>), SPARE>,
     catalogs: Recent<(Shapes, bool, Id), Catalog>,
     plans: KeyedMap<PlanKey, Vec<Variant>>,
     last_id: Id,

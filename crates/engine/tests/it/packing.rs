@@ -12,3 +12,4 @@ mod rows;
 pub(crate) mod scene;
 mod spot_spread;
 mod stability;
+mod standing;

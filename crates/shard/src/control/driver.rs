@@ -10,7 +10,6 @@ use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
 use bytes::Bytes;
 
-use crate::audit::Started;
 use crate::control::actions::bootstrap::BootstrapHandler;
 use crate::control::actions::calls::CallSender;
 use crate::control::actions::drain::DrainHandler;
@@ -60,9 +59,8 @@ use crate::control::state::{
     ShortfallTracker, Tombstones,
 };
 use crate::convert::count;
-use crate::io::{AuditRecord, CallError, CallId, Input, Lane, Output, Published, SessionId};
+use crate::io::{CallError, CallId, Input, Output, Published, SessionId};
 use crate::metrics::Metrics;
-use crate::shared_frame::{PriceFrames, SharedFrame};
 
 /// The minimum time between sweeps (hints and gauges of every cluster), per 100 sessions.
 const SWEEP_GAP: Duration = Duration::from_millis(100);
@@ -476,30 +474,5 @@ impl Control {
         if let (Some(begun), Some(ended)) = (begun, read(self)) {
             self.schedule.reconcile_time += ended.saturating_sub(begun);
         }
-    }
-
-    /// Takes the pending outputs, in order.
-    pub fn drain_outputs(&mut self) -> impl Iterator<Item = Output> + '_ {
-        // The buffer goes too: it would stay as large as the burst when all operators connect.
-        let outputs = std::mem::take(&mut self.effects.outputs);
-        let decoded = self.drain_prices().flat_map(|(session, frames)| {
-            let send = move |frame: SharedFrame| Output::Send {
-                session,
-                lane: Lane::Fifo,
-                message: Box::new(frame.decode()),
-            };
-            frames.whole.into_iter().chain(frames.changes).map(send)
-        });
-        outputs.into_iter().chain(decoded)
-    }
-
-    /// Takes the pending price lists in their shared form. [`Self::drain_outputs`] would decode one for each session.
-    pub(crate) fn drain_prices(&mut self) -> impl Iterator<Item = (SessionId, PriceFrames)> + use<> {
-        std::mem::take(&mut self.effects.prices).into_iter()
-    }
-
-    /// Takes the audit records, in order.
-    pub(crate) fn drain_audited(&mut self) -> impl Iterator<Item = (AuditRecord, Arc<Started>)> + use<> {
-        std::mem::take(&mut self.effects.audit_trail.records).into_iter()
     }
 }

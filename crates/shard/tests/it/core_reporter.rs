@@ -95,7 +95,7 @@ impl Reporter {
         self.send(world);
     }
 
-    fn frames<'a>(&self, world: &'a World) -> impl Iterator<Item = &'a Payload> + use<'a> {
+    pub(crate) fn frames<'a>(&self, world: &'a World) -> impl Iterator<Item = &'a Payload> + use<'a> {
         let session = self.session;
         world.frames.iter().filter(move |(to, _)| *to == session).map(|(_, payload)| payload)
     }

@@ -129,3 +129,19 @@ fn a_cached_plan_is_dropped_when_earlier_clusters_take_its_machines() {
         assert!(scene.last.shortfalls.is_empty());
     }
 }
+
+#[test]
+fn small_steered_pods_get_a_few_large_machines_and_not_many_tiny_ones() {
+    let mut all = offerings();
+    all.retain(|one| {
+        one.capacity_type == "on-demand"
+            && one.of.arch == "amd64"
+            && ["c", "m", "r"].contains(&&*one.of.category)
+    });
+    let (mut scene, mut machines) = (Scene::new(&fleet(&all, 30)), 0);
+    for seed in 0..8 {
+        cost(&mut scene, &shapes(Source::Web, 300, seed)).unwrap();
+        machines += scene.claimed().len();
+    }
+    assert!(machines <= 8 * 6, "{machines}");
+}

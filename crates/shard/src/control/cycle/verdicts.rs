@@ -2,23 +2,23 @@
 //! metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use bigfleet_engine::{ActionKind, Packing};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{NoteKind, PlacementUpdate, RowVerdict, ShardMessage};
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineState, NeedKey, UnixNanos};
 use prost::Message as _;
 
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
+use crate::control::state::results::unit_verdicts::RowInputs;
 use crate::control::state::{
     BufferedEngine, Context, CycleResults, Demand, Effects, Inventory, Operators, Placement, Providers,
     Restrictions, SentCaches, Sessions,
 };
 use crate::convert::count;
 use crate::frames::{note_kind, reason, row_verdict};
-use crate::io::{Lane, Output, PlacementView};
+use crate::io::{Lane, Output};
 use crate::metrics::UNSERVED_REASONS;
 
 /// The most bytes of verdicts in one update. A frame above the transport's limit would end the session
@@ -47,50 +47,34 @@ impl VerdictPublisher<'_> {
     /// Publishes the packings of the current decision. Call it after its obstacles were found, and before any of its
     /// actions has started.
     pub(crate) fn publish_verdicts(&mut self, now: UnixNanos) {
-        let mut view = PlacementView {
-            pending: self.demand.pending().clone(),
-            verdicts: BTreeMap::new(),
-            undelivered: self.being_acquired(),
-        };
+        let mut published = std::mem::take(&mut self.results.verdicts);
+        let (mut undelivered, mut refused) = (self.being_acquired(), BTreeSet::new());
         let mut unserved = [0_i64; UNSERVED_REASONS.len()];
-        let mut refused = BTreeSet::new();
-        for packing in self.engine.decided().packings().iter().filter(|packing| !packing.units.is_empty()) {
-            let key = &packing.key;
-            let undelivered = self.undelivered(packing);
-            let is_unserved = packing.units.iter().any(|unit| unit.unserved > 0);
-            let (note, kind) =
-                match (self.results.obstacle(key), self.engine.decided().replacement_limit(key)) {
-                    (Some(obstacle), _) => (obstacle.message.to_string(), obstacle.kind),
-                    (None, Some(limit)) if is_unserved => (limit.to_string(), note_kind(limit)),
-                    (None, _) => self
-                        .delay(now, &key.cluster, &undelivered)
-                        .map(|note| (note, NoteKind::Other))
-                        .unwrap_or_default(),
-                };
-            let profiles = self.demand.get(&key.cluster).map(|demand| &demand.rows.profiles);
-            let used = profiles.and_then(|profiles| profiles.get(&key.fingerprint));
-            let unavailable = used
-                .map(|used| self.restrictions.avoidance.unavailable(&key.cluster, &used.profile))
-                .unwrap_or_default();
-            let verdict = RowVerdict {
-                note,
-                note_kind: kind.into(),
-                unavailable,
-                ..row_verdict(packing, |id| self.inventory.machine(id))
+        let listed = self.engine.decided().packings().iter().filter(|packing| !packing.units.is_empty());
+        let mut rows = Vec::new();
+        for packing in listed {
+            let (key, inputs) = (&packing.key, self.inputs(now, packing));
+            match inputs.undelivered {
+                0 => undelivered.remove(key),
+                n => undelivered.insert(key.clone(), u32::try_from(n).unwrap_or(u32::MAX)),
             };
-            view.verdicts.insert(key.clone(), verdict);
-            match undelivered.len() {
-                0 => view.undelivered.remove(key),
-                n => view.undelivered.insert(key.clone(), u32::try_from(n).unwrap_or(u32::MAX)),
-            };
-            if !self.demand.is_replacement(key) {
+            if !inputs.is_replacement {
                 for unit in &packing.units {
                     unserved[reason(unit.reason).1] += count(unit.unserved);
                 }
-            } else if is_unserved {
+            } else if packing.units.iter().any(|unit| unit.unserved > 0) {
                 refused.insert(key.cluster.clone());
             }
+            rows.push((packing, inputs));
         }
+        let verdict = |packing: &Packing, inputs: &RowInputs| RowVerdict {
+            note: inputs.note.clone(),
+            note_kind: inputs.note_kind.into(),
+            unavailable: inputs.unavailable.clone(),
+            ..row_verdict(packing, |id| self.inventory.machine(id))
+        };
+        let changed = published.update(rows, verdict, (self.demand.pending().clone(), undelivered));
+        let view = published.view().clone();
         let metrics = &self.ctx.placement_metrics;
         for (reason, pods) in UNSERVED_REASONS.into_iter().zip(unserved) {
             metrics.unserved_pods.get_or_create(&[("reason", reason)]).set(pods);
@@ -99,9 +83,46 @@ impl VerdictPublisher<'_> {
         metrics.blocked_pods.set(count(view.pending.values().map(|row| row.blocked_pods).sum::<u64>()));
         metrics.machines_awaiting_repair.set(self.inventory.gauges().awaiting_repair());
         self.send_price_lists(now, refused, &view.verdicts);
-        self.send_placement_updates(&view.verdicts);
+        self.send_placement_updates(&view.verdicts, changed);
         debug_assert!(view.undelivered.values().all(|machines| *machines > 0), "zero counts are left out");
-        self.results.view = Arc::new(view);
+        self.results.verdicts = published;
+    }
+
+    fn inputs(&self, now: UnixNanos, packing: &Packing) -> RowInputs {
+        let key = &packing.key;
+        let placed = packing.units.iter().flat_map(|unit| &unit.machines);
+        let ids = BTreeSet::from_iter(placed.map(|placed| &placed.machine));
+        let records = Vec::from_iter(ids.into_iter().filter_map(|id| self.inventory.get(id)));
+        let is_delivered = |machine: &Machine| {
+            machine.state == MachineState::Configured && machine.cluster.as_ref() == Some(&key.cluster)
+        };
+        let undelivered =
+            Vec::from_iter(records.iter().map(|record| &*record.machine).filter(|one| !is_delivered(one)));
+        let is_unserved = packing.units.iter().any(|unit| unit.unserved > 0);
+        let (note, note_kind) =
+            match (self.results.obstacle(key), self.engine.decided().replacement_limit(key)) {
+                (Some(obstacle), _) => (obstacle.message.to_string(), obstacle.kind),
+                (None, Some(limit)) if is_unserved => (limit.to_string(), note_kind(limit)),
+                (None, _) => self
+                    .delay(now, &key.cluster, &undelivered)
+                    .map(|note| (note, NoteKind::Other))
+                    .unwrap_or_default(),
+            };
+        let profiles = self.demand.get(&key.cluster).map(|demand| &demand.rows.profiles);
+        let used = profiles.and_then(|profiles| profiles.get(&key.fingerprint));
+        let unavailable =
+            used.map(|used| self.restrictions.avoidance.unavailable(&key.cluster, &used.profile));
+        let machine = |record: &&Record| {
+            (record.machine.instance_type.clone(), record.machine.zone.clone(), record.is_billed())
+        };
+        RowInputs {
+            note,
+            note_kind,
+            unavailable: unavailable.unwrap_or_default(),
+            machines: records.iter().map(machine).collect(),
+            undelivered: undelivered.len(),
+            is_replacement: self.demand.is_replacement(key),
+        }
     }
 
     /// By Need, the machines that are about to be acquired or are being created or configured.
@@ -121,26 +142,14 @@ impl VerdictPublisher<'_> {
         counts
     }
 
-    /// The machines of a packing that are not yet Configured for its cluster, each once.
-    fn undelivered(&self, packing: &Packing) -> Vec<&Machine> {
-        let placed = packing.units.iter().flat_map(|unit| &unit.machines);
-        let ids: BTreeSet<&MachineId> = placed.map(|placed| &placed.machine).collect();
-        let machines = ids.into_iter().filter_map(|id| self.inventory.machine(id));
-        let delivered = |machine: &Machine| {
-            machine.state == MachineState::Configured
-                && machine.cluster.as_ref() == Some(&packing.key.cluster)
-        };
-        machines.filter(|machine| !delivered(machine)).collect()
-    }
-
     /// Why the machines that still need a provider call do not get it.
     fn delay(&self, now: UnixNanos, cluster: &ClusterId, undelivered: &[&Machine]) -> Option<String> {
-        let waits = undelivered.iter().any(|machine| machine.state != MachineState::Configuring);
+        undelivered.iter().find(|machine| machine.state != MachineState::Configuring)?;
         let obstacle = self
             .providers
             .halted_by(self.ctx, now)
             .or_else(|| self.operators.bootstrap_obstacle(self.ctx, self.sessions, now, cluster));
-        obstacle.filter(|_| waits).map(|obstacle| obstacle.message.to_string())
+        obstacle.map(|obstacle| obstacle.message.to_string())
     }
 
     /// The operator tells pods that a listed machine is joining, so one that the provider has not accepted to
@@ -191,20 +200,22 @@ impl VerdictPublisher<'_> {
         self.effects.needs_cycle |= !prices.due.is_empty();
     }
 
-    /// Sends an update to every cluster that reports on its nodes and has not received the same one.
-    fn send_placement_updates(&mut self, verdicts: &BTreeMap<NeedKey, RowVerdict>) {
-        let mut by_cluster: BTreeMap<&ClusterId, Vec<RowVerdict>> = BTreeMap::new();
-        for (key, verdict) in verdicts {
-            by_cluster.entry(&key.cluster).or_default().push(self.for_operator(key, verdict));
-        }
-        let mut clusters = std::mem::take(&mut self.sent.updates.stale);
+    /// Sends an update to each of these and of the stale clusters that reports on its nodes, unless it has the same one.
+    fn send_placement_updates(
+        &mut self,
+        verdicts: &BTreeMap<NeedKey, RowVerdict>,
+        mut clusters: BTreeSet<ClusterId>,
+    ) {
+        clusters.append(&mut self.sent.updates.stale);
         let version = self.placement.labels.version();
         let new_labels = std::mem::replace(&mut self.sent.updates.labels_version, version) != version;
         if new_labels {
             clusters.extend(self.placement.reports.iter().map(|(cluster, _)| cluster.clone()));
         }
-        self.sent.updates.stale = by_cluster.keys().map(|cluster| (*cluster).clone()).collect();
-        clusters.extend(self.sent.updates.stale.iter().cloned());
+        let mut by_cluster: BTreeMap<&ClusterId, Vec<RowVerdict>> = BTreeMap::new();
+        for (key, verdict) in verdicts.iter().filter(|(key, _)| clusters.contains(&key.cluster)) {
+            by_cluster.entry(&key.cluster).or_default().push(self.for_operator(key, verdict));
+        }
         for cluster in &clusters {
             let Some(known) = self.placement.reports.get(cluster) else { continue };
             let session = known.position.session;

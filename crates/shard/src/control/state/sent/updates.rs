@@ -9,7 +9,7 @@ use bigfleet_types::ClusterId;
 #[derive(Debug, Default)]
 pub(crate) struct SentUpdates {
     pub(crate) sent: BTreeMap<ClusterId, PlacementUpdate>,
-    /// Clusters whose update may change although the next cycle has no verdict for them.
+    /// Clusters whose update may change although their verdicts do not.
     pub(crate) stale: BTreeSet<ClusterId>,
     pub(crate) labels_version: u64,
 }
