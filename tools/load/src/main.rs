@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::mixed::Deployment;
+use bigfleet_load::mixed::real::RealFleet;
 use bigfleet_load::operator;
 use bigfleet_load::policy::Comparison;
 use bigfleet_load::process::{built_executable, raise_open_file_limit, run_benchmark};
@@ -41,6 +42,12 @@ struct Args {
     /// How long the steady stage measures. The shard's periodic work counts only if its interval fits in
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     window: u64,
+    /// The clusters of the real stage
+    #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=7_000))]
+    clusters: u32,
+    /// How long a machine of the real stage takes to become a node
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(0..=600))]
+    boot: u64,
     /// How often the policy and providers stages run each of their ramps
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=99))]
     pairs: u32,
@@ -75,7 +82,7 @@ enum Stage {
     Providers,
     /// The clusters of the smallest selected size deploy 200 workloads each, on 300 instance types. Not kept in --results
     Mixed,
-    /// They deploy 100 production pods each, on EC2's instance types. Not kept in --results
+    /// A burst, a normal day and a reconnection of --clusters, with production pods on EC2's instance types. Not kept in --results
     Real,
 }
 
@@ -213,17 +220,20 @@ async fn run(args: &Args) -> Result<()> {
         let deployment = Deployment::run(setup, clusters, Duration::from_secs(args.window));
         print!("{}", deployment.await.context("the mixed stage")?);
     }
-    let real = clusters.zip(setups.first()).filter(|_| args.stage.contains(&Stage::Real));
-    if let Some((clusters, (_, setup))) = real {
-        let deployment = Deployment::run_on_real_data(setup, clusters, Duration::from_secs(args.window));
-        print!("{}", deployment.await.context("the real stage")?);
+    let is_real = args.stage.contains(&Stage::Real) && !setups.is_empty();
+    let own_and_baseline =
+        setups.iter().take(1).chain(setups.iter().skip(1).filter(|(of, _)| *of == Variant::Baseline));
+    for (variant, setup) in own_and_baseline.filter(|_| is_real) {
+        let (window, boot) = (Duration::from_secs(args.window), Duration::from_secs(args.boot));
+        let fleet = Box::pin(RealFleet::run(setup, args.clusters, window, boot)).await;
+        print!("{variant:?}: {}", fleet.context("the real stage")?);
     }
     ensure!(failures.is_empty(), "failed: {}", failures.join("; "));
     ensure!(misses.is_empty(), "missed: {}", misses.join("; "));
     let has_compared = args.stage.iter().any(|stage| matches!(stage, Stage::Policy | Stage::Providers))
         && setups.iter().any(|(variant, _)| *variant != Variant::Baseline);
     ensure!(
-        has_compared || mixed.or(real).is_some() || !measurements.is_empty(),
+        has_compared || is_real || mixed.is_some() || !measurements.is_empty(),
         "nothing was measured; check --stage, --variant and --results"
     );
     Ok(())

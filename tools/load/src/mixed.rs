@@ -1,16 +1,17 @@
 //! Measures a shard whose clusters have many sizes of pods, and whose provider has many instance types.
 
 mod cluster;
+pub mod real;
+mod real_reports;
 
 use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use bigfleet_real_data::{Offering, offerings};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
-use self::cluster::{MixedCluster, REAL_PODS, SHAPES, ZONES};
+use self::cluster::{MixedCluster, SHAPES, ZONES};
 use crate::fleet::{Fleet, Setup, Size, cluster_id, thousands};
 use crate::operator::{Operator, Options};
 
@@ -22,8 +23,6 @@ const ROLLUP_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone)]
 pub struct Deployment {
     clusters: u32,
-    /// What the clusters deploy, and on what.
-    load: String,
     pods: u32,
     binds: u32,
     elapsed: Duration,
@@ -47,15 +46,14 @@ fn catalogue(clusters: u32) -> Value {
     (0..INSTANCE_TYPES).map(class).collect()
 }
 
-/// EC2's offerings, each with 20 slots in each zone.
-fn real_catalogue() -> Value {
-    let class = |one: &Offering| {
-        json!({
-            "name": one.name(), "instance_type": one.of.instance_type, "count": 20 * ZONES.len(), "zones": ZONES,
-            "capacity_type": one.capacity_type, "resources": one.allocatable(), "price_per_hour": one.price,
-        })
-    };
-    offerings().iter().map(class).collect()
+/// Starts a shard without clusters, and a provider with these classes of machines. They use no TLS.
+async fn start(setup: &Setup, clusters: u32, catalogue: &Value) -> Result<Fleet> {
+    let file = tempfile::NamedTempFile::with_suffix(".json").context("cannot create a temporary file")?;
+    std::fs::write(&file, catalogue.to_string()).context("cannot write the catalogue")?;
+    let (setup, flags) =
+        (Setup { tls: false, ..setup.clone() }, [format!("--archetypes={}", file.path().display())]);
+    let processes = Fleet::start_processes(&setup, Size { machines: 0, sessions: clusters }, 0, &[], &flags);
+    timeout(setup.limit, processes).await.context("the processes do not become ready")?
 }
 
 impl Deployment {
@@ -64,39 +62,13 @@ impl Deployment {
     /// # Errors
     /// When the fleet fails, or pods are still pending at the time limit.
     pub async fn run(setup: &Setup, clusters: u32, window: Duration) -> Result<Self> {
-        let load = format!("{SHAPES} workloads, on {INSTANCE_TYPES} instance types");
-        Self::measure(setup, clusters, window, (load, catalogue(clusters), MixedCluster::new)).await
-    }
-
-    /// [`Self::run`] with production pods on EC2's instance types.
-    ///
-    /// # Errors
-    /// The same.
-    #[doc(hidden)]
-    pub async fn run_on_real_data(setup: &Setup, clusters: u32, window: Duration) -> Result<Self> {
-        let load = format!("{REAL_PODS} production pods, on EC2's instance types");
-        Self::measure(setup, clusters, window, (load, real_catalogue(), MixedCluster::real)).await
-    }
-
-    async fn measure(
-        setup: &Setup,
-        clusters: u32,
-        window: Duration,
-        (load, catalogue, cluster): (String, Value, fn(u32) -> MixedCluster),
-    ) -> Result<Self> {
-        let file = tempfile::NamedTempFile::with_suffix(".json").context("cannot create a temporary file")?;
-        std::fs::write(&file, catalogue.to_string()).context("cannot write the catalogue")?;
-        let (setup, flags) =
-            (Setup { tls: false, ..setup.clone() }, [format!("--archetypes={}", file.path().display())]);
-        let processes =
-            Fleet::start_processes(&setup, Size { machines: 0, sessions: clusters }, 0, &[], &flags);
-        let mut fleet =
-            timeout(setup.limit, processes).await.context("the processes do not become ready")??;
+        let mut fleet = start(setup, clusters, &catalogue(clusters)).await?;
         let rollup_interval = setup.operator.rollup_interval.min(ROLLUP_INTERVAL);
         let options = Options { reports: true, rollup_interval, ..setup.operator.clone() };
         let (start, before, mut pods) = (Instant::now(), fleet.shard.cpu()?, 0);
         for number in 0..clusters {
-            let (model, phase) = (Box::new(cluster(number)), f64::from(number) / f64::from(clusters));
+            let (model, phase) =
+                (Box::new(MixedCluster::new(number)), f64::from(number) / f64::from(clusters));
             pods += model.pods();
             let (addr, id) = (&fleet.shard.addr, cluster_id(number));
             fleet.operators.push(Operator::start_with(
@@ -115,7 +87,7 @@ impl Deployment {
         let steady_cpu_percent = 100.0 * (fleet.shard.cpu()? - after).div_duration_f64(window);
         let (binds, rss) = (fleet.status()?.binds, fleet.shard.rss()?);
         fleet.stop().await;
-        Ok(Self { clusters, load, pods, binds, elapsed, cpu: after - before, steady_cpu_percent, rss })
+        Ok(Self { clusters, pods, binds, elapsed, cpu: after - before, steady_cpu_percent, rss })
     }
 }
 
@@ -123,7 +95,7 @@ impl fmt::Display for Deployment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [clusters, pods, binds] = [self.clusters, self.pods, self.binds].map(thousands);
         let ms_per = |count: u32| 1e3 * self.cpu.as_secs_f64() / f64::from(count);
-        writeln!(f, "{clusters} clusters of {}", self.load)?;
+        writeln!(f, "{clusters} clusters of {SHAPES} workloads, on {INSTANCE_TYPES} instance types")?;
         writeln!(f, "  {pods} pods got {binds} machines in {:.0} s", self.elapsed.as_secs_f64())?;
         writeln!(f, "  CPU: {:.2} ms per pod, {:.1} ms per bind", ms_per(self.pods), ms_per(self.binds))?;
         writeln!(f, "  Afterwards: {:.1} % of a core, {:.0} MB", self.steady_cpu_percent, self.rss / 1e6)

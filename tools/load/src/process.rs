@@ -66,6 +66,8 @@ pub struct Server {
     pid: u32,
     child: Child,
     log: PathBuf,
+    exe: PathBuf,
+    args: Vec<String>,
 }
 
 impl Server {
@@ -85,7 +87,15 @@ impl Server {
             .with_context(|| format!("cannot start {}", exe.display()))?;
         let mut lines = BufReader::new(child.stdout.take().context("no standard output")?).lines();
         let pid = child.id().context("no process id")?;
-        let mut server = Self { addr: String::new(), metrics_addr: String::new(), pid, child, log };
+        let mut server = Self {
+            addr: String::new(),
+            metrics_addr: String::new(),
+            pid,
+            child,
+            log,
+            exe: exe.to_owned(),
+            args: args.iter().map(|arg| (*arg).to_owned()).collect(),
+        };
         while server.addr.is_empty() || server.metrics_addr.is_empty() {
             let line = lines.next_line().await?.unwrap_or_default();
             match line.split(' ').collect::<Vec<_>>()[..] {
@@ -110,6 +120,14 @@ impl Server {
         let pid = self.child.id().and_then(|pid| Pid::from_raw(pid.cast_signed()));
         kill_process(pid.context("the process has ended")?, Signal::TERM)?;
         Ok(self.child.wait().await?)
+    }
+
+    /// Kills the process, and starts it again with the same arguments.
+    pub(crate) async fn restart(&mut self) -> Result<()> {
+        self.child.kill().await?;
+        let args = Vec::from_iter(self.args.iter().map(String::as_str));
+        *self = Self::start(&self.exe, &args, self.log.clone()).await?;
+        Ok(())
     }
 
     /// Sends SIGSTOP. [`Self::stop`] and dropping still end the process.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bigfleet_load::dashboard::Watched;
 use bigfleet_load::fleet::{Setup, Size};
 use bigfleet_load::mixed::Deployment;
+use bigfleet_load::mixed::real::RealFleet;
 use bigfleet_load::operator;
 use bigfleet_load::policy::Comparison;
 use bigfleet_load::stages::{Ramp, soak, steady};
@@ -55,6 +56,13 @@ async fn the_policy_of_the_benchmark_applies_to_every_cluster_and_withholds_no_m
 async fn every_pod_of_a_mixed_cluster_gets_a_node() {
     let printed = Deployment::run(&setup(false), 1, Duration::from_millis(100)).await.unwrap().to_string();
     assert!(printed.contains("999 pods got"), "{printed}");
+}
+
+#[tokio::test]
+async fn a_real_cluster_keeps_its_nodes_through_a_burst_a_day_and_a_restart() {
+    let (setup, second) = (Setup { limit: Duration::from_secs(300), ..setup(false) }, Duration::from_secs(1));
+    let printed = Box::pin(RealFleet::run(&setup, 1, second, second)).await.unwrap().to_string();
+    assert!(printed.contains("Reconnection: 2 sessions"), "{printed}");
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::node_usage::Use;
@@ -9,20 +10,21 @@ use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, MachineState, NodeReport, NodeSelectorRequirement, NodeStateUpdate,
     NodeUsage, Unit,
 };
-use bigfleet_real_data::{Pod, Source, shapes};
+use bigfleet_real_data::Pod;
+use tokio::time::Instant;
 
 use crate::cluster::Model;
 use crate::fleet::cluster_id;
 
 pub(super) const SHAPES: u32 = 200;
-pub(super) const REAL_PODS: usize = 100;
 pub(super) const ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
-const ZONE_KEY: &str = "topology.kubernetes.io/zone";
+pub(super) const ZONE_KEY: &str = "topology.kubernetes.io/zone";
+const TYPE_KEY: &str = "node.kubernetes.io/instance-type";
 /// This many workloads start when all earlier ones run.
 const WAVE: usize = 40;
 
 /// Millicores and MiB.
-type Amounts = [u32; 2];
+pub(super) type Amounts = [u32; 2];
 
 struct Workload {
     size: Amounts,
@@ -33,6 +35,10 @@ struct Workload {
 }
 
 struct Node {
+    instance_type: String,
+    allocatable: Amounts,
+    /// When its boot ends.
+    joins_at: Option<Instant>,
     zone: Option<String>,
     free: Amounts,
     usage: NodeUsage,
@@ -45,6 +51,10 @@ pub(super) struct MixedCluster {
     later: Vec<Workload>,
     nodes: BTreeMap<String, Node>,
     reported: Option<NodeReport>,
+    /// The time from a machine's configuration until its node joins.
+    boot: Duration,
+    /// What the DaemonSets take on each node.
+    overhead: Amounts,
 }
 
 impl MixedCluster {
@@ -63,21 +73,53 @@ impl MixedCluster {
         Self::of(number, (0..SHAPES).map(workload).collect())
     }
 
-    /// Web services, and as many pods without GPUs from the cluster's own part of the production trace.
-    pub(super) fn real(number: u32) -> Self {
-        let workload = |(pod, replicas): (Pod, u32)| Workload {
-            size: [pod.millicores, pod.mib.max(1)],
-            priority: 0,
-            zone: None,
-            replicas,
-            pending: replicas,
-        };
-        let all = [Source::Web, Source::Cpu].map(|source| shapes(source, REAL_PODS / 2, number.into()));
-        Self::of(number, all.into_iter().flatten().map(workload).collect())
+    /// A cluster without workloads.
+    pub(super) fn empty(number: u32, boot: Duration, overhead: Amounts) -> Self {
+        Self { boot, overhead, ..Self::of(number, Vec::new()) }
     }
 
     fn of(number: u32, later: Vec<Workload>) -> Self {
-        Self { id: cluster_id(number), deployed: Vec::new(), later, nodes: BTreeMap::new(), reported: None }
+        let (deployed, nodes, boot) = (Vec::new(), BTreeMap::new(), Duration::ZERO);
+        Self { id: cluster_id(number), deployed, later, nodes, reported: None, boot, overhead: [0, 0] }
+    }
+
+    /// Adds pods at once. With `is_spread`, they are divided among the zones.
+    pub(super) fn deploy(&mut self, pod: Pod, replicas: u32, is_spread: bool) {
+        let size = [pod.millicores.max(1), pod.mib.max(1)];
+        for zone in ZONES.iter().cycle().take(replicas as usize).map(|zone| is_spread.then_some(*zone)) {
+            match self.deployed.iter_mut().find(|one| (one.size, one.zone) == (size, zone)) {
+                Some(one) => (one.replicas, one.pending) = (one.replicas + 1, one.pending + 1),
+                None => self.deployed.push(Workload { size, priority: 0, zone, replicas: 1, pending: 1 }),
+            }
+        }
+        self.deployed.sort_by_key(|workload| Reverse(workload.size));
+    }
+
+    /// Ends the pods of a node, and leaves it to be removed.
+    pub(super) fn empty_a_node(&mut self) {
+        if let Some(node) = self.nodes.values_mut().find(|node| node.usage.r#use() == Use::Busy) {
+            (node.free, node.usage.has_waited) = ([0, 0], true);
+            node.usage.set_use(Use::Empty);
+        }
+    }
+
+    /// Leaves no room, so that the next pod needs a machine.
+    pub(super) fn fill(&mut self) {
+        self.nodes.values_mut().for_each(|node| node.free = [0, 0]);
+    }
+
+    pub(super) fn has_booted_node(&self, now: Instant) -> bool {
+        self.nodes.values().any(|node| node.joins_at.is_some_and(|at| at <= now))
+    }
+
+    /// Makes the next roll-up carry the node report, as the first one of a session does.
+    pub(super) fn forget_session(&mut self) {
+        self.reported = None;
+    }
+
+    /// The instance types of the nodes, with what they offer.
+    pub(super) fn types(&self) -> BTreeMap<&str, Amounts> {
+        self.nodes.values().map(|node| (&*node.instance_type, node.allocatable)).collect()
     }
 
     pub(super) fn pods(&self) -> u32 {
@@ -89,11 +131,13 @@ impl MixedCluster {
     }
 
     fn schedule(&mut self) {
+        let now = Instant::now();
+        self.nodes.values_mut().for_each(|node| _ = node.joins_at.take_if(|at| *at <= now));
         for Workload { size, priority, zone, pending, .. } in
             self.deployed.iter_mut().filter(|one| one.pending > 0)
         {
-            for node in self.nodes.values_mut().filter(|node| zone.is_none() || *zone == node.zone.as_deref())
-            {
+            let joined = self.nodes.values_mut().filter(|node| node.joins_at.is_none());
+            for node in joined.filter(|node| zone.is_none() || *zone == node.zone.as_deref()) {
                 let pods = (node.free[0] / size[0]).min(node.free[1] / size[1]).min(*pending);
                 if pods > 0 {
                     *pending -= pods;
@@ -130,11 +174,19 @@ impl Model for MixedCluster {
                 .find_map(scaled)
                 .ok_or_else(|| format!("machine {machine_id} has unknown resources {resources:?}"))
         };
-        let free = [amount("cpu", &[("", 1_000), ("m", 1)])?, amount("memory", &[("Gi", 1_024), ("Mi", 1)])?];
+        let allocatable =
+            [amount("cpu", &[("", 1_000), ("m", 1)])?, amount("memory", &[("Gi", 1_024), ("Mi", 1)])?];
         let usage =
             NodeUsage { machine_id, r#use: Use::Empty.into(), priority: i32::MIN, ..NodeUsage::default() };
-        self.nodes
-            .insert(update.machine_id, Node { zone: update.labels.get(ZONE_KEY).cloned(), free, usage });
+        let node = Node {
+            instance_type: update.labels.get(TYPE_KEY).cloned().unwrap_or_default(),
+            allocatable,
+            joins_at: Some(Instant::now() + self.boot),
+            zone: update.labels.get(ZONE_KEY).cloned(),
+            free: [0, 1].map(|at| allocatable[at].saturating_sub(self.overhead[at])),
+            usage,
+        };
+        self.nodes.insert(update.machine_id, node);
         Ok(true)
     }
 
@@ -153,7 +205,8 @@ impl Model for MixedCluster {
         self.schedule();
         let mut rows = BTreeMap::<_, Vec<_>>::new();
         self.deployed.iter().for_each(|one| rows.entry((one.priority, one.zone)).or_default().push(one));
-        let nodes = self.nodes.values().map(|node| node.usage.clone()).collect();
+        let joined = self.nodes.values().filter(|node| node.joins_at.is_none());
+        let nodes = joined.map(|node| node.usage.clone()).collect();
         let report = Some(NodeReport { nodes, want_prices: true, ..NodeReport::default() });
         let has_changed = std::mem::replace(&mut self.reported, report.clone()) != report;
         ClusterCapacityNeeds {
@@ -167,10 +220,11 @@ impl Model for MixedCluster {
     }
 }
 
+pub(super) fn wire([cpu, memory]: Amounts) -> BTreeMap<String, String> {
+    BTreeMap::from([("cpu".to_owned(), format!("{cpu}m")), ("memory".to_owned(), format!("{memory}Mi"))])
+}
+
 fn row(priority: i32, zone: Option<&str>, workloads: &[&Workload]) -> CapacityNeed {
-    let wire = |[cpu, memory]: Amounts| {
-        BTreeMap::from([("cpu".to_owned(), format!("{cpu}m")), ("memory".to_owned(), format!("{memory}Mi"))])
-    };
     let in_zone = |zone: &str| NodeSelectorRequirement {
         key: ZONE_KEY.to_owned(),
         operator: Operator::In.into(),
