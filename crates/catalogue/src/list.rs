@@ -125,8 +125,14 @@ impl Catalogue {
             catalogue.read_row(header, columns, &cells).map_err(|problem| format!("line {line}{problem}"))
         });
         catalogue.ignored_columns = known.map(|columns| columns.ignored).unwrap_or_default();
+        let table = table.map(|read| read.map_err(|problem| catalogue.with_ignored_columns(problem)));
         table.unwrap_or_else(|| {
             bigfleet_input::parse(text, Limits::SETTINGS, |root| catalogue.read_list(root)).map_err(|error| {
+                if let Some(problem) =
+                    table::first_lines(text).find_map(|cells| columns::unknown_header(&cells))
+                {
+                    return problem;
+                }
                 let hint = "; a table needs a header with the columns name, cpu, memory and price";
                 let is_table =
                     text.lines().take(2).all(|line| line.contains([',', ';', '\t']) && !line.contains(':'));
@@ -137,6 +143,14 @@ impl Catalogue {
             0 => Err("has no instance type with a price; list each with its name, cpu, memory and price"
                 .to_owned()),
             _ => Ok(catalogue),
+        }
+    }
+
+    /// A column that is not read may be the cause of an error in a row.
+    fn with_ignored_columns(&self, problem: String) -> String {
+        match some_of(&self.ignored_columns, columns::MAX_NAMED_COLUMNS) {
+            names if names.is_empty() => problem,
+            names => format!("{problem}. These columns are not understood: {names}"),
         }
     }
 
@@ -274,8 +288,31 @@ impl Catalogue {
     /// The entry of a node. One without a capacity type is on-demand, or else of any type but spot.
     #[must_use]
     pub fn find(&self, instance_type: &str, capacity: Option<CapacityType>, zone: &str) -> Option<&Entry> {
+        self.find_among(instance_type, capacity, |entry| entry.is_in(zone))
+    }
+
+    /// [`Self::find`] among the entries for an operating system. One without the label `kubernetes.io/os` is for Linux.
+    #[must_use]
+    pub fn find_for(
+        &self,
+        instance_type: &str,
+        capacity: Option<CapacityType>,
+        zone: &str,
+        system: &str,
+    ) -> Option<&Entry> {
+        let is_for_system =
+            |entry: &Entry| entry.labels.get("kubernetes.io/os").map_or("linux", String::as_str) == system;
+        self.find_among(instance_type, capacity, |entry| entry.is_in(zone) && is_for_system(entry))
+    }
+
+    fn find_among(
+        &self,
+        instance_type: &str,
+        capacity: Option<CapacityType>,
+        is_wanted: impl Fn(&Entry) -> bool,
+    ) -> Option<&Entry> {
         let suits = |entry: &&Entry| {
-            entry.is_in(zone)
+            is_wanted(entry)
                 && capacity.map_or(entry.capacity_type != CapacityType::Spot, |it| it == entry.capacity_type)
         };
         let entries = self.types.get(&instance_type.to_lowercase())?.iter().filter(suits);
@@ -337,10 +374,10 @@ impl Draft {
         };
         match key {
             "cpu" | "memory" | "pods" => add(key, text)?,
-            "memory_gib" if text.ends_with(|last: char| last.is_ascii_digit()) => {
-                add("memory", &format!("{}Gi", table::decimal(text)?))?;
+            "memory_gib" | "memory_mib" if text.ends_with(|last: char| last.is_ascii_digit()) => {
+                add("memory", &(table::decimal(text)? + if key == "memory_gib" { "Gi" } else { "Mi" }))?;
             }
-            "memory_gib" => add("memory", text)?,
+            "memory_gib" | "memory_mib" => add("memory", text)?,
             "gpu" => add("nvidia.com/gpu", text)?,
             "instance_type" => text.clone_into(&mut entry.instance_type),
             "name" => text.clone_into(&mut self.name),

@@ -109,6 +109,12 @@ impl PolicyFile {
         })
     }
 
+    /// The policy of all shards together.
+    #[must_use]
+    pub fn whole(&self) -> &FleetPolicy {
+        &self.whole
+    }
+
     /// Whether a shard buys nothing, because other shards may be using all of the fleet's limits.
     #[must_use]
     pub fn lacks_share(&self, id: &str, has_coordinator: bool) -> bool {

@@ -6,7 +6,7 @@ use std::io;
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Cell {
-    /// Text, prefixed with an apostrophe if a spreadsheet would evaluate it.
+    /// Text, prefixed with an apostrophe if a spreadsheet would evaluate it or take it for a number.
     Text(String),
     /// A number, written unchanged.
     Number(f64),
@@ -16,7 +16,7 @@ impl Cell {
     fn into_field(self) -> String {
         match self {
             Self::Number(number) => number.to_string(),
-            Self::Text(text) if is_formula(&text) => format!("'{text}"),
+            Self::Text(text) if is_formula(&text) || text.trim().parse::<f64>().is_ok() => format!("'{text}"),
             Self::Text(text) => text,
         }
     }
@@ -51,5 +51,11 @@ mod tests {
         let row = texts.map(|text| Cell::Text(text.to_owned())).into_iter().chain([Cell::Number(-1.5)]);
         let expected = "\"'=1+1\",\"' @SUM(A1)\",\"'-2+3\",\"'\tx\",\"a;=1\",\"say \"\"hi\"\"\",-1.5\n";
         assert_eq!(csv(None, [row.collect()]).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_name_that_looks_like_a_number_stays_text() {
+        let row = ["1e3", "007", "web-1"].map(|text| Cell::Text(text.to_owned()));
+        assert_eq!(csv(None, [row.into()]).unwrap(), "\"'1e3\",\"'007\",\"web-1\"\n");
     }
 }

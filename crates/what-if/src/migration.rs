@@ -14,7 +14,7 @@ use bigfleet_types::keys;
 use serde_json::{Value, json};
 
 use self::machines::Machines;
-use crate::savings::Cluster;
+use crate::savings::{Cluster, too_many_pools};
 use crate::{manifest, objects};
 
 /// The labels of the nodes that Karpenter manages.
@@ -175,6 +175,7 @@ impl Input {
                 }
             }
         }
+        migration.notes.extend(too_many_pools(pools.len()));
         if !migration.pools.is_empty() {
             (migration.workloads, migration.misfits) = self.misfits(&pools, &machines);
             migration.dependents = self.dependents(&machines);

@@ -167,7 +167,8 @@ impl Outcome {
         named.into_values().map(note).chain(self.is_estimated.then(|| ESTIMATED.to_owned()))
     }
 
-    fn price(&self) -> i128 {
+    /// Of the machines at rest, in nano-dollars an hour.
+    pub(crate) fn price(&self) -> i128 {
         self.fleet.values().map(|(_, price)| price).sum::<i128>() + self.policy_change
     }
 
@@ -202,7 +203,7 @@ fn reason(reason: UnmetReason, of_pods: Option<Unserved>) -> &'static str {
 #[schemars(rename = "WhatIfTotals")]
 #[non_exhaustive]
 pub struct Totals {
-    /// At declared prices.
+    /// At declared prices, with the commitments and node costs of the fleet policy.
     pub dollars_per_hour: f64,
     /// Without Speculative slots.
     pub machines: i64,

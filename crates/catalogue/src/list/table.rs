@@ -36,6 +36,15 @@ pub(super) fn each_row(
     })
 }
 
+/// The cells of each of the first lines that have several, for an error about a table without a header.
+pub(super) fn first_lines(text: &str) -> impl Iterator<Item = Vec<String>> {
+    let lines = text.split(['\n', '\r']).filter(|line| !line.is_empty() && !line.starts_with('#')).take(20);
+    let cells = |line: &str| {
+        Vec::from_iter(line.split([',', ';', '\t', '|']).map(|cell| cell.trim().trim_matches('"').to_owned()))
+    };
+    lines.filter(|line| !line.contains(':')).map(cells).filter(|cells| cells.len() > 1)
+}
+
 /// A number with a decimal point or a decimal comma.
 pub(super) fn decimal(text: &str) -> Result<String, String> {
     match text.split_once(',') {

@@ -1,12 +1,17 @@
 //! `bigfleet savings`.
 
-use std::collections::BTreeSet;
+mod text;
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
-use bigfleet_input::some_of;
+use bigfleet_decide::policy::PolicyFile;
+use bigfleet_input::Limits;
 use bigfleet_kubernetes::list;
-use bigfleet_what_if::savings::{self, Catalogue, Cluster, Error, Fleet, Options, Report, Side};
+use bigfleet_types::UnixNanos;
+use bigfleet_what_if::savings::{self, Catalogue, Cluster, Error, Fleet, Options};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 
 use super::decide::content;
@@ -15,7 +20,7 @@ use super::{Failure, Outcome, block_on};
 use crate::ctl::output::{self, Format, printable};
 
 const NO_VOLUMES: &str = "each pod with a volume stays in its zone";
-const NO_POOLS: &str = "any instance type of the catalogue may be used";
+const NO_POOLS: &str = "the nodes of those pools stay as they are";
 /// The kinds that are read, each with its API group. An optional one has what is assumed without the right to list it.
 const KINDS: [(&str, &str, Option<&str>); 8] = [
     ("v1", "nodes", None),
@@ -27,8 +32,6 @@ const KINDS: [(&str, &str, Option<&str>); 8] = [
     ("karpenter.sh/v1", "nodepools", Some(NO_POOLS)),
     ("bigfleet.lucy.sh/v1alpha1", "capacitypools", Some(NO_POOLS)),
 ];
-/// Nodes that the table names in one line; `--output json` has all.
-const NAMED: usize = 5;
 
 pub(super) fn command() -> Command {
     let path = |name: &'static str| Arg::new(name).value_name("FILE").value_parser(value_parser!(PathBuf));
@@ -36,8 +39,12 @@ pub(super) fn command() -> Command {
         .about("Compare the cost of a cluster's nodes with what BigFleet would buy for the same pods")
         .after_help("Nothing is installed or changed. Without FILE, the cluster is read through a kubeconfig.")
         .arg(path("file").num_args(1..).conflicts_with_all(["kubeconfig", "context"]).help(
-            "The output of `kubectl get nodes,pods,pvc,pv,pdb,namespaces -A -o yaml` or `-o json`; - reads standard input",
+            "The output of `kubectl get nodes,pods,pvc,pv,pdb,namespaces,nodepools -A -o yaml` or `-o json`, without nodepools if there is no Karpenter; - reads standard input",
         ))
+        .arg(Arg::new("cluster").long("cluster").value_name("NAME=FILE").action(ArgAction::Append).value_parser(named_file).conflicts_with_all(["file", "kubeconfig", "context"]).help(
+            "Such a file of one cluster; repeat it to report on a fleet",
+        ))
+        .arg(path("policy-file").long("policy-file").help("A fleet policy, for the bill with its commitments and node costs"))
         .arg(path("prices").long("prices").help("Instance types with their sizes and prices: YAML, JSON or CSV; by default a built-in list of EC2 in us-east-1"))
         .args(cluster_args())
         .mut_arg("context", |arg| arg.action(ArgAction::Append).help("The kubeconfig's context, by default its current one; repeat it to report on a fleet"))
@@ -46,54 +53,90 @@ pub(super) fn command() -> Command {
         .arg(super::what_if::output_arg())
 }
 
+fn named_file(text: &str) -> Result<(String, PathBuf), String> {
+    let parts = text.split_once('=').filter(|(name, path)| !name.is_empty() && !path.is_empty());
+    parts
+        .map(|(name, path)| (name.to_owned(), path.into()))
+        .ok_or_else(|| "write NAME=FILE, such as prod=prod.yaml".to_owned())
+}
+
+fn refuse(path: &Path, problem: impl Display) -> Failure {
+    Failure::Refused(printable(&format!("{}: {problem}", path.display())))
+}
+
+fn read(path: &Path, limits: Limits) -> Result<String, Failure> {
+    content(path, limits).map_err(|error| refuse(path, format!("cannot be read: {error}")))
+}
+
+fn read_policy(path: &Path) -> Result<PolicyFile, Failure> {
+    let policy = PolicyFile::parse(&path.display().to_string(), read(path, Limits::SETTINGS)?.as_bytes());
+    let policy = policy.map_err(|error| Failure::Refused(printable(&error.to_string())))?;
+    policy.check_resources().map_err(|problem| refuse(path, problem))?;
+    Ok(policy)
+}
+
+/// The files of each cluster, by its name. A cluster without files is a context, and the current one has no name.
+fn sources(matches: &ArgMatches) -> BTreeMap<&str, Vec<&Path>> {
+    let mut all: BTreeMap<&str, Vec<&Path>> = BTreeMap::new();
+    for (name, path) in matches.get_many::<(String, PathBuf)>("cluster").into_iter().flatten() {
+        all.entry(name).or_default().push(path);
+    }
+    all.extend(matches.get_many::<String>("context").into_iter().flatten().map(|name| (&**name, Vec::new())));
+    if all.is_empty() {
+        all.insert(
+            "",
+            matches.get_many::<PathBuf>("file").into_iter().flatten().map(PathBuf::as_path).collect(),
+        );
+    }
+    all
+}
+
 pub(super) fn run(matches: &ArgMatches) -> Outcome {
-    let refuse =
-        |path: &Path, problem: String| Failure::Refused(printable(&format!("{}: {problem}", path.display())));
-    let read = |path: &Path, limits| {
-        content(path, limits).map_err(|error| refuse(path, format!("cannot be read: {error}")))
-    };
     let prices = matches.get_one::<PathBuf>("prices").map(PathBuf::as_path);
     let catalogue =
         catalogue(prices).map_err(|problem| refuse(prices.unwrap_or("built-in".as_ref()), problem))?;
+    let policy = matches.get_one::<PathBuf>("policy-file").map(|path| read_policy(path)).transpose()?;
     let mut options = Options::default();
     (options.spot, options.burstable) = (matches.get_flag("spot"), matches.get_flag("burstable"));
-    let report = |context: Option<&str>| -> Result<Report, Failure> {
-        let mut cluster = Cluster::default();
-        match matches.get_many::<PathBuf>("file") {
-            Some(paths) => {
-                for path in paths {
-                    cluster
-                        .read(&read(path, Cluster::LIMITS)?)
-                        .map_err(|error| refuse(path, error.to_string()))?;
-                }
-            }
-            None => block_on(Box::pin(read_live(matches, context, &mut cluster)))?,
+    let flag = if matches.contains_id("cluster") { "cluster" } else { "context" };
+    let failure = |name: &str, error: Error| match error {
+        Error::Incomplete(problem) => {
+            let place = if name.is_empty() { String::new() } else { format!(" --{flag} {name}") };
+            let needs_prices = prices.is_none() && problem.contains("the catalogue has no");
+            let remedy =
+                if needs_prices { "; the built-in catalogue has only EC2, so give --prices" } else { "" };
+            Failure::Usage(printable(&format!("savings{place}: {problem}{remedy}")))
         }
-        savings::report(&cluster, &catalogue, &options).map_err(|error| match error {
-            Error::Incomplete(problem) => {
-                let place = context.map(|name| format!(" --context {name}")).unwrap_or_default();
-                let needs_prices = !matches.contains_id("prices") && problem.contains("the catalogue has no");
-                let remedy =
-                    if needs_prices { "; the built-in catalogue has only EC2, so give --prices" } else { "" };
-                Failure::Usage(printable(&format!("savings{place}: {problem}{remedy}")))
-            }
-            _ => error.into(),
-        })
+        _ => error.into(),
     };
-    let contexts = BTreeSet::from_iter(matches.get_many::<String>("context").into_iter().flatten());
-    if contexts.len() < 2 {
-        let report = report(contexts.first().map(|name| name.as_str()))?;
-        return output::document(Format::of(matches), &report, || lines(&report));
-    }
-    let reports = contexts.into_iter().map(|name| Ok((name.clone(), report(Some(name))?)));
-    let fleet = Fleet::of(reports.collect::<Result<_, Failure>>()?);
-    output::document(Format::of(matches), &fleet, || {
-        let title = format!("For {} clusters", fleet.clusters.len());
-        let mut all = totals(&title, [&fleet.today, &fleet.bigfleet, &fleet.saving]);
-        for (name, report) in &fleet.clusters {
-            all.extend([format!("Context {name}")].into_iter().chain(lines(report)).chain([String::new()]));
+    let (mut reports, mut clusters) = (BTreeMap::new(), Vec::new());
+    for (name, paths) in sources(matches) {
+        let mut cluster = Cluster::default();
+        for path in &paths {
+            cluster.read(&read(path, Cluster::LIMITS)?).map_err(|error| refuse(path, error))?;
         }
-        all
+        if paths.is_empty() {
+            block_on(Box::pin(read_live(matches, Some(name).filter(|name| !name.is_empty()), &mut cluster)))?;
+        }
+        let report = savings::report(&cluster, &catalogue, &options).map_err(|error| failure(name, error))?;
+        reports.insert(name.to_owned(), report);
+        // Only the bill under a policy needs all clusters in memory at once.
+        clusters.extend(policy.is_some().then_some((name, cluster)));
+    }
+    let clusters = Vec::from_iter(clusters.iter().map(|(name, cluster)| (*name, cluster)));
+    let now = UnixNanos(i64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX));
+    let bill = policy.map(|file| savings::policy_bill(&clusters, (&catalogue, &options), file.whole(), now));
+    let bill = bill.transpose().map_err(|error| failure("", error))?;
+    if reports.len() == 1
+        && let Some((_, mut report)) = reports.pop_first()
+    {
+        report.policy = bill;
+        return output::document(Format::of(matches), &report, || text::cluster(&report));
+    }
+    let mut fleet = Fleet::of(reports);
+    fleet.policy = bill;
+    output::document(Format::of(matches), &fleet, || {
+        text::fleet(&fleet, if flag == "cluster" { "Cluster" } else { "Context" })
     })
 }
 
@@ -140,67 +183,4 @@ async fn read_live(matches: &ArgMatches, context: Option<&str>, cluster: &mut Cl
         }
     }
     Ok(())
-}
-
-/// A line for the nodes of each reason.
-fn by_reason<'a>(nodes: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<String> {
-    let mut nodes = Vec::from_iter(nodes);
-    nodes.sort_by_key(|(_, reason)| *reason);
-    let line =
-        |rows: &[(&str, &str)]| format!("{}: {}", some_of(rows.iter().map(|row| row.0), NAMED), rows[0].1);
-    nodes.chunk_by(|one, other| one.1 == other.1).map(line).collect()
-}
-
-fn totals(title: &str, [today, bigfleet, saving]: [&Side; 3]) -> Vec<String> {
-    let row = |label: &str, of: fn(&Side) -> String| {
-        format!("{label:<18}{:>12}{:>12}{:>12}", of(today), of(bigfleet), of(saving))
-    };
-    let share =
-        (today.dollars_per_hour > 0.0).then(|| 100.0 * saving.dollars_per_hour / today.dollars_per_hour);
-    vec![
-        format!("{title:<18}{:>12}{:>12}{:>12}", "today", "BigFleet", "saving"),
-        row("Nodes", |side| side.nodes.to_string()),
-        row("Dollars an hour", |side| format!("{:.2}", side.dollars_per_hour)),
-        row("Dollars a month", |side| format!("{:.2}", side.dollars_per_month))
-            + &share.map(|share| format!("  ({share:.0} %)")).unwrap_or_default(),
-        String::new(),
-    ]
-}
-
-fn lines(report: &Report) -> Vec<String> {
-    let mut lines =
-        totals(&format!("For {} pods", report.pods), [&report.today, &report.bigfleet, &report.saving]);
-    lines.extend(output::fields("Prices", report.prices.clone()));
-    let changes = report.changes.iter().map(|row| {
-        let change = row.bigfleet.dollars_per_hour - row.today.dollars_per_hour;
-        let (name, capacity, before, after) =
-            (&row.instance_type, &row.capacity_type, row.today.nodes, row.bigfleet.nodes);
-        format!("{name} ({capacity}): {before} -> {after} nodes, {change:+.2} $/h")
-    });
-    lines.extend(output::fields("Changes", changes));
-    let allowing = [("spot", &report.spot_saving), ("arm64", &report.arm64_saving)].into_iter().filter_map(
-        |(what, more)| {
-            Some(format!("{what} would save {:.2} dollars a month more", more.as_ref()?.dollars_per_month))
-        },
-    );
-    lines.extend(output::fields("Allowing", allowing));
-    let unplaced = report.unplaced.iter().map(|row| {
-        format!("{}, {} pod{}: {}", row.workload, row.pods, if row.pods == 1 { "" } else { "s" }, row.reason)
-    });
-    lines.extend(output::fields("No fit", unplaced));
-    let kept = Vec::from_iter(report.kept_nodes.iter().map(String::as_str));
-    let kept = (!kept.is_empty()).then(|| {
-        format!("{}: counted at today's price, for the pods that no machine fits", some_of(&kept, NAMED))
-    });
-    let unchanged = Vec::from_iter(report.unchanged_nodes.iter().map(String::as_str));
-    let unchanged = (!unchanged.is_empty()).then(|| {
-        format!("{}: no cheaper machines were found for their node group", some_of(&unchanged, NAMED))
-    });
-    lines.extend(output::fields("Kept", kept.into_iter().chain(unchanged)));
-    let protected = by_reason(report.protected.iter().map(|row| (&*row.node, &*row.reason)));
-    lines.extend(output::fields("Protected", protected));
-    let left_out = by_reason(report.left_out.iter().map(|row| (&*row.node, &*row.reason)));
-    lines.extend(output::fields("Left out", left_out));
-    lines.extend(output::fields("Assumed", report.assumptions.iter().cloned()));
-    lines
 }

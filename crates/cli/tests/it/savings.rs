@@ -119,6 +119,15 @@ fn a_cluster_is_read_page_by_page_without_the_optional_rights() {
 }
 
 #[test]
+fn saved_clusters_get_one_report_with_their_shared_commitments() {
+    let [east, west] = ["east", "west"].map(|name| format!("--cluster={name}={}", example("cluster.yaml")));
+    let (prices, policy) = (example("prices.csv"), example("policy.yaml"));
+    let output = run(&["savings", &east, &west, "--prices", &prices, "--policy-file", &policy]);
+    assert_has(&stdout(&output), &["For 2 clusters", "With the policy", "Sharing:", "Cluster west"]);
+    assert_has(&stderr(&run(&["savings", &east, "--policy-file", &prices])), &["prices.csv"]);
+}
+
+#[test]
 fn an_eks_cluster_needs_no_price_list() {
     let output = run(&["savings", &example("cluster.yaml")]);
     assert!(output.status.success(), "{}", stderr(&output));

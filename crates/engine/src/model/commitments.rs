@@ -47,6 +47,12 @@ impl Commitment {
         self.until.is_some_and(|until| now >= until)
     }
 
+    /// Whether it would cover a host of this machine, if it has room and has not expired.
+    #[must_use]
+    pub fn applies_to(&self, machine: &Machine) -> bool {
+        Consumption::of(std::slice::from_ref(self), machine).is_some()
+    }
+
     fn matches<'v>(&self, value: &impl Fn(&str) -> Option<Cow<'v, str>>) -> bool {
         let is_met = |one: &Requirement| meets(one, value(&one.key).as_deref());
         let is_own = |name: &str| value(keys::PROVIDER).as_deref().unwrap_or(provider::DEFAULT) == name;

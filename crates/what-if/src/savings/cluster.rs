@@ -7,7 +7,7 @@ use bigfleet_input::{Limits, ParseError, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io;
 use bigfleet_operator::placement::{Budget, CapacityPool, Conversion, Labels, Observation, Volume};
-use bigfleet_types::Resources;
+use bigfleet_types::{Resources, keys};
 use k8s_openapi::api::core::v1;
 
 use crate::objects;
@@ -47,6 +47,7 @@ pub struct Cluster {
     pub(super) budgets: BTreeMap<Name, Budget>,
     /// CapacityPools, and NodePools as they would be converted.
     pub(super) pools: BTreeMap<String, CapacityPool>,
+    has_node_pool: bool,
     pub(super) assumptions: Vec<String>,
 }
 
@@ -90,6 +91,7 @@ impl Cluster {
             "NodePool" => {
                 let pool = CapacityPool::new(&Conversion::of(&objects::value(node)?).object);
                 self.pools.entry(pool.name.clone()).or_insert(pool);
+                self.has_node_pool = true;
             }
             _ => {}
         }
@@ -115,6 +117,11 @@ impl Cluster {
     /// Adds a line to the report's assumptions, such as a kind that could not be read.
     pub fn assume(&mut self, text: String) {
         self.assumptions.push(text);
+    }
+
+    pub(super) fn has_karpenter(&self) -> bool {
+        self.has_node_pool
+            || self.nodes.values().any(|node| node.object.labels.contains_key(keys::POOL_KARPENTER))
     }
 
     pub(super) fn volume_of(&self, claim: &Name) -> Option<&Volume> {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use bigfleet_operator::placement::{CapacityPool, Labels, PodSpec, lasting_protection};
-use bigfleet_types::{CapacityType, ResourceName, Resources};
+use bigfleet_types::{CapacityType, ResourceName, Resources, keys};
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -26,7 +26,7 @@ pub struct LeftOut {
     pub reason: String,
 }
 
-/// A node that scale-down would keep. It counts on both sides at today's price, with its pods.
+/// A node that BigFleet would keep or cannot manage, or whose pool is unknown. It counts on both sides at today's price, with its pods.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Protected {
@@ -46,7 +46,7 @@ const STATE_TAINTS: [&str; 5] = [
     "karpenter.sh/disrupt",
     "aws-node-termination-handler/",
 ];
-const COMMAND: &str = "kubectl get nodes,pods,pvc,pv,pdb,namespaces --all-namespaces -o yaml";
+const COMMAND: &str = "kubectl get nodes,pods,pvc,pv,pdb,namespaces,nodepools --all-namespaces -o yaml";
 
 /// A node that counts on both sides.
 #[derive(Debug)]
@@ -116,11 +116,13 @@ impl<'a> Today<'a> {
                 }
             };
             let (own, taints) = (today.group_labels(node, entry), lasting_taints(node));
-            let pool = labels::pool(&node.object.labels).filter(|name| cluster.pools.contains_key(*name));
+            let pool = labels::pool(&node.object.labels);
             let group =
                 *numbers.entry((own.clone(), taints, entry.capacity_type, pool)).or_insert_with(|| {
                     today.groups.push(Group {
-                        pool: pool.map(|name| &cluster.pools[name]).filter(|pool| pool.check().is_ok()),
+                        pool: pool
+                            .and_then(|name| cluster.pools.get(name))
+                            .filter(|pool| pool.check().is_ok()),
                         labels: own,
                         capacity_type: entry.capacity_type,
                         ..Group::default()
@@ -155,18 +157,26 @@ impl<'a> Today<'a> {
 
     fn find_protected(&mut self, cluster: &Cluster, mut pods: BTreeMap<&str, Vec<(&str, &PodSpec)>>) {
         let used = BTreeSet::from_iter(self.pods.iter().map(|(_, node)| node.name));
+        let has_karpenter = cluster.has_karpenter();
+        let mut kept_by_pool: BTreeMap<&str, usize> = BTreeMap::new();
         for Group { nodes, pool, .. } in &self.groups {
             let fixed = pool.filter(|pool| pool.is_consolidated() == Ok(false));
+            let named = |pool: &CapacityPool| objects::display("pool", Some(&pool.name));
+            let least = pool.and_then(|pool| Some((pool, pool.min_nodes().ok()?)));
             for node in nodes {
                 let (object, pods) =
                     (&cluster.nodes[node.name].object, pods.remove(node.name).unwrap_or_default());
-                let reason = lasting_protection(object, pods, &cluster.budgets).or_else(|| {
-                    let pool = fixed.filter(|_| used.contains(node.name))?;
-                    Some(format!(
-                        "its {} moves no pods to save money",
-                        objects::display("pool", Some(&pool.name))
-                    ))
-                });
+                let reason = unmanaged(node, cluster, has_karpenter)
+                    .or_else(|| lasting_protection(object, pods, &cluster.budgets))
+                    .or_else(|| {
+                        let pool = fixed.filter(|_| used.contains(node.name))?;
+                        Some(format!("its {} moves no pods to save money", named(pool)))
+                    })
+                    .or_else(|| {
+                        let (pool, least) = least?;
+                        let kept = kept_by_pool.entry(&pool.name).and_modify(|kept| *kept += 1).or_insert(1);
+                        (*kept <= least).then(|| format!("its {} has minNodes {least}", named(pool)))
+                    });
                 self.protected.extend(reason.map(|reason| Protected { node: node.name.to_owned(), reason }));
             }
         }
@@ -194,6 +204,29 @@ impl<'a> Today<'a> {
     }
 }
 
+/// Why BigFleet would not replace a node, or why the report cannot tell by what.
+fn unmanaged(node: &Priced<'_>, cluster: &Cluster, has_karpenter: bool) -> Option<String> {
+    let system = labels::system(node.labels);
+    if system != labels::system(&node.entry.labels) {
+        return Some(format!("the catalogue has no prices {}", objects::display("for", Some(system))));
+    }
+    let Some(name) = labels::pool(node.labels) else {
+        let is_foreign = has_karpenter && !node.labels.contains_key(keys::MACHINE_ID);
+        return is_foreign
+            .then(|| "it is in no NodePool, so a switch from Karpenter leaves it as it is".to_owned());
+    };
+    let kind = if node.labels.contains_key(keys::POOL) { "CapacityPool" } else { "NodePool" };
+    let pool = objects::display(kind, Some(name));
+    match cluster.pools.get(name).map(CapacityPool::check) {
+        None => Some(format!(
+            "its {pool} is not in the input, so the instance types, zones and disruption that it allows are unknown; add \
+             {}s to the kinds that kubectl gets",
+            kind.to_lowercase()
+        )),
+        Some(checked) => checked.err().map(|problem| format!("its {pool} is invalid: {problem}")),
+    }
+}
+
 /// An error is the reason to leave the node out.
 fn price<'a>(node: &Node, catalogue: &'a Catalogue) -> Result<&'a Entry, String> {
     let all = &node.object.labels;
@@ -202,12 +235,18 @@ fn price<'a>(node: &Node, catalogue: &'a Catalogue) -> Result<&'a Entry, String>
     }
     let name = labels::instance_type(all).ok_or("it has no label node.kubernetes.io/instance-type")?;
     let (capacity, zone) = (labels::capacity_type(all), labels::zone(all));
-    catalogue.find(name, capacity, zone).ok_or_else(|| {
-        let capacity = capacity.unwrap_or(CapacityType::OnDemand).label().unwrap_or_default();
-        let place =
-            if zone.is_empty() { String::new() } else { format!(" {}", objects::display("in", Some(zone))) };
-        format!("the catalogue has no {capacity} price {}{place}", objects::display("for", Some(name)))
-    })
+    catalogue
+        .find_for(name, capacity, zone, labels::system(all))
+        .or_else(|| catalogue.find(name, capacity, zone))
+        .ok_or_else(|| {
+            let capacity = capacity.unwrap_or(CapacityType::OnDemand).label().unwrap_or_default();
+            let place = if zone.is_empty() {
+                String::new()
+            } else {
+                format!(" {}", objects::display("in", Some(zone)))
+            };
+            format!("the catalogue has no {capacity} price {}{place}", objects::display("for", Some(name)))
+        })
 }
 
 fn lasting_taints(node: &Node) -> BTreeSet<&(String, String, String)> {

@@ -1,20 +1,19 @@
 //! The machines that BigFleet may buy: for each node group, the catalogue's types in the group's zones.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
 
 use bigfleet_engine::Facts;
+use bigfleet_engine::fleet_policy::Commitment;
 use bigfleet_operator::placement::Labels;
-use bigfleet_types::attributes::{self, Hardware};
-use bigfleet_types::{
-    CapacityType, Machine, MachineId, MachineState, ResourceName, Resources, is_extended, keys,
-};
+use bigfleet_types::attributes;
+use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, ResourceName, Resources, is_extended};
 
 use super::Options;
 use super::cluster::Pod;
 use super::groups::{GROUP, Group, Priced, Today};
 use super::labels::{self, Scope};
+use super::requirements::{Requirements, type_label};
 use super::{Catalogue, Entry};
 
 /// The most machines on offer. Above it every type has fewer, which can only raise BigFleet's cost.
@@ -39,12 +38,14 @@ struct Demand {
     requests: Resources,
 }
 
+/// Returns the machines, and a sentence for each requirement that could not be checked.
 pub(super) fn machines(
     today: &Today<'_>,
     pods: &[(&Pod, &Priced<'_>)],
     catalogue: &Catalogue,
     options: &Options,
-) -> Vec<(Machine, Facts)> {
+    commitments: &[Commitment],
+) -> (Vec<(Machine, Facts)>, BTreeSet<String>) {
     let mut demand = vec![Demand::default(); today.groups.len()];
     for (pod, node) in pods {
         let sum = &mut demand[node.group];
@@ -58,27 +59,33 @@ pub(super) fn machines(
             *known = node;
         }
     }
-    let mut offers = Vec::new();
+    let (mut offers, mut unchecked) = (Vec::new(), BTreeSet::new());
     for (number, (group, demand)) in
         today.groups.iter().zip(&demand).enumerate().filter(|(_, (_, it))| it.pods > 0)
     {
         let zones = BTreeMap::from_iter(group.nodes.iter().map(|node| (node.zone, &**node)));
         let builder = Builder { today, group, number, demand, samples: &samples };
-        let in_pool = group.pool.and_then(|pool| pool.machine_filter().ok());
-        // A group that has burstable nodes has accepted them.
-        let burstable = options.burstable
-            || group.nodes.iter().any(|node| labels::is_burstable(&node.entry.instance_type));
+        let requirements = Requirements::of(group);
+        // A group that has such nodes has accepted them.
+        let has = |is: fn(&Entry) -> bool| group.nodes.iter().any(|node| is(node.entry));
+        let unwanted = [
+            (is_burstable as fn(&Entry) -> bool, options.burstable),
+            (has_accelerator, false),
+            (is_metal, false),
+        ];
+        let unwanted = Vec::from_iter(
+            unwanted.into_iter().filter(|(is, allowed)| !allowed && !has(*is)).map(|(is, _)| is),
+        );
         for in_zone in zones.values() {
             let entries = catalogue.entries().filter(|entry| {
-                let value = |key: &str| builder.value(entry, in_zone.zone, key, options);
                 builder.may_use(entry, in_zone.zone, catalogue, options)
-                    && (burstable || !labels::is_burstable(&entry.instance_type))
-                    && in_pool.as_ref().is_none_or(|allows| allows(&value))
+                    && !unwanted.iter().any(|is| is(entry))
+                    && requirements.allow(entry, builder.architecture(entry), in_zone, options)
             });
-            offers.extend(without_dominated(
-                entries.filter_map(|entry| builder.offer(entry, in_zone)).collect(),
-            ));
+            let all = entries.filter_map(|entry| builder.offer(entry, in_zone));
+            offers.extend(without_dominated(all.collect(), commitments));
         }
+        unchecked.extend(requirements.unchecked());
     }
     share_counts(&mut offers);
     let all: u64 = offers.iter().map(|offer| offer.count).sum();
@@ -87,7 +94,19 @@ pub(super) fn machines(
     let named = |(machine, number): (&Machine, u64)| {
         (Machine { id: MachineId::trusted(format!("new-{number}")), ..machine.clone() }, Facts::default())
     };
-    machines.map(named).collect()
+    (machines.map(named).collect(), unchecked)
+}
+
+fn is_burstable(entry: &Entry) -> bool {
+    labels::is_burstable(&entry.instance_type)
+}
+
+fn has_accelerator(entry: &Entry) -> bool {
+    type_label(entry, attributes::ACCELERATOR).is_some_and(|value| value == "true")
+}
+
+fn is_metal(entry: &Entry) -> bool {
+    entry.instance_type.contains(".metal")
 }
 
 struct Builder<'a, 't> {
@@ -106,21 +125,6 @@ impl Builder<'_, '_> {
         declared.unwrap_or_else(|| labels::architecture_of_name(&entry.instance_type))
     }
 
-    /// What a pool's requirement on `key` is compared with. `None` if it is unknown, or an option lifts the requirement.
-    fn value(&self, entry: &Entry, zone: &str, key: &str, options: &Options) -> Option<String> {
-        match key {
-            keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => Some(entry.instance_type.clone()),
-            keys::ZONE | keys::ZONE_BETA => Some(zone.to_owned()),
-            keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => {
-                entry.capacity_type.label().filter(|_| !options.spot).map(str::to_owned)
-            }
-            attributes::ARCH => (!options.arm64).then(|| self.architecture(entry).to_owned()),
-            _ => Hardware::new(&entry.instance_type, &entry.resources)
-                .get(key, |key| entry.labels.get(key).map(String::as_str))
-                .map(Cow::into_owned),
-        }
-    }
-
     fn may_use(&self, entry: &Entry, zone: &str, catalogue: &Catalogue, options: &Options) -> bool {
         let capacity_suits = match (self.group.capacity_type, entry.capacity_type) {
             (CapacityType::OnDemand, CapacityType::Spot) => options.spot,
@@ -133,11 +137,12 @@ impl Builder<'_, '_> {
             (own, other) => own == Some(other),
         };
         // A price for this zone overrides one for all zones, as it does for today's nodes.
-        let priced = || catalogue.find(&entry.instance_type, Some(entry.capacity_type), zone);
+        let priced =
+            || catalogue.find_for(&entry.instance_type, Some(entry.capacity_type), zone, labels::system(own));
         capacity_suits
             && entry.is_in(zone)
             && architecture_suits
-            && entry.labels.get(labels::OS).is_none_or(|system| system == labels::system(&self.group.labels))
+            && labels::system(&entry.labels) == labels::system(own)
             && priced().is_some_and(|priced| priced.zones.is_empty() == entry.zones.is_empty())
     }
 
@@ -244,9 +249,9 @@ fn amount(name: &str, amount: i64) -> Resources {
     Resources::from_amounts([(ResourceName::new(name), amount)])
 }
 
-/// Drops each new type for which an unlimited one is as large, as cheap and has the same labels. A catalogue of a whole
-/// cloud shrinks to a few dozen types.
-fn without_dominated(mut offers: Vec<Offer<'_>>) -> Vec<Offer<'_>> {
+/// Drops each new type for which an unlimited one is as large, as cheap and has the same labels and commitments. A catalogue of
+/// a whole cloud shrinks to a few dozen types.
+fn without_dominated<'a>(mut offers: Vec<Offer<'a>>, commitments: &[Commitment]) -> Vec<Offer<'a>> {
     offers.sort_by_key(|offer| offer.machine.price);
     let devices =
         |machine: &Machine| machine.resources.iter().filter(|(name, _)| is_extended(name.as_str())).count();
@@ -258,6 +263,7 @@ fn without_dominated(mut offers: Vec<Offer<'_>>) -> Vec<Offer<'_>> {
                 && machine.resources.covers(&own.resources)
                 && (machine.capacity_type, &machine.labels, devices(machine))
                     == (own.capacity_type, &own.labels, devices(own))
+                && commitments.iter().all(|one| one.applies_to(machine) == one.applies_to(own))
         };
         if offer.is_known || !kept.iter().any(dominates) {
             kept.push(offer);

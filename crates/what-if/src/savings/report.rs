@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bigfleet_proto::validate::rollup::MAX_POOLS;
 use bigfleet_types::{Machine, NanoDollars, keys};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -81,7 +82,7 @@ pub struct Report {
     pub kept_nodes: Vec<String>,
     /// The nodes that stay because no cheaper machines were found for their node group.
     pub unchanged_nodes: Vec<String>,
-    /// The nodes that stay because scale-down may not empty them.
+    /// The nodes that stay because BigFleet would not empty them, or because their pool is unknown.
     pub protected: Vec<Protected>,
     /// Control plane nodes, and nodes without a price.
     pub left_out: Vec<LeftOut>,
@@ -89,6 +90,26 @@ pub struct Report {
     pub prices: Option<String>,
     /// What the figures rest on.
     pub assumptions: Vec<String>,
+    /// The bill under a fleet policy, if the caller has added it for this cluster alone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy: Option<PolicyBill>,
+}
+
+/// What clusters cost together with the commitments and node costs of a fleet policy. Unused commitments count.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct PolicyBill {
+    /// Today's nodes.
+    pub today: Side,
+    /// BigFleet's machines if it knows the policy, and the kept nodes.
+    pub bigfleet: Side,
+    /// `today` less `bigfleet`. Its dollars are never negative.
+    pub saving: Side,
+    /// The part of `saving` that plans for each cluster at list prices would not reach.
+    pub added_by_sharing: Side,
+    /// The commitments that have expired, and are not counted.
+    pub expired: Vec<String>,
 }
 
 /// The reports of several clusters, and their sums. Each cluster is planned alone.
@@ -103,6 +124,9 @@ pub struct Fleet {
     pub saving: Side,
     /// By name.
     pub clusters: BTreeMap<String, Report>,
+    /// The bill of all of them under a fleet policy, if the caller has added it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policy: Option<PolicyBill>,
 }
 
 impl Fleet {
@@ -117,6 +141,7 @@ impl Fleet {
             bigfleet: sum(|one| &one.bigfleet),
             saving: sum(|one| &one.saving),
             clusters,
+            policy: None,
         }
     }
 }
@@ -128,9 +153,9 @@ impl Side {
 }
 
 /// Nodes, and nano-dollars an hour.
-type Sum = (i64, i128);
+pub(super) type Sum = (i64, i128);
 
-fn side((nodes, price): Sum) -> Side {
+pub(super) fn side((nodes, price): Sum) -> Side {
     Side { nodes, dollars_per_hour: dollars(price), dollars_per_month: dollars(price * HOURS_PER_MONTH) }
 }
 
@@ -182,6 +207,7 @@ impl Report {
             left_out: today.left_out.clone(),
             prices: None,
             assumptions,
+            policy: None,
         }
     }
 
@@ -201,6 +227,13 @@ pub(super) fn prices(catalogue: &Catalogue, today: &Today<'_>) -> Option<String>
         format!(". This cluster is {}; give its prices with --prices", objects::display("in", Some(own)))
     });
     Some(source.to_owned() + &other.unwrap_or_default())
+}
+
+/// A warning if a cluster has more pools than an operator uses.
+pub(crate) fn too_many_pools(pools: usize) -> Option<String> {
+    (pools > MAX_POOLS).then(|| {
+        format!("There are {pools} pools, and BigFleet uses at most {MAX_POOLS} in one cluster; merge or remove the others.")
+    })
 }
 
 /// Those about this input come first.
@@ -232,14 +265,7 @@ pub(super) fn assumptions(
     });
     count(unknown.count(), "Pods whose volume is not in the input stay in their zone");
     all.extend(catalogue.omissions());
-    for pool in cluster.pools.values() {
-        let name = objects::display("pool", Some(&pool.name));
-        all.extend(
-            pool.check()
-                .err()
-                .map(|problem| format!("The {name} is ignored, because it is invalid: {problem}.")),
-        );
-    }
+    all.extend(too_many_pools(cluster.pools.len()));
     if !options.burstable && catalogue.entries().any(|entry| labels::is_burstable(&entry.instance_type)) {
         all.push(
             "Only a group that has a burstable node gets more of them; --burstable allows them everywhere."

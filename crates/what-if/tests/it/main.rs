@@ -8,3 +8,4 @@ mod migration;
 mod pools;
 mod released_api;
 mod savings;
+mod savings_limits;

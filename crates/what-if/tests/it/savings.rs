@@ -3,7 +3,7 @@
 use bigfleet_what_if::savings::{Catalogue, Cluster, Options, Report, report};
 use serde_json::{Value, json};
 
-const PRICES: &str = "name,cpu,memory,price,spot price\nbig,8,32Gi,0.40,0.10\nsmall,2,8Gi,0.11,\n";
+pub(crate) const PRICES: &str = "name,cpu,memory,price,spot price\nbig,8,32Gi,0.40,0.10\nsmall,2,8Gi,0.11,\n";
 
 const AWS_PRICE_LIST: &str = r#""FormatVersion","v1.0"
 "Publication Date","2026-07-01T00:00:00Z"
@@ -15,14 +15,14 @@ const AWS_PRICE_LIST: &str = r#""FormatVersion","v1.0"
 "#;
 
 /// A node of type `big` whose kubelet reserves 200m.
-fn node(name: &str, labels: Value) -> Value {
+pub(crate) fn node(name: &str, labels: Value) -> Value {
     let mut all = json!({ "node.kubernetes.io/instance-type": "big", "topology.kubernetes.io/zone": "a", "kubernetes.io/hostname": name });
     all.as_object_mut().unwrap().extend(labels.as_object().unwrap().clone());
     let status = json!({ "allocatable": { "cpu": "7800m", "memory": "30Gi", "pods": "110" } });
     json!({ "kind": "Node", "metadata": { "name": name, "labels": all }, "spec": {}, "status": status })
 }
 
-fn pod(kind: &str, owner: &str, node: &str, cpu: &str) -> Value {
+pub(crate) fn pod(kind: &str, owner: &str, node: &str, cpu: &str) -> Value {
     let owners =
         json!([{ "apiVersion": "apps/v1", "kind": kind, "name": owner, "uid": owner, "controller": true }]);
     let container = json!({ "name": "c", "resources": { "requests": { "cpu": cpu, "memory": "1Gi" } } });
@@ -33,12 +33,12 @@ fn pod(kind: &str, owner: &str, node: &str, cpu: &str) -> Value {
 }
 
 /// Four nodes, each with one pod.
-fn four_nodes(labels: &Value, cpu: &str) -> Vec<Value> {
+pub(crate) fn four_nodes(labels: &Value, cpu: &str) -> Vec<Value> {
     let names = ["n1", "n2", "n3", "n4"];
     names.iter().flat_map(|name| [node(name, labels.clone()), pod("ReplicaSet", "web", name, cpu)]).collect()
 }
 
-fn run_with(items: &[Value], prices: &str, spot: bool) -> Result<Report, String> {
+pub(crate) fn run_with(items: &[Value], prices: &str, spot: bool) -> Result<Report, String> {
     let (mut cluster, mut options) = (Cluster::default(), Options::default());
     cluster
         .read(&json!({ "kind": "List", "items": items }).to_string())
@@ -47,11 +47,11 @@ fn run_with(items: &[Value], prices: &str, spot: bool) -> Result<Report, String>
     report(&cluster, &Catalogue::read(prices)?, &options).map_err(|error| error.to_string())
 }
 
-fn run(items: &[Value]) -> Report {
+pub(crate) fn run(items: &[Value]) -> Report {
     run_with(items, PRICES, false).unwrap()
 }
 
-fn costs(report: &Report) -> [f64; 2] {
+pub(crate) fn costs(report: &Report) -> [f64; 2] {
     [report.today.dollars_per_hour, report.bigfleet.dollars_per_hour]
 }
 
@@ -180,6 +180,9 @@ fn every_form_of_a_catalogue_gives_the_same_report() {
         "Name,API Name,Instance Memory,vCPUs,On Demand\nBig,big,32.0 GiB,8 vCPUs for a 7h 12m burst,$0.4 hourly\n",
         "name,cpu,memory,arch,price\nbig,8,32Gi,x64,0.4\n",
         "name,cpu,memory,arch,price\nbig,8,32Gi,64-bit,0.4\n",
+        "Instance Type,vCPU,Memory [GiB],On-demand price [$/h]\nbig,8,32,0.4\n",
+        "VM size,CPU cores,RAM (MiB),USD/hr,Price per month,Price (EUR)\nbig,8,32768,0.4,292,0.37\n",
+        "instance_type,az,cpu,memory,price\nbig,a,8,32Gi,0.4\nbig,b,8,32Gi,0.5\n",
         AWS_PRICE_LIST,
     ] {
         assert_eq!(costs(&run_with(&items, prices, false).unwrap()), [1.6, 0.4], "{prices}");
@@ -199,6 +202,9 @@ fn a_wrong_catalogue_is_refused_with_the_line_and_the_key() {
         ("- name: big\n  cpu: 8\n  memory: 32Gi\n  price: -1\n", "$[0].price: \"-1\" is no price"),
         ("- name: big\n  prise: 1\n", "(line 2, column 3)"),
         ("", "is no catalogue"),
+        ("name,cpu,memory,Price [$/month]\nbig,8,32Gi,292\n", "Not understood: \"Price [$/month]\""),
+        ("name,cpu,memory,Price (€/h)\nbig,8,32Gi,1\n", "Understood: \"name\", \"cpu\", \"memory\"."),
+        ("name,site,cpu,memory,price\nbig,a,8,32Gi,1\nbig,b,8,32Gi,2\n", "not understood: \"site\""),
         (
             "name,cpu,memory,price,cost\nbig,8,32Gi,1,2\n",
             "the columns \"price\" and \"cost\" both give price",

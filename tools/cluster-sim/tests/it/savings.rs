@@ -74,6 +74,7 @@ fn pod(name: &str, node: &str, (kind, owner): (&str, &str), (cpu, mib): (u32, u3
 /// What `savings` estimates for the cluster as it is, in dollars an hour.
 fn promised(sim: &Sim) -> f64 {
     let mut items = Vec::from_iter(sim.world.node_objects(0).map(|node| json!(node)));
+    items.push(json!({"kind": "CapacityPool", "metadata": {"name": "main"}, "spec": {}}));
     let summary = sim.world.summary();
     for (node, pods) in summary.lines().filter_map(|line| line.strip_prefix("c0 ")?.split_once(':')) {
         if !["pending", "upcoming"].contains(&node) {

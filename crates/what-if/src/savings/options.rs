@@ -1,0 +1,13 @@
+//! What a report may change.
+
+/// What BigFleet may change. The default keeps every pod on its capacity type.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// Whether the pods of on-demand nodes may move to spot machines.
+    pub spot: bool,
+    /// Whether node groups without a burstable node, such as a `t3.large`, may get one.
+    pub burstable: bool,
+    /// Whether the pods of amd64 nodes may move to arm64 machines.
+    pub(super) arm64: bool,
+}
