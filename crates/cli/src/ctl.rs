@@ -25,6 +25,7 @@ mod needs;
 mod nodes;
 pub(crate) mod output;
 mod policy;
+mod pools;
 mod providers;
 mod release;
 mod sessions;
@@ -212,6 +213,7 @@ async fn dispatch(context: &Context, command: &str, flags: &ArgMatches) -> Outco
     match command {
         "workloads" => workloads::run(context, flags).await,
         "nodes" => nodes::run(context, flags).await,
+        "pools" => pools::run(context, flags).await,
         "needs" => needs::run(context, flags).await,
         "explain" => Box::pin(explain::run(context, flags)).await,
         "machines" => machines::run(context, flags).await,

@@ -299,9 +299,9 @@ fn introduce(world: &World, log: &Path, hints: &[String], afterwards: Afterwards
         ready(name, address).map_err(|_| anyhow::anyhow!("standard output is closed"))?;
     }
     say([format!("log {}", log.display())])?;
-    say(HONESTY.map(|line| format!("honesty: {line}")))?;
+    say(HONESTY.map(|line| format!("note: {line}")))?;
     if afterwards == Afterwards::Keep {
-        say(hints.iter().map(|hint| format!("look from outside: {hint}")))?;
+        say(hints.iter().map(|hint| format!("try: {hint}")))?;
     }
     Ok(())
 }

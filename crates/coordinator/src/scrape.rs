@@ -32,6 +32,7 @@ impl Collector for Scrape {
             "1 while this replica serves as the leader, otherwise 0",
             u8::from(figures.is_ok()),
         )?;
+        page.gauge("leader", "The same as bigfleet_coordinator_is_leader", u8::from(figures.is_ok()))?;
         let Ok(figures) = figures else { return Ok(()) };
         page.leader(&figures)?;
         match node.metrics.exported_at.load(Ordering::Relaxed) {
@@ -143,6 +144,14 @@ impl Page<'_> {
     fn leader(&mut self, figures: &Figures) -> fmt::Result {
         let shards = figures.shards.iter().map(|(state, count)| ([("state", *state)], *count));
         self.gauges("shards", "Registered shards, by liveness", shards)?;
+        let ages = figures.report_ages.iter().map(|(id, age)| {
+            ([("shard", id.as_str())], usize::try_from(age.as_secs()).unwrap_or(usize::MAX))
+        });
+        self.gauges(
+            "shard_report_age_seconds",
+            "Seconds since a registered shard's last report, or since this replica became the leader",
+            ages,
+        )?;
         let pending =
             figures.pending_instructions.iter().map(|(id, count)| ([("shard", id.as_str())], *count));
         self.gauges(

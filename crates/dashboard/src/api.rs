@@ -2,6 +2,7 @@
 
 mod actions;
 mod clusters;
+mod contention;
 mod coordinator;
 mod cost;
 mod cost_history;
@@ -15,6 +16,7 @@ mod need;
 mod needs;
 mod overview;
 mod policy;
+mod pools;
 mod problems;
 mod providers;
 mod search;
@@ -70,6 +72,7 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::get("/machines/{id}", "One machine and its last actions", machines::detail),
         Route::get("/actions", "A page of audit records, newest first", actions::list),
         Route::get("/sessions", "A page of clusters with their sessions", clusters::sessions),
+        Route::get("/pools", "The CapacityPools of a page of clusters", pools::list),
         Route::get("/shards", "Every shard's status", shards::list),
         Route::get("/shards/{pod}", "One shard, by its id", shards::detail),
         Route::get("/cost/summary", "Dollars an hour, waste and warnings", cost::summary),
@@ -106,6 +109,11 @@ pub(crate) fn routes() -> Vec<Route> {
             coordinator::coordinator,
         ),
         Route::get("/providers", "Each provider's offerings, operations and failures", providers::providers),
+        Route::get(
+            "/contention",
+            "The machines that pods lack, and who holds them; scans the fleet",
+            contention::contention,
+        ),
         Route::get("/domains", "A page of zones, racks or other domains", domains::list),
         Route::post(
             "/what-if",

@@ -213,10 +213,19 @@ impl Tls {
         Ok(tls)
     }
 
-    /// Registers `bigfleet_tls_cert_not_after_seconds` and `bigfleet_tls_reload`.
+    /// Registers the certificate's expiry time under its two names, and `bigfleet_tls_reload`.
     pub fn register(&self, registry: &mut Registry) {
         let help = "Expiry time of the certificate in use, in Unix seconds";
         register(registry, "bigfleet_tls_cert_not_after_seconds", help, self.not_after.clone());
+        let role = self.lock().material.own.peer.0.as_ref().map_or("none", |identity| identity.role.name());
+        let not_after = self.not_after.clone();
+        let by_role = registry.sub_registry_with_label(("role".into(), role.into()));
+        register(
+            by_role,
+            "bigfleet_tls_certificate_expiry_seconds",
+            "The same, with the certificate's role",
+            not_after,
+        );
         for result in ["ok", "failed"] {
             drop(self.reloads.get_or_create(&[("result", result)]));
         }

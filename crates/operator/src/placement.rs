@@ -60,7 +60,7 @@ use self::model::outages::Outages;
 use self::model::pod_demand::{self, PodDemand};
 pub use self::model::policy::DisruptionPolicy;
 pub use self::model::pool::karpenter::Conversion;
-pub use self::model::pool::{CapacityPool, PoolStatus};
+pub use self::model::pool::{CapacityPool, PoolRequirement, PoolStatus};
 use self::model::pools::Pools;
 use self::model::prices::Prices;
 pub use self::model::reservation_objects::{

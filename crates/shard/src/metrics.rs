@@ -77,6 +77,12 @@ macro_rules! metrics {
     };
 }
 
+/// This gauge has two names.
+fn inventory_age(r: &mut Registry, name: &str, help: &str) -> FloatGauge {
+    let age = float(r, name, help);
+    register(r, "reconcile_age_seconds", "The same as bigfleet_shard_inventory_age_seconds", age)
+}
+
 fn seconds_a(r: &mut Registry, name: &str, help: &str) -> Histogram {
     histogram(r, name, help, Buckets::A)
 }
@@ -154,7 +160,7 @@ metrics! {
     self_fenced: Gauge = gauge, "1 after calls on three machines in a row were fenced; no action is executed until a restart";
     provider_circuit_open: Gauge = gauge, "1 while the circuit breaker suspends lifecycle calls to the provider";
     provider_rpc_duration_seconds: Histograms<2> = family_b, "Duration of provider calls, by RPC and status code";
-    inventory_age_seconds: FloatGauge = float, "Age of the last successful List, at the last cycle";
+    inventory_age_seconds: FloatGauge = inventory_age, "Age of the last successful List, at the last cycle";
     cooled_down_machines: Gauge = gauge, "Machines in a cooldown after failed operations, plus offerings that are out of stock";
     reclaims_deferred_no_session: Counter = counter, "Reclaims deferred because the cluster's operator is not connected";
     endings_dropped: Counter = counter, "Records of ended bindings dropped at the per-cluster limit, possibly before the operator received them";

@@ -22,6 +22,7 @@ impl Choice for Scenario {
         ("critical", Self::Critical),
         ("rebalance", Self::Rebalance),
         ("burst", Self::Burst),
+        ("commitment", Self::Commitment),
     ];
 }
 
@@ -31,7 +32,7 @@ settings! {
         /// are consolidated. move: machines move from one cluster to another. saturate: demand
         /// exceeds the owned machines. critical: high-priority pods preempt batch work. rebalance: a shard borrows
         /// machines from another while the coordinator's leader is killed. burst: racks fill first, one cloud takes the
-        /// peak and fails, and another takes over
+        /// peak and fails, and another takes over. commitment: two clusters share prepaid machines
         "scenario" => scenario: Optional<OneOf<Scenario>> = "",
         /// Exit when the scenario ends, with status 1 if one of its checks failed
         "exit" => exit: Switch = "false",
@@ -128,7 +129,7 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
         (true, true) => return usage("--exit: contradicts --keep; give one of them"),
         (true, false) if flags.scenario.is_none() => {
             return usage(
-                "--exit: requires a scenario; give --scenario day, move, saturate, critical, rebalance or burst",
+                "--exit: requires a scenario; give --scenario day, move, saturate, critical, rebalance, burst or commitment",
             );
         }
         (true, false) => Afterwards::Exit,
@@ -166,6 +167,7 @@ fn demo_settings(flags: &Flags) -> Result<Settings, Failure> {
             shard,
             has_two_shards: flags.scenario == Some(Scenario::Rebalance),
             has_three_providers: flags.scenario == Some(Scenario::Burst),
+            has_commitment: flags.scenario == Some(Scenario::Commitment),
         },
         data_dir: flags.data_dir.clone(),
         scenario: flags.scenario.unwrap_or(Scenario::Day),

@@ -74,6 +74,14 @@ pub(crate) fn command() -> Command {
             explain(),
             workloads(),
             nodes(),
+            Command::new("pools")
+                .about("List the CapacityPools with their limits, nodes, cost and rollouts")
+                .after_help(
+                    "LIMITS shows use and limit. COMMITTED counts the nodes to which a commitment applies, DRIFTED those \
+                     that no longer match the pool, and LEAVING those that are empty or being emptied. `nodes --search \
+                     POOL` says what keeps each node.",
+                )
+                .args([cluster(), wide()]),
             cost(),
             Command::new("doctor").about("Check connections, certificates, versions, clocks, the provider, the fleet policy, and that Pending pods are reported").after_help(
                 "Checks the shard, and the coordinator and the provider if their flags are given. With only those \
@@ -187,7 +195,7 @@ fn nodes() -> Command {
             option(
                 "search",
                 "TEXT",
-                "Show only nodes whose name, machine, cluster, type or zone contains this text",
+                "Show only nodes whose name, machine, cluster, pool, type or zone contains this text",
             ),
             limit("Maximum number of nodes to show"),
             wide(),

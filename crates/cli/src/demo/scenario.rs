@@ -2,6 +2,7 @@
 //! what the demo requested.
 
 mod burst;
+mod commitment;
 mod critical;
 mod day;
 mod r#move;
@@ -43,6 +44,8 @@ pub(crate) enum Scenario {
     Rebalance,
     /// Racks and two clouds, of which one fails.
     Burst,
+    /// Two clusters share prepaid machines.
+    Commitment,
 }
 
 impl fmt::Display for Scenario {
@@ -54,6 +57,7 @@ impl fmt::Display for Scenario {
             Self::Critical => "critical",
             Self::Rebalance => "rebalance",
             Self::Burst => "burst",
+            Self::Commitment => "commitment",
         })
     }
 }
@@ -139,6 +143,12 @@ pub(crate) async fn play(
         Scenario::Burst => Box::pin(burst::play(&director)).await?,
         _ if world.control_of(super::providers::RACKS).is_some() => {
             bail!("scenario {scenario}: needs a demo with one provider; start one without --scenario burst")
+        }
+        Scenario::Commitment => commitment::play(&director).await?,
+        _ if world.has_commitment() => {
+            bail!(
+                "scenario {scenario}: needs a demo with list prices; start one without --scenario commitment"
+            )
         }
         Scenario::Day => day::play(&director).await.map(|()| Vec::new())?,
         Scenario::Move => r#move::play(&director).await?,

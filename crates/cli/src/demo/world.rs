@@ -52,6 +52,9 @@ pub(crate) struct Pace {
     pub(crate) repair: Duration,
 }
 
+/// The on-demand machines that the policy of the scenario `commitment` covers.
+pub(crate) const COMMITTED_MACHINES: u32 = 6;
+
 /// The configuration of a `World`.
 #[derive(Debug, Clone)]
 pub(crate) struct Stage {
@@ -65,6 +68,8 @@ pub(crate) struct Stage {
     pub(crate) has_two_shards: bool,
     /// Divides the catalogue among racks and two clouds.
     pub(crate) has_three_providers: bool,
+    /// Gives the shard a policy that prepays [`COMMITTED_MACHINES`].
+    pub(crate) has_commitment: bool,
 }
 
 /// The addresses and files of the demo's components. `metrics` is the first shard's.
@@ -80,6 +85,7 @@ pub(crate) struct Places {
 
 /// The running components of the demo. Dropping it stops them without waiting.
 pub(crate) struct World {
+    has_commitment: bool,
     clusters: Vec<Cluster>,
     /// By provider.
     controls: Vec<(&'static str, Control)>,
@@ -117,6 +123,14 @@ impl World {
         let (mut options, mut settings) = (stage.shard, Settings::default());
         options.provider_addr.clear();
         settings.control.provider_failover_after = providers::FAILOVER_AFTER;
+        if stage.has_commitment {
+            let commitment = format!(
+                "{{name: savings-plan, covers: {{machines: {COMMITTED_MACHINES}}}, dollarsPerHour: 1.5}}"
+            );
+            let path = settings.policy_file.insert(data_dir.join("policy.yaml"));
+            std::fs::write(path, format!("format: bigfleet.policy/v1\ncommitments: [{commitment}]\n"))
+                .context("cannot write the policy")?;
+        }
         let (mut providers, mut controls, mut address) = (Vec::new(), Vec::new(), stage.provider_listen);
         for (name, classes) in providers::divide(stage.classes, stage.has_three_providers) {
             let hosts = Hosts {
@@ -162,6 +176,7 @@ impl World {
         });
         let operators = operators.collect::<anyhow::Result<_>>()?;
         Ok(Self {
+            has_commitment: stage.has_commitment,
             clusters,
             controls,
             places,
@@ -266,6 +281,16 @@ impl World {
         let page = scrape::metrics(self.places.metrics).await?;
         let slot = |labels: &str| labels.contains(MachineState::Speculative.name());
         Ok(scrape::sum(&page, "bigfleet_shard_capacity_dollars_per_hour", slot))
+    }
+
+    pub(crate) fn has_commitment(&self) -> bool {
+        self.has_commitment
+    }
+
+    /// The used part of the commitment, from 0 to 1, as of the shard's last cycle.
+    pub(crate) async fn commitment_told_by_shard(&self) -> anyhow::Result<f64> {
+        let page = scrape::metrics(self.places.metrics).await?;
+        Ok(scrape::sum(&page, "bigfleet_shard_commitment_used_ratio", |_| false))
     }
 
     /// How many Idle machines the shard knows of, as of its last cycle.

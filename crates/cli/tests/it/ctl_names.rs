@@ -7,8 +7,8 @@ use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, NamespaceUsage, NodeLoad, NodeReport, NodeSelectorRequirement,
-    NodeUsage, OperatorMessage, PendingPods, PendingState, Unit, WorkloadReport, WorkloadUsage,
-    operator_message,
+    NodeUsage, OperatorMessage, PendingPods, PendingState, PoolUsage, Unit, WorkloadReport, WorkloadUsage,
+    operator_message, pool_usage,
 };
 use serde_json::Value;
 
@@ -113,11 +113,14 @@ async fn report(shard: std::net::SocketAddr, machine: &str, workloads: WorkloadR
         machine_id: machine.into(),
         r#use: Use::Busy.into(),
         reason: KEPT.into(),
+        pool: "general".into(),
         ..Default::default()
     };
+    let limits = vec![pool_usage::Limit { name: "cpu".into(), limit: 64_000, used: 8_000 }];
+    let pools = vec![PoolUsage { name: "general".into(), limits, drifted_nodes: 1, ..PoolUsage::default() }];
     let rollup = ClusterCapacityNeeds {
         placement: true,
-        node_report: Some(NodeReport { nodes: vec![node], ..NodeReport::default() }),
+        node_report: Some(NodeReport { nodes: vec![node], pools, ..NodeReport::default() }),
         workload_report: Some(workloads),
         ..demand(2, &["40"])
     };
@@ -145,6 +148,10 @@ async fn pods_workloads_and_nodes_are_explained_by_name() {
     });
     report(addr, &machine, workloads(&machine)).await;
     let explain = |args: &[&str]| ctl(0, &[at, &["explain"], args]);
+
+    assert_has(&ctl(0, &[at, &["pools"]]), &["general", "prod", "cpu 8/64", "0.40", "Ready"]);
+    assert_eq!(json(&[at, &["pools"]])[0]["drifted_nodes"], 1);
+    assert_has(&ctl(0, &[at, &["nodes", "--search=gener"]]), &["worker-1"]);
 
     let pending = explain(&["--pod", "payments/report-77f-abcde"]);
     assert_has(

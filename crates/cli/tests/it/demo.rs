@@ -179,7 +179,7 @@ fn readme_demo_runs() {
     for line in [
         "ready provider 127.0.0.1:",
         "ready shard 127.0.0.1:",
-        "honesty: Simulated: the cloud",
+        "note: Simulated: the cloud",
         "deployment cluster-a: shop/storefront has 112 replicas",
         "pods cluster-a: 112 of shop/storefront are Pending",
         "action Bootstrap ",
@@ -211,8 +211,8 @@ fn keep_prints_commands_to_inspect_the_demo() {
     let mut demo = Demo::plain(&["--keep"]);
     let metrics = demo.line("ready shard-metrics ");
     let (shard, provider) = (demo.line("ready shard "), demo.line("ready provider "));
-    demo.prints(&format!("look from outside: curl http://{metrics}/metrics"));
-    demo.prints(&format!("look from outside: bigfleet ctl watch --shard {shard} --provider {provider}"));
+    demo.prints(&format!("try: curl http://{metrics}/metrics"));
+    demo.prints(&format!("try: bigfleet ctl watch --shard {shard} --provider {provider}"));
     demo.prints("pods cluster-a: all 154 run");
     let (status, page) = get(metrics.parse().unwrap(), "/metrics");
     assert!(status == 200 && page.contains("bigfleet_shard_actions"), "{page}");
@@ -364,4 +364,9 @@ fn a_signal_restores_the_terminal() {
 #[test]
 fn burst_fills_the_racks_survives_a_cloud_and_releases_the_clouds_first() {
     holds("burst", &["racks 48, gcp 4, aws 4", "scenario burst holds: 5 claims"]);
+}
+
+#[test]
+fn commitment_is_shared_by_two_clusters_before_spot_is_bought() {
+    holds("commitment", &["cluster-c has 2 on-demand and 2 spot", "scenario commitment holds: 2 claims"]);
 }

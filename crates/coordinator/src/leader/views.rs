@@ -26,6 +26,8 @@ use crate::state::{Refusal, RefusalKind, State, check_id, provider_list};
 pub struct Figures {
     /// Registered shards by liveness: `live`, `suspect`, `dead` and `unknown`.
     pub shards: BTreeMap<&'static str, usize>,
+    /// By registered shard: the time since its latest report, or since this leader started.
+    pub report_ages: BTreeMap<ShardId, Duration>,
     /// Instructions that have not had their effect yet, for each shard that has reported.
     pub pending_instructions: BTreeMap<ShardId, usize>,
     /// Shortfalls older than five cycles, by age band and by whether they need co-location. The bands are `fresh`
@@ -284,6 +286,7 @@ impl Leader {
                 ShardLiveness::Unknown | ShardLiveness::Unspecified => "unknown",
             };
             *figures.shards.entry(name).or_default() += 1;
+            figures.report_ages.insert(id.clone(), self.silence(self.peer(state, id.as_str()), now));
         }
         for (id, peer) in self.registered_peers(state) {
             let pending = peer.attempts.len().max(peer.domain_sync.len()).max(peer.offers.len());

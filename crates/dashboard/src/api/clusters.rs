@@ -123,7 +123,7 @@ pub(super) async fn sessions(ask: Ask, query: SessionsQuery) -> Result<Sessions,
         text: query.q,
         disconnected_only: query.disconnected,
         held_only: query.held,
-        page_token: String::new(),
+        ..ListSessionsRequest::default()
     };
     let members = ask.shards(&query.shard).await?;
     let page = merge::page(&ask, &members, request.clone(), request.page_size, &query.page).await?;

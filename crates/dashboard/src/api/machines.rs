@@ -164,7 +164,9 @@ pub(super) struct MachinesQuery {
     pub(super) why: String,
     /// `KEY=VALUE`.
     pub(super) label: String,
-    /// Searched in id, host, node name, cluster, type, zone and last error.
+    /// The name of a CapacityPool.
+    pub(super) pool: String,
+    /// Searched in id, host, node name, cluster, pool, type, zone and last error.
     pub(super) q: String,
     /// 1 to 2000; 100 by default.
     pub(super) limit: Option<u32>,
@@ -199,6 +201,7 @@ impl MachinesQuery {
             instance_type: self.r#type.clone(),
             zone: self.zone.clone(),
             labels: label.into_iter().collect(),
+            pool: self.pool.clone(),
             text: self.q.clone(),
             ..MachineFilter::default()
         })

@@ -19,8 +19,8 @@ pub(super) struct Need {
     pub(super) cluster_id: String,
     /// Names it within its cluster.
     pub(super) key: String,
-    profile_fingerprint: String,
-    group: String,
+    pub(super) profile_fingerprint: String,
+    pub(super) group: String,
     pub(super) priority: i32,
     /// `unmet`, `waiting`, `coming`, `pending`, `satisfied` or `replacement`.
     pub(super) status: String,
@@ -30,8 +30,8 @@ pub(super) struct Need {
     /// Its pods that need another machine, or else its largest pod, in words.
     pub(super) shape: String,
     aggregate_resources: Amounts,
-    min_unit: Amounts,
-    requirements: Vec<Requirement>,
+    pub(super) min_unit: Amounts,
+    pub(super) requirements: Vec<Requirement>,
     spread: Vec<Spread>,
     /// Such as `ZERO`, `HALF_DOLLAR`, `8192` or `PINNED`.
     interruption_penalty_bucket: String,
@@ -71,7 +71,7 @@ pub(super) struct Requirement {
     operator: String,
     values: Vec<String>,
     /// The same in words.
-    text: String,
+    pub(super) text: String,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]

@@ -9,7 +9,7 @@ use crate::values::{text, time};
 /// A limit or a floor, and how much of it is in use.
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-struct BoundUse {
+pub(super) struct BoundUse {
     /// `machines`, `dollarsPerHour` or the name of a resource.
     measure: String,
     /// In machines, dollars an hour, or the resource's base unit, such as cores or bytes.
@@ -20,7 +20,7 @@ struct BoundUse {
     used_text: String,
 }
 
-fn bounds(all: &[wire::BoundUse]) -> Vec<BoundUse> {
+pub(super) fn bounds(all: &[wire::BoundUse]) -> Vec<BoundUse> {
     let bound = |one: &wire::BoundUse| BoundUse {
         measure: one.measure.clone(),
         bound: one.bound,
@@ -29,6 +29,35 @@ fn bounds(all: &[wire::BoundUse]) -> Vec<BoundUse> {
         used_text: one.used_text.clone(),
     };
     all.iter().map(bound).collect()
+}
+
+/// A shard's share of prepaid capacity.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct Commitment {
+    name: String,
+    /// How much it covers, and how much of that is in use.
+    covers: Option<BoundUse>,
+    /// The hosts to which it applies.
+    machines: i64,
+    /// 0 once it has expired.
+    dollars_per_hour: f64,
+    /// The part of that which no host uses.
+    waste_per_hour: f64,
+    until: Option<String>,
+    has_expired: bool,
+}
+
+fn commitment(one: &wire::CommitmentStatus) -> Commitment {
+    Commitment {
+        name: one.name.clone(),
+        covers: bounds(one.covers.as_slice()).pop(),
+        machines: one.machines,
+        dollars_per_hour: one.dollars_per_hour,
+        waste_per_hour: one.waste_per_hour,
+        until: time(one.until_unix_nanos),
+        has_expired: one.has_expired,
+    }
 }
 
 /// The policy file of a shard.
@@ -43,6 +72,7 @@ pub(super) struct ShardPolicy {
     pub(super) error: Option<String>,
     /// The shard's share of the fleet's limits.
     fleet_limits: Vec<BoundUse>,
+    commitments: Vec<Commitment>,
     /// The fleet has limits and this shard has no share of them, so it buys nothing.
     pub(super) lacks_share: bool,
     /// Clusters that the file names and that this shard has not seen; at most 100.
@@ -58,6 +88,7 @@ impl ShardPolicy {
             loaded_at: time(status.loaded_unix_nanos),
             error: text(&status.error),
             fleet_limits: bounds(&status.fleet_limits),
+            commitments: status.commitments.iter().map(commitment).collect(),
             lacks_share: status.lacks_share,
             unknown_clusters: status.unknown_clusters.clone(),
             unknown_cluster_count: status.unknown_cluster_count,

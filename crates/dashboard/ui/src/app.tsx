@@ -11,6 +11,7 @@ import { href, navigate, useScreen } from "./router";
 import { About } from "./screens/about";
 import { Actions } from "./screens/actions";
 import { Cluster, Clusters } from "./screens/clusters";
+import { Contention } from "./screens/contention";
 import { Coordinator } from "./screens/coordinator";
 import { Cost } from "./screens/cost";
 import { DryRun } from "./screens/dry-run";
@@ -19,6 +20,7 @@ import { Login } from "./screens/login";
 import { Machine, Machines } from "./screens/machines";
 import { Need } from "./screens/need";
 import { Needs } from "./screens/needs";
+import { Pools } from "./screens/pools";
 import { Providers } from "./screens/providers";
 import { Search } from "./screens/search";
 import { Shard, Shards } from "./screens/shards";
@@ -32,7 +34,7 @@ import { isDark, toggleTheme } from "./theme";
 const SCREENS = new Map<string, ComponentType>(
   Object.entries({
     ...{ "": Home, needs: Needs, need: Need, machines: Machines, machine: Machine, actions: Actions, cost: Cost },
-    ...{ workloads: Workloads, workload: Workload },
+    ...{ workloads: Workloads, workload: Workload, pools: Pools, contention: Contention },
     ...{ clusters: Clusters, cluster: Cluster, shards: Shards, shard: Shard, coordinator: Coordinator },
     ...{ providers: Providers, topology: Topology, "what-if": WhatIf, "dry-run": DryRun, search: Search, about: About },
   }),
@@ -46,6 +48,7 @@ const MENU: [string, [IconName, string][]][] = [
       ["", "Home"],
       ["workloads", "Workloads"],
       ["clusters", "Clusters"],
+      ["pools", "Pools"],
       ["machines", "Machines"],
       ["actions", "Actions"],
       ["cost", "Cost"],
@@ -56,6 +59,7 @@ const MENU: [string, [IconName, string][]][] = [
     [
       ["what-if", "What if"],
       ["dry-run", "Dry run"],
+      ["contention", "Contention"],
       ["topology", "Topology"],
     ],
   ],
@@ -72,7 +76,7 @@ const MENU: [string, [IconName, string][]][] = [
 ];
 
 /** These are refused to a reader who is limited to some clusters. */
-const WHOLE_FLEET = ["what-if", "topology", "coordinator", "providers"];
+const WHOLE_FLEET = ["what-if", "contention", "topology", "coordinator", "providers"];
 
 function Menu({ screen, isLimited }: { screen: string; isLimited: boolean }): VNode {
   const [isOpen, setOpen] = useState(false);

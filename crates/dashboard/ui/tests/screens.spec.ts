@@ -11,6 +11,8 @@ const LISTS = [
   "",
   "workloads",
   "needs",
+  "pools",
+  "contention",
   "machines",
   "actions",
   "cost",

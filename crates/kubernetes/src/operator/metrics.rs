@@ -108,6 +108,7 @@ impl Collector for Running {
         let pending = counters.requests_pending;
         let phases = [("Pending", pending), ("Acknowledged", counters.requests.saturating_sub(pending))];
         out.gauges("crs", "CapacityRequests that count towards the demand, by phase", "phase", &phases)?;
+        out.gauges("capacity_requests", "The same as bigfleet_operator_crs", "phase", &phases)?;
         let by = &counters.requests_skipped;
         out.family(
             "crs_skipped",

@@ -21,6 +21,7 @@ use crate::control::inspect::export::Exporter;
 use crate::control::inspect::fleet_policy::PolicyView;
 use crate::control::inspect::health::HealthView;
 use crate::control::inspect::machines::{MachineScanner, Scanned, Scope};
+use crate::control::inspect::pools::PoolView;
 use crate::control::inspect::report::CoordinatorReporter;
 use crate::control::inspect::sessions::{SessionQuery, SessionView};
 use crate::control::inspect::status::{Sample, StatusView};
@@ -238,7 +239,7 @@ impl Control {
     /// Units, pending pods and deliveries as of the last cycle.
     #[must_use]
     pub fn placement_view(&self) -> Arc<PlacementView> {
-        self.results.view.clone()
+        self.results.verdicts.view().clone()
     }
 
     /// Limits the shard to its own machines. Call it before the first input. `stored` is the last output of
@@ -348,6 +349,9 @@ impl Control {
         let (mut page, sessions) = SessionView!(self).list_sessions(query, matches_text);
         for row in page.sessions.iter_mut().take_while(|_| self.ctx.fleet_policy.in_force.is_some()) {
             row.policy = PolicyView!(self).of_cluster(now, &ClusterId::trusted(row.cluster_id.as_str()));
+        }
+        for row in page.sessions.iter_mut().take_while(|_| query.with_pools) {
+            row.pools = PoolView!(self).of_cluster(&ClusterId::trusted(row.cluster_id.as_str()));
         }
         (page, sessions)
     }

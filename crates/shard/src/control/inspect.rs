@@ -7,6 +7,7 @@ pub(super) mod export;
 pub(super) mod fleet_policy;
 pub(super) mod health;
 pub(super) mod machines;
+pub(super) mod pools;
 pub(super) mod report;
 pub(super) mod sessions;
 pub(super) mod status;

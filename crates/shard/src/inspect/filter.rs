@@ -21,6 +21,7 @@ pub(super) struct Filter {
     instance_type: String,
     zone: String,
     provider: String,
+    pool: String,
     capacity_types: Vec<CapacityType>,
     dispositions: Vec<Disposition>,
     text: Text,
@@ -55,6 +56,7 @@ impl Filter {
             instance_type: filter.instance_type,
             zone: filter.zone,
             provider: filter.provider,
+            pool: filter.pool,
             capacity_types: page::enums("capacity_types", &filter.capacity_types, CapacityType::from_number)?,
             dispositions: page::enums("dispositions", &filter.dispositions, |n| {
                 Disposition::try_from(n).ok()
@@ -81,12 +83,14 @@ impl Filter {
             let report = self.reports.about(machine)?;
             report.node_names(report.node_number(machine.id.as_str())?).map(|(_, name)| name)
         };
+        let pool = || machine.cluster.as_ref().and_then(|_| standing().pool.as_deref());
         equals(&self.instance_type, &machine.instance_type)
             && equals(&self.zone, &machine.zone)
             && (self.provider.is_empty() || self.provider == machine.provider())
             && allows(&self.capacity_types, &machine.capacity_type)
             && self.labels.iter().all(|(key, value)| machine.attribute(key) == Some(value))
-            && (self.text.is_in(texts) || self.text.is_in(node_name()))
+            && (self.text.is_in(texts) || self.text.is_in(node_name()) || self.text.is_in(pool()))
+            && (self.pool.is_empty() || pool() == Some(&self.pool))
             && self.fitting.as_ref().is_none_or(fits)
             && (self.dispositions.is_empty() || self.dispositions.contains(&standing().disposition))
             && self.serving.as_ref().is_none_or(serves)

@@ -329,6 +329,7 @@ impl ShardInspect for InspectService {
             cluster,
             disconnected_only: request.disconnected_only,
             held_only: request.held_only,
+            with_pools: request.pools,
             after: request.page_token,
             size: page::size(request.page_size)?,
         };

@@ -22,6 +22,7 @@ async fn world(folder: &Path) -> World {
         shard,
         has_two_shards: false,
         has_three_providers: false,
+        has_commitment: false,
     };
     let world = World::start(stage, folder).await.unwrap();
     eventually("the opening", || world.at_rest()).await;

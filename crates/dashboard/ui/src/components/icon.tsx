@@ -10,6 +10,8 @@ const PATHS = {
   workloads: "M4 4h7v7H4zM13 4h7v7h-7zM4 13h7v7H4zM13 13h7v7h-7z",
   needs: "M9 6h11M9 12h11M9 18h11M4 6h1M4 12h1M4 18h1",
   machines: "M4 4h16v7H4zM4 13h16v7H4zM7 7.5h1M7 16.5h1",
+  pools: "M3 5h18v14H3zM9 5v14M15 5v14",
+  contention: "M3 12h7M7 8l4 4-4 4M21 12h-7M17 8l-4 4 4 4",
   actions: "M13 3L5 14h6l-1 7 8-11h-6z",
   cost: "M12 3v18M16.5 7H10a2.5 2.5 0 0 0 0 5h4a2.5 2.5 0 0 1 0 5H7",
   clusters: "M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",

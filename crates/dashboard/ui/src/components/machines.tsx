@@ -91,7 +91,7 @@ export function MachineTable({ rows, empty }: Props): VNode {
           ),
         ],
         ["State", (machine) => <Status of={machine.state} />],
-        ["Cluster", (machine) => <Name of="cluster" id={machine.cluster} />],
+        ["Cluster", (machine) => (<><Name of="cluster" id={machine.cluster} />{machine.pool && <p class="muted small">pool {machine.pool}</p>}</>)],
         ["Type", (machine) => <Type machine={machine} />],
         [
           "Price",
@@ -107,6 +107,7 @@ export function MachineTable({ rows, empty }: Props): VNode {
   );
 }
 
+const POOL: Column<Machine> = ["Pool", ({ pool, cluster }) => pool && <a href={href("pools", { cluster: cluster ?? "" })}>{pool}</a>];
 const ALL_PODS: Column<Machine> = ["Pods", ({ node }) => count(node?.pods), "number"];
 
 export function NodeTable({ rows, empty, pods = ALL_PODS }: Props & { pods?: Column<Machine> }): VNode {
@@ -116,6 +117,7 @@ export function NodeTable({ rows, empty, pods = ALL_PODS }: Props & { pods?: Col
       id={(machine) => `${machine.shard} ${machine.id}`}
       columns={[
         ["Node", (machine) => <NodeName machine={machine} />],
+        ...(rows.some(({ pool }) => pool) ? [POOL] : []),
         ["Type", (machine) => <Type machine={machine} />],
         pods,
         ["CPU requested", ({ node }) => <Requested of="cpu" node={node} />],

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import type { Schema } from "../api";
-import { count, counted, duration, perHour, sentence } from "../format";
+import { count, counted, duration, percent, perHour, sentence } from "../format";
 import { Badge, Card, Facts, Meter } from "./layout";
 import { Table } from "./table";
 import { Age, Name } from "./values";
@@ -24,7 +24,7 @@ function Bound({ of, kind }: { of: Schema<"BoundUse">; kind: "limit" | "floor" }
   );
 }
 
-function bounds(all: Schema<"BoundUse">[], kind: "limit" | "floor"): VNode[] | null {
+export function bounds(all: Schema<"BoundUse">[], kind: "limit" | "floor"): VNode[] | null {
   return all.length > 0 ? all.map((one) => <Bound key={one.measure} of={one} kind={kind} />) : null;
 }
 
@@ -99,6 +99,36 @@ export function FleetPolicy({ shards }: { shards: Schema<"Shard">[] }): VNode | 
             ),
             "prose",
           ],
+        ]}
+      />
+    </Card>
+  );
+}
+
+/** Nothing, unless the policy of one of the shards has a commitment. */
+export function Commitments({ shards }: { shards: Schema<"Shard">[] }): VNode | null {
+  const rows = shards.flatMap(({ pod, policy }) => (policy?.commitments ?? []).map((one) => ({ pod, ...one })));
+  if (rows.length === 0) return null;
+  const use = ({ measure, used, bound, usedText, boundText }: Schema<"BoundUse">): VNode => (
+    <>
+      <Meter fraction={used / bound} /> {percent(used / bound)}
+      <p class="muted small">
+        {measure === "dollarsPerHour" ? `${perHour(used)} of ${perHour(bound)} at list prices` : `${measure}: ${usedText} of ${boundText}`}
+      </p>
+    </>
+  );
+  return (
+    <Card title="Commitments" aside="the unused part is paid for, and is in no cluster's cost">
+      <Table
+        {...{ rows, label: "Commitments", empty: "" }}
+        id={({ pod, name }) => `${pod} ${name}`}
+        columns={[
+          ["Commitment", ({ name, pod }) => (shards.length > 1 ? `${name} (${pod})` : name)],
+          ["In use", ({ covers, hasExpired }) => (hasExpired ? <Badge tone="warn">expired</Badge> : covers && use(covers))],
+          ["Machines", ({ machines }) => count(machines), "number"],
+          ["Price", ({ dollarsPerHour }) => perHour(dollarsPerHour), "number"],
+          ["Unused", ({ wastePerHour }) => perHour(wastePerHour), "number"],
+          ["Ends", ({ until }) => until?.slice(0, 10) ?? "never"],
         ]}
       />
     </Card>

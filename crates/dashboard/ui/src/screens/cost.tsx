@@ -6,6 +6,7 @@ import { Chart, seriesOf } from "../components/chart";
 import { CsvLink, RangeChoice } from "../components/filters";
 import { Card, Columns, Meter, Notice, Page, Tile, Tiles } from "../components/layout";
 import { Loaded } from "../components/loaded";
+import { Commitments } from "../components/policy";
 import { Table } from "../components/table";
 import { Name } from "../components/values";
 import { count, counted, dollars, HOURS_A_MONTH, percent, perHour } from "../format";
@@ -143,6 +144,7 @@ function Totals({ summary }: { summary: Schema<"CostSummary"> }): VNode {
 
 function Fleet(): VNode {
   const [summary, history] = [useApi("/cost/summary"), useApi("/history", useParams("range"))];
+  const shards = useApi("/shards");
   const { total, by } = summary.data ?? {};
   const trend = (history: Schema<"History">): VNode => {
     const idle = seriesOf(history, "dollars_per_hour/").filter(({ label }) => label === "Idle");
@@ -152,6 +154,7 @@ function Fleet(): VNode {
   return (
     <>
       <Loaded reading={summary}>{(summary) => <Totals summary={summary} />}</Loaded>
+      <Commitments shards={shards.data?.shards ?? []} />
       <CostHistory />
       <div class="section-head">
         <h2>Machines now</h2>

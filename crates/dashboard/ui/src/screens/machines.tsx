@@ -39,6 +39,7 @@ export function Machines(): VNode {
   const { page, ...filter } = useParams(
     "shard",
     "cluster",
+    "pool",
     "state",
     "type",
     "zone",
@@ -66,7 +67,8 @@ export function Machines(): VNode {
         <Choice label="Type" name="type" options={counts(facets?.instance_type)} />
         <Choice label="Capacity" name="capacity" options={counts(facets?.capacity_type)} />
         <Choice label="Zone" name="zone" options={counts(facets?.zone)} />
-        <Input label="Contains" name="q" placeholder="id, node, error" />
+        <Input label="Pool" name="pool" placeholder="name" />
+        <Input label="Contains" name="q" placeholder="id, node, pool, error" />
       </Filters>
       {errors.length > 0 && (
         <Card title="Errors" aside={errors.length > 10 && "the ten most frequent"}>

@@ -111,7 +111,9 @@ impl Statuses {
             problem.truncate(problem.floor_char_boundary(MAX_REASON_BYTES));
             let spec = pools.get(Some(name)).and(pools.valid_specs.get(name));
             let spec = spec.filter(|spec| spec.len() <= MAX_POOL_SPEC_BYTES).cloned().unwrap_or_default();
-            PoolUsage { name: name.to_owned(), limits: limits.collect(), problem, spec }
+            let drifted_nodes =
+                self.totals.get(name).map_or(0, |totals| u32::try_from(totals.drifted).unwrap_or(u32::MAX));
+            PoolUsage { name: name.to_owned(), limits: limits.collect(), problem, spec, drifted_nodes }
         };
         names.filter(|name| !name.is_empty()).take(MAX_POOLS).map(usage).collect()
     }

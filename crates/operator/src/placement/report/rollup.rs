@@ -98,9 +98,9 @@ impl Placement {
 
     /// The workload report, rebuilt if that is due, and a version that changes whenever it does.
     pub(crate) fn workload_report(&mut self, now: UnixNanos) -> (u64, &WorkloadReport) {
-        let Self { config, cluster, machines, pending, supply, workloads, .. } = self;
+        let Self { config, cluster, machines, types, pending, supply, workloads, .. } = self;
         let (unreported, listing) = (&pending.unreported, &self.orders.listing);
-        let explainer = Explainer { now, config, cluster, unreported, listing, supply };
+        let explainer = Explainer { now, config, cluster, machines, types, unreported, listing, supply };
         let reserved = Reserved {
             reservations: &self.reservations,
             reserver: &self.reserver,

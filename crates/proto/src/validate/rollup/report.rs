@@ -51,6 +51,8 @@ pub struct Report {
     pub known_taints: BTreeSet<u32>,
     /// Why pools are not Ready, by name.
     pub pool_problems: BTreeMap<Arc<str>, Arc<str>>,
+    /// The nodes that no longer match their pool's template, for each pool that has some.
+    pub drifted_nodes: BTreeMap<Arc<str>, u32>,
     /// Whether the operator runs without its stored state, which it cannot read.
     pub state_unread: bool,
     /// Whether pools limit all that the cluster's pods can get.
@@ -99,6 +101,9 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
         }
         if !pool.spec.is_empty() {
             usage.pool_specs.insert(texts.text(&pool.name), pool.spec.as_str().into());
+        }
+        if pool.drifted_nodes > 0 {
+            checked.drifted_nodes.insert(texts.text(&pool.name), pool.drifted_nodes);
         }
         if !pool.problem.is_empty() {
             checked.pool_problems.insert(texts.text(&pool.name), texts.text(&pool.problem));

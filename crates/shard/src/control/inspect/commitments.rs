@@ -1,10 +1,13 @@
 //! Describes the use of the policy's commitments: in the status, in the bills, and as problems.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use bigfleet_engine::fleet_policy::{CommitmentUse, Pricing, is_elastic};
+use bigfleet_engine::fleet_policy::{Commitment, CommitmentUse, Pricing, is_elastic};
 use bigfleet_proto::v1alpha1::{CommitmentStatus, ShardProblem};
-use bigfleet_types::{MachineState, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineState, UnixNanos, attributes};
+use serde_json::Value;
 
 use super::fleet_policy::bound_use;
 use crate::control::handler::handler;
@@ -73,9 +76,10 @@ impl CommitmentView<'_> {
             } else if unused as f64 > IDLE_FROM * commitment.amount as f64 && !payers.is_empty() {
                 let title =
                     format!("{} of the commitment {name} are unused", commitment.measure.describe(unused));
-                let cause = format!("other machines are paid for by {}", *payers);
-                let remedy = "check that the requirements and weights of those pools allow the commitment's on-demand \
-                              machines; `bigfleet ctl nodes` says what keeps a node from being replaced";
+                let named = Vec::from_iter(payers.iter().map(|payer| self.describe(payer, commitment)));
+                let cause = format!("other machines are paid for by {}", named.join("; "));
+                let remedy = "let those pools allow the commitment's on-demand machines; if they do, `bigfleet ctl nodes` \
+                              says what keeps each node, and a node is replaced only if that saves enough";
                 Some(problem(Kind::CommitmentIdle, title, cause, remedy))
             } else {
                 None
@@ -84,8 +88,8 @@ impl CommitmentView<'_> {
         pricing.coverage.uses().zip(&pricing.is_matched).filter_map(judge).collect()
     }
 
-    /// The pools that pay most for machines to which no commitment applies, in words.
-    fn payers(&self, pricing: &Pricing) -> String {
+    /// The pools that pay most for machines to which no commitment applies.
+    fn payers(&self, pricing: &Pricing) -> Vec<Payer<'_>> {
         let mut sums: BTreeMap<_, i128> = BTreeMap::new();
         for (_, record) in self.inventory.iter().filter(|(_, one)| one.state() == MachineState::Configured) {
             let machine = &record.machine;
@@ -104,10 +108,48 @@ impl CommitmentView<'_> {
         }
         let mut sums = Vec::from_iter(sums);
         sums.sort_by_key(|(_, sum)| std::cmp::Reverse(*sum));
-        let named = sums.into_iter().take(NAMED_POOLS).map(|((cluster, pool), sum)| {
-            let pool = pool.map(|pool| format!("pool {pool} of ")).unwrap_or_default();
-            format!("{pool}cluster {cluster} (${:.2} an hour)", dollars(sum))
+        sums.truncate(NAMED_POOLS);
+        sums
+    }
+
+    /// A payer, and the requirement of its pool that rules out the commitment's machines if there is one.
+    fn describe(&self, ((cluster, pool), sum): &Payer<'_>, commitment: &Commitment) -> String {
+        let spec =
+            pool.and_then(|pool| self.placement.reports.get(*cluster)?.report.usage.pool_specs.get(pool));
+        let spec: Value = spec.and_then(|spec| serde_json::from_str(spec).ok()).unwrap_or_default();
+        let classes = self.inventory.capacity_counts().from(0).map(|(_, class)| &*class.sample);
+        let mut covered = Vec::from_iter(classes.filter(|machine| commitment.applies_to(machine)));
+        let mut requirements = spec["template"]["spec"]["requirements"].as_array().into_iter().flatten();
+        let excluding = requirements.find(|one| {
+            covered.retain(|machine| may_meet(machine, one));
+            covered.is_empty()
         });
-        Vec::from_iter(named).join(", ")
+        let why = excluding
+            .and_then(|one| one["key"].as_str())
+            .map(|key| format!(", whose requirement on {key} excludes the commitment's machines"));
+        let pool = pool.map(|pool| format!("pool {pool} of ")).unwrap_or_default();
+        format!("{pool}cluster {cluster} (${:.2} an hour){}", dollars(*sum), why.unwrap_or_default())
+    }
+}
+
+/// A cluster and its pool, with nano-dollars an hour.
+type Payer<'a> = ((&'a ClusterId, Option<&'a Arc<str>>), i128);
+
+/// A label that the machine lacks may be one that the pool puts on its nodes.
+fn may_meet(machine: &Machine, requirement: &Value) -> bool {
+    let key = attributes::canonical(requirement["key"].as_str().unwrap_or_default());
+    let Some(value) = machine.described(&key) else { return true };
+    let mut values = requirement["values"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let order =
+        values.clone().next().and_then(|bound| Some(value.parse::<i64>().ok()?.cmp(&bound.parse().ok()?)));
+    match requirement["operator"].as_str().unwrap_or_default() {
+        "In" => values.any(|one| one == value),
+        "NotIn" => values.all(|one| one != value),
+        "DoesNotExist" => false,
+        "Gt" => order.is_some_and(Ordering::is_gt),
+        "Gte" => order.is_some_and(Ordering::is_ge),
+        "Lt" => order.is_some_and(Ordering::is_lt),
+        "Lte" => order.is_some_and(Ordering::is_le),
+        _ => true,
     }
 }

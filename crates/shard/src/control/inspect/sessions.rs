@@ -19,9 +19,9 @@ const PAGE_BUDGET: usize = 100_000;
 #[derive(Debug)]
 pub(crate) struct SessionQuery {
     pub(crate) cluster: Option<ClusterId>,
-
     pub(crate) disconnected_only: bool,
     pub(crate) held_only: bool,
+    pub(crate) with_pools: bool,
     pub(crate) after: String,
     pub(crate) size: usize,
 }
