@@ -56,11 +56,11 @@ pub fn remedy(state: PendingState) -> &'static str {
         }
         PendingState::MachineComing => "wait for the node to join; the scheduler then places the pod",
         PendingState::MachineDelayed => {
-            "remove the cause of the delay; `bigfleet ctl doctor` checks the shard and the provider"
+            "remove the cause of the delay; if it is not in the cluster, `bigfleet ctl doctor` checks the shard and the provider"
         }
         PendingState::NoMachine => {
-            "change what the pod asks for, or add machines that fit at the provider; `bigfleet ctl explain --cluster` \
-             shows who holds those that do"
+            "follow the advice in the cause; `bigfleet ctl pools` shows the limits, and `bigfleet ctl explain --cluster` \
+             who holds the machines that fit"
         }
         PendingState::CannotHelp => "remove the cause in the cluster; see `kubectl describe pod`",
         PendingState::Unreported => REPORT_PODS,

@@ -1,7 +1,7 @@
 //! Suggests remedies for a Need that lacks machines.
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
-use bigfleet_proto::v1alpha1::{NeedRow, NeedStatus, UnmetReason};
+use bigfleet_proto::v1alpha1::{NeedRow, NeedStatus, NoteKind, UnmetReason};
 
 const NO_MATCH: &str =
     "correct the pods' node selector and affinity, or add a matching offering to the provider";
@@ -13,6 +13,8 @@ const EXHAUSTED: &str =
 const NO_DOMAIN: &str = "make the gang smaller, use a wider topology key, or add machines to one domain \
                          (`bigfleet ctl domains --key`)";
 const BLOCKED: &str = "remove what blocks the pods in the cluster; see `kubectl describe pod`";
+const POOL_LIMIT: &str = "raise the limit in the CapacityPool, or let the pods use another pool; `bigfleet ctl pools` \
+                          shows the limits and their use";
 const HELD_UP: &str =
     "see what blocks the shard with `bigfleet ctl status`, and the errors with `bigfleet ctl actions`";
 
@@ -27,6 +29,9 @@ pub fn for_need(row: &NeedRow) -> Vec<&'static str> {
             return vec!["if the pods stay pending, see the scheduler's Events with `kubectl describe pod`"];
         }
         _ => return Vec::new(),
+    }
+    if view.note_kind() == NoteKind::PoolLimit {
+        return vec![POOL_LIMIT];
     }
     let unserved = view.unit_verdicts.iter().filter(|unit| unit.unserved > 0);
     let mut remedies: Vec<&str> = unserved

@@ -9,7 +9,7 @@ use super::machines::Machine;
 use super::nodes::Resolution;
 use super::phase::Verdict;
 use super::writes::Key;
-use crate::io::{Node, Write};
+use crate::io::{Node, Phase, Write};
 use crate::node_annotations::is_our_cordon;
 use crate::node_labels;
 
@@ -153,6 +153,10 @@ impl Core {
     pub(super) fn update_links(&mut self, now: UnixNanos) {
         for id in std::mem::take(&mut self.to_resolve) {
             if !self.resolve(&id) {
+                // Its Node may have become Ready.
+                if self.upcoming(&id).is_some_and(|object| object.phase == Phase::Registered) {
+                    self.settle(now, &id);
+                }
                 continue;
             }
             let draining =

@@ -210,6 +210,9 @@ impl Core {
                         (object.phase, object.last_error.clone())
                     }
                     (Phase::Failed, ..) => (Phase::Failed, frame.last_error.clone()),
+                    (Phase::Ready, None, _) if self.awaits_node(machine, current) => {
+                        (Phase::Registered, String::new())
+                    }
                     (phase, ..) => (*phase, String::new()),
                 };
                 last_error.truncate(last_error.floor_char_boundary(ERROR_BYTES));
@@ -240,11 +243,10 @@ impl Core {
             (None, Some(_)) => Write::DeleteUpcomingNode { machine: id.clone() },
         };
         // Only the stored object tells a later process which bootstrap data the machine joined with.
-        let is_unrecorded = |phase| {
-            machine.stored.is_none()
-                && (self.replaces_drifted() || (phase == Phase::Ready && machine.node.is_some()))
-        };
-        let may_wait = matches!(&write, Write::PutUpcomingNode(object) if object.phase != Phase::Failed && !is_unrecorded(object.phase));
+        let has_joined =
+            machine.node.is_some() && matches!(machine.frame, Some((_, Verdict::Put(Phase::Ready))));
+        let is_unrecorded = machine.stored.is_none() && (self.replaces_drifted() || has_joined);
+        let may_wait = matches!(&write, Write::PutUpcomingNode(object) if object.phase != Phase::Failed && !is_unrecorded);
         let at = if may_wait && self.has_pod_demand() { now.after(DEBOUNCE) } else { now };
         // Placement knows only machines with an object, and reads the phase of one without a frame.
         if current.is_none() || machine.frame.is_none() {
@@ -252,6 +254,14 @@ impl Core {
         }
         self.writes.want(at, Key::Machine(id.clone()), write);
         true
+    }
+
+    /// Whether a Configured machine's Node has yet to become Ready. Without pod demand, a cluster may have no Nodes at all.
+    fn awaits_node(&self, machine: &Machine, current: Option<&UpcomingNode>) -> bool {
+        let node = machine.node.as_ref().and_then(|name| self.nodes.get(name));
+        current.is_none_or(|object| {
+            matches!(object.phase, Phase::Provisioning | Phase::Launched | Phase::Registered)
+        }) && node.map_or(self.has_pod_demand(), |node| !node.ready)
     }
 
     /// Cleans up after a machine that has left this cluster.

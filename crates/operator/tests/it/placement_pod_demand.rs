@@ -110,7 +110,8 @@ fn phases_in_quick_succession_cost_one_write_and_a_failure_is_not_delayed() {
         rig.seconds(1);
     }
     rig.seconds(5);
-    assert_eq!(rig.phases(), [("m-1".to_owned(), Some(Phase::Ready))]);
+    // The machine has no Node.
+    assert_eq!(rig.phases(), [("m-1".to_owned(), Some(Phase::Registered))]);
     rig.state("m-1", MachineState::Failed);
     assert_eq!(rig.phases(), [("m-1".to_owned(), Some(Phase::Failed))]);
 }

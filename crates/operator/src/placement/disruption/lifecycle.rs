@@ -59,7 +59,8 @@ impl Lifecycle {
         request: ReplacementRequest,
     ) {
         let cause = request.purpose.cause();
-        nodes.iter().for_each(|node| self.offers.explain(node, Obstacle::AwaitsMachine(cause)));
+        let awaited = Cause { saving: request.least_saving, ..cause };
+        nodes.iter().for_each(|node| self.offers.explain(node, Obstacle::AwaitsMachine(awaited)));
         let stage = Stage::Requested(Box::new(Purchase::new(context.now, request)));
         self.offers.disruptions.insert(Disruption::new(context, cause, nodes, Vec::new(), stage));
     }

@@ -92,7 +92,9 @@ fn time(at: UnixNanos) -> String {
 impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::InUse => f.write_str("it has pods"),
+            Self::InUse => {
+                f.write_str("it has pods, and the next check for scale-down has not reached it yet")
+            }
             Self::Destination => f.write_str("it is the destination for the pods of another node"),
             Self::Interrupted => {
                 f.write_str("its provider is about to take it back, and its pods are being evicted")
@@ -131,8 +133,10 @@ impl fmt::Display for Obstacle {
             Self::AwaitsMachine(Cause { is_return: true, .. }) => {
                 f.write_str("a machine for its pods has been requested in a pool of higher weight")
             }
-            Self::AwaitsMachine(Cause { reason: Reason::Cheaper, .. }) => {
-                f.write_str("a cheaper machine for its pods has been requested")
+            Self::AwaitsMachine(Cause { reason: Reason::Cheaper, saving, .. }) => {
+                f.write_str("a cheaper machine for its pods has been requested")?;
+                saving
+                    .map_or(Ok(()), |saving| write!(f, ", to save at least ${:.3} an hour", saving.dollars()))
             }
             Self::AwaitsMachine(_) => f.write_str("its new machine has not joined yet"),
         }

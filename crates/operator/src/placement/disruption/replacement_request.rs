@@ -58,6 +58,8 @@ impl Purpose {
 pub(super) struct ReplacementRequest {
     pub(super) purpose: Purpose,
     pub(super) demand: Demand,
+    /// Per hour, for all its nodes together.
+    pub(super) least_saving: Option<NanoDollars>,
     /// The pool of the new machines.
     pub(super) pool: Option<Arc<str>>,
     /// Tells the rows of open requests apart.
@@ -176,9 +178,22 @@ impl<'a> Load<'a> {
             Purpose::Due(reason) => format!("replaces {names} ({})", reason.name()),
             Purpose::Return => format!("replaces {names}, whose pool has a lower weight"),
             Purpose::HalfCost | Purpose::Merge => {
-                format!("replaces {names} (${:.3} an hour) for less", self.price)
+                let saving =
+                    self.least_saving().map(|saving| format!(", saving at least ${:.3}", saving.dollars()));
+                format!(
+                    "replaces {names} (${:.3} an hour) for less{}",
+                    self.price,
+                    saving.unwrap_or_default()
+                )
             }
         }
+    }
+
+    /// Per hour, if the nodes go for their cost.
+    fn least_saving(&self) -> Option<NanoDollars> {
+        let saving = NanoDollars::from_dollars(self.price - self.demand.limit.dollars());
+        saving
+            .filter(|saving| saving.nano() > 0 && matches!(self.purpose, Purpose::HalfCost | Purpose::Merge))
     }
 
     /// Whether more machines would each have to hold less.
@@ -233,7 +248,15 @@ impl ReplacementRequest {
             ..row
         };
         let units = load.parts.iter().map(|size| Arc::new(row.unit(size, 0))).collect();
-        Some(Self { purpose: load.purpose, demand: load.demand.clone(), pool, number, row, units })
+        Some(Self {
+            purpose: load.purpose,
+            demand: load.demand.clone(),
+            least_saving: load.least_saving(),
+            pool,
+            number,
+            row,
+            units,
+        })
     }
 }
 

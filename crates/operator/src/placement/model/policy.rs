@@ -183,6 +183,13 @@ impl DisruptionPolicy {
         });
         limits.chain([default]).collect()
     }
+
+    /// Whether a budget without a window allows no node for this reason.
+    pub(crate) fn never_allows(&self, reason: Reason) -> bool {
+        let permanent =
+            self.budgets.iter().filter(|one| one.window.is_none() && one.reasons.contains(&reason));
+        permanent.into_iter().any(|one| matches!(one.nodes, Amount::Nodes(0) | Amount::Percent(0)))
+    }
 }
 
 /// Refuses a key without a value, which would otherwise remove its rule without notice.

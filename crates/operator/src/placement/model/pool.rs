@@ -14,6 +14,7 @@ use serde_json::Value;
 use super::matching::{Taint, holds};
 use super::objects::{Labels, PodSpec};
 use super::policy::DisruptionPolicy;
+use super::reason::Reason;
 use crate::io::NodeCondition;
 use crate::node_annotations::parse_time;
 use crate::node_labels::KUBELET_LABELS;
@@ -118,6 +119,26 @@ impl CapacityPool {
         })
     }
 
+    /// The pool's requirements on machines, with BigFleet's keys.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn requirements(&self) -> Result<Vec<PoolRequirement>, String> {
+        Ok(Pool::parse(self, &DisruptionPolicy::default())?
+            .requirements
+            .into_iter()
+            .map(PoolRequirement)
+            .collect())
+    }
+
+    /// The fewest nodes that the pool keeps.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn min_nodes(&self) -> Result<usize, String> {
+        Pool::parse(self, &DisruptionPolicy::default()).map(|pool| pool.min_nodes)
+    }
+
     /// Whether pods are moved to lower the cost of the pool's nodes.
     ///
     /// # Errors
@@ -126,7 +147,8 @@ impl CapacityPool {
         let Pool { is_static, policy, .. } = Pool::parse(self, &DisruptionPolicy::default())?;
         Ok(!is_static
             && !policy.consolidation.only_empty
-            && policy.consolidation.after != Some(Duration::MAX))
+            && policy.consolidation.after != Some(Duration::MAX)
+            && !policy.never_allows(Reason::Underused))
     }
 
     /// The same object with another spec in JSON.
@@ -137,6 +159,30 @@ impl CapacityPool {
     /// Whether nothing but the status differs.
     pub(crate) fn has_spec_of(&self, other: &Self) -> bool {
         (&self.spec, self.created) == (&other.spec, other.created)
+    }
+}
+
+/// One requirement of a pool. It is displayed as in a label selector.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PoolRequirement(NodeCondition);
+
+impl PoolRequirement {
+    /// The label or attribute.
+    #[must_use]
+    pub fn key(&self) -> &str {
+        &self.0.key
+    }
+
+    /// Whether a machine with this value meets it; `None` for a machine without the label.
+    #[must_use]
+    pub fn is_met_by(&self, value: Option<&str>) -> bool {
+        holds(&self.0, value)
+    }
+}
+
+impl std::fmt::Display for PoolRequirement {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&describe(&self.0))
     }
 }
 

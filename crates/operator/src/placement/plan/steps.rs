@@ -147,8 +147,8 @@ impl<'a> Steps<'a> {
         outcomes: &Outcomes<'a>,
         stats: &mut Stats,
     ) -> bool {
-        let DisruptionContext { now, config, cluster, .. } = self.context;
-        let events = pending.events(config, self.builder, outcomes, &self.orders.listing);
+        let DisruptionContext { now, config, cluster, machines, .. } = self.context;
+        let events = pending.events((config, machines), self.builder, outcomes, &self.orders.listing);
         self.effects.extend(events.into_iter().map(Effect::PodEvent));
         stats.pending_pods = pending::counts(cluster, outcomes);
         let unreported = pending.count_unreported(now, config, cluster, outcomes);

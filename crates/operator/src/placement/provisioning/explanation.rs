@@ -3,15 +3,18 @@
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
-use bigfleet_proto::v1alpha1::{MachineComing, PendingState};
-use bigfleet_types::{Operator, Profile, Requirement, UnixNanos, keys, pool};
+use bigfleet_proto::v1alpha1::{MachineComing, NoteKind, PendingState};
+use bigfleet_types::{MachineId, Operator, Profile, Requirement, UnixNanos, keys, pool};
 
 use super::assign::Outcome;
 use super::unreported::{Absence, Unreported};
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::devices::CLASS_RESOURCE;
+use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::io::Config;
 use crate::placement::model::listing::{Listing, Row, UnitKey};
+use crate::placement::model::machines::Machines;
+use crate::placement::model::matching::is_enforced;
 use crate::placement::model::supply::{Supply, Verdict};
 
 /// Messages are truncated to this many bytes.
@@ -29,6 +32,8 @@ pub(crate) enum Wait<'a> {
     Coming(&'a MachineComing, &'a Verdict, Option<&'a str>),
     /// A machine was chosen, and the verdict's note says what holds it up.
     Delayed(Option<&'a MachineComing>, &'a Verdict),
+    /// The machine's node, given by name, has long been Ready and still has the start-up taint with this key.
+    Tainted(&'a MachineComing, &'a str, &'a str),
     NoMachine(&'a Row, &'a UnitKey, &'a Verdict),
     /// The operator has had no session for a while, because of this error.
     NoShard(&'a str),
@@ -44,6 +49,8 @@ pub(crate) struct Explainer<'a> {
     pub(crate) now: UnixNanos,
     pub(crate) config: &'a Config,
     pub(crate) cluster: &'a Cluster,
+    pub(crate) machines: &'a Machines,
+    pub(crate) types: &'a InstanceTypes,
     pub(crate) unreported: &'a Unreported,
     pub(crate) listing: &'a Listing,
     pub(crate) supply: &'a Supply,
@@ -65,8 +72,21 @@ impl<'a> Explainer<'a> {
             {
                 Wait::NoShard(error)
             }
-            _ => Wait::of(self.listing, self.supply, outcome),
+            _ => match Wait::of(self.listing, self.supply, outcome) {
+                coming @ Wait::Coming(machine, ..) => self.tainted(machine).unwrap_or(coming),
+                other => other,
+            },
         }
+    }
+
+    fn tainted(self, coming: &'a MachineComing) -> Option<Wait<'a>> {
+        let machine = self.machines.all.get(&MachineId::parse(&coming.machine_id).ok()?)?;
+        let (node, object) = self.cluster.node(machine.node.as_deref()?)?;
+        let is_late = |at| object.ready && self.now.since(at) >= self.config.startup_taint_timeout;
+        node.status.ready_changed.filter(|at| is_late(*at))?;
+        let mut taints = object.taints.iter().filter(|taint| is_enforced(taint));
+        let (key, ..) = taints.find(|taint| self.types.is_startup_taint(&taint.0))?;
+        Some(Wait::Tainted(coming, &node.name, key))
     }
 }
 
@@ -101,7 +121,7 @@ impl<'a> Wait<'a> {
             Self::Undecided => PendingState::Unspecified,
             Self::Scheduler => PendingState::Scheduler,
             Self::Coming(..) => PendingState::MachineComing,
-            Self::Delayed(..) => PendingState::MachineDelayed,
+            Self::Delayed(..) | Self::Tainted(..) => PendingState::MachineDelayed,
             Self::NoMachine(..) | Self::NoShard(_) => PendingState::NoMachine,
             Self::CannotHelp(_) | Self::Excluded => PendingState::CannotHelp,
             Self::Unreported => PendingState::Unreported,
@@ -111,7 +131,7 @@ impl<'a> Wait<'a> {
     /// The machine that was chosen for the pod.
     pub(crate) fn machine(self) -> Option<&'a MachineComing> {
         match self {
-            Self::Coming(machine, ..) => Some(machine),
+            Self::Coming(machine, ..) | Self::Tainted(machine, ..) => Some(machine),
             Self::Delayed(machine, _) => machine,
             _ => None,
         }
@@ -130,6 +150,13 @@ impl<'a> Wait<'a> {
             Self::Delayed(_, verdict) => {
                 format!("A machine was chosen for this pod, but it is not being delivered: {}.", verdict.note)
             }
+            Self::Tainted(_, node, key) => {
+                let node = if name_machine { format!("The node {node}") } else { "A node".to_owned() };
+                format!(
+                    "{node} is Ready for this pod, but it still has the start-up taint {key}. Check the DaemonSet or \
+                     controller that should remove that taint."
+                )
+            }
             Self::NoMachine(row, key, verdict) => match (verdict.reason, &verdict.note) {
                 (_, note) if note.is_empty() => unserved(row, key, verdict),
                 // An offering that is withheld looks to the engine as if the fleet had no such machine.
@@ -138,7 +165,13 @@ impl<'a> Wait<'a> {
                 (Reason::OutOfCapacity | Reason::NoDomain, note)
                     if verdict.is_at_limit() || verdict.note_kind.is_policy_rule() =>
                 {
-                    format!("No machine is coming for this pod: {note}.")
+                    let remedy = match verdict.note_kind {
+                        NoteKind::PoolLimit => {
+                            "Raise that limit in the CapacityPool, or let the pod use another pool"
+                        }
+                        _ => "Change that rule of the fleet policy, or lower the demand",
+                    };
+                    format!("No machine is coming for this pod: {note}. {remedy}.")
                 }
                 (_, note) => format!("{} In addition, {note}.", unserved(row, key, verdict)),
             },
@@ -201,9 +234,9 @@ fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
     let mut matching =
         pool::name(row.group.as_str()).map(|name| format!(" of the pool {name}")).unwrap_or_default();
     matching.extend((!constraints.is_empty()).then(|| format!(" with {constraints}")));
-    let mut absent =
-        requests.iter().map(|(name, _)| name.as_str()).filter(|name| verdict.largest.get(name) == 0);
-    let unknown_class = absent.find_map(|name| name.strip_prefix(CLASS_RESOURCE));
+    let names = requests.iter().map(|(name, _)| name.as_str());
+    let absent = Vec::from_iter(names.filter(|name| verdict.largest.get(name) == 0));
+    let unknown_class = absent.iter().find_map(|name| name.strip_prefix(CLASS_RESOURCE));
     match verdict.reason {
         Reason::NoMatchingMachine => format!(
             "The fleet has no machine{matching}. Relax the pod's node selector, affinity or tolerations, or add such machines \
@@ -217,6 +250,14 @@ fn unserved(row: &Row, key: &UnitKey, verdict: &Verdict) -> String {
             "The fleet has too few free machines{matching} for all pods at once, so none is added. Ask for fewer pods, or \
              add machines to the provider."
         ),
+        Reason::TooLarge
+            if let Some(name) = absent.iter().find(|name| !["cpu", "memory", "pods"].contains(name)) =>
+        {
+            format!(
+                "The pod requests {name}, and no machine{matching} has that resource. Check its spelling, or add machines that \
+             have it to the pool or the provider."
+            )
+        }
         Reason::TooLarge => format!(
             "The pod requests {requests}, and no machine{matching} holds that: after DaemonSets the largest offers {}. Lower \
              the requests, or add larger machines to the provider.",

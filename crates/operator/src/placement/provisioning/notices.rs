@@ -172,7 +172,7 @@ fn notice(
         Wait::CannotHelp(_) => CANNOT_HELP,
         Wait::NoMachine(..) => NO_MACHINE,
         Wait::NoShard(_) => NO_SHARD,
-        Wait::Delayed(..) => DELAYED,
+        Wait::Delayed(..) | Wait::Tainted(..) => DELAYED,
         Wait::Unreported => NOT_REPORTED,
         Wait::Coming(machine, verdict, _) => {
             // Positions shift whenever a replica is bound. Emit no new Event while the pod's machine is still

@@ -269,14 +269,15 @@ impl Pending {
     /// The Events on pending pods that are due.
     pub(crate) fn events(
         &mut self,
-        config: &Config,
+        (config, machines): (&Config, &Machines),
         builder: RequirementBuilder<'_>,
         outcomes: &Outcomes<'_>,
         listing: &Listing,
     ) -> Vec<PodEvent> {
-        let RequirementBuilder { now, cluster, supply, .. } = builder;
+        let RequirementBuilder { now, cluster, types, supply, .. } = builder;
         let unreported = &self.unreported;
-        self.notices.due(Explainer { now, config, cluster, unreported, listing, supply }, outcomes)
+        self.notices
+            .due(Explainer { now, config, cluster, machines, types, unreported, listing, supply }, outcomes)
     }
 
     /// How many pods fit on no node and are reported by nothing.
