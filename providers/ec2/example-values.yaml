@@ -1,4 +1,4 @@
-# The values of the README's guide. Replace the region, the launch template and the subnets with yours.
+# The values of docs/eks.md. Replace the region, the launch template and the subnets with yours.
 providerName: bigfleet-prod
 region: us-east-1
 interruptionQueue: bigfleet-prod

@@ -85,11 +85,11 @@ def guide(lab: Infrastructure) -> None:
     cluster.add_deployment("workers", "real")
     Path("providers").symlink_to(PROVIDER.parent)
     Path("image/rootfs", EXECUTABLE).symlink_to((PROGRAMS / EXECUTABLE).resolve())
-    lines = (PROVIDER / "README.md").read_text().replace("\\\n", "").splitlines()
+    lines = (PROVIDER.parent.parent / "docs/cluster-api.md").read_text().replace("\\\n", "").splitlines()
     commands = [line[2:].replace("REGISTRY", "registry.example") for line in lines if line.startswith("$ ")]
     assert len(commands) <= 6
-    # The first two build images.
-    for command in commands[2:]:
+    # The first builds the images.
+    for command in commands[1:]:
         run("bash", "-ec", f"{command} {TIMERS}" if "bigfleet-stack" in command else command)
     until("the guide's pod runs on a real kubelet", lambda: list(running("hello").values()) == ["host-1"])
     until("its container prints", lambda: run("kubectl", "logs", "deployment/hello").startswith("Hello from"))

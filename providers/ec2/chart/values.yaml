@@ -11,7 +11,7 @@ imagePullSecrets: []
 providerName: ""
 # Required.
 region: ""
-# Required. The README beside this chart describes their keys.
+# Required. docs/eks.md describes their keys.
 nodeClasses: []
 # The name or URL of this installation's SQS queue. Spot instances need it.
 interruptionQueue: ""

@@ -56,12 +56,12 @@ def guide(stage: Stage) -> None:
     text = values.read_text().replace("subnet-aaaa, subnet-bbbb", ", ".join(stage.cloud.account.subnets))
     variables = [{"name": name, "value": value} for name, value in environment(NAME).items()]
     values.write_text(f"{text}extraEnv: {json.dumps(variables)}\n")
-    lines = (PROVIDER / "README.md").read_text().replace("\\\n", "").splitlines()
+    lines = (PROVIDER.parent.parent / "docs/eks.md").read_text().replace("\\\n", "").splitlines()
     commands = [line[2:].replace("REGISTRY", "registry.example") for line in lines if line.startswith("$ ")]
-    # The first two build images.
-    assert len(commands) <= 6 and f"cloudformation deploy --stack-name {NAME} " in commands[2]
+    # The first builds the images.
+    assert len(commands) <= 6 and f"cloudformation deploy --stack-name {NAME} " in commands[1]
     account.deploy(NAME)
-    for line in commands[3:]:
+    for line in commands[2:]:
         run("bash", "-ec", f"{line} {TIMERS}" if "bigfleet-stack" in line else line)
     host = stage.host_of("hello")
     assert (host.request["InstanceType"], host.is_spot) == ("c6i.large", False), "the default pool's cheapest"

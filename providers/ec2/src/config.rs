@@ -27,7 +27,7 @@ pub(crate) struct Config {
     pub(crate) on_demand_prices: BTreeMap<String, f64>,
 }
 
-/// A node class as the user wrote it. The README describes the keys.
+/// A node class as the user wrote it. `docs/eks.md` describes the keys.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(crate) struct Class {

@@ -129,6 +129,12 @@ fn a_commitment_that_a_pool_excludes_or_that_matches_nothing_is_reported() {
     sim.run(&Workload::deployment("web", 1, "7"), 1);
     sim.wait(900);
     assert_eq!((counts(&sim), sim.problems()), ([0, 1], vec!["commitment_idle".to_owned()]));
+    let now = sim.world.now();
+    let cause = sim.world.shard(0).unwrap().problems(now).remove(0).cause;
+    assert!(
+        cause.contains("pool main of") && cause.contains("requirement on node.kubernetes.io/instance-type"),
+        "{cause}"
+    );
     sim.set_policy(&commitment("misspelt", "machines: 2"));
     sim.wait(30);
     assert_eq!(sim.problems(), ["commitment_unmatched"]);

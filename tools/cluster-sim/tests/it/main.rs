@@ -2,8 +2,10 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking, also in its helper functions")]
 
+mod advice;
 mod awkward_pods;
 mod bad_image;
+mod bill;
 mod cases;
 mod clocks;
 mod commitments;

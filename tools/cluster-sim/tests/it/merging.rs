@@ -160,3 +160,13 @@ fn a_node_no_longer_reports_a_request_that_was_refused() {
     let report = timeline.lines().rfind(|line| line.contains("node report:")).unwrap();
     assert!(report.contains("fits on no other node"), "{report}");
 }
+
+/// The overlap and four evictions cost $0.38, which a saving of $0.04 an hour pays in 9.5 hours.
+#[test]
+fn a_saving_that_is_too_small_for_new_nodes_merges_old_ones() {
+    let mut sim = small_nodes(0.36, "{}", separate);
+    sim.wait(8 * 3600);
+    sim.expect("creates==4");
+    sim.wait(8 * 3600);
+    sim.expect("running==4 cents==36 evictions==4");
+}
