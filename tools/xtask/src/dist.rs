@@ -3,6 +3,7 @@
 mod bundle;
 pub(crate) mod charts;
 mod image;
+mod provider;
 mod sbom;
 
 use std::fmt::Write as _;
@@ -14,6 +15,7 @@ use cargo_metadata::MetadataCommand;
 use clap::Args;
 use sha2::{Digest as _, Sha256};
 
+use self::provider::Provider;
 use crate::workspace::{self, cargo};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -30,6 +32,12 @@ pub(crate) struct Options {
     /// Also push the image to this repository, such as registry.example/bigfleet, with skopeo.
     #[arg(long, value_name = "REPOSITORY", value_parser = repository)]
     push: Option<String>,
+    /// Also build the images of these providers. They are pushed to REPOSITORY-NAME.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    provider: Vec<Provider>,
+    /// Run each image once before any is pushed (needs bubblewrap).
+    #[arg(long)]
+    check: bool,
 }
 
 fn repository(text: &str) -> Result<String, &'static str> {
@@ -90,7 +98,14 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     let name = release_name()?;
     let (executable, created) = (std::fs::read(&built)?, commit_time()?);
     let files = [
-        (format!("{name}.oci.tar"), image::archive(&executable, architecture, &format!("v{VERSION}"))?),
+        (
+            format!("{name}.oci.tar"),
+            image::archive(
+                &[("bigfleet".to_owned(), executable.clone())],
+                architecture,
+                &format!("v{VERSION}"),
+            )?,
+        ),
         (format!("{name}.spdx.json"), sbom::document(&metadata, &sha256(&executable), &created)?),
         (format!("{name}.tar.gz"), bundle::archive(&executable)?),
         (name.clone(), executable),
@@ -106,14 +121,21 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     write(&options.out.join(format!("{name}.sha256")), sums.as_bytes())?;
     bundle::unpack(&options.out.join(format!("{name}.tar.gz")), &options.out.join("bin"))?;
-    if let Some(repository) = &options.push {
-        let from = format!("oci-archive:{}", options.out.join(format!("{name}.oci.tar")).display());
-        workspace::run(Command::new("skopeo").args([
-            "copy",
-            &from,
-            &format!("docker://{repository}:v{VERSION}"),
-        ]))?;
-        println!("pushed {repository}:v{VERSION}; install a chart with --set image.repository={repository}");
+    // Each with the end of its repository's name, and its version.
+    let mut images = vec![(options.out.join(format!("{name}.oci.tar")), String::new(), VERSION.to_owned())];
+    for provider in &options.provider {
+        let (version, files) = provider.build(options.profile == "dev")?;
+        let path =
+            options.out.join(format!("bigfleet-{}-v{version}-linux-{architecture}.oci.tar", provider.name()));
+        write(&path, &image::archive(&files, architecture, &format!("v{version}"))?)?;
+        images.push((path, format!("-{}", provider.name()), version));
+    }
+    images.iter().filter(|_| options.check).try_for_each(|(path, ..)| image::try_out(path))?;
+    let Some(repository) = &options.push else { return Ok(()) };
+    for (path, suffix, version) in images {
+        let (from, to) = (format!("oci-archive:{}", path.display()), format!("{repository}{suffix}"));
+        workspace::run(Command::new("skopeo").args(["copy", &from, &format!("docker://{to}:v{version}")]))?;
+        println!("pushed {to}:v{version}; install its chart with --set image.repository={to}");
     }
     Ok(())
 }

@@ -47,7 +47,7 @@ const SECTIONS: [Section; 9] = [
     Section {
         title: "One shard, EC2's catalogue and production pods",
         command: &["bigfleet-load", "--stage=real", "--variant=reports", "--limit=600"],
-        shown: &["pods got", "CPU:", "Afterwards:"],
+        shown: &["Burst:", "Normal day:", "Reconnection:", "Longest wait"],
     },
     Section {
         title: "A fleet policy, and eight providers",

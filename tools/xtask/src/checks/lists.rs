@@ -80,7 +80,10 @@ pub(super) const RELEASE: &[Check] = &[
     check(
         "image",
         IMAGE,
-        &["xtask dist --out FOLDER/dist", "xtask e2e-install --image FOLDER/dist/RELEASE.oci.tar"],
+        &[
+            "xtask dist --out FOLDER/dist --provider karpenter,ec2,cluster-api --check",
+            "xtask e2e-install --image FOLDER/dist/RELEASE.oci.tar",
+        ],
     ),
 ];
 

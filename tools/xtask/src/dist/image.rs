@@ -1,26 +1,30 @@
-//! An OCI image archive whose only file is the executable. It needs no container engine to build.
+//! An OCI image archive with one executable. It needs no container engine to build or to try.
 
 use std::io::Write as _;
+use std::path::Path;
+use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::{Value, json};
 
 use super::sha256;
+use crate::workspace;
 
 /// The same as in the Dockerfile and the charts.
 const USER: &str = "65532:65532";
 
-/// The archive, with `tag` as the image's reference name.
-pub(super) fn archive(executable: &[u8], architecture: &str, tag: &str) -> Result<Vec<u8>> {
-    let layer = tar_of(&[("bigfleet".to_owned(), executable.to_vec())], 0o555)?;
+/// The archive, with `tag` as the image's reference name. The first of its `files` is the entrypoint.
+pub(super) fn archive(files: &[(String, Vec<u8>)], architecture: &str, tag: &str) -> Result<Vec<u8>> {
+    let (layer, (entrypoint, _)) =
+        (tar_of(files, 0o555)?, files.first().context("an image needs an executable")?);
     let config = json!({
         "architecture": architecture,
         "os": "linux",
         "config": {
             "User": USER,
-            "Entrypoint": ["/bigfleet"],
+            "Entrypoint": [format!("/{entrypoint}")],
             "Labels": {"org.opencontainers.image.version": tag, "org.opencontainers.image.licenses": "Apache-2.0"},
         },
         "rootfs": {"type": "layers", "diff_ids": [format!("sha256:{}", sha256(&layer))]},
@@ -48,6 +52,34 @@ pub(super) fn archive(executable: &[u8], architecture: &str, tag: &str) -> Resul
         serde_json::to_vec(&json!({"schemaVersion": 2, "manifests": [entry]}))?,
     ));
     tar_of(&files, 0o644)
+}
+
+/// Runs the entrypoint of an image archive with `--help`, as the image's user, with no files but the image's and no network.
+pub(super) fn try_out(archive: &Path) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let (layout, root) = (folder.path().join("layout"), folder.path().join("root"));
+    tar::Archive::new(std::fs::File::open(archive)?).unpack(&layout)?;
+    let blob = |of: &Value| {
+        std::fs::read(layout.join("blobs").join(of["digest"].as_str().unwrap_or_default().replace(':', "/")))
+    };
+    let index: Value = serde_json::from_slice(&std::fs::read(layout.join("index.json"))?)?;
+    let manifest: Value = serde_json::from_slice(&blob(&index["manifests"][0])?)?;
+    let config: Value = serde_json::from_slice(&blob(&manifest["config"])?)?;
+    tar::Archive::new(flate2::read::GzDecoder::new(&blob(&manifest["layers"][0])?[..])).unpack(&root)?;
+    let (user, group) = config["config"]["User"]
+        .as_str()
+        .and_then(|user| user.split_once(':'))
+        .context("the image has no user")?;
+    let entrypoint = config["config"]["Entrypoint"][0].as_str().context("the image has no entrypoint")?;
+    let mut command = Command::new("bwrap");
+    command
+        .args(["--unshare-all", "--clearenv", "--uid", user, "--gid", group, "--ro-bind"])
+        .arg(&root)
+        .args(["/", entrypoint, "--help"]);
+    workspace::output(&mut command)
+        .with_context(|| format!("{} does not run; --check needs bubblewrap", archive.display()))?;
+    println!("{} runs", archive.display());
+    Ok(())
 }
 
 /// A file's header. Files belong to root and have mtime 0, so that an archive is reproducible.
@@ -87,8 +119,9 @@ mod tests {
 
     #[test]
     fn the_digests_lead_from_the_index_to_the_executable() {
-        let bytes = archive(b"program", "arm64", "v1").unwrap();
-        assert_eq!(bytes, archive(b"program", "arm64", "v1").unwrap());
+        let content = [("bigfleet".to_owned(), b"program".to_vec())];
+        let bytes = archive(&content, "arm64", "v1").unwrap();
+        assert_eq!(bytes, archive(&content, "arm64", "v1").unwrap());
         let all = files(bytes.as_slice());
         let blob = |descriptor: &Value| {
             let bytes = &all[&format!("blobs/{}", descriptor["digest"].as_str().unwrap().replace(':', "/"))];

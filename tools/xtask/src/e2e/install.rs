@@ -4,6 +4,7 @@
 
 pub(super) mod charts;
 mod clean_up;
+mod coordinators;
 pub(super) mod guide;
 mod host;
 pub(super) mod leaks;

@@ -49,11 +49,15 @@ pub(in crate::e2e) fn commands(page: &str) -> Result<Vec<String>> {
     Ok(commands.map(|(_, command)| command.replace("REGISTRY/", "registry.example/")).collect())
 }
 
-/// The one command of `docs/install.md` that contains `part`.
+/// The one command that contains `part`, of `docs/install.md` and the reference of the pod controller.
 pub(in crate::e2e) fn installing(part: &str) -> Result<String> {
-    match &Vec::from_iter(commands("install.md")?.into_iter().filter(|command| command.contains(part)))[..] {
+    let all = commands("install.md")?.into_iter().chain(commands("reference/pod-controller.md")?);
+    match &Vec::from_iter(all.filter(|command| command.contains(part)))[..] {
         [command] => Ok(command.clone()),
-        found => bail!("{} commands of docs/install.md contain {part:?}; adapt this test", found.len()),
+        found => bail!(
+            "{} commands of docs/install.md and docs/reference/pod-controller.md contain {part:?}; adapt this test",
+            found.len()
+        ),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Runs the pods of the charts as a kubelet would: with their arguments, environment, volumes, user and service account,
-//! on a read-only root. All pods share one network, in which every Service name resolves to loopback.
+//! on a read-only root. All pods share one network, in which every Service name resolves to loopback. Each coordinator
+//! has a loopback address of its own.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -158,23 +159,40 @@ impl Pods {
             let reference = format!("$({})", text(&variable["name"]));
             args = args.iter().map(|arg| arg.replace(&reference, value)).collect();
         }
+        if is_coordinator(name(pod)) {
+            args =
+                args.iter().map(|arg| arg.replacen("=:", &format!("={}:", address(name(pod))), 1)).collect();
+        }
+        // Without this, glibc returns only the first address of a name.
+        command.args(["--setenv", "RESOLV_MULTI", "on"]);
         command.args(["--remount-ro", "/", program]).args(args);
         Ok(command)
     }
 
     /// Writes an `/etc/hosts` file with the names that the cluster's DNS would serve.
     fn hosts_file(&self, pod: &Value) -> Result<PathBuf> {
-        let mut names = vec!["localhost".to_owned()];
+        let mut lines = vec!["127.0.0.1 localhost".to_owned()];
         for service in self.kubectl.list(&["services", "-n", NAMESPACE])? {
             let host = format!("{}.{NAMESPACE}.svc", name(&service));
+            lines.push(format!("127.0.0.1 {host}"));
             if service["spec"]["clusterIP"] == "None" {
                 let set = text(&service["spec"]["selector"]["app.kubernetes.io/name"]);
-                names.extend([format!("{set}-0.{host}"), format!("{set}-standby-0.{host}")]);
+                lines.extend([
+                    format!("127.0.0.1 {set}-0.{host}"),
+                    format!("127.0.0.1 {set}-standby-0.{host}"),
+                ]);
+                let replicas = match is_coordinator(set) {
+                    true => {
+                        self.kubectl.get(&["statefulset", set, "-n", NAMESPACE])?["spec"]["replicas"].as_u64()
+                    }
+                    false => None,
+                };
+                let others = (1..replicas.unwrap_or(1)).map(|ordinal| format!("{set}-{ordinal}"));
+                lines.extend(others.map(|other| format!("{} {other}.{host} {host}", address(&other))));
             }
-            names.push(host);
         }
         let file = self.folder.join(format!("{}.hosts", name(pod)));
-        std::fs::write(&file, format!("127.0.0.1 {}\n", names.join("\n127.0.0.1 ")))?;
+        std::fs::write(&file, lines.join("\n") + "\n")?;
         Ok(file)
     }
 
@@ -237,5 +255,16 @@ fn field<'a>(pod: &'a Value, selector: &Value) -> &'a str {
 
 fn metrics_address(pod: &Value) -> String {
     let port = items(&pod["spec"]["containers"][0]["ports"]).find(|port| port["name"] == "metrics");
-    format!("127.0.0.1:{}", port.map_or(&Value::Null, |port| &port["containerPort"]))
+    format!("{}:{}", address(name(pod)), port.map_or(&Value::Null, |port| &port["containerPort"]))
+}
+
+fn is_coordinator(name: &str) -> bool {
+    name.contains("-coordinator")
+}
+
+/// The IP address of the pod with this name.
+fn address(pod: &str) -> String {
+    let ordinal =
+        pod.rsplit('-').next().and_then(|last| last.parse::<u8>().ok()).filter(|_| is_coordinator(pod));
+    format!("127.0.0.{}", 1 + ordinal.unwrap_or(0))
 }

@@ -10,8 +10,8 @@ use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
 use super::{
-    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, clean_up, host,
-    leaks, monitoring, read_dashboard, rendering, shard_options, stack,
+    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, clean_up,
+    coordinators, host, leaks, monitoring, read_dashboard, rendering, shard_options, stack,
 };
 
 type Step = (&'static str, fn(&mut Installation) -> Result<()>);
@@ -19,6 +19,7 @@ type Step = (&'static str, fn(&mut Installation) -> Result<()>);
 pub(super) const STEPS: &[Step] = &[
     ("a cluster with one node, volumes and restricted Pod Security", prepare_cluster),
     ("the trial values install, run and uninstall", trial),
+    ("three coordinators form a group, and restart together", coordinators::restart),
     ("each pod of a shard with a standby can take the Lease", shard_options::take_over),
     ("one command installs everything in a dry run, and one value ends that", stack::install),
     ("a certificate is renewed, and one command on each side adds a cluster", stack::add_cluster),
@@ -60,8 +61,8 @@ fn prepare_cluster(it: &mut Installation) -> Result<()> {
         json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cluster-info", "namespace": "kube-public"},
             "data": {"kubeconfig": info.to_string()}}),
     ];
-    // Three for the trial and four for the installation after it.
-    objects.extend((0..7).map(|n| {
+    // Three for the trial, five with three coordinators, and four for the installation after them.
+    objects.extend((0..12).map(|n| {
         json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": format!("disk-{n}")},
             "spec": {"capacity": {"storage": "10Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/unused"}}})
     }));
