@@ -15,7 +15,12 @@ test("a pool shows its limits, cost and rollout, and leads to its nodes", async 
   const operator = lab.operator(shard, "prod").wants(...needs);
   await eventually(url, "/machines?state=Configured", ({ machines }) => machines?.length).toBe(3);
   const { machines } = await api(url, "/machines?state=Configured");
-  const nodes = machines.map(({ id }: any, at: number) => ({ machineId: id, use: "USE_BUSY", priority: 100, pool: at < 2 ? "web" : "batch" }));
+  const nodes = machines.map(({ id }: any, at: number) => ({
+    machineId: id,
+    use: "USE_BUSY",
+    priority: 100,
+    pool: at < 2 ? "web" : "batch",
+  }));
   const pools = [
     { name: "web", limits: [{ name: "nodes", limit: 2, used: 2 }], driftedNodes: 1 },
     { name: "batch", problem: "no machine meets <i>its</i> requirements" },

@@ -91,7 +91,15 @@ export function MachineTable({ rows, empty }: Props): VNode {
           ),
         ],
         ["State", (machine) => <Status of={machine.state} />],
-        ["Cluster", (machine) => (<><Name of="cluster" id={machine.cluster} />{machine.pool && <p class="muted small">pool {machine.pool}</p>}</>)],
+        [
+          "Cluster",
+          (machine) => (
+            <>
+              <Name of="cluster" id={machine.cluster} />
+              {machine.pool && <p class="muted small">pool {machine.pool}</p>}
+            </>
+          ),
+        ],
         ["Type", (machine) => <Type machine={machine} />],
         [
           "Price",
@@ -107,7 +115,10 @@ export function MachineTable({ rows, empty }: Props): VNode {
   );
 }
 
-const POOL: Column<Machine> = ["Pool", ({ pool, cluster }) => pool && <a href={href("pools", { cluster: cluster ?? "" })}>{pool}</a>];
+const POOL: Column<Machine> = [
+  "Pool",
+  ({ pool, cluster }) => pool && <a href={href("pools", { cluster: cluster ?? "" })}>{pool}</a>,
+];
 const ALL_PODS: Column<Machine> = ["Pods", ({ node }) => count(node?.pods), "number"];
 
 export function NodeTable({ rows, empty, pods = ALL_PODS }: Props & { pods?: Column<Machine> }): VNode {

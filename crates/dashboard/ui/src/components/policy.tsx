@@ -113,7 +113,9 @@ export function Commitments({ shards }: { shards: Schema<"Shard">[] }): VNode | 
     <>
       <Meter fraction={used / bound} /> {percent(used / bound)}
       <p class="muted small">
-        {measure === "dollarsPerHour" ? `${perHour(used)} of ${perHour(bound)} at list prices` : `${measure}: ${usedText} of ${boundText}`}
+        {measure === "dollarsPerHour"
+          ? `${perHour(used)} of ${perHour(bound)} at list prices`
+          : `${measure}: ${usedText} of ${boundText}`}
       </p>
     </>
   );
@@ -124,7 +126,10 @@ export function Commitments({ shards }: { shards: Schema<"Shard">[] }): VNode | 
         id={({ pod, name }) => `${pod} ${name}`}
         columns={[
           ["Commitment", ({ name, pod }) => (shards.length > 1 ? `${name} (${pod})` : name)],
-          ["In use", ({ covers, hasExpired }) => (hasExpired ? <Badge tone="warn">expired</Badge> : covers && use(covers))],
+          [
+            "In use",
+            ({ covers, hasExpired }) => (hasExpired ? <Badge tone="warn">expired</Badge> : covers && use(covers)),
+          ],
           ["Machines", ({ machines }) => count(machines), "number"],
           ["Price", ({ dollarsPerHour }) => perHour(dollarsPerHour), "number"],
           ["Unused", ({ wastePerHour }) => perHour(wastePerHour), "number"],

@@ -9,35 +9,48 @@ import { Name, Resources } from "../components/values";
 import { count, counted, perHour, resources } from "../format";
 import { href } from "../router";
 
-function Shape({ shape }: { shape: Schema<"ContestedShape"> }): VNode {
+function Shape({ shape }: { shape: Schema<"ContestedShape"> }): VNode | null {
   const { needs, holders, priorities, instanceType, machinesToAdd } = shape;
-  const title = `Pods of ${resources(needs[0].minUnit) || "any size"}`;
+  const [first] = needs;
+  if (!first) return null;
+  const title = `Pods of ${resources(first.minUnit) || "any size"}`;
   const served = priorities.flatMap(({ value }) => (value ? Number(value) : [])).filter(Number.isFinite);
   return (
     <>
       <div class="section-head">
         <h2>{title}</h2>
         <p class="muted">
-          {needs[0].requirements.map(({ text }) => `${text}. `)}
-          {machinesToAdd != null && `Add at least ${counted(machinesToAdd, "machine")} like ${instanceType} to serve them all.`}
+          {first.requirements.map(({ text }) => `${text}. `)}
+          {machinesToAdd != null &&
+            `Add at least ${counted(machinesToAdd, "machine")} like ${instanceType} to serve them all.`}
         </p>
       </div>
       <Columns>
         <Card title="Who lacks them">
           <Table
-            label={`Who lacks machines for: ${title}, in ${needs[0].clusterId}, ${needs[0].key}`}
+            label={`Who lacks machines for: ${title}, in ${first.clusterId}, ${first.key}`}
             rows={needs}
             empty=""
             columns={[
-              ["Cluster", ({ shard, clusterId, key }) => <a class="name" href={href("need", { shard, cluster: clusterId, key })}>{clusterId}</a>],
+              [
+                "Cluster",
+                ({ shard, clusterId, key }) => (
+                  <a class="name" href={href("need", { shard, cluster: clusterId, key })}>
+                    {clusterId}
+                  </a>
+                ),
+              ],
               ["Priority", ({ priority }) => count(priority), "number"],
               ["Lacks", ({ residualDeficit }) => <Resources of={residualDeficit} />],
             ]}
           />
         </Card>
-        <Card title="Who holds them" aside={served.length > 0 && `for priorities of ${count(Math.min(...served))} and above`}>
+        <Card
+          title="Who holds them"
+          aside={served.length > 0 && `for priorities of ${count(Math.min(...served))} and above`}
+        >
           <Table
-            label={`Who holds machines for: ${title}, in ${needs[0].clusterId}, ${needs[0].key}`}
+            label={`Who holds machines for: ${title}, in ${first.clusterId}, ${first.key}`}
             rows={holders}
             empty="No cluster holds a machine that would fit. Open a cluster on the left for the cause."
             columns={[
@@ -59,8 +72,8 @@ export function Contention(): VNode {
         {({ shapes, hasMore }) => (
           <>
             {shapes.length === 0 && <Empty>No pods lack machines.</Empty>}
-            {shapes.map((shape) => (
-              <Shape key={`${shape.needs[0].clusterId} ${shape.needs[0].key}`} shape={shape} />
+            {shapes.map((shape, at) => (
+              <Shape key={at} shape={shape} />
             ))}
             {hasMore && (
               <p class="muted">

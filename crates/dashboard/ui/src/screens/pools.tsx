@@ -25,16 +25,47 @@ function State({ pool: { connected, problem, pendingPods } }: { pool: Pool }): V
 }
 
 function rollout({ driftedNodes, leavingNodes }: Pool): string {
-  const parts = [driftedNodes > 0 && `${count(driftedNodes)} drifted`, leavingNodes > 0 && `${count(leavingNodes)} leaving`];
+  const parts = [
+    driftedNodes > 0 && `${count(driftedNodes)} drifted`,
+    leavingNodes > 0 && `${count(leavingNodes)} leaving`,
+  ];
   return parts.filter(Boolean).join(", ") || "none";
 }
 
 const COLUMNS: Column<Pool>[] = [
-  ["Pool", ({ name, cluster }) => <a class="name" href={href("machines", { cluster, pool: name })}>{name}</a>],
+  [
+    "Pool",
+    ({ name, cluster }) => (
+      <a class="name" href={href("machines", { cluster, pool: name })}>
+        {name}
+      </a>
+    ),
+  ],
   ["Cluster", ({ cluster }) => <Name of="cluster" id={cluster} />],
-  ["Nodes", ({ nodes, allocatable }) => (<>{count(nodes)}{nodes > 0 && <p class="muted small"><Resources of={allocatable} /></p>}</>)],
+  [
+    "Nodes",
+    ({ nodes, allocatable }) => (
+      <>
+        {count(nodes)}
+        {nodes > 0 && (
+          <p class="muted small">
+            <Resources of={allocatable} />
+          </p>
+        )}
+      </>
+    ),
+  ],
   ["Limits", ({ limits }) => bounds(limits, "limit") ?? <span class="muted">no limit</span>],
-  ["Cost", ({ dollarsPerHour, committedNodes }) => (<>{perHour(dollarsPerHour)}{committedNodes > 0 && <p class="muted small">{counted(committedNodes, "node")} with a commitment</p>}</>), "number"],
+  [
+    "Cost",
+    ({ dollarsPerHour, committedNodes }) => (
+      <>
+        {perHour(dollarsPerHour)}
+        {committedNodes > 0 && <p class="muted small">{counted(committedNodes, "node")} with a commitment</p>}
+      </>
+    ),
+    "number",
+  ],
   ["Rollout", rollout],
   ["Status", (pool) => <State pool={pool} />, "prose"],
 ];
