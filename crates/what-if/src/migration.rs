@@ -175,7 +175,8 @@ impl Input {
                 }
             }
         }
-        migration.notes.extend(too_many_pools(pools.len()));
+        let faulty = self.node_pools.keys().filter(|name| !pools.contains_key(*name));
+        migration.notes.extend(too_many_pools(pools.len() + faulty.count()));
         if !migration.pools.is_empty() {
             (migration.workloads, migration.misfits) = self.misfits(&pools, &machines);
             migration.dependents = self.dependents(&machines);

@@ -115,6 +115,7 @@ fn an_operator_of_release_0_3_0_is_served_by_a_shard_without_its_disk_once_it_re
         let mut shard = Coordinated::new([host("a", launched_for), free]);
         connect(&mut shard, FIRST, &[], 0);
         let rollup = ClusterCapacityNeeds {
+            cluster_id: "prod".to_owned(),
             needs: vec![listed(0, &[(1, 1)])],
             placement: true,
             node_report: Some(NodeReport { nodes: vec![usage("a", node_use)], ..NodeReport::default() }),

@@ -44,16 +44,17 @@ async fn operators_that_do_not_read_or_keep_reconnecting_hold_up_no_other() {
     let dir = tempfile::tempdir().unwrap();
     let shard = shard(dir.path(), provider.addr).await;
     let mut slow = Operator::hello(shard.grpc_addr(), "slow").await;
-    slow.say(Said::Rollup(asking())).await;
+    slow.say(Said::Rollup(ClusterCapacityNeeds { cluster_id: "slow".to_owned(), ..asking() })).await;
     let addr = shard.grpc_addr();
     let reconnecting = tokio::spawn(async move {
         loop {
-            Operator::hello(addr, "flapping").await.send(asking()).await;
+            Operator::hello(addr, "reconnecting").await.send(asking()).await;
         }
     });
 
     let mut other = Operator::hello(addr, "other").await;
-    other.say(Said::Rollup(ClusterCapacityNeeds { needs: vec![listed(0, &[(1, 1)])], ..asking() })).await;
+    let (cluster_id, needs) = ("other".to_owned(), vec![listed(0, &[(1, 1)])]);
+    other.say(Said::Rollup(ClusterCapacityNeeds { cluster_id, needs, ..asking() })).await;
     other.bootstrap_request().await;
     assert_eq!((offerings(&mut other).await, offerings(&mut slow).await), (TYPES, TYPES));
     assert!(!reconnecting.is_finished());

@@ -183,7 +183,9 @@ mod tests {
     #[test]
     fn a_plan_that_the_scheduler_would_not_fill_gets_more_room() {
         // Two machines of 16 hold them, but the small pods of the first node would be spread over both.
-        let (cost, _) = solve(&[&[1; 16], &[16]], 8).unwrap();
+        let (cost, _) = solve(&[&[1; 28], &[4]], 8).unwrap();
         assert!(cost > 32, "{cost}");
+        // No number of machines helps a pod that needs a whole one.
+        assert_eq!(solve(&[&[1; 16], &[16]], 8), None);
     }
 }

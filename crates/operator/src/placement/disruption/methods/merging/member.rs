@@ -75,14 +75,14 @@ pub(super) fn planned(size: &Resources) -> Resources {
     Resources::from_amounts(amounts.map(|(name, amount)| (name.clone(), amount)))
 }
 
-/// For how long the saving of a node's replacement counts. A node is expected to stay for as long again as it has, so
-/// pods are evicted once keeping it has cost as much. One that was taken over was not chosen for its pods at all.
+/// For how long the saving of a node's replacement counts. Its pods are expected to stay unchanged for as long again as
+/// they have, so they are evicted once waiting has cost as much. A node that was taken over was not chosen for its pods.
 fn payback(context: DisruptionContext<'_>, node: &NodeState, machine: &Machine) -> Duration {
     let ran_before = |pod: &PodState| pod.pod.started.is_some_and(|at| at < machine.bound_at);
     if node.status.created < machine.bound_at && context.cluster.workload_pods(node).any(ran_before) {
         return LONGEST_PAYBACK;
     }
-    context.now.since(machine.bound_at).clamp(SHORTEST_PAYBACK, LONGEST_PAYBACK)
+    context.now.since(node.pods_changed).clamp(SHORTEST_PAYBACK, LONGEST_PAYBACK)
 }
 
 /// What the eviction of a pod costs, in billionths of a dollar; `None` if that is infinite.
