@@ -35,7 +35,7 @@ fn a_start_up_taint_that_stays_is_named() {
 #[test]
 fn an_upcoming_node_is_ready_only_once_its_node_is() {
     let mut sim = Sim::stopped(bigfleet_cluster_sim::Settings::default());
-    sim.world.set_flags("operator", "--pod-demand").unwrap();
+    sim.world.set_pod_demand(true);
     sim.world.start_all();
     sim.apply(&Workload::deployment("web", 1, "1"));
     sim.until(300, |world| {

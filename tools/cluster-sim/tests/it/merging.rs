@@ -170,3 +170,34 @@ fn a_saving_that_is_too_small_for_new_nodes_merges_old_ones() {
     sim.wait(8 * 3600);
     sim.expect("running==4 cents==36 evictions==4");
 }
+
+/// A node of 32 CPUs is left with pods of 10, beside one of 8 CPUs with pods of 6. No merge pays for its evictions.
+fn oversized_beside_small() -> Sim {
+    let class = |name, cpus, price| MachineClass::new(name, 4, cpus, "64Gi", price);
+    let mut sim = Sim::on(&[class("small", "8", 0.8), class("medium", "13", 1.2), class("large", "32", 3.2)]);
+    sim.world.set_disruption_file("evictionCost: 5").unwrap();
+    sim.run(&Workload::deployment("filler", 1, "20"), 1);
+    sim.run(&Workload::deployment("web", 10, "1"), 11);
+    sim.run(&Workload::deployment("api", 2, "3"), 13);
+    sim.wait(600);
+    sim.expect("cents==400");
+    sim.kubectl("delete deployment filler");
+    sim
+}
+
+#[test]
+fn pods_are_not_drained_onto_a_node_whose_replacement_saves_more() {
+    let mut sim = oversized_beside_small();
+    sim.wait(3600);
+    sim.expect("running==12 cents==200 evictions==10");
+}
+
+#[test]
+fn a_drain_does_not_wait_for_ever_for_a_destination_whose_pods_keep_changing() {
+    let mut sim = oversized_beside_small();
+    for round in 0..12 {
+        sim.apply(&Workload::deployment("batch", round % 2, "2100m"));
+        sim.wait(40);
+    }
+    sim.expect("machines==1");
+}

@@ -21,6 +21,8 @@ pub(super) enum Obstacle {
     Growing,
     /// The pods of this deleted node are about to be recreated, and may need the same room.
     DeletedNode(Arc<str>),
+    /// Its pods would move to this node, which may be replaced by a smaller one until this time.
+    OversizedDestination(Arc<str>, UnixNanos),
     /// It costs nothing, and a paid node needs the same room.
     PaidFirst,
     /// A protection, described.
@@ -102,6 +104,9 @@ impl fmt::Display for Obstacle {
             Self::Growing => f.write_str("the cluster is growing, and would soon need it again"),
             Self::DeletedNode(node) => {
                 write!(f, "the pods of the deleted node {node} have not been recreated yet")
+            }
+            Self::OversizedDestination(node, _) => {
+                write!(f, "its pods would move to {node}, and it saves more to replace that node first")
             }
             Self::PaidFirst => f.write_str("nodes that cost money are removed first"),
             Self::Protected(why)

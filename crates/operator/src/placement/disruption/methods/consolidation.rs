@@ -1,8 +1,15 @@
 //! Offers nodes whose pods fit on the other nodes.
 
+use std::cell::LazyCell;
+
+use bigfleet_types::UnixNanos;
+
+use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
 use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::relocation::PlacementStrategy;
+use crate::placement::model::cluster::{INDEXED, NodeState};
+use crate::placement::scheduling::requirements::RequirementBuilder;
 
 pub(super) struct Consolidation;
 
@@ -15,6 +22,12 @@ impl Method for Consolidation {
         // Each batch of candidates has a new simulation, so each must set the whole growth aside.
         let (context, mut expected) =
             (planner.context, planner.lifecycle.offers.growth.expected(planner.context.now));
+        let builder = planner.builder;
+        let oversized = LazyCell::new(|| {
+            Vec::from_iter(
+                context.cluster.nodes.values().filter_map(|one| Oversized::of(context, builder, one)),
+            )
+        });
         for candidate in candidates {
             let (node, offers) = (candidate.node, &planner.lifecycle.offers);
             let cpu = node.status.allocatable.get("cpu");
@@ -27,8 +40,73 @@ impl Method for Consolidation {
                 expected -= if placed.is_ok() { cpu } else { 0 };
                 Some(placed.err().unwrap_or(Obstacle::Growing))
             } else {
-                planner.lifecycle.offer(planner.simulation, context, node).err()
+                let wait = candidate.due.is_none().then(|| wait_for(planner, node, &oversized)).flatten();
+                wait.or_else(|| planner.lifecycle.offer(planner.simulation, context, node).err())
             };
         }
     }
+}
+
+/// A node whose pods have just come to fit on a machine of half its cost, so that it is about to be replaced.
+struct Oversized<'a> {
+    node: &'a NodeState,
+    /// In billionths of a dollar an hour.
+    saving: i64,
+    /// By then a scan has requested that machine, if it can.
+    requested_by: UnixNanos,
+}
+
+impl<'a> Oversized<'a> {
+    fn of(
+        context: DisruptionContext<'a>,
+        builder: RequirementBuilder<'a>,
+        node: &'a NodeState,
+    ) -> Option<Self> {
+        let is_half_free = |name| 2 * node.free.get(name) >= node.status.allocatable.get(name);
+        if !INDEXED.into_iter().any(is_half_free) || !context.cluster.has_workload(node) {
+            return None;
+        }
+        let wait = context.config.replace_after;
+        let stable_at =
+            context.consolidates_at(node).into_iter().fold(node.pods_changed.after(wait), Ord::max);
+        if context.now.after(wait) < stable_at || stable_at.after(wait) <= context.now {
+            return None;
+        }
+        let (machine, penalty) =
+            (context.machines.of_node(&node.name)?.1, context.penalties(node).interruption);
+        let (cost, used) = (context.cost(&node.name, penalty)?, machine.resources.saturating_sub(&node.free));
+        let cheaper = builder.prices(context.pool(&node.name)).cheapest(&used, penalty, None)?.nano();
+        let saving = Some(cost.nano() - cheaper).filter(|saving| *saving >= cheaper)?;
+        Some(Self { node, saving, requested_by: stable_at.after(wait) })
+    }
+}
+
+/// Holds a node back if its pods would fill one whose replacement saves more. That one would then stay, or the pods would
+/// be evicted twice.
+fn wait_for<'a>(
+    planner: &mut Planner<'a, '_>,
+    node: &'a NodeState,
+    oversized: &[Oversized<'a>],
+) -> Option<Obstacle> {
+    let (context, offers) = (planner.context, &planner.lifecycle.offers);
+    if oversized.is_empty() || !planner.is_free(node) {
+        return None;
+    }
+    let cost = context.cost(&node.name, context.penalties(node).interruption)?.nano();
+    let saves_more = |one: &&Oversized<'a>| one.saving > cost && planner.pool_may_save(one.node);
+    let better = Some(Vec::from_iter(oversized.iter().filter(saves_more))).filter(|all| !all.is_empty())?;
+    let checkpoint = planner.simulation.checkpoint();
+    let moves = offers.place(planner.simulation, context, node, PlacementStrategy::Fullest, false).ok()?;
+    planner.simulation.roll_back(checkpoint);
+    planner.simulation.vacated.remove(&*node.name);
+    let other = better.into_iter().find(|one| moves.iter().any(|(_, to)| to.name == one.node.name))?;
+    // The first limit holds, because the pods of the other node may never stop changing.
+    let until = match offers.obstacles.get(&node.name) {
+        Some(Obstacle::OversizedDestination(_, until)) => *until,
+        _ => other.requested_by,
+    };
+    (context.now < until).then(|| {
+        *planner.next_pass = until.min(*planner.next_pass);
+        Obstacle::OversizedDestination(other.node.name.clone(), until)
+    })
 }

@@ -94,9 +94,13 @@ fn best<'a, 'm>(
                 break;
             }
         };
-        let is_left_to_cheaper = matches!(set.members[..], [Member { is_oversized: true, .. }]);
+        let is_left_to_cheaper = matches!(set.members[..], [Member { halved: Some(_), .. }]);
         let rank = (set.limit - packing.cost.nano(), set.members.len());
+        // An oversized node is replaced in any case, so its saving must not pay for the evictions from other nodes.
+        let apart =
+            set.members.iter().fold(0, |sum: i64, one| sum.saturating_add(one.halved.unwrap_or(one.limit)));
         if rank > to_beat
+            && (packing.cost.nano(), packing.machines.len()) < (apart, set.members.len())
             && (packing.machines.len() > 1 || !(is_left_to_cheaper || set.gathers_replicas(context)))
         {
             (best, to_beat) = (Some((set, packing)), rank);

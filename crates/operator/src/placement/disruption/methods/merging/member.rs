@@ -110,8 +110,8 @@ pub(super) struct Member<'a> {
     pub(super) limit: i64,
     /// An estimate of the least that it can cost.
     pub(super) floor: i64,
-    /// Whether one machine of half its cost holds its pods, so that it is replaced in any case.
-    pub(super) is_oversized: bool,
+    /// The cost of one machine for its pods, if that is at most half its own, so that it is replaced in any case.
+    pub(super) halved: Option<i64>,
     /// In the order of their eviction. This and the next fields are set only in the [`shortlist`].
     pub(super) pods: Vec<&'a PodState>,
     /// The preferences that keep its pods apart from others.
@@ -162,7 +162,7 @@ impl<'a> Member<'a> {
             overhead,
             limit: halved.map_or(limit, |halved| halved.max(limit)),
             floor,
-            is_oversized: halved.is_some(),
+            halved,
             pods: Vec::new(),
             preferences: Vec::new(),
             zone: None,
