@@ -1,6 +1,6 @@
 expect:
   reaches: ["a merge is under way"]
-seed: 1798877981
+seed: 6
 clusters: 2
 boot_seconds: 2
 pod_demand: false

@@ -1,6 +1,6 @@
 expect:
   reaches: ["the replacement of an evicted pod was not created"]
-seed: 1581
+seed: 2
 clusters: 3
 boot_seconds: 10
 pod_demand: true

@@ -88,8 +88,8 @@ impl Monitor {
             && has_joined
             && !is_due
             && bought < *memory.learned_taint.entry(pool.clone()).or_insert(now);
-        // A replacement by several machines needs all of them.
-        let is_partner = |at: UnixNanos| at <= bought.after(RACE) && bought <= at.after(RACE);
+        // A replacement by several machines needs all of them. One may be exchanged for a cheaper one while it is created.
+        let is_partner = |at: UnixNanos| at <= bought.after(2 * RACE) && bought <= at.after(2 * RACE);
         let has_tainted_partner = memory.learned_taint.get(&pool).is_none_or(|at| bought < *at)
             && memory.configured.iter().any(|(id, at)| is_tainted(id) && is_partner(*at));
         let class = world.provider.slots.get(machine).map(|slot| &slot.class);
