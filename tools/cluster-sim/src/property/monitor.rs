@@ -57,6 +57,8 @@ struct Memory {
     merged: BTreeSet<String>,
     /// When the drain of such a node was last cancelled.
     merge_cancelled: Option<UnixNanos>,
+    /// The times of recent evictions, each with the hourly price of its node.
+    evicted_from: Vec<(UnixNanos, f64)>,
     /// By pod: when it was bound.
     bound: BTreeMap<String, UnixNanos>,
     /// By [`successor_key`]: when scale-down last evicted such a pod.

@@ -50,6 +50,11 @@ impl Monitor {
         let skipped = memory.empty_since.iter().find(|(empty, since)| {
             world.now.since((**since).max(self.down_until)) > EMPTY_LIMIT && 2.0 * price(empty) > price(node)
         });
+        memory.evicted_from.retain(|(at, _)| world.now.since(*at) <= EMPTY_LIMIT);
+        let was_destination = skipped.is_some_and(|(empty, _)| {
+            memory.evicted_from.iter().any(|(_, other)| 2.0 * price(empty) <= *other)
+        });
+        memory.evicted_from.push((world.now, price(node)));
         let is_merging =
             memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned))
                 || memory.merge_cancelled.is_some_and(|at| world.now.since(at) <= RACE)
@@ -57,6 +62,7 @@ impl Monitor {
         let excuses = [
             (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
             (is_merging, "a merge is under way"),
+            (was_destination, "it was kept for the pods of a node of twice its price"),
             (
                 memory.pending.values().any(|seen| world.now.since(*seen) <= EMPTY_LIMIT),
                 "it may be kept for a Pending pod",
