@@ -16,6 +16,9 @@ use crate::placement::model::matching;
 use crate::placement::model::templates::Template;
 use crate::placement::model::volumes::Attachment;
 
+/// Nodes by their free amount of one indexed resource, each with its amounts of both.
+type ByFreeAmount<'a> = btree_map::Range<'a, (i64, Arc<str>), [i64; 2]>;
+
 /// Finds nodes for consecutive pods of one template. No other pod may be placed while it is in use.
 #[derive(Debug)]
 pub(crate) struct Search<'a> {
@@ -26,7 +29,7 @@ pub(crate) struct Search<'a> {
     pub(crate) devices: DeviceNeeds<'a>,
     attachments: BTreeSet<Attachment<'a>>,
     /// The nodes with enough of each indexed resource. A node that fits is in both, so the shorter range ends the search.
-    ranges: [btree_map::Range<'a, (i64, Arc<str>), [i64; 2]>; 2],
+    ranges: [ByFreeAmount<'a>; 2],
     /// Its amounts of [`INDEXED`].
     indexed: [i64; 2],
     seen: HashSet<&'a str>,

@@ -115,7 +115,7 @@ impl CommitmentView<'_> {
     /// A payer, and the requirement of its pool that rules out the commitment's machines if there is one.
     fn describe(&self, ((cluster, pool), sum): &Payer<'_>, commitment: &Commitment) -> String {
         let spec =
-            pool.and_then(|pool| self.placement.reports.get(*cluster)?.report.usage.pool_specs.get(pool));
+            pool.and_then(|pool| self.placement.reports.get(cluster)?.report.usage.pool_specs.get(pool));
         let spec: Value = spec.and_then(|spec| serde_json::from_str(spec).ok()).unwrap_or_default();
         let classes = self.inventory.capacity_counts().from(0).map(|(_, class)| &*class.sample);
         let mut covered = Vec::from_iter(classes.filter(|machine| commitment.applies_to(machine)));
