@@ -135,7 +135,9 @@ pub(super) fn check_upgrade(it: &mut Installation) -> Result<()> {
         workspace::output(Command::new("cp").arg("-rL").arg(directory().join(&chart)).arg(&copy))?;
         std::fs::write(copy.join("values.yaml"), released["defaults"].to_string())?;
         let values = released["set"].as_str().unwrap_or_default();
-        let objects = render(it, &[&chart, "--is-upgrade", "--set", values])?;
+        // Steering is the one default that an upgrade changes, as the changelog says.
+        let unsteered = if chart == OPERATOR { "steering=false" } else { values };
+        let objects = render(it, &[&chart, "--is-upgrade", "--set", values, "--set", unsteered])?;
         let reused = render(it, &[&copy.to_string_lossy(), "--is-upgrade", "--set", values])?;
         ensure(objects == reused, || format!("{chart} renders something else with --reuse-values"))?;
         for (key, expected) in released["objects"].as_object().context("there are no objects")? {
