@@ -216,6 +216,14 @@ fn commitments_are_divided_by_the_shares_and_saved_with_a_fleet() {
 }
 
 #[test]
+fn a_commitment_in_json_has_the_same_operators_as_in_yaml() {
+    let text = r#"{"format": "bigfleet.policy/v1", "commitments": [
+        {"name": "a", "requirements": [{"key": "k", "operator": "NotIn", "values": ["v"]}], "covers": {"cpu": 4}}]}"#;
+    let policy = PolicyFile::parse("policy", text.as_bytes()).unwrap().for_shard("any", true);
+    assert_eq!(policy.commitments[0].requirements[0].operator, bigfleet_types::Operator::NotIn);
+}
+
+#[test]
 fn an_invalid_commitment_is_refused_with_its_field() {
     for (from, to, field) in [
         ("cpu: 400", "cpu: -400", "[0].covers.cpu: \"-400\" is negative"),

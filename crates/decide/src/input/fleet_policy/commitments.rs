@@ -76,7 +76,8 @@ fn covers(node: Node<'_>) -> Result<(Measure, i64), Refused> {
 }
 
 fn condition(node: Node<'_>) -> Result<Requirement, Refused> {
-    let one = requirement(node, &mut false)?;
+    // A policy is no wire message, so it has the operators of Kubernetes in JSON too.
+    let one = requirement(node.lenient(), &mut false)?;
     match (one.operator, one.values.is_empty()) {
         _ if &*one.key == keys::HOSTNAME => {
             Err(Refused::at("key", "names single hosts; select by instance type, family or zone"))
