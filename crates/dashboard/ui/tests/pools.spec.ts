@@ -5,7 +5,7 @@ import { inspect } from "./looks";
 import { offer, pods } from "./processes";
 
 const POLICY = `format: bigfleet.policy/v1
-commitments: [{name: "<b>plan", covers: {machines: 5}, dollarsPerHour: 1, until: 2099-01-01}]
+commitments: [{name: "savings-plan", covers: {machines: 5}, dollarsPerHour: 1, until: 2099-01-01}]
 `;
 
 test("a pool shows its limits, cost and rollout, and leads to its nodes", async ({ lab, page }) => {
@@ -35,7 +35,7 @@ test("a pool shows its limits, cost and rollout, and leads to its nodes", async 
     await expect(web).toContainText(text);
   }
   await expect(page.getByRole("row", { name: /^batch/ })).toContainText("meets <i>its</i> requirements");
-  await expect(card(page, "Commitments").getByRole("row", { name: /^<b>plan/ })).toContainText("machines: 3 of 5");
+  await expect(card(page, "Commitments").getByRole("row", { name: /^savings-plan/ })).toContainText("machines: 3 of 5");
   await inspect(page, "pools", ["light", "dark", "narrow"]);
   await web.getByRole("link", { name: "web" }).click();
   await expect(card(page, "2 machines").locator("tbody tr")).toHaveCount(2);

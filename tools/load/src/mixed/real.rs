@@ -51,6 +51,7 @@ fn catalogue() -> Value {
             "name": one.name(), "instance_type": one.of.instance_type, "count": 20 * ZONES.len(), "zones": ZONES,
             "capacity_type": one.capacity_type, "resources": one.allocatable(), "price_per_hour": one.price,
             "labels": { "kubernetes.io/arch": one.of.arch },
+            "interruption_probability": if one.capacity_type == "spot" { 0.05 } else { 0.0 },
         })
     };
     offerings().iter().map(class).collect()
