@@ -17,9 +17,11 @@ macro_rules! scenarios {
 }
 
 fn play(scenario: &str) {
-    // Tracing is slow, so only a failure is played with it.
-    if let Err(report) = property::replay(scenario, false) {
-        panic!("{}", property::replay(scenario, true).err().unwrap_or(report));
+    // Tracing is slow. It is needed only to show a failure, or if the scenario expects a line of the timeline.
+    if property::replay(scenario, false).is_err()
+        && let Err(report) = property::replay(scenario, true)
+    {
+        panic!("{report}");
     }
 }
 
