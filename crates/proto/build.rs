@@ -7,7 +7,7 @@ use prost::Message as _;
 use tonic_prost_build::manual::{Builder, Method, Service};
 
 /// Order does not matter; a file that is not listed here is not part of the protocol.
-const FILES: [&str; 9] = [
+const FILES: [&str; 10] = [
     "capacity",
     "provider",
     "shard",
@@ -17,6 +17,7 @@ const FILES: [&str; 9] = [
     "workloadinspect",
     "coordinator",
     "coordinatoradmin",
+    "certificates",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

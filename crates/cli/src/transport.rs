@@ -33,23 +33,25 @@ impl TlsFlags {
         Guards { crl: self.crl.clone(), denylist: self.denylist.clone() }
     }
 
-    /// Loads an unexpired certificate of any identity; `None` for plaintext. `id` replaces `{id}` in the paths.
-    pub(crate) fn load(&self, id: &str) -> Result<Option<Tls>, Failure> {
+    /// Loads a certificate whatever its identity and expiry; `None` for plaintext. `id` replaces `{id}` in the paths.
+    pub(crate) fn load_unchecked(&self, id: &str) -> Result<Option<Tls>, Failure> {
         let files = Files::from_flags(self.cert.clone(), self.key.clone(), self.ca.clone());
         let files = files.map_err(usage)?.map(|files| files.of_id(id));
-        let tls = Tls::from_flags(files, self.guards(), self.required).map_err(usage)?;
+        Tls::from_flags(files, self.guards(), self.required).map_err(usage)
+    }
+
+    /// As [`Self::load_unchecked`], but the certificate must not have expired.
+    pub(crate) fn load(&self, id: &str) -> Result<Option<Tls>, Failure> {
+        let tls = self.load_unchecked(id)?;
         tls.iter().try_for_each(|tls| tls.require_identity(Vec::new())).map_err(usage)?;
         Ok(tls)
     }
 
-    /// As [`Self::load`], but the certificate must be that of `role/id`. A coordinator may use `admin` instead.
+    /// As [`Self::load`], with the check of [`require_identity`].
     pub(crate) fn load_as(&self, role: Role, id: &str) -> Result<Option<Tls>, Failure> {
-        let Some(tls) = self.load(id)? else { return Ok(None) };
-        let mut identities = vec![identity(role, id).map_err(Failure::Usage)?];
-        identities
-            .extend((role == Role::Coordinator).then(|| Identity { role: Role::Admin, id: String::new() }));
-        tls.require_identity(identities).map_err(usage)?;
-        Ok(Some(tls))
+        let tls = self.load(id)?;
+        tls.iter().try_for_each(|tls| require_identity(tls, role, id))?;
+        Ok(tls)
     }
 
     /// The identity that a server must prove, given the value `id` of `--provider-id` or `--shard-id`.
@@ -64,6 +66,13 @@ impl TlsFlags {
         };
         identity.map(Some).map_err(|problem| Failure::Usage(format!("--{}-id: {problem}", role.name())))
     }
+}
+
+/// Requires an unexpired certificate of `role/id`, now and at each reload. A coordinator may use `admin` instead.
+pub(crate) fn require_identity(tls: &Tls, role: Role, id: &str) -> Result<(), Failure> {
+    let mut identities = vec![identity(role, id).map_err(Failure::Usage)?];
+    identities.extend((role == Role::Coordinator).then(|| Identity { role: Role::Admin, id: String::new() }));
+    tls.require_identity(identities).map_err(usage)
 }
 
 /// The identity `role/id`, if `id` is valid in a certificate.

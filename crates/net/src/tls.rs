@@ -17,6 +17,7 @@ pub mod identity;
 pub mod issue;
 mod material;
 mod own;
+mod renewal;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,6 +27,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use rustls_pki_types::CertificateDer;
 use tokio_rustls::rustls::ServerConfig;
 
 use crate::describe;
@@ -38,6 +40,7 @@ pub(crate) use guard::Leaf;
 pub use identity::{Identity, Peer, Role};
 use material::{Material, Stamp};
 pub use own::{Summary, monitor};
+pub use renewal::Refusal;
 
 /// Minimum time between two checks for changed files.
 const RELOAD_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -163,6 +166,8 @@ struct State {
     warned: Option<Instant>,
     /// A reloaded certificate must have one of these identities. Empty means any.
     identities: Vec<Identity>,
+    /// From [`Tls::use_renewed`]. It outlasts a reload of the files.
+    renewed: Option<CertificateDer<'static>>,
 }
 
 /// Two values are equal if they share the same state, as clones do.
@@ -203,9 +208,15 @@ impl Tls {
     /// As [`Tls::load`].
     pub fn guarded(files: Files, guards: Guards) -> Result<Self, Error> {
         let stamp = Stamp::of(&files, &guards);
-        let material = Material::read(&files, &guards)?;
-        let state =
-            State { material, stamp, last_checked: Instant::now(), warned: None, identities: Vec::new() };
+        let material = Material::read(&files, &guards, None)?;
+        let state = State {
+            material,
+            stamp,
+            last_checked: Instant::now(),
+            warned: None,
+            identities: Vec::new(),
+            renewed: None,
+        };
         let state = Arc::new(Mutex::new(state));
         let (not_after, reloads, rejections, expect) = Default::default();
         let tls = Self { files, guards, state, not_after, reloads, rejections, expect };
@@ -240,6 +251,32 @@ impl Tls {
         drop(self.current());
     }
 
+    /// The certificate in use, in DER.
+    #[must_use]
+    pub fn certificate_der(&self) -> Vec<u8> {
+        self.current().material.leaf.to_vec()
+    }
+
+    /// Uses a renewed certificate, given in DER, for new connections. The files are not changed. Their certificate
+    /// applies again if it gets another key or a later expiry.
+    ///
+    /// # Errors
+    /// It has another key or identity than the certificate in use, expires sooner, or is not valid under the CA
+    /// bundle; or the files cannot be read. Nothing changes then.
+    pub fn use_renewed(&self, certificate: &[u8]) -> Result<(), Refusal> {
+        let renewed = CertificateDer::from(certificate.to_vec());
+        let mut state = self.current();
+        renewal::check(&renewed, &state.material.leaf, &*state.material.clients)?;
+        let material = Material::read(&self.files, &self.guards, Some(&renewed));
+        let material = material.map_err(|error| Refusal(error.to_string()))?;
+        if material.leaf != renewed {
+            return Err(Refusal("the TLS files have changed meanwhile".to_owned()));
+        }
+        (state.material, state.renewed) = (material, Some(renewed));
+        self.report_expiry(&mut state);
+        Ok(())
+    }
+
     pub(crate) fn server(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.current().material.server)
     }
@@ -270,15 +307,16 @@ impl Tls {
             if stamp != state.stamp {
                 // Update the stamp even if loading fails, so that the same broken files are not read again.
                 state.stamp = stamp;
-                let read = Material::read(&self.files, &self.guards).and_then(|material| {
-                    // An unchanged certificate is not checked, so that its expiry cannot block a new deny list.
-                    if material.own.validity != state.material.own.validity
-                        || material.own.peer != state.material.own.peer
-                    {
-                        material.own.check(&self.files, &state.identities)?;
-                    }
-                    Ok(material)
-                });
+                let read =
+                    Material::read(&self.files, &self.guards, state.renewed.as_ref()).and_then(|material| {
+                        // An unchanged certificate is not checked, so that its expiry cannot block a new deny list.
+                        if material.own.validity != state.material.own.validity
+                            || material.own.peer != state.material.own.peer
+                        {
+                            material.own.check(&self.files, &state.identities)?;
+                        }
+                        Ok(material)
+                    });
                 let result = match read {
                     Ok(material) => {
                         state.material = material;

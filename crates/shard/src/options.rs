@@ -48,6 +48,8 @@ pub struct Settings {
     pub tls: Option<bigfleet_net::tls::Tls>,
     /// TLS to the provider; `None` is plaintext.
     pub provider_tls: Option<bigfleet_net::tls::Tls>,
+    /// The `host:port` to which renewals of clusters' certificates are passed, `--certificate-issuer-addr`. Needs `tls`.
+    pub certificate_issuer_addr: Option<String>,
     /// The named providers, `--provider`.
     pub providers: Vec<ProviderEntry>,
     /// Providers that may be missing although they had bound machines, `--forget-providers`.
@@ -166,6 +168,10 @@ impl Options {
         let refuse = |flag, found: String, problem| Err(Invalid { flag, found, problem });
         if self.provider_addr.is_empty() && settings.providers.is_empty() {
             return refuse("provider-addr", "empty".into(), "a shard needs a provider; give its host:port");
+        }
+        if let (Some(addr), None) = (&settings.certificate_issuer_addr, &settings.tls) {
+            let problem = "it needs TLS; give --tls-cert, --tls-key and --tls-ca too";
+            return refuse("certificate-issuer-addr", format!("{addr:?}"), problem);
         }
         if ShardId::parse(self.id.as_str()).is_err() {
             return refuse(

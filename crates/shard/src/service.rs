@@ -6,6 +6,7 @@
 //! epoch. A failure of the admin listener does not end it.
 
 mod assignments;
+mod certificates;
 mod commands;
 mod costs;
 mod decide;
@@ -61,6 +62,7 @@ const ADMIN_BOUND_WITHIN: Duration = Duration::from_secs(1);
 /// Who may call what under TLS. A session must also be for the certificate's own cluster.
 const ACCESS: &[Rule] = &[
     ("bigfleet.v1alpha1.Shard", &["Session"], &[Role::Cluster]),
+    ("bigfleet.v1alpha1.ClusterCertificates", &["RenewCertificate"], &[Role::Cluster]),
     ("bigfleet.v1alpha1.ShardAdmin", &["ReleaseCluster"], ADMINS),
     ("bigfleet.v1alpha1.ShardRead", &["InspectNeeds"], READERS),
     (
@@ -165,6 +167,7 @@ impl Shard {
         mut registry: Registry,
     ) -> Result<Handle, StartError> {
         options.validate_with(&settings)?;
+        let renewals = certificates::server(&settings)?;
         let entries = options.providers(&settings);
         providers::refuse_aliases(&entries).await?;
         let rng = OsRng::new()?;
@@ -262,6 +265,7 @@ impl Shard {
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(ShardAdminServer::new(commands::AdminService(inputs.clone())))
+            .add_service(renewals)
             .add_service(needs.into_server())
             .add_service(shard_inspect)
             .add_service(workload_inspect);

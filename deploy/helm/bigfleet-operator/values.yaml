@@ -93,6 +93,8 @@ tls:
   cert: ""
   key: ""
   ca: ""
+  # Renews that certificate through the shard. Switch it off for one that another CA has issued.
+  renew: true
   certManager:
     enabled: false
     issuerRef: {name: "", kind: ClusterIssuer}

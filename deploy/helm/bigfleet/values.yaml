@@ -93,6 +93,9 @@ shard:
     # perOrdinal it is the prefix of one Secret for each.
     secretName: ""
     perOrdinal: false
+  # The HOST:PORT of `bigfleet certs keep --listen`, which renews the certificates of added clusters. The chart
+  # bigfleet-stack sets it.
+  certificateIssuerAddr: ""
   actuationPaused: false
   dryRun: false
   # The wait between a Create and the first Configure, such as 60s, for a provider whose Create ends before the host

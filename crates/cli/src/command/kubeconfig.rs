@@ -39,3 +39,11 @@ pub(super) async fn connect_in(
     let server = config.cluster_url.to_string();
     Ok((connect::client_of(config)?, server))
 }
+
+/// An error of the API server as one line. The client's own text holds the whole response.
+pub(super) fn api_error(error: kube::Error) -> anyhow::Error {
+    match error {
+        kube::Error::Api(status) => anyhow::anyhow!("{}", status.message),
+        other => other.into(),
+    }
+}

@@ -1,6 +1,7 @@
 //! `bigfleet operator`.
 
 mod joining;
+mod renewal;
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::{connect, crd, lease, shell};
 use bigfleet_net::tls::{Expect, Role};
 use bigfleet_operator::placement::PoolMode;
-use bigfleet_operator::{placement, service};
+use bigfleet_operator::{placement, service, session};
 use bigfleet_types::ClusterId;
 use tokio_util::sync::CancellationToken;
 
@@ -22,9 +23,11 @@ use crate::config::kind::{
 };
 use crate::config::{Program, settings};
 use crate::logging::LogFlags;
+use crate::outcome::one_line;
 use crate::stop::Signals;
 use crate::transport::{self, TlsFlags};
 use joining::{Joining, JoiningFlags};
+use renewal::Renewal;
 
 /// The interval that `--rollup-interval=0` selects.
 const ROLLUP_INTERVAL: Duration = Duration::from_secs(10);
@@ -67,6 +70,9 @@ settings! {
         /// With TLS, require the shard to present the certificate of shard/ID. By default any shard's certificate is
         /// accepted that names the host of --shard-addr
         "shard-id" => shard_id: Optional<Line> = "",
+        /// Renew the certificate through the shard, at the start and twice a day, and store it in the ConfigMap
+        /// bigfleet-operator-certificate. The key stays the same
+        "renew-certificate" => renew_certificate: Switch = "false",
         /// Kubeconfig file of the cluster; defaults to $KUBECONFIG, then to the pod's service account
         "kubeconfig" => kubeconfig: Optional<FilePath> = "",
         /// Namespace of the operator's Lease and saved state; defaults to that of the pod or the kubeconfig
@@ -171,7 +177,14 @@ fn service_options(flags: &Flags) -> Result<service::Options, Failure> {
             ));
         }
     };
-    let tls = flags.tls.load_as(Role::Cluster, cluster.as_str())?;
+    let tls = if flags.renew_certificate {
+        // The certificate in the files may have expired, so `start_renewal` does the checks.
+        let missing =
+            "--renew-certificate: there is no certificate; give --tls-cert, --tls-key and --tls-ca too";
+        Some(flags.tls.load_unchecked(cluster.as_str())?.ok_or_else(|| Failure::Usage(missing.to_owned()))?)
+    } else {
+        flags.tls.load_as(Role::Cluster, cluster.as_str())?
+    };
     let shard = flags.tls.server_identity(Role::Shard, flags.shard_id.as_deref())?;
     let mut options = service::Options::new(cluster, &flags.shard_addr);
     let core = &mut options.core;
@@ -255,6 +268,27 @@ fn lease_options(flags: &Flags, namespace: &str) -> Option<lease::Options> {
     flags.leader_elect.then(|| lease::Options::new(namespace, crd::OPERATOR, identity))
 }
 
+/// With `--renew-certificate`, checks the certificate as last renewed, and keeps renewing it in the background.
+async fn start_renewal(flags: &Flags, session: &session::Options, client: &kube::Client) -> Outcome {
+    let Some(tls) = session.channel.tls.as_ref().filter(|_| flags.renew_certificate) else { return Ok(()) };
+    let renewal = Renewal::new(tls.clone(), session.clone(), client.clone());
+    let restored = renewal.restore().await;
+    match (restored, transport::require_identity(tls, Role::Cluster, session.cluster_id.as_str())) {
+        // The stored certificate may be valid, so that error is the one to act on.
+        (Err(error), Err(_)) => {
+            return Err(error
+                .context("the certificate in --tls-cert is not valid without its renewal")
+                .into());
+        }
+        (Err(error), Ok(())) => {
+            tracing::warn!(error = one_line(&error), "using the certificate in --tls-cert")
+        }
+        (Ok(()), checked) => checked?,
+    }
+    tokio::spawn(renewal.run());
+    Ok(())
+}
+
 fn run(flags: &Flags) -> Outcome {
     flags.log.start();
     let service = service_options(flags)?;
@@ -273,8 +307,12 @@ fn run(flags: &Flags) -> Outcome {
         let lease = lease_options(flags, &config.default_namespace);
         let own_pod = flags.pod_name.clone().map(|pod| (config.default_namespace.clone(), pod));
         let client = connect::client_of(config.clone())?;
+        let prepare = async {
+            start_renewal(flags, &service.session, &client).await?;
+            joining.bootstrap(service.core.cluster.clone(), &client, &config).await
+        };
         let bootstrap = tokio::select! {
-            bootstrap = Box::pin(joining.bootstrap(service.core.cluster.clone(), &client, &config)) => bootstrap?,
+            bootstrap = Box::pin(prepare) => bootstrap?,
             _ = signals.next() => return Ok(()),
         };
         transport::warn_of_plaintext(service.session.channel.tls.as_ref());

@@ -16,7 +16,7 @@ use bigfleet_net::tls::{Expect, Role, Tls};
 use bigfleet_types::ShardId;
 
 use super::{Failure, Outcome, block_on};
-use crate::config::kind::{FilePath, Line, Listen, ListenOrOff, Optional, Switch};
+use crate::config::kind::{Address, FilePath, Line, Listen, ListenOrOff, Optional, Switch};
 use crate::config::{Program, Unsupported, settings};
 use crate::logging::LogFlags;
 use crate::stop::Signals;
@@ -40,6 +40,8 @@ settings! {
         "data-dir" => data_dir: FilePath = "./data",
         /// Address of the provider that supplies this shard's machines (see `bigfleet provider`). Required without --provider
         "provider-addr" => provider_addr: UnnamedAddress = "",
+        /// Address (host:port) of `bigfleet certs keep --listen`, which renews the certificates of this shard's clusters
+        "certificate-issuer-addr" => certificate_issuer_addr: Optional<Address> = "",
     }
     include {
         providers: ProviderFlags,
@@ -149,6 +151,7 @@ fn run(flags: &Flags) -> Outcome {
     let tls = flags.tls.load_as(Role::Shard, options.id.as_str())?;
     settings.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
     settings.tls.clone_from(&tls);
+    settings.certificate_issuer_addr.clone_from(&flags.certificate_issuer_addr);
     flags.providers.apply(&mut settings, options.id.as_str(), &flags.tls)?;
     options.validate_with(&settings).map_err(|error| Failure::Usage(error.to_string()))?;
     flags.election.validate(&options.id)?;

@@ -3,6 +3,7 @@
 mod fleet;
 mod matrix;
 mod mistakes;
+mod renewal;
 mod rotation;
 
 use std::os::unix::fs::PermissionsExt as _;

@@ -8,12 +8,17 @@ use std::time::{Duration, SystemTime};
 use bigfleet_input::{Limits, read_bytes, read_text};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PublicKeyData as _, SanType,
+    KeyUsagePurpose, PublicKeyData as _, SanType, SerialNumber, SubjectPublicKeyInfo,
 };
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::RootCertStore;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
+use super::guard::validity;
+use super::renewal::{self, Refusal};
 use super::{Files, Identity, Peer, Role};
 
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(10 * 365 * 86_400);
@@ -101,16 +106,7 @@ impl Authority {
                 "is the certificate of {other}, not {identity}; choose another id"
             )));
         }
-        let mut params = parameters(identity.role.name(), until);
-        params.is_ca = IsCa::ExplicitNoCa;
-        params.use_authority_key_identifier_extension = true;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        if !matches!(identity.role, Role::Cluster | Role::Readonly) {
-            params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
-            params.subject_alt_names = CertificateParams::new(hosts).map_err(at(dir))?.subject_alt_names;
-        }
-        params.subject_alt_names.push(SanType::URI(identity.uri().try_into().map_err(at(dir))?));
+        let params = leaf_parameters(identity, hosts, until).map_err(at(dir))?;
         let key = KeyPair::generate().map_err(at(&files.key))?;
         let certificate = params.signed_by(&key, &self.issuer).map_err(at(&files.cert))?;
         write_private(&files.ca, &self.bundle)?;
@@ -118,6 +114,54 @@ impl Authority {
         write_private(&files.cert, &certificate.pem())?;
         Ok(files)
     }
+
+    /// Renews a cluster's certificate, given in DER. The result has the same key and lifetime, and begins now. It also
+    /// has the same serial number, so that revoking one of them revokes all.
+    ///
+    /// # Errors
+    /// The certificate is not that of `cluster/CLUSTER`, has expired, or is from another authority.
+    pub fn renew(&self, cluster: &str, certificate: &[u8]) -> Result<Vec<u8>, Refusal> {
+        let failed = |error: &dyn std::fmt::Display| Refusal(format!("the CA cannot be used: {error}"));
+        let certificate = CertificateDer::from(certificate);
+        let old = renewal::parse(&certificate)?;
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(self.bundle.as_bytes()).flatten());
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(roots.into(), ring::default_provider().into());
+        renewal::verify(&certificate, &*verifier.build().map_err(|error| failed(&error))?)?;
+
+        let identity = Identity { role: Role::Cluster, id: cluster.to_owned() };
+        let peer = Peer::of(Some(std::slice::from_ref(&certificate)));
+        if peer.0.as_ref() != Ok(&identity) {
+            return Err(Refusal(format!("it is not the certificate of that cluster, but shows: {peer}")));
+        }
+        let lifetime = validity(&certificate).and_then(|(begin, end)| end.duration_since(begin).ok());
+        let until = SystemTime::now() + lifetime.unwrap_or_default().saturating_sub(BACKDATE);
+        let sign = || {
+            let mut params = leaf_parameters(&identity, &[], until)?;
+            params.serial_number = Some(SerialNumber::from_slice(old.raw_serial()));
+            params.signed_by(&SubjectPublicKeyInfo::from_der(old.public_key().raw)?, &self.issuer)
+        };
+        sign().map(|renewed| renewed.der().to_vec()).map_err(|error| failed(&error))
+    }
+}
+
+fn leaf_parameters(
+    identity: &Identity,
+    hosts: &[String],
+    until: SystemTime,
+) -> Result<CertificateParams, rcgen::Error> {
+    let mut params = parameters(identity.role.name(), until);
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.use_authority_key_identifier_extension = true;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    if !matches!(identity.role, Role::Cluster | Role::Readonly) {
+        params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
+        params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
+    }
+    params.subject_alt_names.push(SanType::URI(identity.uri().try_into()?));
+    Ok(params)
 }
 
 fn parameters(common_name: &str, until: SystemTime) -> CertificateParams {

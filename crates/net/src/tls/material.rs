@@ -10,13 +10,14 @@ use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::client::{Resumption, WebPkiServerVerifier};
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use super::any_host::AnyHost;
 use super::guard::{Guarded, Guards};
-use super::{Error, Files, Summary, explain};
+use super::{Error, Files, Summary, explain, renewal};
 
 /// The ALPN protocol of gRPC. Peers of the Go implementation refuse a connection without it.
 const ALPN: &[u8] = b"h2";
@@ -28,12 +29,20 @@ pub(super) struct Material {
     pub(super) client_of_any_host: Arc<ClientConfig>,
     pub(super) guarded: Guarded,
     pub(super) own: Summary,
+    /// The certificate that `own` summarizes.
+    pub(super) leaf: CertificateDer<'static>,
+    pub(super) clients: Arc<dyn ClientCertVerifier>,
 }
 
 impl Material {
-    pub(super) fn read(files: &Files, guards: &Guards) -> Result<Self, Error> {
+    /// `renewed` takes the place of the certificate in the files, unless that has another key or lasts longer.
+    pub(super) fn read(
+        files: &Files,
+        guards: &Guards,
+        renewed: Option<&CertificateDer<'static>>,
+    ) -> Result<Self, Error> {
         let guarded = Guarded::read(guards)?;
-        let chain = certificates("tls-cert", &files.cert)?;
+        let mut chain = certificates("tls-cert", &files.cert)?;
         let key = private_key(&files.key)?;
         let mut roots = RootCertStore::empty();
         for authority in certificates("tls-ca", &files.ca)? {
@@ -56,10 +65,13 @@ impl Material {
             .allow_unknown_revocation_status()
             .build()
             .map_err(|error| Error::file("tls-ca", &files.ca, &error))?;
+        if let Some(renewed) = renewed.filter(|it| renewal::check(it, &chain[0], &*clients).is_ok()) {
+            chain[0] = renewed.clone();
+        }
         let mut server = ServerConfig::builder_with_provider(Arc::clone(&crypto))
             .with_protocol_versions(&[&TLS13])
             .map_err(|error| pair(&error))?
-            .with_client_cert_verifier(clients)
+            .with_client_cert_verifier(Arc::clone(&clients))
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(|error| pair(&error))?;
         // Disable session resumption, which would skip certificate verification.
@@ -72,7 +84,7 @@ impl Material {
             .allow_unknown_revocation_status()
             .build()
             .map_err(|error| Error::file("tls-ca", &files.ca, &error))?;
-        let own = Summary::of(&chain);
+        let (own, leaf) = (Summary::of(&chain), chain[0].clone());
         let mut client = ClientConfig::builder_with_provider(crypto)
             .with_protocol_versions(&[&TLS13])
             .map_err(|error| pair(&error))?
@@ -84,7 +96,7 @@ impl Material {
         let mut any_host = client.clone();
         any_host.dangerous().set_certificate_verifier(Arc::new(AnyHost(servers)));
         let [client, client_of_any_host] = [client, any_host].map(Arc::new);
-        Ok(Self { server: Arc::new(server), client, client_of_any_host, guarded, own })
+        Ok(Self { server: Arc::new(server), client, client_of_any_host, guarded, own, leaf, clients })
     }
 }
 

@@ -66,6 +66,7 @@ fn is_in_our_files(owner: &str) -> bool {
         include_str!("../../proto/bigfleet/v1alpha1/shardadmin.proto"),
         include_str!("../../proto/bigfleet/v1alpha1/workloadinspect.proto"),
         include_str!("../../proto/bigfleet/v1alpha1/coordinatoradmin.proto"),
+        include_str!("../../proto/bigfleet/v1alpha1/certificates.proto"),
     ];
     let outer = owner.strip_prefix("bigfleet.v1alpha1.").and_then(|name| name.split('.').next());
     let declarations = files

@@ -48,6 +48,9 @@ spec:
             - --require-tls
             {{- include "bigfleet.tlsArgs" "/etc/bigfleet/tls" | nindent 12 }}
             {{- end }}
+            {{- if include "bigfleet.renewsCertificate" . }}
+            - --renew-certificate
+            {{- end }}
             {{- with .Values.shardID }}
             - --shard-id={{ . }}
             {{- end }}

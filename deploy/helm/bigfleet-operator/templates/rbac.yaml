@@ -160,6 +160,12 @@ rules:
     resources: [configmaps]
     resourceNames: [bigfleet-operator-state]
     verbs: [get, create, patch]
+  {{- if include "bigfleet.renewsCertificate" . }}
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [bigfleet-operator-certificate]
+    verbs: [get, create, patch]
+  {{- end }}
 {{- include "bigfleet.binding" (append $it "Role") }}
 {{- if include "bigfleet.tokenGroup" . }}
 {{- $tokens := append $it (dict "name" (print (include "bigfleet.name" $it) "-tokens") "namespace" "kube-system") }}

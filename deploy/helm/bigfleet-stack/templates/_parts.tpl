@@ -61,6 +61,10 @@ from its own, and renders their templates with those.
     {{- $_ := set $operator.tls "certManager" (dict "enabled" true "duration" .duration "issuerRef" $issuer) }}
   {{- end }}
 {{- end }}
+{{- if and $root.Values.certs.enabled $hub.tls.enabled (not $hub.tls.certManager.enabled) (not $hub.shard.certificateIssuerAddr) }}
+  {{- $issuer := include "bigfleet.name" (list $parts.bigfleet "bigfleet-certs") }}
+  {{- $_ := set $hub.shard "certificateIssuerAddr" (printf "%s.%s.svc:7782" $issuer $namespace) }}
+{{- end }}
 {{- with $hub.networkPolicy.shardPeers }}
   {{- $labels := include "bigfleet.selector" (list $parts.operator "bigfleet-operator") | fromYaml }}
   {{- $_ := set $hub.networkPolicy "shardPeers" (append . (dict "podSelector" (dict "matchLabels" $labels))) }}

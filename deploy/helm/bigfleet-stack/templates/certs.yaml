@@ -70,12 +70,16 @@ spec:
             - {{ print "--secrets=" (join "," $pairs) | quote }}
             - {{ print "--token-secret=" $token | quote }}
             - --days={{ .Values.certs.days }}
+            {{- if $issued }}
+            - --listen=:7782
+            {{- end }}
             - --metrics-addr=:8782
             {{- range .Values.certs.extraArgs }}
             - {{ quote . }}
             {{- end }}
           ports:
             - {name: metrics, containerPort: 8782}
+            - {name: grpc, containerPort: 7782}
           volumeMounts:
             - {name: scratch, mountPath: /tmp}
             {{- include "bigfleet.items" (append $it "extraVolumeMounts") | nindent 12 }}
@@ -85,6 +89,20 @@ spec:
         # Keys pass through it, and must not reach a disk.
         - name: scratch
           emptyDir: {medium: Memory, sizeLimit: 8Mi}
+{{- if $issued }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "bigfleet.metadata" $it | nindent 2 }}
+spec:
+  # One faulty Secret makes the pod unready, and must not stop the renewals of other clusters.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "bigfleet.selector" $it | nindent 4 }}
+  ports:
+    - {name: grpc, port: 7782}
+{{- end }}
 {{- include "bigfleet.serviceAccount" $it }}
 {{- if $hub.rbac.create }}
 ---
@@ -102,6 +120,12 @@ rules:
 {{- end }}
 {{- if $hub.networkPolicy.enabled }}
 {{- include "bigfleet.networkPolicy" $it }}
+    - ports:
+        - port: grpc
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "bigfleet.selector" (list $root "bigfleet-shard") | nindent 14 }}
 {{- end }}
 {{- end }}
 

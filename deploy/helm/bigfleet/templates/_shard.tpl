@@ -94,6 +94,9 @@ spec:
             {{- with $values.auditLog }}
             - {{ print "--audit-log=" . | quote }}
             {{- end }}
+            {{- with $values.certificateIssuerAddr }}
+            - {{ print "--certificate-issuer-addr=" . | quote }}
+            {{- end }}
             {{- include "bigfleet.serverTlsArgs" $it | nindent 12 }}
             {{- range $values.extraArgs }}
             - {{ quote . }}

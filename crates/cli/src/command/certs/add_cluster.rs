@@ -14,8 +14,8 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::names::{self, IDENTITY_LABEL};
-use super::secrets::{self, ISSUED_TO, api_error};
-use crate::command::kubeconfig::connect_to;
+use super::secrets::{self, ISSUED_TO};
+use crate::command::kubeconfig::{api_error, connect_to};
 use crate::config::kind::{Address, Kind as _};
 use crate::console::print;
 use crate::outcome::{Outcome, block_on};
@@ -31,8 +31,8 @@ pub(super) fn command() -> Command {
         .about("Write the Helm values, with a certificate, that connect another cluster to this cluster's shard")
         .after_help(
             "Run it against the cluster that has the chart bigfleet-stack, then install the chart bigfleet-operator in \
-             the new cluster with these values. The file holds a private key. To renew the certificate, run it again \
-             and upgrade that release.",
+             the new cluster with these values. The file holds a private key. The operator then renews its \
+             certificate by itself.",
         )
         .args([
             Arg::new("cluster")
@@ -56,7 +56,7 @@ pub(super) fn command() -> Command {
                 .short('n')
                 .default_value("bigfleet-system")
                 .value_parser(names::host),
-            option("days", "N", "Validity of the certificate in days, from 1 to 3650")
+            option("days", "N", "Validity of the certificate and of each renewal in days, from 1 to 3650")
                 .default_value("365")
                 .value_parser(value_parser!(u16).range(1..=3650)),
         ])

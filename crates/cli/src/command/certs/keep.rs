@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context as _, Result, bail};
 use bigfleet_kubernetes::connect;
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness};
+use bigfleet_net::listen;
 use bigfleet_net::tls::Identity;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
@@ -16,8 +17,10 @@ use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
+use super::issuer::Issuer;
 use super::names::{self, IDENTITY_LABEL};
-use super::secrets::{self, Data, ISSUED_TO, api_error, text};
+use super::secrets::{self, Data, ISSUED_TO, text};
+use crate::command::kubeconfig::api_error;
 use crate::config::kind::{Count, FilePath, Line, List, ListenOrOff, Optional, Text};
 use crate::config::{Program, settings};
 use crate::logging::LogFlags;
@@ -45,6 +48,8 @@ settings! {
         "token-secret" => token_secret: Text = "",
         /// Validity of the certificates in days, from 1 to 3650. They are renewed after two thirds of it
         "days" => days: Count<u16, 1> = "365",
+        /// Address of the gRPC server at which shards renew the certificates of added clusters; 0 disables it
+        "listen" => listen: ListenOrOff = "0",
         /// Address of the HTTP server for metrics and health probes; 0 disables it
         "metrics-addr" => metrics_addr: ListenOrOff = "0",
     }
@@ -65,6 +70,9 @@ fn wanted(flags: &Flags) -> Result<Vec<(String, Identity)>, Failure> {
     }
     if flags.secrets.is_empty() && flags.token_secret.is_empty() {
         return Err(Failure::Usage("there is nothing to keep; give --secrets or --token-secret".to_owned()));
+    }
+    if flags.secrets.is_empty() && matches!(flags.listen, admin::Addr::On(_)) {
+        return Err(Failure::Usage("--listen: there is no CA without --secrets; give that too".to_owned()));
     }
     let parse = |item: &String| {
         let wrong = |problem| Failure::Usage(format!("--secrets: {item:?}: {problem}"));
@@ -91,8 +99,9 @@ fn run(flags: &Flags) -> Outcome {
             tokio::spawn(admin::Server::bind(addr, pages).await?.serve(CancellationToken::new()));
         }
         let keep = Box::pin(async {
+            let mut issuer = None;
             loop {
-                let checked = tokio::time::timeout(INTERVAL, check(&api, flags, &wanted)).await;
+                let checked = tokio::time::timeout(INTERVAL, check(&api, flags, &wanted, &mut issuer)).await;
                 if let Err(error) = checked.context("the API server does not answer").flatten() {
                     let error = one_line(&error);
                     tracing::error!(error, "cannot keep the Secrets; trying again");
@@ -112,7 +121,12 @@ fn run(flags: &Flags) -> Outcome {
     })
 }
 
-async fn check(api: &Api<Secret>, flags: &Flags, wanted: &[(String, Identity)]) -> Result<()> {
+async fn check(
+    api: &Api<Secret>,
+    flags: &Flags,
+    wanted: &[(String, Identity)],
+    issuer: &mut Option<Issuer>,
+) -> Result<()> {
     if !flags.token_secret.is_empty() && get(api, &flags.token_secret).await?.is_none() {
         let mut token = [0; 32];
         getrandom::fill(&mut token).context("cannot generate a token")?;
@@ -131,7 +145,7 @@ async fn check(api: &Api<Secret>, flags: &Flags, wanted: &[(String, Identity)]) 
         }
     };
     // One faulty Secret must not stop the renewal of the others.
-    let mut result = Ok(());
+    let mut result = serve_renewals(flags, wanted, &ca, issuer).await;
     for (name, identity) in wanted {
         let renew = async {
             let existing = get(api, name).await?;
@@ -147,6 +161,23 @@ async fn check(api: &Api<Secret>, flags: &Flags, wanted: &[(String, Identity)]) 
         result = result.and(renew.await);
     }
     result
+}
+
+/// Starts the server of `--listen`, or replaces one that is stale.
+async fn serve_renewals(
+    flags: &Flags,
+    wanted: &[(String, Identity)],
+    ca: &Secret,
+    issuer: &mut Option<Issuer>,
+) -> Result<()> {
+    if let Some(stale) = issuer.take_if(|issuer| issuer.is_stale(ca)) {
+        stale.stop().await;
+    }
+    if let (None, admin::Addr::On(addr)) = (&issuer, &flags.listen) {
+        let kept = wanted.iter().map(|(_, identity)| identity.clone()).collect();
+        *issuer = Some(Issuer::start(listen::bind_addr(addr).await.context("--listen")?, ca, kept)?);
+    }
+    Ok(())
 }
 
 /// Whether a Secret needs a new certificate. One that someone else has made is never replaced.

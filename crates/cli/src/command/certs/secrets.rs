@@ -21,16 +21,8 @@ pub(super) fn text<'a>(secret: &'a Secret, key: &str) -> &'a str {
     value.and_then(|ByteString(bytes)| str::from_utf8(bytes).ok()).unwrap_or_default()
 }
 
-/// An error of the API server as one line. The client's own text holds the whole response.
-pub(super) fn api_error(error: kube::Error) -> anyhow::Error {
-    match error {
-        kube::Error::Api(status) => anyhow!("{}", status.message),
-        other => other.into(),
-    }
-}
-
 /// A private directory, because [`Authority`] works on files. It is removed when dropped.
-fn scratch() -> Result<tempfile::TempDir> {
+pub(super) fn scratch() -> Result<tempfile::TempDir> {
     tempfile::tempdir().context("cannot create a temporary directory; set TMPDIR to a writable one")
 }
 

@@ -22,7 +22,7 @@ fn allowed(service: &str, method: &str) -> &'static [&'static str] {
     match (service, method) {
         ("Shard", _) => &["east"],
         ("CapacityProvider", _) if reads => &["shard-0", "admin", "readonly"],
-        ("CapacityProvider", _) | (_, "ReportShard") => &[],
+        ("CapacityProvider", _) | (_, "ReportShard" | "RenewCertificate") => &[],
         ("Raft", _) | ("Peer", "Describe") => &["coordinator-1", "admin"],
         _ if reads => &["admin", "readonly"],
         _ => &["admin"],
@@ -76,7 +76,9 @@ fn every_method_admits_exactly_its_roles_on_the_leader_and_on_a_follower() {
     for service in schema.file.iter().flat_map(|file| &file.service) {
         let servers = match service.name() {
             "CapacityProvider" => vec![(fleet.provider_addr, &Expect::Host)],
-            name if name.starts_with("Shard") || name == "WorkloadInspect" => {
+            name if name.starts_with("Shard")
+                || ["WorkloadInspect", "ClusterCertificates"].contains(&name) =>
+            {
                 vec![(fleet.shard_addr, &shard)]
             }
             _ => replicas.map(|ordinal| (fleet.coordinators.address(ordinal), &replica)).into(),

@@ -1,6 +1,8 @@
 //! The chart `bigfleet-stack`, by the commands of `docs/install.md`.
 
 use anyhow::{Context, Result};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::super::suite::deployment;
@@ -9,6 +11,7 @@ use super::{DASHBOARD_PORT, Installation, NAMESPACE, guide, read_dashboard};
 
 /// The certificates' pod, a shard, fakecloud, the operator and the dashboard.
 const PODS: usize = 5;
+const RENEWED: &str = "bigfleet-operator-certificate";
 const SHARD_SECRET: &str = "bigfleet-shard-tls-0";
 
 fn secret(it: &Installation, name: &str) -> Result<Value> {
@@ -93,10 +96,8 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
 
     it.documented("add-cluster")?;
     it.shell(&guide::installing("--kube-context")?.replace("--kube-context east", ""))?;
-    it.until("the new cluster to connect", |it| {
-        let sessions = it.shell("kubectl bigfleet sessions --output=json")?;
-        sessions.contains("\"east\"").then_some(()).context(sessions)
-    })?;
+    wait_for_east(it)?;
+    outlast_first_certificate(it)?;
 
     it.kubectl.run(&["delete", "deployment", "first"])?;
     it.helm.run(&["uninstall", "bigfleet-operator"])?;
@@ -108,9 +109,47 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
     forget_operator(it)
 }
 
+fn wait_for_east(it: &mut Installation) -> Result<()> {
+    it.until("the new cluster to connect", |it| {
+        it.pods.ready(PODS)?;
+        let sessions = it.shell("kubectl bigfleet sessions --output=json")?;
+        sessions.contains("\"east\"").then_some(()).context(sessions)
+    })
+}
+
+/// A year later, the certificate in the Helm values has expired, and an upgrade restarts the operator.
+fn outlast_first_certificate(it: &mut Installation) -> Result<()> {
+    let stored = |it: &Installation| {
+        Ok(it.kubectl.get(&["configmap", RENEWED, "-n", NAMESPACE])?["binaryData"]["tls.der"].take())
+    };
+    let first = it.until("the operator to renew its certificate", stored)?;
+
+    let key = secret(it, "bigfleet-operator-tls")?["tls.key"].take();
+    let key = String::from_utf8(STANDARD.decode(key.as_str().unwrap_or_default())?)?;
+    let mut params = rcgen::CertificateParams::default();
+    params.subject_alt_names = vec![rcgen::SanType::URI("bigfleet://cluster/east".try_into()?)];
+    params.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    let expired = it.folder.join("expired.crt");
+    std::fs::write(&expired, params.self_signed(&rcgen::KeyPair::from_pem(&key)?)?.pem())?;
+    it.shell(&format!(
+        "helm upgrade bigfleet-operator deploy/helm/bigfleet-operator -n {NAMESPACE} --reuse-values \
+         --set-file tls.cert={} --set podAnnotations.year=next",
+        expired.display()
+    ))?;
+    // Only a new process renews so soon, and only with a valid certificate.
+    it.until("the restarted operator to renew its certificate", |it| {
+        ensure(stored(it)? != first, || "the ConfigMap is unchanged".to_owned())
+    })?;
+    wait_for_east(it)
+}
+
 /// Deletes what an operator leaves behind for its successor.
 fn forget_operator(it: &Installation) -> Result<()> {
     it.kubectl.run(&["delete", "crds,leases", "--all", "-n", NAMESPACE])?;
-    let named = ["configmap/bigfleet-operator-state", "secret/bigfleet-operator-tls"];
+    let named = [
+        "configmap/bigfleet-operator-state",
+        &format!("configmap/{RENEWED}"),
+        "secret/bigfleet-operator-tls",
+    ];
     it.kubectl.run(&[&["delete", "--ignore-not-found", "-n", NAMESPACE], &named[..]].concat()).map(drop)
 }

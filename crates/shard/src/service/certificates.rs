@@ -1,0 +1,66 @@
+//! The `ClusterCertificates` service. A shard has no key of the CA, so it passes each renewal to the issuer.
+
+use std::time::Duration;
+
+use bigfleet_net::tls::{Access, Expect, Identity, Role, Tls};
+use bigfleet_net::{channel, describe};
+use bigfleet_proto::v1alpha1::cluster_certificates_client::ClusterCertificatesClient;
+use bigfleet_proto::v1alpha1::cluster_certificates_server::{ClusterCertificates, ClusterCertificatesServer};
+use bigfleet_proto::v1alpha1::{RenewCertificateRequest, RenewCertificateResponse};
+use tonic::transport::Channel;
+use tonic::{Code, Request, Response, Status};
+
+use crate::options::{Invalid, Settings};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// A certificate has less than 1 KiB.
+const REQUEST_BYTES: usize = 16 << 10;
+
+pub(super) struct Service {
+    access: Access,
+    issuer: Option<ClusterCertificatesClient<Channel>>,
+}
+
+pub(super) fn server(settings: &Settings) -> Result<ClusterCertificatesServer<Service>, Invalid> {
+    let connect = |(addr, tls): (&String, &Tls)| {
+        // The issuer has the CA, and so every right.
+        let issuer = Expect::Identity(Identity { role: Role::Admin, id: String::new() });
+        let channel = channel::connect_lazy(addr, &channel::Options::with_tls(Some(tls.expecting(issuer))));
+        channel.map(ClusterCertificatesClient::new).map_err(|_| Invalid {
+            flag: "certificate-issuer-addr",
+            found: format!("{addr:?}"),
+            problem: "write host:port",
+        })
+    };
+    let tls = settings.tls.as_ref();
+    let issuer = settings.certificate_issuer_addr.as_ref().zip(tls).map(connect).transpose()?;
+    let service = Service { access: Access::new("shard", tls), issuer };
+    Ok(ClusterCertificatesServer::new(service).max_decoding_message_size(REQUEST_BYTES))
+}
+
+#[tonic::async_trait]
+impl ClusterCertificates for Service {
+    async fn renew_certificate(
+        &self,
+        request: Request<RenewCertificateRequest>,
+    ) -> Result<Response<RenewCertificateResponse>, Status> {
+        let (_, extensions, request) = request.into_parts();
+        self.access.require_own(extensions.get(), "RenewCertificate", Role::Cluster, &request.cluster_id)?;
+        let mut issuer = self.issuer.clone().ok_or_else(|| {
+            Status::failed_precondition(
+                "the shard has no --certificate-issuer-addr; the chart bigfleet-stack sets it if certs.enabled is true",
+            )
+        })?;
+        let problem = match tokio::time::timeout(TIMEOUT, issuer.renew_certificate(request)).await {
+            Ok(Ok(response)) => return Ok(Response::new(response.into_inner())),
+            Ok(Err(refusal)) if refusal.code() == Code::FailedPrecondition => {
+                return Err(Status::failed_precondition(refusal.message()));
+            }
+            Ok(Err(status)) => describe::status(&status),
+            Err(_) => format!("no answer within {}", describe::duration(TIMEOUT)),
+        };
+        Err(Status::unavailable(format!(
+            "the shard cannot reach the issuer; check the pod bigfleet-certs beside it: {problem}"
+        )))
+    }
+}
