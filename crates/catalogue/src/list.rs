@@ -163,6 +163,9 @@ impl Catalogue {
             self.other_rows += 1;
             return Ok(());
         }
+        if columns.is_summary(cells) {
+            return Ok(());
+        }
         let mut draft = Draft::default();
         let is_empty = |cell: &str| ["", "NA", "N/A"].contains(&cell);
         for ((name, key), cell) in

@@ -88,6 +88,9 @@ const ORDINARY: [(&str, &str); 8] = [
     ("marketoption", "ondemand"),
     ("locationtype", "awsregion"),
 ];
+/// The names of rows that a spreadsheet computes from the others.
+const SUMMARIES: [&str; 9] =
+    ["total", "totals", "subtotal", "grandtotal", "sum", "average", "avg", "mean", "median"];
 
 fn plain(text: &str) -> String {
     text.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase()
@@ -184,6 +187,13 @@ impl Columns {
         // AWS's list has 80 other columns, none of which a user has chosen.
         let ignored = ignored.filter(|_| filters.is_empty()).map(|(name, _)| shown(name)).collect();
         Ok(Self { keys, ignored, filters, currency: position("currency") })
+    }
+
+    /// Whether a row holds a total or an average, which would otherwise be read as a machine of that size and price.
+    pub(super) fn is_summary(&self, cells: &[String]) -> bool {
+        let mut names =
+            self.keys.iter().zip(cells).filter(|(key, _)| matches!(key, Some("instance_type" | "name")));
+        names.any(|(_, name)| SUMMARIES.contains(&&*plain(name)) || name.to_lowercase().ends_with(" total"))
     }
 
     /// Whether a row is about a machine that a cluster would use.

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use bigfleet_input::some_of;
 use bigfleet_operator::placement::{CapacityPool, Labels, PodSpec, lasting_protection};
 use bigfleet_types::{CapacityType, ResourceName, Resources, keys};
 use schemars::JsonSchema;
@@ -135,9 +136,9 @@ impl<'a> Today<'a> {
             today.groups[group].nodes.push(priced.clone());
             nodes.insert(name, priced);
         }
-        if let (true, Some(first)) = (nodes.is_empty(), today.left_out.last()) {
-            let node = objects::display("node", Some(&first.node));
-            return Err(format!("no worker node has a price; for example, {node}: {}", first.reason));
+        if nodes.is_empty() {
+            let reasons = BTreeSet::from_iter(today.left_out.iter().map(|node| &node.reason));
+            return Err(format!("no worker node has a price, for these reasons: {}", some_of(reasons, 5)));
         }
         let mut by_node: BTreeMap<&str, Vec<_>> = BTreeMap::new();
         for pod in cluster.pods.values() {

@@ -163,7 +163,7 @@ fn an_input_without_pods_or_prices_is_an_error_and_not_a_saving() {
     let error =
         run_with(&four_nodes(&json!({}), "1"), "name,cpu,memory,price\nbig,8,32Gi,0\nx,1,1Gi,1", false)
             .unwrap_err();
-    assert!(error.contains("no worker node has a price"), "{error}");
+    assert!(error.contains("no worker node has a price") && error.contains("price for big"), "{error}");
     let error = Cluster::default().read("apiVersion: v1\nitems:\n- {kind: Namespace}\n").unwrap_err();
     assert!(error.to_string().contains("check that the file is complete"), "{error}");
 }
@@ -315,4 +315,12 @@ fn a_preference_that_is_met_today_is_kept() {
     assert_eq!(run(&items).bigfleet.nodes, 4);
     items[3]["spec"]["nodeName"] = json!("n1");
     assert_eq!(run(&items).bigfleet.nodes, 1);
+}
+
+#[test]
+fn a_total_below_a_price_table_is_not_a_machine() {
+    for name in ["Total", "TOTAL:", "Grand Total", "m6i total", "Average"] {
+        let table = format!("name,cpu,memory,price\nbig,8,32Gi,0.4\nsmall,4,16Gi,0.2\n{name},12,48Gi,0.6\n");
+        assert_eq!(Catalogue::read(&table).unwrap().entries().count(), 2, "{name}");
+    }
 }

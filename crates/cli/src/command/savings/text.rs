@@ -34,8 +34,8 @@ fn totals(title: &str, [today, bigfleet, saving]: [&Side; 3]) -> Vec<String> {
 }
 
 pub(super) fn cluster(report: &Report) -> Vec<String> {
-    let mut lines =
-        totals(&format!("For {} pods", report.pods), [&report.today, &report.bigfleet, &report.saving]);
+    let title = format!("For {} {}", report.pods, if report.pods == 1 { "pod" } else { "pods" });
+    let mut lines = totals(&title, [&report.today, &report.bigfleet, &report.saving]);
     lines.extend(report.policy.iter().flat_map(policy));
     lines.extend(output::fields("Prices", report.prices.clone()));
     let changes = report.changes.iter().map(|row| {
