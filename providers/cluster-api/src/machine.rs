@@ -38,6 +38,10 @@ pub(crate) fn cloned_kind(template_kind: &str) -> &str {
 }
 
 impl Recipe {
+    pub(crate) fn revision(&self) -> Revision {
+        Revision::of(&self.deployment, &Vec::from_iter(self.templates.iter().map(|(_, template)| template)))
+    }
+
     /// Why its templates cannot work for a Machine that no MachineSet owns.
     pub(crate) fn obstacle(&self) -> Option<String> {
         let (_, template) = self.templates.first().filter(|(_, it)| it["spec"]["nodeReuse"] == true)?;
@@ -94,7 +98,7 @@ impl Recipe {
             clones.push((resource, clone));
         }
         let mut metadata = metadata(&Value::Null, tags);
-        metadata["annotations"][revision::SOURCE] = json!(Revision::of(self).source);
+        metadata["annotations"][revision::SOURCE] = json!(self.revision().source);
         if let Some(timeout) = self.provisioning_timeout() {
             metadata["annotations"][TIMEOUT] = json!(bigfleet_types::duration::print(timeout));
         }

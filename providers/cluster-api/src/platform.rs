@@ -149,7 +149,7 @@ impl ClusterApi {
     }
 
     fn revisions(&self) -> Vec<Revision> {
-        self.recipes.lock().values().map(|it| Revision::of(it)).collect()
+        self.recipes.lock().values().map(|it| it.revision()).collect()
     }
 
     /// Stores both digests on the up-to-date Machines that have only one, so that the other may change next.
@@ -250,7 +250,7 @@ impl Platform for ClusterApi {
             // because its hosts could not be replaced.
             if let Ok(mut class) = class {
                 if problem.is_none() {
-                    class.revision = Revision::of(&recipe).content;
+                    class.revision = recipe.revision().content;
                     recipes.insert(class.name.clone(), Arc::new(recipe));
                 }
                 catalogue.node_classes.push(class);

@@ -8,7 +8,6 @@ use bigfleet_provider_kit::single_use::{Tags, tags};
 use serde_json::{Value, json};
 
 use crate::api::names;
-use crate::machine::Recipe;
 use crate::node_class::digest;
 
 /// The Machine's annotation for [`Revision::source`].
@@ -23,17 +22,17 @@ pub(crate) struct Revision {
 }
 
 impl Revision {
-    pub(crate) fn of(recipe: &Recipe) -> Self {
-        let spec = &recipe.deployment["spec"]["template"]["spec"];
+    pub(crate) fn of(deployment: &Value, templates: &[&Value]) -> Self {
+        let spec = &deployment["spec"]["template"]["spec"];
         let fields = ["version", "failureDomain", "infrastructureRef", "bootstrap", "taints"]
             .map(|field| &spec[field]);
         let hash = |part: fn(&Value) -> Value| {
-            let mut all = json!([fields, Vec::from_iter(recipe.templates.iter().map(|(_, it)| part(it)))]);
+            let mut all = json!([fields, Vec::from_iter(templates.iter().copied().map(part))]);
             all.sort_all_objects();
             digest(&all.to_string())
         };
         Self {
-            namespace: names(&recipe.deployment).0.to_owned(),
+            namespace: names(deployment).0.to_owned(),
             content: hash(|it| it["spec"]["template"]["spec"].clone()),
             source: hash(|it| json!([it["metadata"]["uid"], it["metadata"]["generation"]])),
         }

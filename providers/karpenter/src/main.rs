@@ -3,6 +3,7 @@
 mod api;
 mod claim;
 mod cluster;
+mod clusters;
 mod market;
 mod offerings;
 mod platform;

@@ -1,6 +1,6 @@
 //! All clusters as one platform.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,49 +11,18 @@ use bigfleet_provider_kit::single_use::{
 };
 use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
 use bigfleet_types::{CapacityType, ClusterId};
-use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use crate::Settings;
 use crate::api::{self, Api};
-use crate::cluster::{Cluster, Link, Signals, View};
+use crate::cluster::{Cluster, Link, View};
+use crate::clusters::Clusters;
 use crate::offerings::Recipe;
 use crate::secrets::{LIST_EVERY, Secrets};
 use crate::slots::{Ranking, fair_share};
 
 /// A shard tells an operator of at most 8,192 pairs of an instance type and a capacity type.
 const MOST_TYPES_IN_A_CLUSTER: usize = 4000;
-
-pub(crate) struct Clusters {
-    settings: Arc<Settings>,
-    signals: Arc<Signals>,
-    all: Mutex<BTreeMap<String, Arc<Cluster>>>,
-}
-
-impl Clusters {
-    /// Adds a cluster, or changes how it is reached.
-    pub(crate) fn set(&self, id: &str, api: Result<Api, String>) {
-        let mut all = self.all.lock();
-        if let Some(cluster) = all.get(id) {
-            return cluster.set_api(api);
-        }
-        let cluster = Arc::new(Cluster::new(id, Arc::clone(&self.settings), api));
-        tokio::spawn(Arc::clone(&cluster).follow(Arc::clone(&self.signals)));
-        all.insert(id.to_owned(), cluster);
-    }
-
-    fn list(&self) -> Vec<Arc<Cluster>> {
-        self.all.lock().values().cloned().collect()
-    }
-
-    fn get(&self, id: &str) -> Result<Arc<Cluster>, String> {
-        self.all
-            .lock()
-            .get(id)
-            .cloned()
-            .ok_or_else(|| format!("the provider does not serve the cluster {id}"))
-    }
-}
 
 pub(crate) struct Karpenter(Arc<Clusters>);
 
@@ -69,11 +38,7 @@ impl Karpenter {
         local: Option<ClusterId>,
         namespace: Option<String>,
     ) -> Result<Self, String> {
-        let clusters = Arc::new(Clusters {
-            settings: Arc::new(settings),
-            signals: Arc::default(),
-            all: Mutex::default(),
-        });
+        let clusters = Arc::new(Clusters::new(settings));
         if let Some(id) = &local {
             clusters.set(id.as_str(), Ok(Api(client.clone())));
         }

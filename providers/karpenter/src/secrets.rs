@@ -15,7 +15,7 @@ use secrecy::ExposeSecret as _;
 use serde_json::{Value, json};
 
 use crate::api::{Api, items, text};
-use crate::platform::Clusters;
+use crate::clusters::Clusters;
 
 const KEY: &str = "kubeconfig";
 /// How often the Secrets are listed.

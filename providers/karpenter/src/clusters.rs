@@ -1,0 +1,45 @@
+//! The clusters that the provider serves, by id.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::Settings;
+use crate::api::Api;
+use crate::cluster::{Cluster, Signals};
+
+pub(crate) struct Clusters {
+    pub(crate) settings: Arc<Settings>,
+    pub(crate) signals: Arc<Signals>,
+    all: Mutex<BTreeMap<String, Arc<Cluster>>>,
+}
+
+impl Clusters {
+    pub(crate) fn new(settings: Settings) -> Self {
+        Self { settings: Arc::new(settings), signals: Arc::default(), all: Mutex::default() }
+    }
+
+    /// Adds a cluster, or changes how it is reached.
+    pub(crate) fn set(&self, id: &str, api: Result<Api, String>) {
+        let mut all = self.all.lock();
+        if let Some(cluster) = all.get(id) {
+            return cluster.set_api(api);
+        }
+        let cluster = Arc::new(Cluster::new(id, Arc::clone(&self.settings), api));
+        tokio::spawn(Arc::clone(&cluster).follow(Arc::clone(&self.signals)));
+        all.insert(id.to_owned(), cluster);
+    }
+
+    pub(crate) fn list(&self) -> Vec<Arc<Cluster>> {
+        self.all.lock().values().cloned().collect()
+    }
+
+    pub(crate) fn get(&self, id: &str) -> Result<Arc<Cluster>, String> {
+        self.all
+            .lock()
+            .get(id)
+            .cloned()
+            .ok_or_else(|| format!("the provider does not serve the cluster {id}"))
+    }
+}
