@@ -92,7 +92,7 @@ impl Removals {
             inventory,
             lists,
             "many machines are missing from the provider's List; keeping them until {GUARD_LISTS} full \
-             Lists in a row agree. Check the provider"
+             Lists in a row agree. Check the provider, unless you have just removed machines or pools from it"
         );
         self.held = Some(held);
         BTreeSet::new()
