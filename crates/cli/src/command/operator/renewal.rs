@@ -51,10 +51,12 @@ impl Renewal {
         let stored =
             stored.context("the API server does not answer").and_then(|read| read.map_err(api_error));
         let stored = stored.with_context(|| format!("reading ConfigMap {CONFIG_MAP}"))?;
-        if let Some(ByteString(certificate)) = stored.and_then(|map| map.binary_data?.remove(KEY))
-            && let Err(reason) = self.tls.use_renewed(&certificate)
-        {
-            tracing::info!(%reason, "the certificate in ConfigMap {CONFIG_MAP} is not used");
+        let Some(ByteString(certificate)) = stored.and_then(|map| map.binary_data?.remove(KEY)) else {
+            return Ok(());
+        };
+        match self.tls.use_renewed(&certificate) {
+            Ok(()) => tracing::info!("using the renewal in ConfigMap {CONFIG_MAP}, so --tls-cert may expire"),
+            Err(reason) => tracing::info!(%reason, "the renewal in ConfigMap {CONFIG_MAP} is not used"),
         }
         Ok(())
     }
