@@ -139,7 +139,9 @@ def interruption(stage: Stage) -> None:
     first = stage.host_of("web")
     kubelet = from_yaml(kubelets.parts(first)[1][1])["spec"]["kubelet"]
     assert {"a=007", "b=true"} <= set(kubelet["flags"][0].removeprefix("--node-labels=").split(","))
-    assert first.is_spot and kubelet["config"]["registerWithTaints"] == [taint]
+    taints = kubelet["config"]["registerWithTaints"]
+    assert first.is_spot and taint in taints, taints
+    assert {it["key"] for it in taints} == {"dedicated", "bigfleet.lucy.sh/planned-pods"}, taints
     assert first.request["NetworkInterface.1.SecurityGroupId.1"] == cloud.account.group
 
     # The budget keeps the host alive across a restart of the provider.

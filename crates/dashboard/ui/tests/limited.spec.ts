@@ -69,6 +69,7 @@ test("no route shows a limited reader another cluster's names or costs", async (
   expect([...refused].sort()).toEqual([
     "/available-capacity",
     "/capacity/forecast",
+    "/contention",
     "/coordinator",
     "/domains",
     "/finops/snapshot",
