@@ -123,9 +123,6 @@ pub(crate) struct Checks {
     buyers: BTreeMap<MachineId, Buyer>,
     /// The hosts that are or will be interrupted, by the name of their Node.
     interrupted: BTreeMap<String, Option<Host>>,
-    /// Until when operators may take their nodes for far more expensive than they are, or a restarted shard other
-    /// machines for free.
-    pub(crate) prices_are_wrong_until: UnixNanos,
     /// The shards that have lost a disk.
     pub(crate) lost_disks: BTreeSet<usize>,
     /// Whether Lists have omitted machines.
@@ -158,7 +155,6 @@ impl Checks {
             uncordoned: BTreeMap::new(),
             buyers: BTreeMap::new(),
             interrupted: BTreeMap::new(),
-            prices_are_wrong_until: UnixNanos(0),
             lost_disks: BTreeSet::new(),
             has_wrong_lists: false,
             checked: 0,

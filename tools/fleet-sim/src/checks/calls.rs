@@ -6,7 +6,7 @@ use bigfleet_cluster_sim::coverage::Excuse;
 use bigfleet_cluster_sim::{Attempt, Call, World};
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 
-use super::{Buyer, Checks, POLICY_LAG, Rule, SEEMS_NEW, Violation, cluster_of, has_host, machines_of};
+use super::{Buyer, Checks, Rule, SEEMS_NEW, Violation, cluster_of, has_host, machines_of};
 use crate::admin::Admin;
 use crate::link::Link;
 use crate::scenario::{index_of, shard_id};
@@ -14,14 +14,10 @@ use crate::scenario::{index_of, shard_id};
 /// From an uncordon until the shard has the roll-up that counts the node's room again.
 const UNCORDON_LAG: Duration = Duration::from_secs(3);
 
-/// The most machines of one replacement.
-const MAX_REPLACEMENT: usize = 4;
-
 const HAS_MOVED: &str = "a hand-over, abort or restore has moved machines";
 const LOAN_IS_LOST: &str = "two records of a loan may be lost";
 const VANISHED: &str = "a List may have omitted a vanished host";
 const OVERLOOKED: &str = "a List hid a host without a cluster from a restarted shard";
-const WRONG_PRICE: &str = "a wrong price made a replacement seem cheaper";
 const UNSEEN: &str = "the provider forgot a host before it joined";
 
 /// Until its Node is Ready, nobody can know that such a host is joining.
@@ -122,7 +118,7 @@ impl Checks {
                 format!("{} creates {machine} as host {hosts}, but {check} is {bound}", shard_id(shard))
             })
         };
-        require("the shard's share", own, share, &[self.surge(world, own, share)])?;
+        require("the shard's share", own, share, &[])?;
         // A shard keeps the hosts that it bought under a higher share, and that does not lower the share of another.
         let highest =
             self.policy.within(UnixNanos(0), Duration::ZERO).map(|one| one.share.unwrap_or(u32::MAX)).max();
@@ -135,11 +131,8 @@ impl Checks {
             self.buyers.values().filter(|buyer| self.lost_disks.contains(&buyer.shard)).count();
         let overlooked = self.buyers.values().filter(|buyer| buyer.has_overlooked_it).count();
         let limit = highest.saturating_mul(self.shards);
-        // Each shard may have a replacement above its share, but none above its quota.
-        let surge = self.surge(world, hosts.saturating_sub(self.shards - 1), limit);
-        let limits =
-            [("the fleet's limit", limit, Some(surge)), ("the sum of the slices", admin.most_hosts(), None)];
-        limits.into_iter().try_for_each(|(check, bound, surge)| {
+        let limits = [("the fleet's limit", limit), ("the sum of the slices", admin.most_hosts())];
+        limits.into_iter().try_for_each(|(check, bound)| {
             let is_explained = of_blank_shards > 0 && hosts - of_blank_shards <= bound;
             let excuses = [
                 (admin.has_moved_domains, HAS_MOVED),
@@ -149,7 +142,7 @@ impl Checks {
                 (self.has_wrong_lists && hosts - vanished <= bound, VANISHED),
                 (overlooked > 0 && hosts - overlooked <= bound, OVERLOOKED),
             ];
-            require(check, hosts, bound, &Vec::from_iter(excuses.into_iter().chain(surge)))
+            require(check, hosts, bound, &excuses)
         })
     }
 
@@ -178,11 +171,7 @@ impl Checks {
             rule.require_unless(
                 check,
                 creating <= count,
-                &[
-                    (creating <= count + unlisted, SEEMS_NEW),
-                    (creating <= count + unseen, UNSEEN),
-                    (self.may_seem_cheaper(world) && creating <= count + MAX_REPLACEMENT, WRONG_PRICE),
-                ],
+                &[(creating <= count + unlisted, SEEMS_NEW), (creating <= count + unseen, UNSEEN)],
                 || format!("with {machine}, s{shard} creates {creating} machines for {count} {check}"),
             )
         };
@@ -205,7 +194,6 @@ impl Checks {
         let excuses = [
             (staying <= pods + forgotten_before_joining(world, cluster), UNSEEN),
             (own.seems_new_to(shard, world.now()), SEEMS_NEW),
-            (self.may_seem_cheaper(world) && staying <= pods + MAX_REPLACEMENT, WRONG_PRICE),
         ];
         Rule::NoDoublePurchase.require_unless(
             "a cluster has a pod for each machine",
@@ -223,8 +211,7 @@ impl Checks {
         let limit = self.loosest(world.now(), |policy| policy.rules(cluster).limit);
         let vanished =
             machines_of(world, cluster).filter(|one| !has_left(one) && self.is_interrupted(one)).count();
-        let excuses =
-            [(self.has_wrong_lists && all - vanished <= limit, VANISHED), self.surge(world, all, limit)];
+        let excuses = [(self.has_wrong_lists && all - vanished <= limit, VANISHED)];
         Rule::QuotaIsConserved.require_unless("the cluster's limit", all <= limit, &excuses, || {
             format!("with {machine}, c{cluster} has {all} machines and a limit of {limit}")
         })
@@ -250,15 +237,6 @@ impl Checks {
         Rule::NoHarmfulEviction.require_unless("a drain has a reason", is_justified, &excuses, || {
             format!("the drain of {machine} leaves c{cluster} {left} machines for {pods} pods, and nobody may preempt")
         })
-    }
-
-    /// A replacement may pass a limit of the fleet policy by one machine, unless the limit is 0.
-    fn surge(&self, world: &World, machines: usize, limit: usize) -> Excuse {
-        (self.may_seem_cheaper(world) && limit > 0 && machines <= limit.saturating_add(1), WRONG_PRICE)
-    }
-
-    fn may_seem_cheaper(&self, world: &World) -> bool {
-        world.now() < self.prices_are_wrong_until.after(POLICY_LAG)
     }
 
     fn staying(&self, world: &World, cluster: usize) -> usize {

@@ -65,9 +65,6 @@ impl Run<'_> {
                 if self.are_lists_wrong {
                     self.count("wrong lists");
                 }
-                if matches!(lie, Lie::Prices(_)) {
-                    self.checks.prices_are_wrong_until = now.after(seconds(time));
-                }
                 self.tasks.set(now.after(seconds(time)), Task::EndLie);
             }
             Incident::LoseStore => {

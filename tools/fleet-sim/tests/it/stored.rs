@@ -144,8 +144,7 @@ stored! {
     a_donor_that_refuses_for_one_provider_is_asked_for_its_other: ["loans"],
     a_donor_that_refuses_for_one_provider_is_asked_for_its_other_2: ["loans"],
     nothing_is_preempted_for_a_cluster_whose_machines_a_list_omits: ["wrong lists"],
-    a_replacement_for_a_wrong_price_may_pass_the_share_by_one_machine:
-        ["lies", "a wrong price made a replacement seem cheaper"],
+    a_wrong_price_buys_no_machine_above_the_share: ["lies"],
     a_refused_process_that_restarts_leaves_its_old_domains_alone: ["twins", "raised epochs"],
     a_host_that_is_being_configured_for_a_leaving_cluster_keeps_its_quota: ["moves"],
     a_restarted_shard_cannot_count_an_unbound_host_that_lists_hide:
