@@ -199,6 +199,8 @@ def calls() -> list[Json]:
 def burst(lab: Infrastructure) -> None:
     """Prints its times without judging them, because they depend on the machine."""
     offer("burst", "slow", 101)
+    # The default pool allows 100 nodes.
+    run("kubectl", "patch", "capacitypool", "default", "--type=merge", '-p={"spec":{"limits":null}}')
     provider = start_provider(*TLS)
 
     def launch(app: str, count: int) -> None:

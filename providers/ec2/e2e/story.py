@@ -86,15 +86,9 @@ def replace_pod() -> None:
         Path(f"{file}.kubeconfig").write_text(json.dumps(config))
     run("kubectl", "scale", "deployment/ec2", "-n=bigfleet-system", "--replicas=0")
     until("the provider's pod has ended", lambda: not run("ss", "-Hltn", "sport = 9000"))
-    # The default pool excludes spot.
-    run(
-        "kubectl",
-        "patch",
-        "capacitypool",
-        "default",
-        "--type=merge",
-        '-p={"spec":{"template":{"spec":{"requirements":[]}}}}',
-    )
+    # The default pool excludes spot, and allows fewer nodes than the burst needs.
+    spec: Json = {"limits": None, "template": {"spec": {"requirements": []}}}
+    run("kubectl", "patch", "capacitypool", "default", "--type=merge", f"-p={json.dumps({'spec': spec})}")
 
 
 def preflight(stage: Stage) -> None:
