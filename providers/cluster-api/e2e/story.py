@@ -198,9 +198,7 @@ def calls() -> list[Json]:
 
 def burst(lab: Infrastructure) -> None:
     """Prints its times without judging them, because they depend on the machine."""
-    offer("burst", "slow", 101)
-    # The default pool allows 100 nodes.
-    run("kubectl", "patch", "capacitypool", "default", "--type=merge", '-p={"spec":{"limits":null}}')
+    offer("burst", "slow", 100)
     provider = start_provider(*TLS)
 
     def launch(app: str, count: int) -> None:
@@ -216,6 +214,8 @@ def burst(lab: Infrastructure) -> None:
         say(f"{count} launches: {len(creates)} requests in {asked:.1f} s, pods run after {time.time() - began:.0f} s")
 
     launch("one", 1)
+    # The guide's installation allows 100 machines.
+    nothing_is_left()
     launch("hundred", 100)
     nothing_is_left()
     kill(provider)

@@ -86,9 +86,15 @@ def replace_pod() -> None:
         Path(f"{file}.kubeconfig").write_text(json.dumps(config))
     run("kubectl", "scale", "deployment/ec2", "-n=bigfleet-system", "--replicas=0")
     until("the provider's pod has ended", lambda: not run("ss", "-Hltn", "sport = 9000"))
-    # The default pool excludes spot, and allows fewer nodes than the burst needs.
-    spec: Json = {"limits": None, "template": {"spec": {"requirements": []}}}
-    run("kubectl", "patch", "capacitypool", "default", "--type=merge", f"-p={json.dumps({'spec': spec})}")
+    # The default pool excludes spot.
+    run(
+        "kubectl",
+        "patch",
+        "capacitypool",
+        "default",
+        "--type=merge",
+        '-p={"spec":{"template":{"spec":{"requirements":[]}}}}',
+    )
 
 
 def preflight(stage: Stage) -> None:
@@ -275,7 +281,10 @@ def burst(stage: Stage) -> None:
     assert throttled >= 30 and len(cloud.instances) == earlier + 15
     stage.nothing_is_left()
     cloud.boot_seconds, cloud.is_throttled = 40, False
-    one, hundred = launch("one", 1), launch("hundred", 100)
+    one = launch("one", 1)
+    # The guide's installation allows 100 machines.
+    stage.nothing_is_left()
+    hundred = launch("hundred", 100)
     say(f"with a boot of 40 s, one host takes {one:.0f} s and 100 take {hundred:.0f} s: a ratio of {hundred / one:.2f}")
     assert len(cloud.instances) == earlier + 116
     cloud.boot_seconds, cloud.is_throttled = 1, True
