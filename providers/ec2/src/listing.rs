@@ -35,6 +35,8 @@ struct Instance {
     seen: Instant,
     /// Its latest description, while it is believed to run.
     running: Option<Host>,
+    /// It was launched, and no listing has had it yet. Listings lag behind launches.
+    is_new: bool,
 }
 
 #[derive(Default)]
@@ -59,18 +61,18 @@ pub(crate) async fn within<T>(
 
 impl Instances {
     pub(crate) fn note_launch(&self, id: String, zone: &str) {
-        let instance = Instance { zone: zone.to_owned(), seen: Instant::now(), running: None };
+        let instance = Instance { zone: zone.to_owned(), seen: Instant::now(), running: None, is_new: true };
         self.0.lock().instances.entry(id).or_insert(instance);
     }
 
     pub(crate) fn note_termination(&self, id: &str) {
         if let Some(instance) = self.0.lock().instances.get_mut(id) {
-            instance.running = None;
+            (instance.running, instance.is_new) = (None, false);
         }
     }
 
     pub(crate) fn is_running(&self, id: &str) -> bool {
-        self.0.lock().instances.get(id).is_some_and(|instance| instance.running.is_some())
+        self.0.lock().instances.get(id).is_some_and(|instance| instance.is_new || instance.running.is_some())
     }
 
     /// Completes the result of a listing by tag. `by_id` lists the provider's instances among some ids.
@@ -144,7 +146,7 @@ impl Instances {
         instances.retain(|_, instance| instance.seen.elapsed() < ID_KEPT);
         for Located { zone, host } in found {
             let running = (host.state == HostState::Starting).then(|| host.clone());
-            instances.insert(host.id.clone(), Instance { zone, seen, running });
+            instances.insert(host.id.clone(), Instance { zone, seen, running, is_new: false });
             hosts.push(host);
         }
         Listing::new(hosts, unlisted)
@@ -233,6 +235,17 @@ mod tests {
         let listing = instances.complete(Err(outage()), &none, by_id).await.unwrap();
         assert_eq!((ids(&listing), zones(&listing)), (vec!["i-b02", "i-b1"], vec!["a"]));
         assert!(instances.is_running("i-a1"));
+    }
+
+    /// Otherwise its spot warning is deleted from the queue, and a restart loses it.
+    #[tokio::test]
+    async fn a_launched_instance_runs_before_a_listing_has_it() {
+        let (instances, none) = (Instances::default(), Joined::default());
+        ["i-a1", "i-a2", "i-a3"].iter().for_each(|id| instances.note_launch((*id).to_owned(), "a"));
+        instances.complete(Ok(vec![located("i-a2")]), &none, by_id).await.unwrap();
+        instances.complete(Ok(Vec::new()), &none, by_id).await.unwrap();
+        instances.note_termination("i-a3");
+        assert_eq!(["i-a1", "i-a2", "i-a3"].map(|id| instances.is_running(id)), [true, false, false]);
     }
 
     #[tokio::test]
