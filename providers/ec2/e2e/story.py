@@ -141,7 +141,7 @@ def interruption(stage: Stage) -> None:
     assert {"a=007", "b=true"} <= set(kubelet["flags"][0].removeprefix("--node-labels=").split(","))
     taints = kubelet["config"]["registerWithTaints"]
     assert first.is_spot and taint in taints, taints
-    assert {it["key"] for it in taints} == {"dedicated", "bigfleet.lucy.sh/planned-pods"}, taints
+    assert sorted(it["key"] for it in taints) == ["bigfleet.lucy.sh/planned-pods", "dedicated"], taints
     assert first.request["NetworkInterface.1.SecurityGroupId.1"] == cloud.account.group
 
     # The budget keeps the host alive across a restart of the provider.
