@@ -4,8 +4,6 @@
 //! left unmet, a trial allocation serves only the floors. The machines that it takes are then reserved for their rows,
 //! and allocation runs again in the usual order.
 
-use bigfleet_types::MachineState;
-
 use super::outcome::Outcome;
 use crate::base::hash::Map;
 use crate::base::index::Slot;
@@ -23,18 +21,18 @@ pub(super) fn are_short(pass: &Pass<'_>, packer: &Packer<'_>, outcomes: &[Outcom
         && outcomes.iter().any(is_short)
 }
 
-/// Free machines that only one row may take, by the row that acquires for it.
+/// Free and unowned machines that only one row may take, by the row that acquires for it.
 #[derive(Default)]
 pub(super) struct Reservations(Map<RowHandle, Vec<Slot>>);
 
 impl Reservations {
-    /// The free machines of a trial allocation.
-    pub(super) fn of(pass: &Pass<'_>, packer: &Packer<'_>, outcomes: &[Outcome]) -> Self {
+    /// The shared machines of a trial allocation.
+    pub(super) fn of(packer: &Packer<'_>, outcomes: &[Outcome]) -> Self {
         let mut all = Self::default();
         for outcome in outcomes {
             let handle = outcome.request.handle;
             let leader = if outcome.is_packed { packer.leader(handle) } else { handle };
-            for slot in outcome.shared().filter(|slot| pass.fleet.state(**slot) != MachineState::Creating) {
+            for slot in outcome.shared() {
                 all.0.entry(leader).or_default().push(*slot);
             }
         }

@@ -49,7 +49,7 @@ pub(crate) fn run<'a>(
         let reservations = if floors_only {
             Reservations::default()
         } else {
-            Reservations::of(pass, packer, &allocation.outcomes)
+            Reservations::of(packer, &allocation.outcomes)
         };
         // The changes of satisfied rows are reported only once, so they stay in the allocation.
         keep_open(std::mem::take(&mut allocation.outcomes), carried.again(), &Set::default(), &mut clusters);

@@ -127,6 +127,16 @@ fn a_cluster_below_its_floor_preempts_a_higher_priority_and_keeps_the_machines()
     });
 }
 
+/// If the higher priority counted on that machine, the floor would preempt another one without need.
+#[test]
+fn a_floor_comes_first_for_a_machine_that_is_being_created_for_an_unknown_need() {
+    let machines = [vec![offers(1, "c")[0].clone().creating()], nodes(1, "high")];
+    each_mode(&machines, "low floor=1", |example| {
+        example.busy("high", 10).want("high", &wish(10, 9)).want("low", &wish(0, 9));
+        assert_eq!(example.scene.decide(), QUIET);
+    });
+}
+
 #[test]
 fn a_floor_respects_the_floors_and_rates_of_others() {
     for policy in ["low floor=3; high floor=3", "low floor=3; high rate=1"] {
