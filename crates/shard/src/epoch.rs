@@ -92,7 +92,7 @@ pub struct Superseded {
 pub struct Epoch {
     value: i64,
     path: PathBuf,
-    _lock: File,
+    lock: File,
 }
 
 impl Epoch {
@@ -123,7 +123,7 @@ impl Epoch {
         };
         durable_file::replace(&path, format!("{value}\n").as_bytes())
             .map_err(|source| Error::Unwritable { path: path.clone(), source })?;
-        Ok(Self { value, path, _lock: lock })
+        Ok(Self { value, path, lock })
     }
 
     /// The epoch, above every one that this directory has seen; at least 1.
@@ -149,6 +149,13 @@ impl Epoch {
             }
             Err(error) => Ok(Some(error)),
         }
+    }
+}
+
+impl Drop for Epoch {
+    fn drop(&mut self) {
+        // Closing is not enough: a child process between fork and exec shares the descriptor.
+        let _ = self.lock.unlock();
     }
 }
 
@@ -212,4 +219,18 @@ fn shown(bytes: &[u8]) -> String {
     let head = &bytes[..bytes.len().min(SHOWN_BYTES)];
     let more = if bytes.len() > SHOWN_BYTES { " and more" } else { "" };
     format!("\"{}\"{more}", head.escape_ascii())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_descriptor_inherited_by_a_child_process_does_not_keep_the_directory_locked() {
+        let dir = tempfile::tempdir().unwrap();
+        let epoch = Epoch::take(dir.path(), UnixNanos(0)).unwrap();
+        let _inherited = epoch.lock.try_clone().unwrap();
+        drop(epoch);
+        Epoch::take(dir.path(), UnixNanos(0)).unwrap();
+    }
 }

@@ -60,7 +60,7 @@ pub(super) struct Folder {
     dir: PathBuf,
     /// The file that was written last, kept open.
     open: Option<(String, File)>,
-    _lock: File,
+    lock: File,
 }
 
 impl Folder {
@@ -81,7 +81,7 @@ impl Folder {
         let mut options = OpenOptions::new();
         let lock = options.create(true).truncate(false).write(true).open(&path).map_err(io("open", &path))?;
         match lock.try_lock() {
-            Ok(()) => Ok(Self { dir: dir.to_owned(), open: None, _lock: lock }),
+            Ok(()) => Ok(Self { dir: dir.to_owned(), open: None, lock }),
             Err(TryLockError::WouldBlock) => Err(Error::Locked { path: dir.to_owned() }),
             Err(TryLockError::Error(source)) => Err(Error::Io { what: "lock", path, source }),
         }
@@ -94,6 +94,13 @@ impl Folder {
             _ => (name.to_owned(), OpenOptions::new().append(true).open(self.dir.join(name))?),
         };
         Ok(&mut self.open.insert(open).1)
+    }
+}
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        // Closing is not enough: a child process between fork and exec shares the descriptor.
+        let _ = self.lock.unlock();
     }
 }
 
@@ -143,5 +150,19 @@ impl Disk for Folder {
 
     fn sync_names(&mut self) -> io::Result<()> {
         File::open(&self.dir)?.sync_all()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_descriptor_inherited_by_a_child_process_does_not_keep_the_directory_locked() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = Folder::lock(dir.path()).unwrap();
+        let _inherited = folder.lock.try_clone().unwrap();
+        drop(folder);
+        Folder::lock(dir.path()).unwrap();
     }
 }
