@@ -131,7 +131,7 @@ pub(super) fn check(
             }
         }
     }
-    if is_final && !monitor.renewals.has_due_node(cluster) {
+    if is_final && !monitor.renewals.has_due_node(cluster) && !may_be_growing(world, at) {
         check_merges(cluster, &view, &movable, &offers)?;
     }
     Ok(is_final)
@@ -199,7 +199,7 @@ fn is_constrained(pod: &Pod) -> bool {
         || spec.resource_claims.is_some()
 }
 
-/// Whether the operator may still keep underused nodes for the cluster's growth.
+/// Whether the operator may still keep free room for the cluster's growth.
 pub(super) fn may_be_growing(world: &World, at: usize) -> bool {
     let mut recent =
         world.history().iter().rev().take_while(|entry| entry.at + GROWTH_ENDS > world.elapsed());

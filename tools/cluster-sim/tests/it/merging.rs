@@ -63,6 +63,22 @@ fn a_merge_must_pay_for_its_evictions() {
     }
 }
 
+#[test]
+fn no_merge_removes_room_that_a_growing_cluster_is_about_to_fill() {
+    let [_, large] = classes(0.28);
+    let mut sim = Sim::on(&[MachineClass::new("small", 20, "2", "8Gi", 0.1), large]);
+    sim.apply(&Workload::deployment("web", 0, "1900m").annotation("karpenter.sh/do-not-disrupt", "true"));
+    for count in 1..=12 {
+        sim.kubectl(&format!("scale deployment web --replicas={count}"));
+        sim.wait(180);
+    }
+    (1..=4).for_each(|number| sim.run(&separate(number), 12 + number as usize));
+    sim.wait(300);
+    sim.expect("cents==160 evictions==0");
+    sim.wait(1500);
+    sim.expect("cents==148 evictions==4");
+}
+
 /// At half the cost of an eviction, the limit is $0.34.
 #[test]
 fn a_replica_of_a_large_workload_is_cheaper_to_evict() {

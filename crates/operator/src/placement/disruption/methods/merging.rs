@@ -50,7 +50,10 @@ impl Method for Merging {
         let holds = &planner.lifecycle.offers.holds;
         stable.retain(|node| holds.most_machines(&node.name, 1) > 0 && !planner.is_paused(node));
         let members = shortlist(context, &mut menus, stable.into_iter());
-        let Some((set, packing)) = best(planner, &mut menus, sets(context, &members)) else { return };
+        let mut sets = sets(context, &members);
+        let growth = planner.lifecycle.offers.growth.expected(context.now);
+        sets.iter_mut().for_each(|set| set.discount_growth(context, growth));
+        let Some((set, packing)) = best(planner, &mut menus, sets) else { return };
         let pods = |machine: &Vec<(usize, usize)>| {
             Vec::from_iter(machine.iter().map(|(member, at)| set.members[*member].pods[*at]))
         };

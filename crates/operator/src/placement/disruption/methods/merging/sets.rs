@@ -71,6 +71,18 @@ impl<'a, 'm> Set<'a, 'm> {
         self.members.iter().map(|member| member.node).collect()
     }
 
+    /// Lowers the limit by the cost of the free room that `growth` millicores would fill. Removing that room saves
+    /// nothing, because it would be bought again.
+    pub(super) fn discount_growth(&mut self, context: DisruptionContext<'_>, mut growth: i64) {
+        for Member { node, penalty, .. } in &self.members {
+            let filled = node.free.get("cpu").clamp(0, growth);
+            growth -= filled;
+            let share = filled as f64 / node.status.allocatable.get("cpu").max(1) as f64;
+            let cost = context.cost(&node.name, *penalty).map_or(0, |cost| cost.scaled(share).nano());
+            self.limit = self.limit.saturating_sub(cost);
+        }
+    }
+
     /// An estimate of the least that its pods can cost, in the unit of its limit.
     pub(super) fn floor(&self, menus: &mut Menus<'a>) -> i64 {
         let apart = self.members.iter().fold(0, |sum: i64, one| sum.saturating_add(one.floor));
