@@ -186,7 +186,10 @@ impl Broken {
         }
         if kind == "Configure" {
             known.operations.insert((machine.to_owned(), kind), ack.operation_id.clone());
-        } else if kind != "Drain" {
+        } else if kind == "Drain" {
+            // Otherwise a Configure that races with the next binding's first one could get this binding's id.
+            known.operations.remove(&(machine.to_owned(), "Configure"));
+        } else {
             known.metadata.remove(machine);
         }
         drop(known);
