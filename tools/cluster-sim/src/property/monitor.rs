@@ -57,7 +57,7 @@ struct Memory {
     merged: BTreeSet<String>,
     /// When the drain of such a node was last cancelled.
     merge_cancelled: Option<UnixNanos>,
-    /// The times of recent evictions, each with the hourly price of its node.
+    /// The times of recent evictions, each with the hourly price of its node, or infinity if that was due.
     evicted_from: Vec<(UnixNanos, f64)>,
     /// By pod: when it was bound.
     bound: BTreeMap<String, UnixNanos>,

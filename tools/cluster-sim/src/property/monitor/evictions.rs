@@ -54,7 +54,8 @@ impl Monitor {
         let was_destination = skipped.is_some_and(|(empty, _)| {
             memory.evicted_from.iter().any(|(_, other)| 2.0 * price(empty) <= *other)
         });
-        memory.evicted_from.push((world.now, price(node)));
+        let worth = if self.renewals.may_be_due(node) { f64::INFINITY } else { price(node) };
+        memory.evicted_from.push((world.now, worth));
         let is_merging =
             memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned))
                 || memory.merge_cancelled.is_some_and(|at| world.now.since(at) <= RACE)
@@ -62,7 +63,7 @@ impl Monitor {
         let excuses = [
             (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
             (is_merging, "a merge is under way"),
-            (was_destination, "it was kept for the pods of a node of twice its price"),
+            (was_destination, "it was kept for the pods of a due node, or one of twice its price"),
             (
                 memory.pending.values().any(|seen| world.now.since(*seen) <= EMPTY_LIMIT),
                 "it may be kept for a Pending pod",
