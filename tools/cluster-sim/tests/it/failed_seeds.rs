@@ -121,4 +121,5 @@ scenarios! {
     pods_move_to_an_empty_node_that_its_pools_minimum_keeps,
     a_stuck_stateful_pod_does_not_block_the_replacement_of_its_own_node,
     headroom_moves_to_cheaper_machines_only_if_all_of_them_can_be_bought,
+    no_cheaper_machine_is_bought_while_a_node_with_room_is_being_uncordoned,
 }

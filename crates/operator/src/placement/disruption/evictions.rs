@@ -77,6 +77,11 @@ impl Evictions {
         self.returning.extend(cancelled.workloads.keys().map(|uid| (uid.clone(), now.after(UNCORDON_WAIT))));
     }
 
+    /// Whether the node of a cancelled evacuation may still look cordoned.
+    pub(super) fn awaits_uncordon(&self, now: UnixNanos) -> bool {
+        self.returning.values().any(|until| now < *until)
+    }
+
     /// Ends the rounds whose replacements are Ready or overdue, and returns the overdue ones.
     pub(super) fn end_rounds(
         &mut self,

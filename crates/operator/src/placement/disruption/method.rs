@@ -117,9 +117,11 @@ impl<'a> Planner<'a, '_> {
         !offers.is_destination(self.context, &node.name) && offers.disruptions.of(&node.name).is_none()
     }
 
-    /// Whether machines may be requested to save money.
+    /// Whether machines may be requested to save money. A node that is about to be uncordoned may have room for the pods.
     pub(super) fn may_save(&self) -> bool {
-        self.free_number().is_some() && self.lifecycle.offers.admit(self.context, "", Reason::Cheaper).is_ok()
+        self.free_number().is_some()
+            && !self.lifecycle.evictions.awaits_uncordon(self.context.now)
+            && self.lifecycle.offers.admit(self.context, "", Reason::Cheaper).is_ok()
     }
 
     /// Whether a node's pool and its budgets let it be replaced to save money.
