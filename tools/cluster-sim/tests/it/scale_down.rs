@@ -354,3 +354,16 @@ fn a_scale_down_that_new_pods_have_cancelled_is_repeated_when_they_are_gone() {
     sim.kubectl("scale deployment burst --replicas=0");
     sim.reach(400, "running==6 machines==1");
 }
+
+#[test]
+fn a_node_that_fills_up_while_it_waits_to_be_removed_gives_way_to_an_emptier_one() {
+    let mut sim = Sim::new();
+    sim.run(&Workload::deployment("large", 1, "4"), 1);
+    sim.run(&Workload::deployment("filler", 1, "3500m"), 2);
+    sim.run(&Workload::deployment("small", 1, "600m"), 3);
+    sim.kubectl("delete deployment filler");
+    sim.wait(30);
+    (1..=5).for_each(|number| sim.apply(&Workload::deployment(&format!("late{number}"), 1, "200m")));
+    sim.wait(600);
+    sim.expect("running==7 machines==1 evictions==1");
+}

@@ -2,7 +2,6 @@
 
 pub(crate) mod dispositions;
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -18,13 +17,13 @@ use super::lifecycle::Lifecycle;
 use super::method::{NodeCandidate, Planner};
 use super::methods::METHODS;
 use super::node_marks::NodeMarks;
-use super::offers::is_candidate;
+use super::offers::{is_candidate, rank};
 use super::protection;
 use super::record::{Disruption, Move, Stage};
 use super::revision_watch::RevisionWatch;
 use super::successors::Evicted;
 use crate::io::Uid;
-use crate::placement::model::cluster::{Cluster, NodeState};
+use crate::placement::model::cluster::Cluster;
 use crate::placement::model::io::{Effect, Stats};
 use crate::placement::model::reason::Reason;
 use crate::placement::model::supply::Supply;
@@ -338,9 +337,10 @@ impl DisruptionController {
         let offers = &mut lifecycle.offers;
         if queue.is_empty() {
             (*next_pass, lifecycle.needs_scan) = (context.now.after(context.config.replace_after), false);
-            let (nodes, others): (Vec<_>, Vec<_>) =
+            let (mut nodes, others): (Vec<_>, Vec<_>) =
                 context.cluster.nodes.values().partition(|node| is_candidate(context, node));
-            *queue = in_order(context, nodes);
+            nodes.sort_by_cached_key(|node| rank(context, node));
+            *queue = nodes.into_iter().map(|node| node.name.clone()).collect();
             // A protection may have ended with time alone, and no other check revisits a node without workload.
             offers.changed.extend(others.into_iter().map(|node| node.name.clone()));
             let waits = context
@@ -427,16 +427,4 @@ impl DisruptionController {
         stats.mass_interruptions = at_once;
         stats.due_nodes.clone_from(&self.due_nodes);
     }
-}
-
-/// The lowest weight of the pool first, then the lowest reclamation penalty, then the highest saving for each eviction, then the least used.
-fn in_order(context: DisruptionContext<'_>, mut nodes: Vec<&NodeState>) -> VecDeque<Arc<str>> {
-    nodes.sort_by_cached_key(|node| {
-        let penalties = context.penalties(node);
-        let used = (node.used.get("cpu"), node.used.get("memory"));
-        let pods = i64::try_from(context.cluster.workload_pods(node).count()).unwrap_or(i64::MAX).max(1);
-        let saving = context.cost(&node.name, penalties.interruption).map(|cost| cost.nano() / pods);
-        (context.weight(&node.name), penalties.reclamation, Reverse(saving), used)
-    });
-    nodes.into_iter().map(|node| node.name.clone()).collect()
 }

@@ -205,22 +205,27 @@ impl Lifecycle {
         proposed: &BTreeSet<&str>,
     ) {
         let turns = self.offers.disruptions.steps().filter_map(|(node, step)| match step {
-            Move::Offered { turn, cause } => {
-                Some((!proposed.contains(&**node), *turn, node.clone(), cause.reason))
+            Move::Offered { turn, cause, pods } => {
+                Some((!proposed.contains(&**node), *turn, node.clone(), cause.reason, *pods))
             }
             _ => None,
         });
         let turns = BTreeSet::from_iter(turns);
         // Each offer counts against the others, so a budget that has shrunk would otherwise withdraw the first ones.
-        for (.., node, reason) in turns.iter().rev() {
+        for (.., node, reason, _) in turns.iter().rev() {
             if let Some(obstacle) = self.offers.admit(context, node, *reason).err().filter(Obstacle::is_queue)
             {
                 self.block(context.now, node, obstacle);
             }
         }
         // Nodes stay offered until their turn, so that earlier ones do not choose them as destinations.
-        for (.., node, _) in turns {
-            self.consider(simulation, context, &node);
+        for (.., node, reason, pods) in turns {
+            if reason == Reason::Underused && self.offers.has_filled_up(simulation, context, &node, pods) {
+                self.block(context.now, &node, Obstacle::InUse);
+                self.needs_scan = true;
+            } else {
+                self.consider(simulation, context, &node);
+            }
         }
     }
 
@@ -252,7 +257,8 @@ impl Lifecycle {
     ) -> Result<(), Obstacle> {
         let cause = self.offers.reserve_destinations(simulation, context, node)?;
         self.turns += 1;
-        self.activate(context, &node.name, Move::Offered { cause, turn: self.turns });
+        let pods = context.cluster.workload_pods(node).count();
+        self.activate(context, &node.name, Move::Offered { cause, turn: self.turns, pods });
         self.offers.obstacles.remove(&node.name);
         Ok(())
     }

@@ -3,6 +3,7 @@
 
 mod destinations;
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -54,6 +55,16 @@ pub(super) fn is_candidate(context: DisruptionContext<'_>, node: &NodeState) -> 
     machine.is_some_and(|(_, machine)| machine.binding.may_be_proposed() && machine.health == Health::Healthy)
         && context.table().importance(&node.name).is_none()
         && context.cluster.has_workload(node)
+}
+
+/// The order of removal: the lowest weight of the pool first, then the lowest reclamation penalty, then the highest saving
+/// for each eviction, then the least used.
+pub(super) fn rank(context: DisruptionContext<'_>, node: &NodeState) -> impl Ord + use<> {
+    let penalties = context.penalties(node);
+    let used = (node.used.get("cpu"), node.used.get("memory"));
+    let pods = i64::try_from(context.cluster.workload_pods(node).count()).unwrap_or(i64::MAX).max(1);
+    let saving = context.cost(&node.name, penalties.interruption).map(|cost| cost.nano() / pods);
+    (context.weight(&node.name), penalties.reclamation, Reverse(saving), used)
 }
 
 impl Offers {
@@ -198,6 +209,40 @@ impl Offers {
             .or_else(|| by_budget().map(Obstacle::Protected))
             .or_else(|| protected_pod(true).map(Obstacle::Unfinished))
             .map_or(Ok(()), Err)
+    }
+
+    /// Whether an offered node has gained so many pods since it `had` fewer that one of its destinations should go instead.
+    /// That one must have less than half as many, or two similar nodes could take turns and both stay.
+    pub(super) fn has_filled_up<'a>(
+        &self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        name: &str,
+        had: usize,
+    ) -> bool {
+        let pods = |node: &NodeState| context.cluster.workload_pods(node).count();
+        let Some(node) = context.cluster.nodes.get(name).filter(|node| pods(node) > had) else {
+            return false;
+        };
+        self.try_moves(simulation, context, node).into_iter().flatten().any(|(_, to)| {
+            2 * pods(to) < pods(node)
+                && rank(context, to) < rank(context, node)
+                && self.screen(context, to).is_ok()
+        })
+    }
+
+    /// Where a node's pods would go if it were removed for its cost. It reserves nothing.
+    pub(super) fn try_moves<'a>(
+        &self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        node: &'a NodeState,
+    ) -> Option<Moves<'a>> {
+        let checkpoint = simulation.checkpoint();
+        let moves = self.place(simulation, context, node, PlacementStrategy::Fullest, false).ok()?;
+        simulation.roll_back(checkpoint);
+        simulation.vacated.remove(&*node.name);
+        Some(moves)
     }
 
     /// Reserves the destinations for the pods of a node that has passed [`Self::screen`], and returns why it may go.

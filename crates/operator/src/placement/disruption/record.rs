@@ -51,8 +51,9 @@ impl Stage {
 pub(super) enum Move {
     /// It waits for its machines, or for an obstacle to end.
     Waiting,
-    /// The shard may propose it. Offers choose their destinations in the order of `turn`.
-    Offered { cause: Cause, turn: u64 },
+    /// The shard may propose it. Offers choose their destinations in the order of `turn`. `pods` is the number of its pods at
+    /// the last check.
+    Offered { cause: Cause, turn: u64, pods: usize },
     /// It is cordoned, and is being emptied and shut down.
     Evicting(Evacuation),
     /// It is reported as drained.

@@ -95,10 +95,7 @@ fn wait_for<'a>(
     let cost = context.cost(&node.name, context.penalties(node).interruption)?.nano();
     let saves_more = |one: &&Oversized<'a>| one.saving > cost && planner.pool_may_save(one.node);
     let better = Some(Vec::from_iter(oversized.iter().filter(saves_more))).filter(|all| !all.is_empty())?;
-    let checkpoint = planner.simulation.checkpoint();
-    let moves = offers.place(planner.simulation, context, node, PlacementStrategy::Fullest, false).ok()?;
-    planner.simulation.roll_back(checkpoint);
-    planner.simulation.vacated.remove(&*node.name);
+    let moves = offers.try_moves(planner.simulation, context, node)?;
     let other = better.into_iter().find(|one| moves.iter().any(|(_, to)| to.name == one.node.name))?;
     // The first limit holds, because the pods of the other node may never stop changing.
     let until = match offers.obstacles.get(&node.name) {
