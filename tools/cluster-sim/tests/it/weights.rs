@@ -1,6 +1,6 @@
 //! The weights of pools hold after the purchase, and one pool's trouble does not stop another.
 
-use bigfleet_cluster_sim::{MachineClass, Process, Workload};
+use bigfleet_cluster_sim::{Event, MachineClass, Process, Workload};
 
 use crate::disruption_kit::node_uids;
 use crate::harness::Sim;
@@ -65,6 +65,26 @@ fn pods_return_when_the_preferred_pool_has_stock_again() {
     assert_eq!(sim.labels(POOL), ["first"; 3]);
     sim.expect("running==3 evictions==3");
     assert!(sim.world.timeline().contains("its pods return to a pool of higher weight"));
+}
+
+#[test]
+fn no_pod_returns_to_a_pool_that_is_no_longer_preferred() {
+    let edits: [fn(&mut Sim); 2] = [
+        |sim| sim.pool("second", &of_type("cheap", "weight: 50")),
+        |sim| sim.kubectl("delete capacitypool second"),
+    ];
+    for edit in edits {
+        let mut sim = two_pools("");
+        sim.world.set_flags("provider", "--async-stock-out=costly").unwrap();
+        sim.run(&large("web", 1), 1);
+        sim.wait(1800);
+        sim.world.set_flags("provider", "--async-stock-out=none").unwrap();
+        sim.next(2 * 3600, |event| matches!(event, Event::Joined { .. }));
+        sim.wait(20);
+        edit(&mut sim);
+        sim.wait(900);
+        sim.expect("running==1 evictions==0 cents==16");
+    }
 }
 
 #[test]

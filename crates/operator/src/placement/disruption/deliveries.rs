@@ -116,14 +116,20 @@ fn cost(context: DisruptionContext<'_>, record: &Disruption, nodes: &[Arc<str>])
     nodes.iter().map(|node| Some(context.cost(node, penalty)?.nano())).sum()
 }
 
-/// Whether machines that were bought to save money no longer do, and no pod has been evicted for them.
-pub(super) fn has_lost_its_saving(context: DisruptionContext<'_>, record: &Disruption) -> bool {
+/// Whether machines that were bought for their cost or their pool's weight are no longer better, and no pod has been
+/// evicted for them.
+pub(super) fn has_lost_its_gain(context: DisruptionContext<'_>, record: &Disruption) -> bool {
     let costs = || cost(context, record, &record.names()).zip(cost(context, record, &record.targets));
+    let is_preferred =
+        |target: &Arc<str>| record.sources.iter().any(|(source, _)| context.is_preferred(target, source));
     record.cause.reason == Reason::Cheaper
-        && Goal::of(record.cause).must_save
         && !record.targets.is_empty()
         && matches!(record.stage, Stage::Moving { has_begun: false, .. })
-        && costs().is_some_and(|(before, after)| after >= before)
+        && if record.cause.is_return {
+            !record.targets.iter().any(is_preferred)
+        } else {
+            costs().is_some_and(|(before, after)| after >= before)
+        }
 }
 
 /// Whether pods have been bound to one of a record's targets, or are expected there.

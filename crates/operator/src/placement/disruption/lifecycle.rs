@@ -164,9 +164,9 @@ impl Lifecycle {
         }
     }
 
-    /// Gives up the targets that would no longer save money, unless pods have been evicted for them.
+    /// Gives up the targets that are no longer cheaper or preferred, unless pods have been evicted for them.
     pub(super) fn drop_unprofitable(&mut self, context: DisruptionContext<'_>) {
-        for id in self.offers.disruptions.ids(|record| deliveries::has_lost_its_saving(context, record)) {
+        for id in self.offers.disruptions.ids(|record| deliveries::has_lost_its_gain(context, record)) {
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
             self.release(context.now, &mut record);
             self.offers.disruptions.put(id, record);
