@@ -28,6 +28,8 @@ impl Scene {
         let web = fleet.cluster(&a, "web", 20, 1000);
         let machines = fleet.served("web", 20);
         wait_until_bound(&fleet);
+        // Until it has listed one of these machines, `shard-b` takes the cluster for a new one.
+        b.run_some_cycles();
         Self { web, machines, a, b, fleet }
     }
 
