@@ -146,6 +146,8 @@ pub struct Core {
     uncordoned: BTreeSet<String>,
     /// Machines whose drain was cancelled and whose node may still have the operator's cordon.
     called_off: BTreeSet<MachineId>,
+    /// The node and the deadline of each machine whose interruption is announced.
+    interruptions: BTreeMap<MachineId, (String, UnixNanos)>,
     /// The time of the first of the two resyncs that a large sweep requires.
     large_sweep: Option<UnixNanos>,
     housekeeping: UnixNanos,
@@ -210,6 +212,7 @@ impl Core {
             turns: bootstrap::RateLimiter::default(),
             uncordoned: BTreeSet::new(),
             called_off: BTreeSet::new(),
+            interruptions: BTreeMap::new(),
             large_sweep: None,
             housekeeping: UnixNanos(i64::MIN),
             session_error: "it has not answered".into(),

@@ -14,7 +14,7 @@ impl Core {
     pub(super) fn on_disowned(&mut self, now: UnixNanos, id: &MachineId) {
         let mut names = Vec::from_iter(self.nodes.labelled(&node_labels::of_machine(id.as_str())).cloned());
         names.extend(self.machines.get(id).and_then(|machine| machine.node.clone()));
-        self.forget_drain(id);
+        self.forget_binding(id);
         if self.upcoming(id).is_some() {
             self.writes.want(
                 now,

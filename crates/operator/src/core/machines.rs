@@ -146,6 +146,7 @@ impl Core {
             (_, Verdict::Release) => self.release(now, &id, state),
             // A new binding begins. A Node that the old one left behind is uncordoned once the machine is Configured.
             (MachineState::Configuring, _) => {
+                self.interruptions.remove(&id);
                 self.cancel_drain(&id);
                 if before != Some(MachineState::Configuring) {
                     self.with_placement(|placement| placement.restart_machine(&id));
@@ -266,7 +267,7 @@ impl Core {
 
     /// Cleans up after a machine that has left this cluster.
     fn release(&mut self, now: UnixNanos, id: &MachineId, state: MachineState) {
-        self.forget_drain(id);
+        self.forget_binding(id);
         self.on_released(now, id, state);
         if self.upcoming(id).is_none() {
             self.forget_machine(id);
@@ -378,7 +379,7 @@ impl Core {
     fn sweep(&mut self, now: UnixNanos, stale: Vec<MachineId>) {
         for id in stale {
             tracing::info!(machine = %id, "the shard no longer lists this machine for the cluster");
-            self.forget_drain(&id);
+            self.forget_binding(&id);
             self.machine_changed(&id);
             self.writes.want(now, Key::Machine(id.clone()), Write::DeleteUpcomingNode { machine: id });
         }

@@ -141,6 +141,7 @@ impl Core {
         machine: &MachineId,
         deadline: UnixNanos,
     ) {
+        self.interruptions.insert(machine.clone(), (node.to_owned(), deadline));
         let seconds = deadline.since(now).as_secs();
         let message =
             format!("the provider has announced an interruption; evicting the node's pods within {seconds}s");
@@ -150,6 +151,16 @@ impl Core {
         // No shard has ordered it, so none can call it off.
         if let Some(drain) = self.drains.get_mut(node).filter(|drain| drain.deadline == deadline) {
             (drain.epoch, drain.ordered_in, drain.notice) = (0, None, Some(notice()));
+        }
+    }
+
+    /// Drains an interrupted node again if it shared its drain with a reclaim that has been cancelled since.
+    fn resume_interruptions(&mut self, now: UnixNanos) {
+        self.interruptions.retain(|_, (node, deadline)| now < *deadline && self.nodes.get(node).is_some());
+        let undrained = self.interruptions.iter().filter(|(_, (node, _))| !self.drains.contains_key(node));
+        for (machine, (node, deadline)) in Vec::from_iter(undrained.map(|(id, it)| (id.clone(), it.clone())))
+        {
+            self.begin_interruption(now, &node, &machine, deadline);
         }
     }
 
@@ -272,7 +283,13 @@ impl Core {
         }
     }
 
-    /// Discards a machine's drain, for example because its binding has ended.
+    /// Discards the drain and the interruption of a machine whose binding has ended.
+    pub(super) fn forget_binding(&mut self, id: &MachineId) {
+        self.interruptions.remove(id);
+        self.forget_drain(id);
+    }
+
+    /// Discards a machine's drain. That of an interruption starts again with the next poll.
     pub(super) fn forget_drain(&mut self, id: &MachineId) {
         self.keep_cordon(id);
         let of_machine: Vec<String> = self
@@ -291,6 +308,7 @@ impl Core {
 
     /// Executes the due steps of all drains.
     pub(super) fn poll_drains(&mut self, now: UnixNanos) {
+        self.resume_interruptions(now);
         let evicting = self.evicting();
         let names: Vec<String> = self.drains.keys().cloned().collect();
         for name in names {

@@ -12,6 +12,8 @@
 //! * in a session's first report of the machine, or after it had stopped listing the machine for this cluster. This
 //!   needs a shard with placement, which reports every machine that it drains as Draining;
 //! * long after the drain's deadline.
+//!
+//! A node whose interruption is announced stays cordoned and is drained until that deadline in each of these cases.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

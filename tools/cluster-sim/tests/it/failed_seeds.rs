@@ -33,6 +33,7 @@ fn every_stored_scenario_has_a_test() {
 }
 
 scenarios! {
+    a_cancelled_reclaim_does_not_uncordon_an_interrupted_node,
     a_drain_onto_nodes_with_headroom_keeps_its_destinations,
     two_nodes_of_a_spread_workload_do_not_cancel_each_others_replacement,
     a_due_node_does_not_take_the_new_machine_of_another,
