@@ -229,7 +229,7 @@ impl Placement {
             self.disruption.invalidate();
         }
         self.pending.deadlines.observe_machines(&self.machines);
-        self.outages.update(now, &self.machines, &self.cluster);
+        self.outages.update(now, &self.config, &self.machines, &self.cluster);
         let mass_failure = self.outages.mass_failure != MassFailure::None;
         if mass_failure && !self.stats.mass_failure {
             tracing::error!(

@@ -34,6 +34,7 @@ fn every_stored_scenario_has_a_test() {
 
 scenarios! {
     a_cancelled_reclaim_does_not_uncordon_an_interrupted_node,
+    a_pod_leaves_a_zone_in_which_the_provider_gave_up_on_a_boot,
     a_drain_onto_nodes_with_headroom_keeps_its_destinations,
     two_nodes_of_a_spread_workload_do_not_cancel_each_others_replacement,
     a_due_node_does_not_take_the_new_machine_of_another,

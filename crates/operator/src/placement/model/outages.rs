@@ -6,6 +6,7 @@ use std::time::Duration;
 use bigfleet_types::{UnixNanos, keys};
 
 use super::cluster::Cluster;
+use super::io::Config;
 use super::machines::{Binding, Health, Machine, Machines};
 
 /// How long a zone in which several machines failed is avoided after they have left the cluster.
@@ -37,11 +38,13 @@ pub(crate) struct Outages {
 }
 
 /// When a machine failed. For one that never joined, only later machines show that the fault is over.
-fn failed_at(machine: &Machine, cluster: &Cluster) -> Option<UnixNanos> {
+fn failed_at(machine: &Machine, cluster: &Cluster, config: &Config) -> Option<UnixNanos> {
+    let has_timed_out = |at: UnixNanos| at.since(machine.bound_at) >= config.node_failure_timeout;
     match machine.health {
         _ if machine.binding == Binding::Draining => None,
         // The shard avoids an offering whose Configures fail. Blaming the zone would abandon its other joining machines.
-        Health::NeverJoined(_) if machine.binding == Binding::Failed => None,
+        // After a timeout, however, the pod would otherwise wait as long for each other type in that zone.
+        Health::NeverJoined(_) if machine.failed_at.is_some_and(|at| !has_timed_out(at)) => None,
         // After a restart, only the Node shows which machines have come up since.
         Health::Unready(seen) => {
             let node = machine.node.as_deref().and_then(|name| cluster.node(name));
@@ -62,10 +65,10 @@ fn healthy(machines: &Machines) -> impl Iterator<Item = &Machine> {
 }
 
 impl Outages {
-    pub(crate) fn update(&mut self, now: UnixNanos, machines: &Machines, cluster: &Cluster) {
+    pub(crate) fn update(&mut self, now: UnixNanos, config: &Config, machines: &Machines, cluster: &Cluster) {
         let unsettled = machines.unsettled.iter().filter_map(|id| machines.all.get(id));
         let failed: Vec<_> =
-            unsettled.filter_map(|machine| Some((machine, failed_at(machine, cluster)?))).collect();
+            unsettled.filter_map(|machine| Some((machine, failed_at(machine, cluster, config)?))).collect();
         // A cloud controller deletes the Node of a host that is gone, so the cause of that failure is known.
         let unready = failed.iter().filter(|(machine, _)| {
             matches!(machine.health, Health::Unready(_))
