@@ -35,7 +35,7 @@ use crate::io::Uid;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::model::supply::Supply;
-use crate::placement::orders::{Buyer, Orders};
+use crate::placement::orders::{Buyer, Order, Orders};
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -100,7 +100,12 @@ impl Lifecycle {
             let answer = purchase.follow(context.now, &Buyer::Replacement(id), orders, supply, has_stray);
             let joined = purchase.delivered.iter().filter_map(|id| deliveries::usable_node(context, id));
             record.targets = joined.cloned().collect();
-            let is_needed = deliveries::is_needed(context, &nodes, purchase.request.purpose);
+            // No machine can join a deleted pool, so the shard would create and delete one after another.
+            let is_pool_gone =
+                purchase.request.pool.as_deref().is_some_and(|pool| context.pools.get(Some(pool)).is_none());
+            let is_bound = |order: &Order| context.machines.all.contains_key(&order.machine);
+            let is_needed = deliveries::is_needed(context, &nodes, purchase.request.purpose)
+                && (!is_pool_gone || orders.coming(&Buyer::Replacement(id)).any(is_bound));
             let is_of_old_revision =
                 |id| context.machines.all.get(id).is_some_and(|machine| machine.bound_at < self.revised);
             match answer {
