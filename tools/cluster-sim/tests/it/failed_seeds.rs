@@ -34,6 +34,7 @@ fn every_stored_scenario_has_a_test() {
 
 scenarios! {
     a_replacement_is_withdrawn_when_its_pool_is_deleted,
+    evicted_pods_do_not_take_the_room_for_the_successor_of_an_interrupted_pod,
     a_cancelled_reclaim_does_not_uncordon_an_interrupted_node,
     a_pod_leaves_a_zone_in_which_the_provider_gave_up_on_a_boot,
     a_drain_onto_nodes_with_headroom_keeps_its_destinations,

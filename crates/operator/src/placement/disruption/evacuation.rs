@@ -17,6 +17,7 @@ use super::rounds::{READY_TIMEOUTS, Rounds};
 use super::shutdown::Shutdown;
 use super::successors::Successors;
 use crate::io::Uid;
+use crate::placement::assignments::{Owner, PodKey};
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::DeploymentRestart;
 use crate::placement::model::reason::{Cause, Rollout};
@@ -172,6 +173,16 @@ fn may_take_new_node(context: DisruptionContext<'_>, outcomes: &Outcomes<'_>) ->
     outcomes.iter().any(|(pod, outcome)| {
         let is_expected = is_open_early && matches!(outcome, Outcome::Listed { short: false, .. });
         pod.pod.unschedulable && (is_expected || matches!(outcome, Outcome::Assigned(_)))
+    })
+}
+
+/// Whether room is kept for the successor of a pod that is stopping on an interrupted or preempted node. The scheduler
+/// does not know of that successor yet, and may give its room to evicted pods.
+fn keeps_room_for_successor(context: DisruptionContext<'_>) -> bool {
+    let DisruptionContext { now, cluster, .. } = context;
+    context.table().of(&Owner::Pending).iter().any(|room| {
+        let PodKey::Real(uid) = &room.pod else { return false };
+        cluster.pods.get(uid).is_some_and(|pod| pod.is_leaving(now) && cluster.awaits_successor(pod))
     })
 }
 
@@ -369,6 +380,11 @@ impl Evacuation {
             || (is_starting && !pods.first().is_some_and(|next| self.may_overlap(cluster, rounds, next)))
             || pods.iter().any(|pod| pod.pod.deletion.is_some())
         {
+            return Step::Wait;
+        }
+        // The grace period of the stopping pod bounds this wait.
+        if !pods.is_empty() && keeps_room_for_successor(context) {
+            self.progress = now;
             return Step::Wait;
         }
         // The wait is bounded, because a busy cluster always has such pods.
