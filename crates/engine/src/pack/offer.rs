@@ -15,9 +15,11 @@ pub(super) const PODS: &str = "pods";
 const DEFAULT_PODS: i64 = 110;
 
 /// All that a cluster's offers depend on besides the class: the resource names, the smallest reservation, the
-/// smallest memory overhead, each reported type with its allocatable resources and overhead, and the node cost.
-pub(super) type OfferInputs =
-    (Vec<ResourceName>, ResourceVector, i64, Vec<(Arc<str>, [ResourceVector; 2])>, NanoDollars);
+/// smallest memory overhead, each reported type, and the node cost.
+pub(super) type OfferInputs = (Vec<ResourceName>, ResourceVector, i64, Vec<TypeInputs>, NanoDollars);
+
+/// A reported type, its allocatable resources and overhead, and whether the DaemonSets need more memory than it has.
+type TypeInputs = (Arc<str>, [ResourceVector; 2], bool);
 
 /// Translates resources into a cluster's own dimensions: the resources that its units request, sorted by
 /// name.
@@ -60,7 +62,8 @@ impl<'a> Offers<'a> {
     pub(super) fn inputs(&self) -> OfferInputs {
         let types = self.report.iter().flat_map(|report| &report.types);
         let types = types.map(|(name, known)| {
-            (name.clone(), [&known.allocatable, &known.overhead].map(|one| self.vector(one)))
+            let sizes = [&known.allocatable, &known.overhead].map(|one| self.vector(one));
+            (name.clone(), sizes, known.allocatable.get("memory") < self.daemon_memory)
         });
         (self.names.clone(), self.reserved.clone(), self.daemon_memory, types.collect(), self.node_cost)
     }
@@ -101,8 +104,9 @@ impl<'a> Offers<'a> {
             let capacity = |name: &ResourceName| {
                 pass.symbols.dimensions.find(name).map_or(0, |at| class.traits.capacity.get(at))
             };
-            let memory = ResourceName::new("memory");
-            if (1..self.daemon_memory).contains(&capacity(&memory)) {
+            let declared = capacity(&ResourceName::new("memory"));
+            let memory = reported.map_or(declared, |known| known.allocatable.get("memory"));
+            if declared > 0 && memory < self.daemon_memory {
                 return self.names.iter().map(|_| 0).collect();
             }
             let offer = |(dimension, resource): (usize, &ResourceName)| {

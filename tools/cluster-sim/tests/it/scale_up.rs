@@ -324,3 +324,16 @@ fn a_pod_without_a_memory_request_gets_a_machine_that_holds_the_daemon_sets() {
     sim.wait(600);
     sim.expect("joins==1 cents==5 daemons==1");
 }
+
+#[test]
+fn a_type_whose_node_had_too_little_memory_for_the_daemon_sets_is_not_bought_again() {
+    let reserved = [("memory".to_owned(), "400Mi".to_owned())].into();
+    let mut sim = Sim::on(&[
+        MachineClass { reserved, ..MachineClass::new("nano", 3, "2", "512Mi", 0.01) },
+        MachineClass::new("small", 3, "2", "2Gi", 0.05),
+    ]);
+    sim.apply(&Workload::daemon_set("agent", "100m").request("memory", "256Mi"));
+    sim.apply(&Workload::deployment("web", 1, "1"));
+    sim.wait(4 * 3600);
+    sim.expect("creates==2 running==1 cents==5 daemons==1");
+}
