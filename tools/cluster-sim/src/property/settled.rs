@@ -381,8 +381,12 @@ fn check_needed<'a>(
         other != at && (renewals.due.contains(name) || !lower.contains(view.nodes[other].node.name()))
     };
     let is_certain = certainly_fit(view, at, &pods, |other| {
-        let name = view.nodes[other].node.name();
+        let NodeView { node, pods, .. } = &view.nodes[other];
+        let name = node.name();
+        // Pods would be evicted from a due node again. They go there only if it is in use and their pool's weight allows.
+        let is_avoided = renewals.may_be_due(name) && (lower.contains(name) || !pods.iter().any(counts));
         is_allowed(other)
+            && !is_avoided
             && takes_pods(&view.nodes[other])
             && !cluster.awaits_daemon(name)
             && !renewals.requested.contains(name)

@@ -33,6 +33,11 @@ fn every_stored_scenario_has_a_test() {
 }
 
 scenarios! {
+    the_empty_nodes_of_a_merge_may_wait_for_a_node_whose_drain_was_cancelled,
+    a_node_that_was_bought_for_a_return_may_be_empty_at_the_first_eviction,
+    pods_need_not_move_to_an_empty_due_node_of_a_pools_minimum,
+    a_due_node_need_not_move_to_due_nodes_of_lower_weight,
+    a_replacement_may_stay_unused_if_the_budget_of_crashing_pods_closes_again,
     a_replacement_is_withdrawn_when_its_pool_is_deleted,
     evicted_pods_do_not_take_the_room_for_the_successor_of_an_interrupted_pod,
     a_cancelled_reclaim_does_not_uncordon_an_interrupted_node,

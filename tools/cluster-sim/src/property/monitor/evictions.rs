@@ -1,12 +1,18 @@
 //! Checks each eviction, and where the successor of the evicted pod is bound.
 
+use std::time::Duration;
+
 use bigfleet_types::UnixNanos;
 
 use super::{EMPTY_LIMIT, HOLD, Memory, Monitor, RACE, protection, services, slot_of, successor_key};
 use crate::kube::Cluster;
 use crate::kube::objects::{Node, Pod};
-use crate::property::{Rule, Violation, preferences, violated};
+use crate::property::{Rule, Violation, pools, preferences, violated};
+use crate::time::seconds;
 use crate::world::World;
+
+/// How long the new nodes of a merge are kept for a node that is blocked.
+const MERGE_WAITS: Duration = seconds(600);
 
 impl Monitor {
     pub(super) fn judge_eviction(
@@ -60,7 +66,18 @@ impl Monitor {
             memory.merged.iter().any(|name| cluster.nodes.get(name).is_some_and(Node::is_cordoned))
                 || memory.merge_cancelled.is_some_and(|at| world.now.since(at) <= RACE)
                 || world.shards.iter().flatten().any(|one| one.offers_replaced_node.get(&at) == Some(&true));
+        let replacement = skipped
+            .and_then(|(empty, _)| slot_of(world, empty))
+            .filter(|slot| memory.replacements.contains(slot.machine.id.as_str()));
         let excuses = [
+            (
+                replacement.is_some_and(|slot| !pools::nodes_of_lower_weight(world, slot).is_empty()),
+                "it was bought for a return to its pool",
+            ),
+            (
+                replacement.is_some() && world.now.since(memory.kept) <= MERGE_WAITS + EMPTY_LIMIT,
+                "it was bought for a merge, and waits for a node whose drain was cancelled",
+            ),
             (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
             (is_merging, "a merge is under way"),
             (was_destination, "it was kept for the pods of a due node, or one of twice its price"),

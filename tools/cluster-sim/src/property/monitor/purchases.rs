@@ -5,6 +5,7 @@ use bigfleet_types::UnixNanos;
 use super::{Monitor, PROCESS_WAS_DOWN, RACE, STALENESS};
 use crate::class::MachineClass;
 use crate::coverage::{self, Excuse};
+use crate::kube::objects::Node;
 use crate::property::scenario::HOPELESS;
 use crate::property::{Rule, Violation, pools};
 use crate::provider::Slot;
@@ -104,7 +105,17 @@ impl Monitor {
         let lacks_slots = is_replacement
             && cluster.nodes.keys().any(|other| cluster.pods_on(other).count() > pod_limit)
             && class.is_some_and(|class| is_first_of(class));
+        // Crashing pods are Ready now and then, and only then does their budget allow an eviction.
+        let has_closed_budget = |(name, node): (&String, &Node)| {
+            node.pod_lifetime.is_some()
+                && self.renewals.may_be_due(name)
+                && cluster.pods_on(name).any(|pod| cluster.disruptions_allowed(pod) == Some(0))
+        };
         let excuses = [
+            (
+                is_replacement && cluster.nodes.iter().any(has_closed_budget),
+                "the budget of a due node's crashing pods has closed again",
+            ),
             (lacks_slots, "the first machines of a type whose pod limit is not declared"),
             (is_first_size, "the first machines of a type that is smaller than declared"),
             (is_first_taint, "the cluster's first tainted machines"),
