@@ -241,7 +241,9 @@ impl ReplacementRequest {
             max_effective_cost: Some(NanoDollars::from_nano(
                 load.demand.limit.nano() / i64::try_from(load.parts.len()).ok()?,
             )),
-            grows_pool: pool.as_deref() != load.pool,
+            // Waiting pods would take a machine beyond the limit, so the pool would keep it.
+            grows_pool: pool.as_deref() != load.pool
+                || load.pool.is_some_and(|own| builder.supply.holds_pods(own)),
             replaces: load.machines.clone(),
             atomic: load.parts.len() > 1,
             purpose: Some(load.describe().into()),

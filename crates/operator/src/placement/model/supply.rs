@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::unit_verdict::Reason;
 use bigfleet_proto::v1alpha1::{MachineComing, NoteKind, PlacementUpdate};
-use bigfleet_types::{Fingerprint, Group, MachineId, Resources, UnixNanos};
+use bigfleet_types::{Fingerprint, Group, MachineId, Resources, UnixNanos, pool};
 use hashbrown::HashMap;
 
 use super::listing::{UnitKey, without_part};
@@ -61,6 +61,8 @@ struct Limit {
 pub(crate) struct Supply {
     verdicts: HashMap<UnitKey, Verdict>,
     limits: HashMap<UnitKey, Limit>,
+    /// The pools whose limit has refused a pod, and until when that is assumed to hold.
+    full_pools: BTreeMap<String, UnixNanos>,
     labels: BTreeMap<String, Vec<String>>,
     /// The label keys that the node report asks for.
     pub(crate) asked: BTreeSet<String>,
@@ -106,6 +108,11 @@ impl Supply {
             if verdict.unserved > 0 {
                 self.limits
                     .insert(key.clone(), Limit { pods: verdict.served, until: now.after(RETRY_AFTER) });
+                // A replacement is refused as too expensive. A pod that still waits asks again within this time.
+                if verdict.note_kind == NoteKind::PoolLimit && verdict.reason == Reason::OutOfCapacity {
+                    let name = pool::name(key.group.as_str());
+                    self.full_pools.extend(name.map(|name| (name.to_owned(), now.after(2 * RETRY_AFTER))));
+                }
             } else if self.limits.get(key).is_some_and(|limit| verdict.served > limit.pods) {
                 self.limits.remove(key);
             }
@@ -136,6 +143,12 @@ impl Supply {
         self.verdict(key).is_some_and(|verdict| verdict.unserved > 0 && verdict.note_kind.is_policy_limit())
     }
 
+    /// Whether a pool's limit holds back a pod. The shard sees that only while the pod is listed for this pool, and
+    /// not while it tries its others.
+    pub(crate) fn holds_pods(&self, pool: &str) -> bool {
+        self.full_pools.contains_key(pool)
+    }
+
     /// How many pods of a unit can be served; `None` when no shortage is known.
     pub(crate) fn limit(&self, key: &UnitKey) -> Option<u64> {
         self.limits.get(key).map(|limit| limit.pods)
@@ -149,6 +162,7 @@ impl Supply {
                 limit.until = now.after(RETRY_AFTER);
             }
         }
+        self.full_pools.retain(|_, until| now < *until);
         let verdicts = &self.verdicts;
         self.limits
             .retain(|key, limit| now < limit.until || verdicts.get(key).is_some_and(|v| v.unserved > 0));
