@@ -234,14 +234,14 @@ impl<'a> Job<'a> {
         !self.is_replacement() || self.is_within_limit(pass, self.cost(pass, class, part))
     }
 
-    /// By how much the operator has overstated what each new machine saves, in nano-dollars an hour. Another cluster may
-    /// have freed the same part of a commitment first.
+    /// By how much the operator has overstated what each new machine saves, in nano-dollars an hour. The price of a replaced
+    /// machine may have fallen, or another cluster may have freed the same part of a commitment first.
     fn overstated_saving(&self, pass: &Pass<'_>) -> i64 {
         let overstated = |(id, assumed): &(MachineId, NanoDollars)| {
             let slot = pass.fleet.ids.find(id.as_str())?;
             let class = pass.fleet.classes.get(pass.fleet.class(slot));
-            class.traits.consumption.as_ref()?;
-            let part = pass.budgets.savings(pass.fleet, pass.demand).of(pass.fleet, slot);
+            let marginal = |_| pass.budgets.savings(pass.fleet, pass.demand).of(pass.fleet, slot);
+            let part = class.traits.consumption.as_ref().map_or(1.0, marginal);
             Some((assumed.nano() - class.price.scaled(part).nano()).max(0))
         };
         self.demand.replaces.iter().filter_map(overstated).fold(0, i64::saturating_add) / self.units()

@@ -2,7 +2,7 @@
 
 use bigfleet_engine::{UnmetReason, Unserved};
 use bigfleet_types::placement::{NodeReport, NodeUse, TypeAllocatable, Unit};
-use bigfleet_types::{MachineState, Operator, WhenUnsatisfiable, keys};
+use bigfleet_types::{MachineId, MachineState, NanoDollars, Operator, WhenUnsatisfiable, keys};
 
 use super::scene::{QUIET, Scene, pods, report, row, slot, slots, units, used, within};
 use crate::dsl::{need, secs, vector, verdict};
@@ -237,6 +237,19 @@ fn a_replacement_comes_last_stays_within_its_cost_and_is_no_shortfall() {
     assert_eq!(scene.want("c", &low, &[pods(1, "cpu=1")]).decide(), ["Provision cheap c"]);
     assert_eq!(scene.unserved("a", &replacement, 0), (1, Some(Unserved::TooExpensive)));
     assert!(scene.last.shortfalls.is_empty() && verdict(&scene.last, "a", &replacement).satisfied);
+}
+
+#[test]
+fn a_replacement_is_not_bought_while_the_replaced_machine_costs_less_than_its_limit_assumes() {
+    let old = |price| slot("old", 8, price).configured("a");
+    let (mut scene, replacement) = (Scene::new(&[slot("new", 8, 0.4), old(0.4)]), row(0, "r"));
+    let mut demand = within(0.5, pods(1, "cpu=6"));
+    demand.replaces = vec![(MachineId::trusted("old"), NanoDollars::from_dollars(1.0).unwrap())];
+    scene.report("a", report(&[("old", used(NodeUse::Busy, 0))]));
+    assert_eq!(scene.apply("a", &replacement, Some(demand)).decide(), QUIET);
+    assert_eq!(scene.unserved("a", &replacement, 0), (1, Some(Unserved::TooExpensive)));
+    scene.set(old(1.0));
+    assert_eq!(scene.decide(), ["Provision new a"]);
 }
 
 #[test]
