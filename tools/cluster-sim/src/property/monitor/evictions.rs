@@ -71,7 +71,7 @@ impl Monitor {
             .filter(|slot| memory.replacements.contains(slot.machine.id.as_str()));
         let excuses = [
             (
-                replacement.is_some_and(|slot| !pools::nodes_of_lower_weight(world, slot).is_empty()),
+                replacement.is_some_and(|slot| pools::nodes_of_lower_weight(world, slot).contains(node)),
                 "it was bought for a return to its pool",
             ),
             (
