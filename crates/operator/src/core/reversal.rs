@@ -13,7 +13,8 @@
 //!   needs a shard with placement, which reports every machine that it drains as Draining;
 //! * long after the drain's deadline.
 //!
-//! A node whose interruption is announced stays cordoned and is drained until that deadline in each of these cases.
+//! A node whose interruption is announced stays cordoned and is drained until that deadline, unless its machine has a new
+//! binding.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
