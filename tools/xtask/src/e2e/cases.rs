@@ -9,6 +9,7 @@ mod fields;
 mod file;
 mod hosts;
 mod play;
+mod savings;
 mod scenarios;
 mod setup;
 mod switch;

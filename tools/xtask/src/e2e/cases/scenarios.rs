@@ -1,5 +1,5 @@
 //! Scenarios that a case file cannot describe: two clusters on one shard, an operator that lacks
-//! permissions, and the switch to `--pod-demand`. They start with a pod controller.
+//! permissions, the switch to `--pod-demand`, and the estimate of `savings`. They start with a pod controller.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +23,9 @@ pub(super) struct Scenario {
     pub(super) run: fn(&Setup<'_>) -> Result<String>,
 }
 
-pub(super) const ALL: [Scenario; 4] = [
+pub(super) const ALL: [Scenario; 6] = [
+    Scenario { name: "savings-another-family", run: super::savings::from_another_family },
+    Scenario { name: "savings-small-nodes", run: super::savings::from_small_nodes },
     Scenario { name: "two-clusters", run: two_clusters },
     Scenario { name: "old-rights", run: old_rights },
     Scenario { name: "switch-to-pod-demand", run: super::switch::run },

@@ -47,7 +47,7 @@ pub(super) struct Testbed {
     pub(super) clusters: Vec<Cluster>,
     /// One for each cluster.
     hosts: Vec<Hosts>,
-    launcher: Launcher,
+    pub(super) launcher: Launcher,
     /// The working directory of the programs.
     pub(super) folder: PathBuf,
     speed: u32,
