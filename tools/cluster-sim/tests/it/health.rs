@@ -152,3 +152,21 @@ fn a_failed_configure_does_not_abandon_the_other_machines_of_its_zone() {
     sim.wait(300);
     sim.expect("running==4 creates==5");
 }
+
+#[test]
+fn deleting_the_working_nodes_of_failed_machines_does_not_count_against_their_zone() {
+    let other = MachineClass {
+        zones: vec!["zone-b".to_owned()],
+        ..MachineClass::new("expensive", 4, "8", "32Gi", 0.5)
+    };
+    let mut sim = Sim::on(&[MachineClass::default(), other]);
+    sim.run(&Workload::deployment("web", 3, "5"), 3);
+    let nodes = sim.world.nodes(0);
+    nodes.iter().for_each(|node| sim.world.fail_machine(node, "the health check timed out"));
+    sim.wait(20);
+    nodes.iter().for_each(|node| sim.kubectl(&format!("delete node {node}")));
+    sim.wait(300);
+    sim.expect("running==3 creates==6");
+    let bought = sim.world.provider_machines().filter(|machine| machine.state == MachineState::Configured);
+    assert_eq!(Vec::from_iter(bought.map(|machine| &*machine.zone)), ["zone-a"; 3]);
+}

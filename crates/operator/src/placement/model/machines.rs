@@ -85,6 +85,8 @@ pub(crate) struct Machine {
     /// Whether its provider would now launch a different host.
     pub(crate) is_outdated: bool,
     pub(crate) notice: Option<HostNotice>,
+    /// Whether its Node was deleted while that was Ready and the machine Failed, as its owner does to clean up.
+    pub(crate) is_cleaned_up: bool,
     /// Whether a Node was seen that registered for this binding.
     had_node: bool,
     configured_at: Option<UnixNanos>,
@@ -322,6 +324,8 @@ impl Machines {
                     || node.is_some_and(|(node, _)| cluster.has_pod_since(node, machine.bound_at)));
             machine.had_node |= node.is_some_and(|(node, _)| node.status.created >= machine.bound_at);
             let before = machine.health;
+            let has_worked = before == Health::Healthy && machine.binding == Binding::Failed;
+            machine.is_cleaned_up = node.is_none() && (has_worked || machine.is_cleaned_up);
             machine.health = match (before, ready, waited) {
                 (Health::Joining, Some((node, _)), None) => {
                     let is_over = |sample: Sample<'_>| {
@@ -412,6 +416,7 @@ fn newly_observed(now: UnixNanos, config: &Config, view: &MachineView<'_>) -> Ma
         was_used: is_old,
         is_outdated: false,
         notice: None,
+        is_cleaned_up: false,
         // Its Node may have been deleted while the operator was down.
         had_node: view.object.node.is_some() && view.node.is_none(),
         configured_at: None,

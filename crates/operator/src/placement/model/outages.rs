@@ -41,7 +41,7 @@ pub(crate) struct Outages {
 fn failed_at(machine: &Machine, cluster: &Cluster, config: &Config) -> Option<UnixNanos> {
     let has_timed_out = |at: UnixNanos| at.since(machine.bound_at) >= config.node_failure_timeout;
     match machine.health {
-        _ if machine.binding == Binding::Draining => None,
+        _ if machine.binding == Binding::Draining || machine.is_cleaned_up => None,
         // The shard avoids an offering whose Configures fail. Blaming the zone would abandon its other joining machines.
         // After a timeout, however, the pod would otherwise wait as long for each other type in that zone.
         Health::NeverJoined(_) if machine.failed_at.is_some_and(|at| !has_timed_out(at)) => None,
