@@ -1,5 +1,5 @@
 expect:
-  reaches: ["the host did not boot", "(gpu, zone-c, pool team) is joining"]
+  reaches: ["the host did not boot", "(g5g.2xlarge-on-demand, zone-c, pool team) is joining"]
 seed: 1799130018
 clusters: 2
 boot_seconds: 45
