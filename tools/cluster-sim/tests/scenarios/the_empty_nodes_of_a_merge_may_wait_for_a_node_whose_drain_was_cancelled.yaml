@@ -24,3 +24,5 @@ steps:
   - wait: 30
   - manifest: [0, {kind: ResourceQuota, apiVersion: v1, metadata: {name: strict}, spec: {hard: {requests.example.com/licence: "1"}}}]
   - kubectl: [0, "delete deployment peak"]
+  - wait: 600
+  - kubectl: [0, "delete resourcequota strict"]
