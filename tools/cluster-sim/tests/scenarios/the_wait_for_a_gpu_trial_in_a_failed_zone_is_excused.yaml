@@ -2,7 +2,7 @@ expect:
   reaches: ["two GPU types were tried there"]
 seed: 1798820045
 clusters: 3
-boot_seconds: 10
+boot_seconds: 90
 pod_demand: false
 steering: true
 fleet:
