@@ -333,7 +333,9 @@ fn a_type_whose_node_had_too_little_memory_for_the_daemon_sets_is_not_bought_aga
         MachineClass::new("small", 3, "2", "2Gi", 0.05),
     ]);
     sim.apply(&Workload::daemon_set("agent", "100m").request("memory", "256Mi"));
-    sim.apply(&Workload::deployment("web", 1, "1"));
-    sim.wait(4 * 3600);
-    sim.expect("creates==2 running==1 cents==5 daemons==1");
+    sim.run(&Workload::deployment("web", 1, "1500m"), 1);
+    sim.wait(600);
+    sim.kubectl("scale deployment web --replicas=2");
+    sim.wait(3600);
+    sim.expect("creates==2 running==2 cents==6");
 }
