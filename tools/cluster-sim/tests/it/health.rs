@@ -15,6 +15,15 @@ fn full_nodes(count: u32) -> (Sim, Vec<String>) {
     (sim, nodes)
 }
 
+/// Machines cost more in zone-b than in zone-a.
+fn two_zones() -> Vec<MachineClass> {
+    let other = MachineClass {
+        zones: vec!["zone-b".to_owned()],
+        ..MachineClass::new("expensive", 4, "8", "32Gi", 0.5)
+    };
+    vec![MachineClass::default(), other]
+}
+
 fn drains(sim: &Sim) -> usize {
     sim.count(|event| matches!(event, Event::Called { call: Call::Drain, .. }))
 }
@@ -137,11 +146,7 @@ fn nodes_left_behind_by_scale_down_are_not_a_mass_failure() {
 
 #[test]
 fn a_failed_configure_does_not_abandon_the_other_machines_of_its_zone() {
-    let other = MachineClass {
-        zones: vec!["zone-b".to_owned()],
-        ..MachineClass::new("expensive", 4, "8", "32Gi", 0.5)
-    };
-    let (fleet, boot_time) = (vec![MachineClass::default(), other], Duration::from_secs(90));
+    let (fleet, boot_time) = (two_zones(), Duration::from_secs(90));
     let mut sim = Sim::with(Settings { fleet, boot_time, ..Settings::default() });
     sim.apply(&Workload::deployment("web", 3, "5"));
     sim.wait(20);
@@ -155,11 +160,7 @@ fn a_failed_configure_does_not_abandon_the_other_machines_of_its_zone() {
 
 #[test]
 fn deleting_the_working_nodes_of_failed_machines_does_not_count_against_their_zone() {
-    let other = MachineClass {
-        zones: vec!["zone-b".to_owned()],
-        ..MachineClass::new("expensive", 4, "8", "32Gi", 0.5)
-    };
-    let mut sim = Sim::on(&[MachineClass::default(), other]);
+    let mut sim = Sim::on(&two_zones());
     sim.run(&Workload::deployment("web", 3, "5"), 3);
     let nodes = sim.world.nodes(0);
     nodes.iter().for_each(|node| sim.world.fail_machine(node, "the health check timed out"));
