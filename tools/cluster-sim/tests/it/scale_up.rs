@@ -337,5 +337,5 @@ fn a_type_whose_node_had_too_little_memory_for_the_daemon_sets_is_not_bought_aga
     sim.wait(600);
     sim.kubectl("scale deployment web --replicas=2");
     sim.wait(3600);
-    sim.expect("creates==2 running==2 cents==6");
+    sim.expect("creates==2 running==2 cents==6 daemons==1");
 }
