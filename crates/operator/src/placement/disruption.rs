@@ -35,3 +35,4 @@ mod rounds;
 mod shutdown;
 mod split;
 mod successors;
+mod too_small;

@@ -213,7 +213,7 @@ impl Placement {
         }
         let (pools, cluster, machines) = (&self.pools, &self.cluster, &self.machines);
         let changed = if tick || checks_all {
-            self.due.update(now, pools, cluster, machines)
+            self.due.update(now, &self.config, pools, cluster, machines)
         } else {
             let noticed = machines.changed.iter().filter_map(|id| machines.all.get(id));
             let settled = settled.iter().filter_map(|id| machines.all.get(id));

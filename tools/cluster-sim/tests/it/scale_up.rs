@@ -325,17 +325,38 @@ fn a_pod_without_a_memory_request_gets_a_machine_that_holds_the_daemon_sets() {
     sim.expect("joins==1 cents==5 daemons==1");
 }
 
-#[test]
-fn a_type_whose_node_had_too_little_memory_for_the_daemon_sets_is_not_bought_again() {
+/// The cheapest type reserves most of its memory, which only its first node shows.
+fn with_a_type_that_reserves_memory() -> Sim {
     let reserved = [("memory".to_owned(), "400Mi".to_owned())].into();
-    let mut sim = Sim::on(&[
+    Sim::on(&[
         MachineClass { reserved, ..MachineClass::new("nano", 3, "2", "512Mi", 0.01) },
         MachineClass::new("small", 3, "2", "2Gi", 0.05),
-    ]);
+    ])
+}
+
+#[test]
+fn a_new_node_that_is_too_small_for_its_daemon_sets_is_replaced_and_its_type_is_not_bought_again() {
+    let mut sim = with_a_type_that_reserves_memory();
     sim.apply(&Workload::daemon_set("agent", "100m").request("memory", "256Mi"));
-    sim.run(&Workload::deployment("web", 1, "1500m"), 1);
-    sim.wait(600);
+    sim.apply(&Workload::deployment("web", 1, "1500m"));
+    sim.wait(3600);
+    sim.expect("creates==2 running==1 cents==5 daemons==1");
+    let says_why = |event: &Event| {
+        matches!(event, Event::Told { reason: "BigFleetNodeTooSmall", message, .. }
+            if message.contains("request memory 256Mi, and only 112Mi is allocatable"))
+    };
+    assert_eq!(sim.count(says_why), 1);
     sim.kubectl("scale deployment web --replicas=2");
     sim.wait(3600);
-    sim.expect("creates==2 running==2 cents==6 daemons==1");
+    sim.expect("creates==3 running==2 cents==10 daemons==2");
+}
+
+#[test]
+fn a_later_daemon_set_that_is_too_large_replaces_no_node() {
+    let mut sim = with_a_type_that_reserves_memory();
+    sim.run(&Workload::deployment("web", 1, "1500m"), 1);
+    sim.wait(900);
+    sim.apply(&Workload::daemon_set("agent", "100m").request("memory", "256Mi"));
+    sim.wait(3600);
+    sim.expect("creates==1 running==1 cents==1 daemons==0");
 }

@@ -6,10 +6,12 @@ use std::sync::Arc;
 use bigfleet_types::{HostNotice, UnixNanos};
 
 use super::protection::{self, is_requested};
+use super::too_small::{self, Shortage};
 use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
 use crate::node_labels::{is_control_plane, node_pool};
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
+use crate::placement::model::io::Config;
 use crate::placement::model::machines::{Health, Machine, Machines};
 use crate::placement::model::outages::is_mass;
 use crate::placement::model::pools::Pools;
@@ -27,6 +29,8 @@ pub(crate) struct Due {
     overdue: BTreeSet<Arc<str>>,
     /// The nodes that only their platform may remove, each with the reason. No grace period ends that.
     left_alone: ByNode<&'static str>,
+    /// The nodes that cannot hold their DaemonSets. They are drifted even if drift is off.
+    pub(super) too_small: ByNode<Shortage>,
     /// Whether so many nodes are unhealthy or unready that the cause is probably not in the machines.
     pub(super) is_mass_failure: bool,
 }
@@ -92,10 +96,12 @@ impl Due {
     pub(crate) fn update(
         &mut self,
         now: UnixNanos,
+        config: &Config,
         pools: &Pools,
         cluster: &Cluster,
         machines: &Machines,
     ) -> Vec<Arc<str>> {
+        self.too_small = too_small::find(cluster, machines, config.node_failure_timeout);
         let mut changed = self.update_some(now, pools, cluster, machines.all.values());
         let is_gone = |node: &Arc<str>| machines.of_node(node).is_none() || cluster.node(node).is_none();
         changed.extend(self.nodes.extract_if(.., |node, _| is_gone(node)).map(|(node, _)| node));
@@ -187,7 +193,7 @@ impl Due {
             Some(Reason::Unhealthy)
         } else if is_requested(object) {
             Some(Reason::Requested)
-        } else if policy.drift && is_drifted() {
+        } else if self.too_small.contains_key(&node.name) || (policy.drift && is_drifted()) {
             Some(Reason::Drifted)
         } else if machine.notice == Some(HostNotice::Expiring) {
             Some(Reason::Expired)

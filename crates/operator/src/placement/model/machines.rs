@@ -13,7 +13,7 @@ use hashbrown::HashMap;
 
 use self::starting::Starting;
 use super::adjustments::{Adjustment, Adjustments};
-use super::cluster::Cluster;
+use super::cluster::{Cluster, NodeState};
 use super::instance_types::{InstanceTypes, Sample, facts_key};
 use super::io::Config;
 use super::matching::print_taint;
@@ -111,6 +111,11 @@ impl Machine {
     /// Whether it is joining, or this process saw it join less than `time` ago.
     pub(crate) fn is_newer_than(&self, now: UnixNanos, time: Duration) -> bool {
         self.health == Health::Joining || self.joined_at.is_some_and(|at| now.since(at) < time)
+    }
+
+    /// Whether a Node registered for this binding, unlike one that was taken over or is left from an earlier binding.
+    pub(crate) fn has_own_node(&self, node: &NodeState) -> bool {
+        node.status.created >= self.bound_at
     }
 
     /// Its declared hourly price, or `None` until the shard has sent it.
@@ -322,7 +327,7 @@ impl Machines {
             let is_lost = machine.binding == Binding::Configured
                 && ((machine.had_node && node.is_none())
                     || node.is_some_and(|(node, _)| cluster.has_pod_since(node, machine.bound_at)));
-            machine.had_node |= node.is_some_and(|(node, _)| node.status.created >= machine.bound_at);
+            machine.had_node |= node.is_some_and(|(node, _)| machine.has_own_node(node));
             let before = machine.health;
             let has_worked = before == Health::Healthy && machine.binding == Binding::Failed;
             machine.is_cleaned_up = node.is_none() && (has_worked || machine.is_cleaned_up);

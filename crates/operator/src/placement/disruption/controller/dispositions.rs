@@ -39,6 +39,12 @@ fn overridden_protection(context: DisruptionContext<'_>, name: &Arc<str>) -> Opt
     Some(Command::Warn { node: name.clone(), reason: "BigFleetGracePeriodEnded", message })
 }
 
+/// The Warning for a node that is drifted because of its size.
+fn too_small(context: DisruptionContext<'_>, name: &Arc<str>) -> Option<Command> {
+    let message = format!("the node is replaced because {}", context.due.too_small.get(name)?);
+    Some(Command::Warn { node: name.clone(), reason: "BigFleetNodeTooSmall", message })
+}
+
 impl DisruptionController {
     /// Computes and records the disposition of a machine. `None` if it is joining or unknown.
     pub(crate) fn classify(&mut self, context: DisruptionContext<'_>, id: &MachineId) -> Option<Classified> {
@@ -170,6 +176,7 @@ impl DisruptionController {
                     *self.started.entry(cause.reason).or_default() += 1;
                     self.backlog.record_start(context.now, cause.reason);
                     self.commands.extend(overridden_protection(context, &node));
+                    self.commands.extend(too_small(context, &node));
                     self.lifecycle.begin(context, &node, id.clone(), cause);
                 }
                 if let Some(evacuation) = self.lifecycle.offers.disruptions.evacuation_mut(&node) {
