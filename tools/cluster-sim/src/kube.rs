@@ -40,6 +40,7 @@ pub(crate) use self::budgets::EvictionRefused;
 pub(crate) use self::nodes::{CLOCK_BEHIND, REPORTS_NOT_READY};
 use self::objects::{Node, Pod};
 pub(crate) use self::pods::CRASHES;
+pub(crate) use self::workloads::daemon_node;
 use crate::history::Event;
 use crate::time::{Rng, START, Timers, api_time, earliest};
 

@@ -6,7 +6,7 @@ mod status;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_types::{Group, Resources, keys};
+use bigfleet_types::{Group, ResourceName, Resources, keys};
 
 pub(super) use self::membership::{Membership, complete_bootstrap};
 pub(super) use self::status::Statuses;
@@ -61,10 +61,13 @@ pub(super) fn list_minimum(
         let group = &Group::new("minimum");
         let purpose =
             Purpose { group, same: None, priority: 0, penalties: Penalties::NONE, wants_accelerator: true };
-        let outcome = match builder.in_pool(pool).row(&[], purpose) {
+        let builder = builder.in_pool(pool);
+        let outcome = match builder.for_empty_node().and_then(|conditions| builder.row(&conditions, purpose))
+        {
             Ok((mut row, _)) => {
                 row.never_preempts = true;
-                let key = Arc::new(row.unit(&Resources::EMPTY, 1));
+                // The shard compares the DaemonSets' CPU with a machine's only for a unit that requests some.
+                let key = Arc::new(row.unit(&Resources::from_amounts([(ResourceName::new("cpu"), 1)]), 1));
                 let row = (0..*count).fold(0, |_, _| orders.order(Buyer::Minimum, &row, &key, 0));
                 Outcome::Listed { key, row, position: 0, short: true }
             }

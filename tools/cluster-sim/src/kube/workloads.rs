@@ -190,7 +190,7 @@ fn daemon_pod(set: &DaemonSet, node: &Node) -> Option<v1::Pod> {
 }
 
 /// The node that a DaemonSet pod was created for.
-fn daemon_node(pod: &Pod) -> Option<&str> {
+pub(crate) fn daemon_node(pod: &Pod) -> Option<&str> {
     let affinity = pod.spec().affinity.as_ref()?.node_affinity.as_ref()?;
     let term =
         affinity.required_during_scheduling_ignored_during_execution.as_ref()?.node_selector_terms.first()?;

@@ -246,6 +246,7 @@ impl Monitor {
 
     fn look(&mut self, world: &World, at: usize) -> Result<(), Violation> {
         self.renewals.apply_pools(world, at);
+        self.renewals.apply_sizes(&world.sites[at].cluster, world.now);
         let (now, cluster, memory) = (world.now, &world.sites[at].cluster, &mut self.clusters[at]);
         // The pods of a node with a deadline are demand before they are evicted.
         let forced = self.preempted.values().chain(&self.renewals.interrupted);

@@ -8,8 +8,8 @@ use super::pools::Pool;
 use super::scenario::{Scenario, Step};
 use super::{Rule, Violation};
 use crate::history::{Call, Event};
-use crate::kube::Cluster;
 use crate::kube::objects::Pod;
+use crate::kube::{Cluster, daemon_node};
 use crate::provider::Slot;
 use crate::time::{Rng, seconds};
 use crate::world::{Process, World};
@@ -102,6 +102,19 @@ impl Renewals {
             let deadline = self.maybe_due.get(node).zip(pool.termination_grace());
             if deadline.is_some_and(|(since, grace)| since.after(grace) <= world.now) {
                 self.overdue.insert(node.to_owned());
+            }
+        }
+    }
+
+    /// Finds the nodes on which a DaemonSet's pod would not fit even without workload pods.
+    pub(super) fn apply_sizes(&mut self, cluster: &Cluster, now: UnixNanos) {
+        let is_daemon = |pod: &&Pod| pod.is_owned_by("DaemonSet");
+        for pod in cluster.pods.values().filter(|pod| pod.unschedulable_since.is_some()).filter(is_daemon) {
+            let Some(node) = daemon_node(pod).and_then(|name| cluster.nodes.get(name)) else { continue };
+            let mut free = node.allocatable.clone();
+            cluster.pods_on(node.name()).filter(is_daemon).for_each(|other| free.subtract(&other.requests));
+            if !free.holds(&pod.requests) {
+                self.mark(node.name(), now);
             }
         }
     }

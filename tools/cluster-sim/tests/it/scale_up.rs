@@ -360,3 +360,28 @@ fn a_later_daemon_set_that_is_too_large_replaces_no_node() {
     sim.wait(3600);
     sim.expect("creates==1 running==1 cents==1 daemons==0");
 }
+
+fn with_a_type_that_has_less_cpu_than_the_daemon_set() -> Sim {
+    let mut sim = Sim::on(&[
+        MachineClass::new("medium", 9, "1", "4Gi", 0.01),
+        MachineClass::new("large", 9, "2", "8Gi", 0.05),
+    ]);
+    sim.apply(&Workload::daemon_set("agent", "1500m"));
+    sim
+}
+
+#[test]
+fn the_minimum_of_a_pool_gets_machines_that_hold_the_daemon_sets() {
+    let mut sim = with_a_type_that_has_less_cpu_than_the_daemon_set();
+    sim.pool("main", "minNodes: 2");
+    sim.wait(3600);
+    sim.expect("creates==2 cents==10 daemons==2");
+}
+
+#[test]
+fn a_node_that_is_too_small_is_not_replaced_by_its_own_type() {
+    let mut sim = with_a_type_that_has_less_cpu_than_the_daemon_set();
+    sim.apply(&Workload::deployment("web", 1, "0"));
+    sim.wait(4 * 3600);
+    sim.expect("creates<=2 running==1 cents==5 daemons==1");
+}

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use bigfleet_types::{HostNotice, UnixNanos};
 
 use super::protection::{self, is_requested};
-use super::too_small::{self, Shortage};
+use super::too_small;
 use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
 use crate::node_labels::{is_control_plane, node_pool};
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
+use crate::placement::model::daemon_sets::Shortage;
 use crate::placement::model::io::Config;
 use crate::placement::model::machines::{Health, Machine, Machines};
 use crate::placement::model::outages::is_mass;

@@ -3,34 +3,13 @@
 //! Only the first node of a type shows how much of it is allocatable, and the scheduler may give that node workload pods
 //! anyway. No priority helps a DaemonSet's pod that would not fit on the empty node.
 
-use std::fmt;
 use std::time::Duration;
 
 use bigfleet_types::Resources;
 
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
+use crate::placement::model::daemon_sets::Shortage;
 use crate::placement::model::machines::Machines;
-use crate::placement::model::templates::PODS;
-
-/// Devices are left out, because they become allocatable only once their plugin runs.
-const RESOURCES: [&str; 3] = ["cpu", "memory", PODS];
-
-/// A resource of which a node's DaemonSet and static pods request more than is allocatable.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Shortage {
-    resource: &'static str,
-    requested: i64,
-    allocatable: i64,
-}
-
-impl fmt::Display for Shortage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { resource, requested, allocatable } = *self;
-        let [requested, allocatable] =
-            [requested, allocatable].map(|amount| Resources::quantity(resource, amount));
-        write!(f, "its DaemonSets request {resource} {requested}, and only {allocatable} is allocatable")
-    }
-}
 
 /// Only pods that were created within `new_for` of their node count, and no node that was taken over. A DaemonSet that
 /// is added or mistyped later must not replace the nodes of a running cluster.
@@ -61,10 +40,5 @@ fn shortage(cluster: &Cluster, node: &NodeState, waiting: &[&PodState]) -> Optio
     };
     let pods = cluster.pods_on(node).filter(stays).chain(waiting.iter().copied());
     let total = pods.fold(Resources::EMPTY, |sum, pod| sum.add(&pod.template.size));
-    let amounts = RESOURCES.map(|resource| Shortage {
-        resource,
-        requested: total.get(resource),
-        allocatable: node.status.allocatable.get(resource),
-    });
-    amounts.into_iter().find(|one| one.requested > one.allocatable)
+    Shortage::of(&total, &node.status.allocatable)
 }

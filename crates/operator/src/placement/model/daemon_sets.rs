@@ -1,6 +1,7 @@
 //! The DaemonSets, and what their pods really request. A LimitRange or a webhook can add to the template.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use bigfleet_types::{Resources, UnixNanos};
@@ -11,7 +12,7 @@ use super::matching;
 use super::namespace_limits::NamespaceLimits;
 use super::objects::{Pod, PodSpec};
 use super::quantities::parse;
-use super::templates::with_slot;
+use super::templates::{PODS, with_slot};
 use crate::io::{Node, Uid};
 
 /// The newest pod of a DaemonSet.
@@ -31,6 +32,36 @@ pub(crate) struct Raised {
     template: BTreeMap<String, String>,
     pod: BTreeMap<String, String>,
     confirmed: Confirmed,
+}
+
+/// A resource of which a node's DaemonSet and static pods request more than is allocatable.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Shortage {
+    resource: &'static str,
+    requested: i64,
+    allocatable: i64,
+}
+
+impl Shortage {
+    /// Devices are left out, because they become allocatable only once their plugin runs. A node without allocatable
+    /// pod slots has not reported its size.
+    pub(crate) fn of(requested: &Resources, allocatable: &Resources) -> Option<Self> {
+        let amounts = ["cpu", "memory", PODS].map(|resource| Self {
+            resource,
+            requested: requested.get(resource),
+            allocatable: allocatable.get(resource),
+        });
+        amounts.into_iter().find(|one| one.requested > one.allocatable).filter(|_| allocatable.get(PODS) > 0)
+    }
+}
+
+impl fmt::Display for Shortage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { resource, requested, allocatable } = *self;
+        let [requested, allocatable] =
+            [requested, allocatable].map(|amount| Resources::quantity(resource, amount));
+        write!(f, "its DaemonSets request {resource} {requested}, and only {allocatable} is allocatable")
+    }
 }
 
 /// By uid.

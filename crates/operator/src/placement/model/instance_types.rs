@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, INDEXED, NodeState, PodState};
 use super::confirmed::Confirmed;
+use super::daemon_sets::Shortage;
 use super::device_objects::Device;
 use super::matching::{self, Taint};
 use super::objects::{Labels, PodSpec};
@@ -77,6 +78,9 @@ pub(crate) struct Facts {
     /// Since when the type has had no healthy node.
     #[serde(skip)]
     absent_since: Option<UnixNanos>,
+    /// Whether its DaemonSet and static pods would not fit on an empty node, as of [`InstanceTypes::check_sizes`].
+    #[serde(skip)]
+    pub(crate) is_too_small: bool,
     confirmed_unix_nanos: Confirmed,
     #[serde(with = "shared_devices", skip_serializing_if = "Vec::is_empty")]
     pub(crate) devices: Vec<Arc<Device>>,
@@ -326,6 +330,18 @@ impl InstanceTypes {
         }
         self.types.retain(|_, facts| !facts.confirmed_unix_nanos.is_expired(now));
         self.zones.expire(now);
+    }
+
+    /// Finds the types that cannot hold their DaemonSets. The shard misses those for pods that do not request the
+    /// resource, so it would replace such a node with another of its type.
+    pub(crate) fn check_sizes(&mut self, cluster: &Cluster) {
+        for facts in self.types.values_mut() {
+            let node = facts.sample_node();
+            let sets = cluster.daemon_sets.requests(|set| matching::allows(set, &node));
+            let requested = sets.add(&parse(&facts.static_pods).unwrap_or_default());
+            let allocatable = parse(&facts.allocatable).unwrap_or_default();
+            facts.is_too_small = Shortage::of(&requested, &allocatable).is_some();
+        }
     }
 
     /// For a shard without conditional overhead: the `DaemonSet` requests on any new node with these labels. A `DaemonSet` that

@@ -399,6 +399,7 @@ impl Machines {
         }
         let present = BTreeSet::from_iter(of_type.values().filter_map(|machine| machine.facts_key(pools)));
         types.expire(now, |key| present.contains(key));
+        types.check_sizes(cluster);
     }
 }
 

@@ -282,7 +282,7 @@ fn constraints(profile: &Profile) -> String {
         match requirement.operator {
             Operator::In => Some(format!("{key} in ({values})")),
             Operator::NotIn if matches!(&**key, keys::INSTANCE_TYPE | keys::PROVIDER_TYPE) => Some(format!(
-                "a type other than {values} (excluded by the pod, or by their nodes' taints, labels, devices, attach limits or DaemonSet ports)"
+                "a type other than {values} (excluded by the pod, or by their nodes' taints, labels, devices, attach limits or DaemonSets)"
             )),
             Operator::NotIn => Some(format!("{key} notin ({values})")),
             Operator::Exists if &**key == keys::INSTANCE_TYPE => None,

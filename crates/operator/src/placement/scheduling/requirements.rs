@@ -207,7 +207,7 @@ impl<'a> RequirementBuilder<'a> {
             let rejects = |facts: &Facts| {
                 let is_own = facts.label(keys::POOL) == pool;
                 (is_own && facts.label(keys::NODE_CLASS).is_none() && repels(facts))
-                    || (is_own && facts.has_port_conflict(self.cluster, spec))
+                    || (is_own && (facts.is_too_small || facts.has_port_conflict(self.cluster, spec)))
                     || !facts.attaches(&attachments)
                     || search.devices.rejects(&self.cluster.devices, facts)
             };
@@ -223,6 +223,12 @@ impl<'a> RequirementBuilder<'a> {
             }
         }
         if alternatives.is_empty() { Err(problem) } else { Ok(alternatives) }
+    }
+
+    /// The conditions for a machine that only has to hold its DaemonSets.
+    pub(crate) fn for_empty_node(&self) -> Result<Conditions, String> {
+        let pool = self.pool.map(|pool| &*pool.spec.name);
+        self.by_provider_labels(&[], &|facts| facts.is_too_small && facts.label(keys::POOL) == pool)
     }
 
     /// The ways in which machines can meet conditions on their nodes. `rejects` selects the types to exclude.

@@ -41,7 +41,7 @@ fn overridden_protection(context: DisruptionContext<'_>, name: &Arc<str>) -> Opt
 
 /// The Warning for a node that is drifted because of its size.
 fn too_small(context: DisruptionContext<'_>, name: &Arc<str>) -> Option<Command> {
-    let message = format!("the node is replaced because {}", context.due.too_small.get(name)?);
+    let message = format!("the node is too small: {}", context.due.too_small.get(name)?);
     Some(Command::Warn { node: name.clone(), reason: "BigFleetNodeTooSmall", message })
 }
 
