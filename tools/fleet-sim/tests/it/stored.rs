@@ -61,6 +61,9 @@ fn a_misspelt_step_is_refused() {
 }
 
 stored! {
+    a_deposed_leader_does_not_end_the_refusal_of_a_new_one: ["lost disks", "leader changes"],
+    a_recovered_shard_still_claims_a_cluster_whose_operator_it_doubts:
+        ["lost disks", "moves", "duplicate clusters"],
     a_restore_keeps_a_finished_move: ["restores", "moves"],
     a_shard_that_lost_its_disk_does_not_take_back_a_cluster_that_it_gave_up: ["moves", "lost disks"],
     a_new_leader_does_not_end_a_move_on_a_report_that_lacks_an_unwritten_record: ["moves", "leader changes"],

@@ -67,10 +67,13 @@ impl CoordinatorHandler<'_> {
             }
             // An older leader would never accept this process again, so stopping would be permanent.
             let is_binding = answer.want_full && answer.coordinator_term >= term;
-            let state = &self.ownership.state;
-            if is_binding && !state.extension.was_refused && !state.extension.recovering {
+            let state = &mut self.ownership.state;
+            let is_first = !state.extension.was_refused && !state.extension.recovering;
+            if is_binding && (is_first || answer.coordinator_term > term) {
                 let before = state.clone();
-                self.ownership.state.extension.was_refused = true;
+                state.extension.was_refused |= is_first;
+                // The leader that this one has deposed may still answer, and must not end the refusal.
+                state.coordinator_term = answer.coordinator_term;
                 OwnershipHandler!(self).on_state_edited(now, &before);
             }
             return is_binding.then_some(answer.raise_epoch_above).or(self.ctx.superseded);

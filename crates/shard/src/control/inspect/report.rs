@@ -53,10 +53,8 @@ impl CoordinatorReporter<'_> {
         );
         let has_shortfalls = SummaryView!(self).has_shortfalls();
         let connected = self.sessions.clusters().map(|(cluster, _)| cluster);
-        // The coordinator takes a session as proof that this is the real process.
         let is_provisional = self.ownership.durable.1.extension.provisional_until.is_some();
-        let is_doubtful = |cluster| is_provisional && self.ownership.evidence.doubts(cluster);
-        let served = connected.filter(|cluster| self.ownership.serves(cluster) && !is_doubtful(*cluster));
+        let served = connected.filter(|cluster| self.ownership.serves(cluster) && !self.is_doubtful(cluster));
         let clusters: Vec<String> = served.take(MAX_CLUSTER_IDS).map(ToString::to_string).collect();
         let of_clusters = self.clusters_report();
 
@@ -108,10 +106,20 @@ impl CoordinatorReporter<'_> {
         report
     }
 
+    /// Whether a cluster's session must not be reported. The coordinator takes one as proof that this is the real process.
+    fn is_doubtful(&self, cluster: &ClusterId) -> bool {
+        self.ownership.durable.1.extension.provisional_until.is_some()
+            && self.ownership.evidence.doubts(cluster)
+    }
+
     /// The fields that say which clusters the shard holds, apart from the connected ones.
     fn clusters_report(&self) -> ShardReport {
         let ownership = &*self.ownership;
-        let is_silent = |id: &&String| self.sessions.of(&ClusterId::trusted(id.as_str())).is_none();
+        // A cluster that is in no list could be given to another shard before this one has released it.
+        let is_silent = |id: &&String| {
+            let cluster = ClusterId::trusted(id.as_str());
+            self.sessions.of(&cluster).is_none() || self.is_doubtful(&cluster)
+        };
         let adopted = ownership.durable.1.extension.moves.keys().filter(|id| {
             ownership.has_adopted(&ClusterId::trusted(id.as_str())) && !ownership.state.clusters.contains(*id)
         });
