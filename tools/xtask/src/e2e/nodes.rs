@@ -105,7 +105,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if let Some(script) = &options.script {
         let link = run.folder().join("script");
         std::os::unix::fs::symlink(std::path::absolute(script)?, &link)?;
-        workspace::run(Command::new(link).arg("build").arg(run.folder().join("programs")))
+        workspace::run(workspace::build_command(link).arg("build").arg(run.folder().join("programs")))
             .with_context(|| format!("--script {}", script.display()))?;
     }
     let result = play_all(&scenes, &run, options);
