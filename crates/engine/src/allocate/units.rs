@@ -20,6 +20,9 @@ pub(super) fn finish<'a>(
         let state = &mut cluster_states[cluster.at()];
         for member in more {
             state.lose(member.claim.replace(Step::of(handle, Round::Second)));
+            // Later steps saw the machine as available. If the row's step takes it in the next pass, the claim stays the
+            // same, and nothing else would invalidate them.
+            state.changes.removed(member.class);
             state.row_states[handle as usize].held[Round::Second as usize] += 1;
             pass.claims.set(member.slot, Claim::of(outcome.request.ix));
         }

@@ -51,6 +51,13 @@ fn a_gang_sees_its_own_machine_that_a_later_row_claims() {
     sequence::run(include_bytes!("../../../decide/tests/corpus/sequence/own-behind"));
 }
 
+/// A row with units gets a machine at the end of one decision, and in its own step in the next. Later steps then no longer
+/// see that machine, although its claim is the same.
+#[test]
+fn a_gang_stops_counting_a_machine_that_an_earlier_row_now_takes_in_its_step() {
+    sequence::run(include_bytes!("../../../decide/tests/corpus/sequence/absorbed"));
+}
+
 /// A row that was left its second choice by a higher row gets its first choice back when that row goes.
 #[test]
 fn a_row_that_passed_a_taken_machine_comes_back_to_it() {
