@@ -13,7 +13,7 @@ use crate::pass::Pass;
 use crate::state::{AcquisitionRequest, ClusterState};
 
 /// The fleet-wide order of steps: precedence, round, arrival, cluster rank, position within the cluster.
-type Time = (Precedence, Round, UnixNanos, u32, u32);
+pub(super) type Time = (Precedence, Round, UnixNanos, u32, u32);
 
 /// The fleet-wide position of a step.
 pub(super) fn time(pass: &Pass<'_>, state: &ClusterState, row: &Row, step: Step) -> Time {
@@ -25,15 +25,22 @@ pub(super) fn time(pass: &Pass<'_>, state: &ClusterState, row: &Row, step: Step)
 /// In a cluster with a priority above its ceiling, the rows at or above the ceiling share one place: after the other
 /// clusters' rows of that priority. Their positions then keep the order within the cluster.
 fn at_ceiling(pass: &Pass<'_>, state: &ClusterState, row: &Row) -> Option<(Precedence, Round, UnixNanos)> {
-    let ceiling = pass.budgets.rules(row.cluster)?.max_priority?;
-    let first = pass.demand.row(state.row_states[state.steps.first()?.row()? as usize].ix)?;
+    let (ceiling, arrival) = exceeded_ceiling(pass, state, row.cluster)?;
     let (is_replacement, Reverse(priority), ..) = row.precedence;
     let lowest = Reverse(PenaltyBucket::ZERO);
-    (!is_replacement && priority >= ceiling && first.need.profile.priority() > ceiling).then_some((
-        (false, Reverse(ceiling), lowest, lowest),
-        Round::Second,
-        first.arrival,
-    ))
+    let precedence = (false, Reverse(ceiling), lowest, lowest);
+    (!is_replacement && priority >= ceiling).then_some((precedence, Round::Second, arrival))
+}
+
+/// The ceiling of a cluster and the arrival of its first row, if that row's priority is above the ceiling.
+pub(super) fn exceeded_ceiling(
+    pass: &Pass<'_>,
+    state: &ClusterState,
+    cluster: ClusterIx,
+) -> Option<(i32, UnixNanos)> {
+    let ceiling = pass.budgets.rules(cluster)?.max_priority?;
+    let first = pass.demand.row(state.row_states[state.steps.first()?.row()? as usize].ix)?;
+    (first.need.profile.priority() > ceiling).then_some((ceiling, first.arrival))
 }
 
 /// One piece of deferred work.

@@ -129,7 +129,7 @@ fn allocate<'a>(
     reservations.release_all(pass, packer);
     pass.count_examined(candidates.examined);
     units::finish(pass, packer, cluster_states, &mut allocation);
-    satisfied_gangs.refresh_candidates(pass, &mut allocation);
+    satisfied_gangs.refresh_candidates(pass, cluster_states, &mut allocation);
     if cfg!(debug_assertions) {
         checks::check(pass, &allocation.outcomes);
     }

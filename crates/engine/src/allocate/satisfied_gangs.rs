@@ -14,16 +14,16 @@ use smallvec::SmallVec;
 
 use super::gang::{self, Choice, Offers};
 use super::outcome::{Allocation, Outcome};
+use super::priority_queue::{Time, exceeded_ceiling, time};
 use crate::base::bits::has;
 use crate::base::hash::{KeyedMap, KeyedSet, Map, Set};
-use crate::base::index::{
-    AttributionIx, ClassIx, ClusterIx, KeyIx, ProfileIx, RowIx, SharedListIx, Slot, ValueIx,
-};
-use crate::demand::{Precedence, Row, compare_neighbours};
+use crate::base::index::{AttributionIx, ClassIx, ClusterIx, KeyIx, ProfileIx, SharedListIx, Slot, ValueIx};
+use crate::demand::{Precedence, Row};
 use crate::model::resource_vector::ResourceVector;
-use crate::model::step::{Round, RowHandle};
+use crate::model::step::{Round, RowHandle, Step};
 use crate::model::symbols::Symbols;
 use crate::pass::{BestDomains, Coverage, Domain, DomainCapacityIndex, GangShape, Pass};
+use crate::state::ClusterState;
 
 /// The properties that make gangs see the same free capacity.
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -68,8 +68,6 @@ struct GangGroup {
 #[derive(Debug)]
 struct SatisfiedGang {
     group_key: Arc<GroupKey>,
-    ix: RowIx,
-    arrival: UnixNanos,
     domain: ValueIx,
     /// The domains where it has credit, with their coverage including free capacity.
     own: SmallVec<[Coverage; 6]>,
@@ -77,8 +75,12 @@ struct SatisfiedGang {
     credit: Box<[ResourceVector]>,
 }
 
-/// An acquired machine, and the properties of its row that determine when it was acquired.
-type Acquired = (Slot, ClusterIx, AttributionIx, UnixNanos, bool);
+/// An acquired machine, and the properties of its row that determine when it was acquired. The precedence and the arrival
+/// are those of the row's [`Time`], because a cost limit or a ceiling moves a row without changing its key.
+type Acquired = (Slot, ClusterIx, AttributionIx, Precedence, UnixNanos, bool);
+
+/// The time of a row that acquired machines, and the position of its outcome.
+type Acquirer = (Time, usize);
 
 /// The domains whose free capacity changed at some point of the pass, by profile.
 type Domains = Set<(ProfileIx, ValueIx)>;
@@ -104,6 +106,8 @@ pub(crate) struct SatisfiedGangs {
     fresh: Vec<RowHandle>,
     /// The acquisitions of the previous pass that match some satisfied gang.
     acquired: KeyedSet<Acquired>,
+    /// The rows of the clusters that were above their ceiling in the previous pass.
+    above_ceiling: Vec<RowHandle>,
 }
 
 impl SatisfiedGangs {
@@ -111,7 +115,7 @@ impl SatisfiedGangs {
     pub(super) fn insert(
         &mut self,
         handle: RowHandle,
-        (ix, row): (RowIx, &Row),
+        row: &Row,
         round: Round,
         domain: Domain,
         offers: &Offers,
@@ -150,14 +154,7 @@ impl SatisfiedGangs {
             self.by_domain.entry((row.profile, *value)).or_default().insert(handle);
         }
         let own = offers.iter().map(|(value, _)| Coverage { value: *value, per_mille: 0 }).collect();
-        let gang = SatisfiedGang {
-            group_key,
-            ix,
-            arrival: row.arrival,
-            domain: domain.value,
-            own,
-            credit: credit.cloned().collect(),
-        };
+        let gang = SatisfiedGang { group_key, domain: domain.value, own, credit: credit.cloned().collect() };
         self.by_handle.insert(handle, Box::new(gang));
         self.fresh.push(handle);
     }
@@ -199,10 +196,12 @@ impl SatisfiedGangs {
     pub(super) fn refresh_candidates(
         &mut self,
         pass: &mut Pass<'_>,
+        states: &[ClusterState],
         Allocation { outcomes, choices, published, .. }: &mut Allocation,
     ) {
-        let (acquirers, touched) = self.diff_acquisitions(pass, outcomes);
+        let (acquirers, touched) = self.diff_acquisitions(pass, states, outcomes);
         let domains = self.domains_of(pass, &touched);
+        self.invalidate_above_ceiling(pass, states);
         let mut replay = Replay { pass, outcomes, done: acquirers.len(), acquirers };
         self.publish(&mut replay, &touched, published);
         choices.reserve(self.fresh.len());
@@ -213,7 +212,7 @@ impl SatisfiedGangs {
         stale.sort_unstable();
         stale.dedup_by_key(|(handle, _)| *handle);
 
-        for ((before, group_key), equals) in self.by_time(&replay, &stale) {
+        for ((before, group_key), equals) in self.by_time(&replay, states, &stale) {
             replay.inspect(before, &group_key, |symbols, index| {
                 self.refresh_group(symbols, index, &group_key, &equals, &domains, choices);
             });
@@ -222,17 +221,36 @@ impl SatisfiedGangs {
         replay.go_to(replay.acquirers.len());
     }
 
+    /// Marks the gangs of the clusters that are above their ceiling, or were in the previous pass. Such a gang's time may
+    /// be outside its group's round, and may change although its step does not run.
+    fn invalidate_above_ceiling(&mut self, pass: &Pass<'_>, states: &[ClusterState]) {
+        let before = std::mem::take(&mut self.above_ceiling);
+        if self.groups.is_empty() {
+            return;
+        }
+        for (cluster, state) in (0..).map(ClusterIx::new).zip(states) {
+            if exceeded_ceiling(pass, state, cluster).is_some() {
+                self.above_ceiling.extend(state.planned.iter().map(|row| RowHandle { cluster, at: row.at }));
+            }
+        }
+        let rows = before.iter().chain(&self.above_ceiling);
+        self.fresh.extend(rows.filter(|handle| self.by_handle.contains_key(*handle)));
+    }
+
     /// Groups stale gangs by replay point, the earliest first.
     fn by_time(
         &self,
         replay: &Replay<'_, '_>,
+        states: &[ClusterState],
         stale: &[(RowHandle, Staleness)],
     ) -> Vec<(ReplayPoint, Vec<(RowHandle, Staleness)>)> {
         // Equal keys share one allocation. Their order by address does not affect the result.
         let mut groups = BTreeMap::new();
         for (handle, staleness) in stale {
-            let gang = &self.by_handle[handle];
-            let before = replay.count(|row| gang.follows(row, *handle, replay.pass));
+            let (gang, state) = (&self.by_handle[handle], &states[handle.cluster.at()]);
+            let Some(row) = replay.pass.demand.row(state.row_states[handle.at as usize].ix) else { continue };
+            let own = time(replay.pass, state, row, Step::of(handle.at, gang.group_key.round));
+            let before = replay.count(|acquired| acquired < own);
             let group = groups.entry((before, Arc::as_ptr(&gang.group_key)));
             group
                 .or_insert_with(|| ((before, gang.group_key.clone()), Vec::new()))
@@ -275,8 +293,8 @@ impl SatisfiedGangs {
         groups.sort_unstable_by_key(|(group_key, _)| group_key.when());
         for equals in groups.chunk_by_mut(|a, b| a.0.when() == b.0.when()) {
             let when = equals[0].0.when();
-            let start = replay.count(|row| (row.precedence, Round::Second) < when);
-            let end = replay.count(|row| (row.precedence, Round::Second) <= when);
+            let start = replay.count(|(precedence, round, ..)| (precedence, round) < when);
+            let end = replay.count(|(precedence, round, ..)| (precedence, round) <= when);
             let mut best = |before, group_key: &GroupKey| {
                 replay.inspect(before, group_key, |_, index| index.best_covered(&group_key.aggregate))
             };
@@ -295,9 +313,13 @@ impl SatisfiedGangs {
     }
 
     /// Compares the acquisitions with those of the previous pass, for the classes that match a satisfied
-    /// gang. Returns the positions of the acquiring rows, and the classes whose free machines changed or went
-    /// to another row.
-    fn diff_acquisitions(&mut self, pass: &mut Pass<'_>, outcomes: &[Outcome]) -> (Vec<usize>, Set<ClassIx>) {
+    /// gang. Returns the acquiring rows, and the classes whose free machines changed or went to another row.
+    fn diff_acquisitions(
+        &mut self,
+        pass: &mut Pass<'_>,
+        states: &[ClusterState],
+        outcomes: &[Outcome],
+    ) -> (Vec<Acquirer>, Set<ClassIx>) {
         let fleet = pass.fleet;
         let mut wanted = vec![0; fleet.classes.len().div_ceil(64)];
         for profile in self.groups.keys().map(|group_key| group_key.profile).collect::<Set<_>>() {
@@ -308,12 +330,18 @@ impl SatisfiedGangs {
         }
         let (mut acquirers, mut acquired) = (Vec::new(), KeyedSet::default());
         for (at, (row, outcome)) in pass.rows.iter().zip(outcomes).enumerate() {
-            for slot in outcome.shared().filter(|slot| has(&wanted, fleet.class(**slot))) {
-                acquired.insert((*slot, row.cluster, row.attribution, row.arrival, row.gangs.is_some()));
-                acquirers.push(at);
+            let mut slots = outcome.shared().filter(|slot| has(&wanted, fleet.class(**slot))).peekable();
+            if slots.peek().is_some() {
+                let step = Step::of(outcome.request.handle.at, Round::Second);
+                let when @ (precedence, _, arrival, ..) = time(pass, &states[row.cluster.at()], row, step);
+                let is_fold = row.gangs.is_some();
+                acquired.extend(
+                    slots.map(|slot| (*slot, row.cluster, row.attribution, precedence, arrival, is_fold)),
+                );
+                acquirers.push((when, at));
             }
         }
-        acquirers.dedup();
+        debug_assert!(acquirers.is_sorted(), "rows acquire in the fleet-wide order");
         let reassigned = acquired.symmetric_difference(&self.acquired).map(|(slot, ..)| fleet.class(*slot));
         let moved = fleet.changes.pools.iter().map(|pool| fleet.class_of(*pool));
         let touched = reassigned.chain(moved).filter(|class| has(&wanted, *class)).collect();
@@ -345,17 +373,6 @@ impl SatisfiedGangs {
 }
 
 impl SatisfiedGang {
-    /// Whether its step comes after a row's acquisition, which is always in the second round.
-    fn follows(&self, acquirer: &Row, handle: RowHandle, pass: &Pass<'_>) -> bool {
-        let rank = |cluster| pass.symbols.rank(cluster);
-        let order = acquirer.precedence.cmp(&self.group_key.precedence).then_with(|| {
-            let times = (Round::Second, acquirer.arrival).cmp(&(self.group_key.round, self.arrival));
-            times.then_with(|| rank(acquirer.cluster).cmp(&rank(handle.cluster)))
-        });
-        let is_behind = |own| compare_neighbours(acquirer, own).is_lt();
-        order.is_lt() || order.is_eq() && pass.demand.row(self.ix).is_some_and(is_behind)
-    }
-
     /// Updates the coverage of its own domains for which `is_new` holds. Returns whether any changed.
     fn update_own(&mut self, index: &DomainCapacityIndex, is_new: impl Fn(ValueIx) -> bool) -> bool {
         let mut differs = false;
@@ -392,21 +409,21 @@ impl SatisfiedGang {
 struct Replay<'p, 'a> {
     pass: &'p mut Pass<'a>,
     outcomes: &'p [Outcome],
-    /// The positions of the rows whose acquisitions affect a satisfied gang.
-    acquirers: Vec<usize>,
+    /// The rows whose acquisitions affect a satisfied gang, the earliest first.
+    acquirers: Vec<Acquirer>,
     /// The number of these rows whose acquisitions are currently applied.
     done: usize,
 }
 
 impl Replay<'_, '_> {
-    /// The number of acquiring rows for which `is_before` holds.
-    fn count(&self, is_before: impl Fn(&Row) -> bool) -> usize {
-        self.acquirers.partition_point(|at| is_before(self.pass.rows[*at]))
+    /// The number of acquiring rows for whose time `is_before` holds.
+    fn count(&self, is_before: impl Fn(Time) -> bool) -> usize {
+        self.acquirers.partition_point(|(when, _)| is_before(*when))
     }
 
     /// Moves to the point where `done` rows have acquired.
     fn go_to(&mut self, done: usize) {
-        for at in &self.acquirers[done.min(self.done)..done.max(self.done)] {
+        for (_, at) in &self.acquirers[done.min(self.done)..done.max(self.done)] {
             self.pass.serve(self.outcomes[*at].request.ix);
             for slot in self.outcomes[*at].shared() {
                 if done < self.done { self.pass.unclaim(*slot) } else { self.pass.claim(*slot) }

@@ -210,8 +210,7 @@ impl<'a> Walker<'a, '_> {
             served = choice.domain.filter(|domain| gang::is_served(&offers, row, *domain));
         }
         let choice = if let Some(domain) = served {
-            let ix = state.row_states[handle.at as usize].ix;
-            self.satisfied_gangs.insert(handle, (ix, row), step.round(), domain, &offers);
+            self.satisfied_gangs.insert(handle, row, step.round(), domain, &offers);
             // The candidate domains are filled in after all acquisitions.
             Choice {
                 domain: Some(domain),

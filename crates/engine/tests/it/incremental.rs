@@ -10,6 +10,7 @@ use crate::dsl::{cluster, demand, engine, gpu, gpu_need, lines, machine, need, s
 
 #[path = "../../../decide/tests/fuzz/bytes.rs"]
 mod bytes;
+mod candidates;
 mod crowded;
 #[path = "../../../decide/tests/fuzz/sequence.rs"]
 mod sequence;
