@@ -63,6 +63,8 @@ struct Memory {
     bound: BTreeMap<String, UnixNanos>,
     /// By [`successor_key`]: when scale-down last evicted such a pod.
     evicted: BTreeMap<String, UnixNanos>,
+    /// By [`successor_key`]: when such a pod was last evicted for an interruption or a preemption.
+    forced_out: BTreeMap<String, UnixNanos>,
     evictions: Evictions,
     /// By controller uid: its evictions so far, each as a share of its replicas.
     moved: BTreeMap<String, f64>,
@@ -316,7 +318,12 @@ impl Monitor {
         // The time of the eviction that this pod replaces, if any.
         let eviction_behind = |memory: &Memory, name: &str| {
             let pod = cluster.pods.get(name)?;
-            let evicted = *memory.evicted.get(successor_key(pod)?)?;
+            let key = successor_key(pod)?;
+            let evicted = *memory.evicted.get(key)?;
+            // The pod replaces a later one, which scale-down did not evict.
+            if memory.forced_out.get(key).is_some_and(|at| evicted < *at && *at <= pod.created) {
+                return None;
+            }
             let waits = if pod.is_owned_by("StatefulSet") { pod.grace() } else { Duration::ZERO };
             (pod.created <= evicted.after(waits + seconds(5))).then_some(evicted)
         };
@@ -416,6 +423,11 @@ impl Monitor {
                     Event::Evicted { .. } => self.judge_eviction(world, at, pod, node),
                     _ => violated(Rule::ScaleDownIsHarmless, event.to_string()),
                 }
+            }
+            Event::Evicted { pod, .. } => {
+                let key = world.sites[at].cluster.pods.get(pod).and_then(successor_key);
+                self.clusters[at].forced_out.extend(key.map(|key| (key.to_owned(), world.now)));
+                Ok(())
             }
             _ => Ok(()),
         }
