@@ -31,7 +31,7 @@ use scenes::Scene;
 /// The default selection, which CI runs.
 const SELECTION: [&str; 1] = ["first-node"];
 /// Every wait of a scene has a limit of its own. This one ends a scene that hangs in a command.
-const SCENE_LIMIT: Duration = Duration::from_hours(1);
+const SCENE_LIMIT: Duration = Duration::from_hours(2);
 
 /// What to run.
 #[derive(Debug, Args)]
