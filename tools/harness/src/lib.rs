@@ -4,6 +4,7 @@
 
 #![doc(hidden)]
 
+mod build;
 pub mod http;
 mod invocation;
 mod ports;
@@ -15,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
+pub use build::build_command;
 pub use invocation::Invocation;
 pub use ports::{free_address, free_ports};
 pub use process::{Process, STOP_WITHIN, tail};

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+use bigfleet_harness::build_command;
 
 /// The root of the repository.
 pub(crate) fn root() -> PathBuf {
@@ -22,18 +23,6 @@ pub(crate) fn target() -> Result<PathBuf> {
 pub(crate) fn cargo<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
     let mut command = build_command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(args).current_dir(root());
-    command
-}
-
-/// Builds a command for cargo, or for a program that calls it.
-pub(crate) fn build_command(program: impl AsRef<OsStr>) -> Command {
-    let mut command = Command::new(program);
-    // `cargo run` sets these for xtask. Some build scripts watch them, so their crates and everything that depends on them
-    // would be compiled again whenever cargo is called once directly and once from here.
-    let describes_xtask = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes_xtask)) {
-        command.env_remove(name);
-    }
     command
 }
 
@@ -101,15 +90,4 @@ fn show(command: &Command) -> String {
         .map(|word| word.to_string_lossy())
         .collect::<Vec<_>>()
         .join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_build_does_not_inherit_the_variables_that_describe_xtask() {
-        let has_them = |mut env: Command| output(&mut env).unwrap().contains("CARGO_MANIFEST_DIR=");
-        assert_eq!([Command::new("env"), build_command("env")].map(has_them), [true, false]);
-    }
 }

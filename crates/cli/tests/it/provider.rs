@@ -354,15 +354,7 @@ pub(crate) fn build_provider(source: &Path, name: &str) -> (std::path::PathBuf, 
     std::fs::copy(root().join("Cargo.lock"), source.join("Cargo.lock")).unwrap();
     // Share the workspace's target directory and profile, so that common dependencies are built once.
     let target = Path::new(env!("CARGO_BIN_EXE_bigfleet")).ancestors().nth(2).unwrap();
-    let mut cargo = std::process::Command::new(env!("CARGO"));
-    // Cargo sets these for tests, and the build script of `ring` watches them. Left in place, they make the next build of
-    // the workspace compile `ring` and everything that depends on it again.
-    for (name, _) in std::env::vars() {
-        if name == "OUT_DIR" || name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
-            cargo.env_remove(name);
-        }
-    }
-    let built = cargo
+    let built = bigfleet_harness::build_command(env!("CARGO"))
         .args(["build", "--offline", "--quiet"])
         .args(["--config", "profile.dev.debug=false"])
         .current_dir(source)

@@ -19,7 +19,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use bigfleet_harness::Process;
+use bigfleet_harness::{Process, build_command};
 use clap::Args;
 
 use super::kubebox::Kubebox;
@@ -105,7 +105,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if let Some(script) = &options.script {
         let link = run.folder().join("script");
         std::os::unix::fs::symlink(std::path::absolute(script)?, &link)?;
-        workspace::run(workspace::build_command(link).arg("build").arg(run.folder().join("programs")))
+        workspace::run(build_command(link).arg("build").arg(run.folder().join("programs")))
             .with_context(|| format!("--script {}", script.display()))?;
     }
     let result = play_all(&scenes, &run, options);
