@@ -39,6 +39,13 @@ pub(crate) struct Inputs<'a, 'p> {
     pub(crate) tick: bool,
 }
 
+impl Inputs<'_, '_> {
+    /// Whether a node stays for its pool's minimum, so that room on it costs nothing.
+    fn stays_for_minimum(&self, node: &str) -> bool {
+        self.builder.pools.minimum.contains(node) && !(self.is_due)(node)
+    }
+}
+
 /// The pods of one set, and the nodes of those that have room.
 #[derive(Clone)]
 pub(super) struct Part<'a> {
@@ -105,18 +112,21 @@ impl<'a, 'p> Planner<'a, 'p> {
         parts
     }
 
-    /// Whether a node would be released if it held no further virtual pod.
+    /// Whether a node is managed, and neither has nor expects a real pod.
     pub(super) fn is_spare(&self, node: &NodeState) -> bool {
         self.inputs.machines.of_node(&node.name).is_some()
             && !self.table.expects_pods(&node.name)
             && !self.simulation.cluster.has_workload(node)
     }
 
+    /// The nodes that would be released without these pods.
     pub(super) fn spare_nodes(&self, parts: &[Part<'a>]) -> Vec<&'a NodeState> {
         let nodes = ByNode::from_iter(
             parts.iter().flat_map(|part| &part.nodes).map(|node| (node.name.clone(), *node)),
         );
-        nodes.into_values().filter(|node| self.is_spare(node)).collect()
+        let is_optional =
+            |node: &&NodeState| self.is_spare(node) && !self.inputs.stays_for_minimum(&node.name);
+        nodes.into_values().filter(is_optional).collect()
     }
 
     /// In billionths of a dollar an hour; 0 if it is unknown.
@@ -176,7 +186,7 @@ impl<'a, 'p> Planner<'a, 'p> {
     /// Puts the pods on their earlier nodes, and the others first on nodes that stay anyway, then on empty ones, and
     /// last on those that should go.
     pub(super) fn fill(&mut self, parts: &mut [Part<'a>]) {
-        let (Inputs { machines, movable, is_due, .. }, order) = (self.inputs, self.order(parts));
+        let (inputs @ Inputs { machines, movable, is_due, .. }, order) = (self.inputs, self.order(parts));
         let (cluster, table) = (self.simulation.cluster, &*self.table);
         let usable = |node: &NodeState| !machines.is_joining(&node.name);
         for at in &order {
@@ -204,6 +214,7 @@ impl<'a, 'p> Planner<'a, 'p> {
                 name if movable.contains(name) || is_due(name) => 3,
                 name if cluster.has_workload(node)
                     || table.expects_pods(name)
+                    || inputs.stays_for_minimum(name)
                     || machines.of_node(name).is_none() =>
                 {
                     0
