@@ -306,17 +306,17 @@ fn pod_conditions<'a>(
     let has_anchor = anchors.iter().any(is_on_new_machine)
         || (!anchors.is_empty() && keeps_a_destination(simulation, pod, neighbours()));
     if !has_anchor {
-        // An anchor may have no choice of domain, as with a volume in one zone.
-        let in_own_domain = |anchor: &&'a PodState| {
+        // If all nodes that fit an anchor are in one domain, it ends up beside a new machine there wherever it goes.
+        let in_only_domain = |anchor: &&'a PodState| {
             let nodes = destinations(simulation, anchor)?;
             let of_key = |key: &&str| {
-                let home = node.label(key).filter(|_| *key != keys::HOSTNAME)?;
-                nodes.iter().all(|other| other.label(key) == Some(home)).then(|| condition(key, "In", [home]))
+                let only = nodes.first()?.label(key).filter(|_| *key != keys::HOSTNAME)?;
+                nodes.iter().all(|other| other.label(key) == Some(only)).then(|| condition(key, "In", [only]))
             };
             search.topology.required.keys().map(of_key).collect()
         };
         let of_running = affinity_conditions(&search.topology).ok();
-        conditions.extend(of_running.or_else(|| anchors.iter().find_map(in_own_domain))?);
+        conditions.extend(of_running.or_else(|| anchors.iter().find_map(in_only_domain))?);
     }
     for spread in &search.topology.spread {
         let counts = |other: &PodSpec| {
