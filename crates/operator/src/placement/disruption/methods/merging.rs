@@ -121,7 +121,7 @@ fn unused_nodes<'a>(planner: &Planner<'a, '_>) -> Vec<&'a NodeState> {
     unused.filter_map(|name| context.cluster.nodes.get(name)).take(MAX_MACHINES).collect()
 }
 
-/// Gives all unused nodes, or else one of them, the set that gains most by it. Returns whether there is one.
+/// Gives all unused nodes, or else one of them, the set that gains most among those that fit. Returns whether there is one.
 fn merge_onto_unused<'a>(
     planner: &mut Planner<'a, '_>,
     sets: &[Set<'a, '_>],
@@ -136,13 +136,16 @@ fn merge_onto_unused<'a>(
             (gain >= 0 && free.covers(&set.load) && (new.len() > 1 || !set.gathers_replicas(context)))
                 .then_some(gain)
         };
-        let best =
-            sets.iter().filter_map(|set| Some((gain(set)?, set))).min_by_key(|(gain, _)| Reverse(*gain));
-        let Some(nodes) = best.map(|(_, set)| set.nodes()) else { continue };
+        let mut paying = Vec::from_iter(sets.iter().filter_map(|set| Some((gain(set)?, set))));
+        paying.sort_by_key(|(gain, _)| Reverse(*gain));
         let targets = Vec::from_iter(new.iter().map(|node| node.name.clone()));
         let keeps_weight =
             |node: &&NodeState| targets.iter().all(|new| !context.is_preferred(&node.name, new));
-        if nodes.iter().all(keeps_weight) && fit_on(planner.simulation, context, &nodes, &targets) {
+        // A set's load shows neither claimed devices nor constraints, so the set that gains most may not fit.
+        let fits = |nodes: &Vec<&'a NodeState>| {
+            nodes.iter().all(keeps_weight) && fit_on(planner.simulation, context, nodes, &targets)
+        };
+        if let Some(nodes) = paying.into_iter().map(|(_, set)| set.nodes()).find(fits) {
             planner.lifecycle.adopt(context, nodes.iter().map(|node| node.name.clone()).collect(), targets);
             *planner.next_pass = context.now;
             return true;
