@@ -209,9 +209,8 @@ async fn the_whole_line(config: Config) {
     world.cluster.remove_node(&MachineId::trusted("m-1"));
     let view = world.waits(|view| phase(view, "m-1").is_none()).await;
     assert_eq!((view.disruptions.node_lost, view.nodes.len()), (0, 1));
-    // The demand never changed.
-    let last = rollup(&mut peer, |_| true).await;
-    assert_eq!(cpu(&last), ["3"]);
+    // A roll-up from during the drain may differ: the watch can show an evicted pod's end before its successor, or after it.
+    rollup(&mut peer, |r| cpu(r) == ["3"]).await;
     world.operator.stop().await;
     assert!(peer.ended().await);
 }
