@@ -194,7 +194,7 @@ async fn a_machine_with_a_nan_price_is_refused_alone() {
     loop {
         let (_, views) = needs(shard).await.unwrap_or_default();
         if let Some(view) = views.first()
-            && view.bootstrap_count == 1
+            && view.claimed_machine_count == 1
         {
             let left = view.residual_deficit.as_ref().map(|r| r.resources["cpu"].as_str());
             assert_eq!((view.satisfied, left), (false, Some("4")), "{view:?}");
