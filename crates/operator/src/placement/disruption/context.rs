@@ -111,6 +111,11 @@ impl<'a> DisruptionContext<'a> {
         Err(Obstacle::Protected(format!("its pool {pool} {why}")))
     }
 
+    /// Whether a node stays for its pool's minimum, so that room on it costs nothing.
+    pub(crate) fn stays_for_minimum(&self, node: &str) -> bool {
+        self.pools.minimum.contains(node) && self.due.reason(node).is_none()
+    }
+
     /// Whether a working node is due and belongs to the minimum of a pool that can buy nothing, as after a misspelt requirement.
     fn is_irreplaceable(&self, node: &str, pool: &str) -> bool {
         self.pools.minimum.contains(node)

@@ -183,6 +183,7 @@ impl<'a> Steps<'a> {
             movable: self.disruption.offered()[0],
             is_replacing: self.disruption.is_replacing(),
             is_due: &|node| due.reason(node).is_some(),
+            stays_for_minimum: &|node| self.context.stays_for_minimum(node),
             steering: self.steering,
             tick: self.progress.tick,
         };

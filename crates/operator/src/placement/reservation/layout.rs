@@ -35,15 +35,10 @@ pub(crate) struct Inputs<'a, 'p> {
     pub(crate) is_replacing: bool,
     /// Whether a node must be replaced.
     pub(crate) is_due: &'p dyn Fn(&str) -> bool,
+    /// Whether a node stays for its pool's minimum.
+    pub(crate) stays_for_minimum: &'p dyn Fn(&str) -> bool,
     /// Whether the periodic timers are due.
     pub(crate) tick: bool,
-}
-
-impl Inputs<'_, '_> {
-    /// Whether a node stays for its pool's minimum, so that room on it costs nothing.
-    fn stays_for_minimum(&self, node: &str) -> bool {
-        self.builder.pools.minimum.contains(node) && !(self.is_due)(node)
-    }
 }
 
 /// The pods of one set, and the nodes of those that have room.
@@ -125,7 +120,7 @@ impl<'a, 'p> Planner<'a, 'p> {
             parts.iter().flat_map(|part| &part.nodes).map(|node| (node.name.clone(), *node)),
         );
         let is_optional =
-            |node: &&NodeState| self.is_spare(node) && !self.inputs.stays_for_minimum(&node.name);
+            |node: &&NodeState| self.is_spare(node) && !(self.inputs.stays_for_minimum)(&node.name);
         nodes.into_values().filter(is_optional).collect()
     }
 
@@ -186,7 +181,8 @@ impl<'a, 'p> Planner<'a, 'p> {
     /// Puts the pods on their earlier nodes, and the others first on nodes that stay anyway, then on empty ones, and
     /// last on those that should go.
     pub(super) fn fill(&mut self, parts: &mut [Part<'a>]) {
-        let (inputs @ Inputs { machines, movable, is_due, .. }, order) = (self.inputs, self.order(parts));
+        let (Inputs { machines, movable, is_due, stays_for_minimum, .. }, order) =
+            (self.inputs, self.order(parts));
         let (cluster, table) = (self.simulation.cluster, &*self.table);
         let usable = |node: &NodeState| !machines.is_joining(&node.name);
         for at in &order {
@@ -214,7 +210,7 @@ impl<'a, 'p> Planner<'a, 'p> {
                 name if movable.contains(name) || is_due(name) => 3,
                 name if cluster.has_workload(node)
                     || table.expects_pods(name)
-                    || inputs.stays_for_minimum(name)
+                    || stays_for_minimum(name)
                     || machines.of_node(name).is_none() =>
                 {
                     0

@@ -22,7 +22,7 @@ impl Offers {
     /// is one that a recurring Job needs, so it remains a destination between two runs.
     pub(crate) fn is_unused(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         context.is_unused(node)
-            && !(context.pools.minimum.contains(&node.name) && context.due.reason(&node.name).is_none())
+            && !context.stays_for_minimum(&node.name)
             && !(node.jobs.recurring(context.now).is_some() && context.table().was_destination(&node.name))
     }
 
