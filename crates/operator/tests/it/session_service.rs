@@ -184,6 +184,7 @@ fn phase(view: &View, machine: &str) -> Option<Phase> {
 
 /// Runs the full lifecycle, from hello to a drained and removed node, on a cluster with this configuration.
 async fn the_whole_line(config: Config) {
+    let watch_delay = config.watch_latency + config.watch_jitter;
     let mut world = World::start(config, blob::TEMPLATE, 3).await;
     let mut peer = world.accept().await;
     let first = rollup(&mut peer, |_| true).await;
@@ -209,8 +210,10 @@ async fn the_whole_line(config: Config) {
     world.cluster.remove_node(&MachineId::trusted("m-1"));
     let view = world.waits(|view| phase(view, "m-1").is_none()).await;
     assert_eq!((view.disruptions.node_lost, view.nodes.len()), (0, 1));
-    // A roll-up from during the drain may differ: the watch can show an evicted pod's end before its successor, or after it.
-    rollup(&mut peer, |r| cpu(r) == ["3"]).await;
+    // The demand never changed. Until the watch has caught up, it may show an evicted pod's end without its successor.
+    let caught_up = (std::time::UNIX_EPOCH.elapsed().unwrap() + watch_delay).as_nanos();
+    let last = rollup(&mut peer, |r| u128::try_from(r.timestamp_unix_nanos).unwrap() > caught_up).await;
+    assert_eq!(cpu(&last), ["3"]);
     world.operator.stop().await;
     assert!(peer.ended().await);
 }
