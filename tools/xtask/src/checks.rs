@@ -82,11 +82,11 @@ pub(crate) fn release(options: &Options) -> Result<()> {
     }
     let sources = sources_digest()?;
     let resumable = (!options.restart).then_some(sources.as_str());
-    let runner = Runner::open(workspace::target()?.join("check-release"), resumable)?;
+    let mut runner = Runner::open(workspace::target()?.join("check-release"), resumable)?;
     write_once(&runner.folder.join("sources"), &sources)?;
+    runner.sources = Some(sources);
     println!("the first seed is {}", runner.seed);
     let outcomes = runner.run_all(&checks, 1);
-    ensure!(sources == sources_digest()?, "the sources changed during the run; run it again with --restart");
     runner.report(&outcomes, options.allow_left_out)
 }
 
@@ -104,6 +104,8 @@ struct Runner {
     folder: PathBuf,
     /// The first seed of the simulators. It stays when a run is resumed, so that a failure is repeated.
     seed: String,
+    /// The digest of the sources that a pass is recorded for, if a later run may rely on it.
+    sources: Option<String>,
 }
 
 impl Runner {
@@ -117,7 +119,7 @@ impl Runner {
         std::fs::create_dir_all(&folder)?;
         let seed = seed.unwrap_or(SystemTime::UNIX_EPOCH.elapsed()?.as_secs().to_string());
         write_once(&folder.join("seed"), &seed)?;
-        Ok(Self { folder, seed })
+        Ok(Self { folder, seed, sources: None })
     }
 
     /// Runs all checks, also after a failure. The outcomes are in the order of `checks`.
@@ -145,13 +147,20 @@ impl Runner {
             Ok(())
         });
         let seconds = start.elapsed().as_secs();
-        match result.and_then(|()| Ok(std::fs::write(passed, seconds.to_string())?)) {
+        match result.and_then(|()| self.record_pass(&passed, seconds)) {
             Ok(()) => Outcome::Passed(seconds),
             Err(error) => {
                 println!("{}: {error:#}", check.name);
                 Outcome::Failed(seconds)
             }
         }
+    }
+
+    fn record_pass(&self, file: &Path, seconds: u64) -> Result<()> {
+        if let Some(sources) = &self.sources {
+            ensure!(*sources == sources_digest()?, "the sources changed during the run; run it again");
+        }
+        Ok(std::fs::write(file, seconds.to_string())?)
     }
 
     fn command(&self, line: &str) -> Result<Command> {
@@ -231,6 +240,17 @@ mod tests {
             })
         };
         assert_eq!(["a", "a", "b"].map(runs), [[true, true], [false, true], [true, true]]);
+    }
+
+    #[test]
+    fn a_check_does_not_pass_if_the_sources_changed_while_it_ran() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut runner = Runner::open(folder.path().to_owned(), None).unwrap();
+        runner.sources = Some("of other files".to_owned());
+        assert!(matches!(runner.run(&GOOD), Outcome::Failed(_)));
+        assert!(!folder.path().join("good.passed").exists());
+        runner.sources = Some(sources_digest().unwrap());
+        assert!(matches!(runner.run(&GOOD), Outcome::Passed(_)));
     }
 
     #[test]
