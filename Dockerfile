@@ -1,5 +1,5 @@
 # The image that `cargo xtask dist` also makes: one static executable, run as a non-root user.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target \

@@ -14,13 +14,13 @@ jobs:
       # Ubuntu's chromium package is a snap.
       CHROMIUM: /usr/bin/google-chrome
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The compatibility checks build earlier releases.
           fetch-depth: 0
       - uses: ./.github/actions/prepare
       - run: .ci/run release --restart --allow-left-out
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: logs

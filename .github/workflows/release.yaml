@@ -12,12 +12,12 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v6
         with:
           go-version: stable
           cache: false
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: cargo xtask dist
       - name: Check that the tag is the version that was built
         run: ls dist/bigfleet-"$GITHUB_REF_NAME"-linux-*.oci.tar
@@ -26,7 +26,7 @@ jobs:
           sudo apt-get update && sudo apt-get install -y --no-install-recommends bubblewrap prometheus umoci
           sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
           cargo xtask e2e-install --image dist/*.oci.tar
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: dist/bigfleet-*
@@ -43,8 +43,8 @@ jobs:
       # A repository variable, as HOST/OWNER/bigfleet. The registry must accept the workflow's token.
       IMAGE: ${{ vars.IMAGE }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           path: dist
           merge-multiple: true

@@ -1,5 +1,5 @@
 # One static executable, run as a non-root user. Build it from the repository's root, which has the provider kit.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 COPY . /src
 WORKDIR /src/providers/cluster-api
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/providers/cluster-api/target \

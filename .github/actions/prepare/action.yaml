@@ -3,21 +3,24 @@ description: Installs the toolchains that .ci/run expects on a hosted runner, an
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v6
       with:
         go-version: stable
         cache: false
-    - uses: actions/setup-node@v4
+    - uses: actions/setup-node@v7
       with:
-        node-version: 22
+        node-version: 26
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
     - shell: bash
       run: |
-        rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+        rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt && rustup default 1.100
         # The charts' pods run in user namespaces.
         sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
         # The build needs more disk than the runner has free.
         sudo rm -rf /usr/local/lib/android /usr/share/dotnet
-    - uses: actions/cache@v4
+    - uses: actions/cache@v6
       with:
         path: |
           ~/.cache/bigfleet/kubebox

@@ -9,10 +9,9 @@ import urllib.request
 from collections.abc import Callable
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 Json = dict[str, Any]
-T = TypeVar("T")
 
 # The scene has its own network namespace, so fixed ports are free.
 PROXY = "http://127.0.0.1:8001"
@@ -63,7 +62,7 @@ def say(text: str) -> None:
     print(f"{time.monotonic() - BEGAN:4.0f} s  {text}", flush=True)
 
 
-def until(what: str, look: Callable[[], T]) -> T:
+def until[T](what: str, look: Callable[[], T]) -> T:
     """Counts attempts instead of seconds, which gives a busy machine more time."""
     error = None
     for _ in range(600):

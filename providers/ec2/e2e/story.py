@@ -42,7 +42,9 @@ def build(folder: Path) -> None:
         messages = run("cargo", "build", "--locked", manifest, "--message-format=json-render-diagnostics")
         executable = json.loads(messages.splitlines()[-2])["executable"]
     shutil.copy(executable, folder / EXECUTABLE)
-    moto = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "bigfleet/moto"
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    # A virtual environment works only with the Python that made it.
+    moto = cache / f"bigfleet/moto-{sys.implementation.cache_tag}"
     if not (moto / "bin/pip").exists():
         run(sys.executable, "-m", "venv", moto)
     run(moto / "bin/pip", "install", "--quiet", "--no-compile", f"--requirement={PROVIDER}/e2e/requirements.txt")

@@ -7,10 +7,9 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 Json = dict[str, Any]
-T = TypeVar("T")
 
 PROVIDER = Path(__file__).resolve().parent.parent
 PROGRAMS = Path("../programs")
@@ -49,7 +48,7 @@ def say(text: str) -> None:
     print(f"{time.monotonic() - BEGAN:4.0f} s  {text}", flush=True)
 
 
-def until(what: str, look: Callable[[], T]) -> T:
+def until[T](what: str, look: Callable[[], T]) -> T:
     """Counts attempts instead of seconds, which gives a busy machine more time."""
     error = None
     for _ in range(400):

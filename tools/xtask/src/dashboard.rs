@@ -40,7 +40,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         command
     };
     workspace::run(&mut npm(&["ci", "--loglevel=error"]))
-        .context("the pages need Node.js 20.19 or newer, with npm")?;
+        .context("the pages need Node.js 26 or newer, with npm")?;
     if options.build {
         return workspace::run(&mut npm(&["run", "build"]));
     }

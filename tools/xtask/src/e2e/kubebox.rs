@@ -96,7 +96,7 @@ fn go<S: AsRef<OsStr>>(args: impl IntoIterator<Item = S>) -> Command {
 
 fn go_version() -> Result<String> {
     let missing = "the local Kubernetes control plane is built with Go, and `go` cannot be run; \
-                   install Go 1.26 or newer from https://go.dev/dl and put it on PATH";
+                   install Go 1.27 or newer from https://go.dev/dl and put it on PATH";
     let output = go(["version"]).output().context(missing)?;
     if !output.status.success() {
         bail!("{missing} ({})", String::from_utf8_lossy(&output.stderr).trim());

@@ -24,7 +24,7 @@ use crate::workspace::{self, cargo};
 const DOCUMENT: &str = "docs/trial.md";
 const NEEDS: &str = "\
 The trial runs a real Kubernetes control plane and BigFleet on 127.0.0.1. The cloud and its nodes are simulated.
-It needs Go 1.26 or newer and 1.5 GiB of memory. The first run downloads and builds Kubernetes, which takes
+It needs Go 1.27 or newer and 1.5 GiB of memory. The first run downloads and builds Kubernetes, which takes
 6 to 10 minutes on two cores and 3.3 GiB of memory. Later runs start in under a minute.";
 /// The operator's token is valid for a day, and the testbed's clock may run slow.
 const LONGEST: Duration = Duration::from_secs(12 * 3600);
