@@ -126,7 +126,7 @@ fn raft_config(timers: Timers, ordinal: u32, snapshot_every: u64) -> openraft::C
         election_timeout_min: millis(min),
         election_timeout_max: millis(max),
         install_snapshot_timeout: millis(timers.transfer()),
-        backoff: format!("{}ms ...{}ms", heartbeat / 4, heartbeat * 2),
+        backoff: Some(format!("{}ms ...{}ms", heartbeat / 4, heartbeat * 2)),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_every),
         max_in_snapshot_log_to_keep: snapshot_every / 4,
         enable_pre_vote: Some(true),

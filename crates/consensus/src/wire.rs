@@ -7,7 +7,7 @@ use std::fmt;
 use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::alias::{EntryOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
-use openraft::raft::AppendEntriesResponse;
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use openraft::vote::leader_id_std::{CommittedLeaderId, LeaderId};
 
 use crate::status::ClusterId;
@@ -168,31 +168,32 @@ pub(crate) fn required_meta(meta: Option<pb::SnapshotMeta>) -> Result<SnapshotMe
     })
 }
 
-impl From<AppendEntriesResponse<Types>> for pb::AppendResponse {
-    fn from(response: AppendEntriesResponse<Types>) -> Self {
-        use pb::append_response::{Matched, Result as Outcome};
-        let result = match response {
-            AppendEntriesResponse::Success => Outcome::Success(pb::Blank {}),
-            AppendEntriesResponse::PartialSuccess(last) => {
-                Outcome::PartialSuccess(Matched { last: last.map(Into::into) })
-            }
-            AppendEntriesResponse::Conflict => Outcome::Conflict(pb::Blank {}),
-            AppendEntriesResponse::HigherVote(vote) => Outcome::HigherVote(vote.into()),
+impl From<AppendResult<Types>> for pb::AppendResponse {
+    fn from(result: AppendResult<Types>) -> Self {
+        use pb::append_response::Result as Outcome;
+        let result = match result {
+            // openraft accepts all entries of a request or none.
+            Ok(_) => Outcome::Success(pb::Blank {}),
+            Err(AppendError::Conflict { .. }) => Outcome::Conflict(pb::Blank {}),
+            Err(AppendError::HigherVote(vote)) => Outcome::HigherVote(vote.into()),
         };
         Self { result: Some(result) }
     }
 }
 
-impl TryFrom<pb::AppendResponse> for AppendEntriesResponse<Types> {
-    type Error = Malformed;
-
-    fn try_from(response: pb::AppendResponse) -> Result<Self, Malformed> {
-        use pb::append_response::Result as Outcome;
-        Ok(match response.result.ok_or(Malformed("the result"))? {
-            Outcome::Success(_) => Self::Success,
-            Outcome::PartialSuccess(matched) => Self::PartialSuccess(matched.last.map(Into::into)),
-            Outcome::Conflict(_) => Self::Conflict,
-            Outcome::HigherVote(vote) => Self::HigherVote(vote.into()),
-        })
-    }
+/// What `response` means for `request`. The message does not repeat the request's log ids.
+pub(crate) fn append_result(
+    request: &AppendEntriesRequest<Types>,
+    response: pb::AppendResponse,
+) -> Result<AppendResult<Types>, Malformed> {
+    use pb::append_response::Result as Outcome;
+    Ok(match response.result.ok_or(Malformed("the result"))? {
+        Outcome::Success(_) => Ok(request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)),
+        Outcome::PartialSuccess(matched) => Ok(matched.last.map(Into::into)),
+        Outcome::Conflict(_) => {
+            let log_id = request.prev_log_id.ok_or(Malformed("the entry in conflict"))?;
+            Err(AppendError::Conflict { log_id, hint: None })
+        }
+        Outcome::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
+    })
 }

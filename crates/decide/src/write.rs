@@ -271,7 +271,7 @@ fn entry<'a>(
     }
     let only =
         |allowed: MachineState, nanos: Option<UnixNanos>| nanos.filter(|_| state == allowed).map(|at| at.0);
-    let purpose = Some(&facts.preempted_for).filter(|_| state == MachineState::Draining);
+    let purpose = (state == MachineState::Draining).then_some(&facts.preempted_for);
     Some(EntryView {
         machine: views::machine(machine, stamps),
         idle_since_unix_nanos: only(MachineState::Idle, facts.idle_since),

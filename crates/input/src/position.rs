@@ -43,13 +43,13 @@ pub(crate) fn walk(text: &str, mut visit: impl FnMut(&str, Position)) {
         Parser::new_from_str_with_options(&text, options! { emit_comments: false }).map_while(Result::ok)
     {
         let opens_mapping = match event {
-            Event::MappingEnd | Event::SequenceEnd => {
+            Event::MappingEnd { .. } | Event::SequenceEnd { .. } => {
                 levels.pop();
                 continue;
             }
-            Event::MappingStart(..) => Some(true),
-            Event::SequenceStart(..) => Some(false),
-            Event::Scalar(..) | Event::Alias(_) => None,
+            Event::MappingStart { .. } => Some(true),
+            Event::SequenceStart { .. } => Some(false),
+            Event::Scalar { .. } | Event::Alias { .. } => None,
             _ => continue,
         };
         if let Some(level) = levels.last_mut() {

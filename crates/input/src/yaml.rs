@@ -49,7 +49,7 @@ pub(crate) fn to_json(text: &str, schema: Schema, limits: Limits) -> Result<Vec<
         let position = Position::of(&span.start);
         if event.is_node() {
             start = start.or(Some(position));
-        } else if matches!(event, Event::DocumentEnd) {
+        } else if matches!(event, Event::DocumentEnd { .. }) {
             let json = std::mem::take(&mut writer.out);
             documents.extend(start.take().filter(|_| json != "null").map(|start| Document { json, start }));
         }
@@ -100,19 +100,21 @@ impl Writer {
     fn write(&mut self, event: Event<'_>) -> Result<(), String> {
         let wants_key = matches!(self.open.last(), Some(Open { next: Next::Key, .. }));
         match event {
-            Event::Scalar(text, style, anchor, tag) if wants_key => {
+            Event::Scalar { value: text, style, anchor_id: anchor, tag, .. } if wants_key => {
                 let is_merge = text == "<<"
-                    && tag.as_deref().map_or(style == ScalarStyle::Plain, |tag| tag.original() == "!!merge");
+                    && tag.as_deref().map_or(matches!(style, ScalarStyle::Plain { .. }), |tag| {
+                        tag.original() == "!!merge"
+                    });
                 if anchor != 0 {
                     self.anchors.insert(anchor, resolve::scalar(&text, style, tag.as_deref(), self.schema)?);
                 }
                 self.key(if is_merge { Next::Merge } else { Next::Value(text.into_owned()) });
             }
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar { value: text, style, anchor_id: anchor, tag, .. } => {
                 let json = resolve::scalar(&text, style, tag.as_deref(), self.schema)?;
                 self.value(&json, anchor)?;
             }
-            Event::Alias(anchor) => {
+            Event::Alias { anchor_id: anchor, .. } => {
                 let bytes = self.anchors.get(&anchor).ok_or("is an alias of a value that contains it")?.len();
                 self.count_copy(bytes)?;
                 let json = self.anchors.remove(&anchor).unwrap_or_default();
@@ -125,13 +127,15 @@ impl Writer {
                 }
                 self.anchors.insert(anchor, json);
             }
-            Event::SequenceStart(..) | Event::MappingStart(..) if wants_key => {
+            Event::SequenceStart { .. } | Event::MappingStart { .. } if wants_key => {
                 return Err(COMPLEX_KEY.to_owned());
             }
-            Event::SequenceStart(_, anchor, tag) => self.begin(Next::Element(0), anchor, tag.as_deref())?,
-            Event::MappingStart(_, anchor, tag) => self.begin(Next::Key, anchor, tag.as_deref())?,
-            Event::SequenceEnd => self.end(']')?,
-            Event::MappingEnd => self.end('}')?,
+            Event::SequenceStart { anchor_id, tag, .. } => {
+                self.begin(Next::Element(0), anchor_id, tag.as_deref())?
+            }
+            Event::MappingStart { anchor_id, tag, .. } => self.begin(Next::Key, anchor_id, tag.as_deref())?,
+            Event::SequenceEnd { .. } => self.end(']')?,
+            Event::MappingEnd { .. } => self.end('}')?,
             _ => {}
         }
         Ok(())

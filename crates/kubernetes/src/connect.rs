@@ -128,7 +128,7 @@ fn proxy(
     Matcher::builder()
         .https(url.clone())
         .no(excluded)
-        .build()
+        .build_lossy()
         .intercept(server)
         .and_then(|_| url.parse().ok())
 }

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use tonic::transport::Channel;
@@ -18,7 +18,7 @@ use crate::peers::{Peers, within};
 use crate::settings::Timers;
 use crate::store::log::Log;
 use crate::wire::pb::raft_client::RaftClient;
-use crate::wire::{RaftSnapshot, Types, Vote, pb, required_vote};
+use crate::wire::{RaftSnapshot, Types, Vote, append_result, pb, required_vote};
 
 const CHUNK_BYTES: usize = 1024 * 1024;
 
@@ -62,7 +62,7 @@ impl Client {
         Ok((RaftClient::new(peers.channel(&peers.address(self.target, &self.node))?), Some(header)))
     }
 
-    async fn append(&self, rpc: AppendEntriesRequest<Types>) -> Result<AppendEntriesResponse<Types>, Status> {
+    async fn append(&self, rpc: AppendEntriesRequest<Types>) -> Result<AppendResult<Types>, Status> {
         let (mut client, header) = self.prepare()?;
         let request = pb::AppendRequest {
             header,
@@ -71,7 +71,8 @@ impl Client {
             entries: rpc.entries.iter().map(Into::into).collect(),
             committed: rpc.leader_commit.map(Into::into),
         };
-        Ok(self.detached(async move { client.append(request).await }).await?.try_into()?)
+        let response = self.detached(async move { client.append(request).await }).await?;
+        Ok(append_result(&rpc, response)?)
     }
 
     /// Makes a call with our own time limit, in a task of its own. A heartbeat that openraft stops waiting for must
@@ -91,7 +92,7 @@ impl Client {
             vote: Some(rpc.vote.into()),
             last: rpc.last_log_id.map(Into::into),
             pre_vote,
-            leadership_transfer: rpc.leadership_transfer,
+            leadership_transfer: rpc.leadership_transfer_from.is_some(),
         };
         let answer = within(self.network.timers.call(), client.vote(request)).await?;
         Ok(VoteResponse::new(required_vote(answer.vote)?, answer.last.map(Into::into), answer.granted))
@@ -122,7 +123,7 @@ impl RaftNetworkV2<Types> for Client {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         Ok(self.append(rpc).await.map_err(unreachable)?)
     }
 

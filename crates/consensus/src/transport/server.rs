@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 use tonic::{Request, Response, Status, Streaming};
 
 use crate::node::Node;
 use crate::status::ClusterId;
-use crate::wire::{Malformed, RaftSnapshot, checked_entry, pb, required_meta, required_vote};
+use crate::wire::{Malformed, RaftSnapshot, Vote, checked_entry, pb, required_meta, required_vote};
 
 const MAX_SNAPSHOT_BYTES: u64 = 1 << 30;
 
@@ -16,6 +16,12 @@ pub(crate) struct RaftService(pub(crate) Arc<Node>);
 
 fn stopped(error: impl ToString) -> Status {
     Status::unavailable(error.to_string())
+}
+
+/// Returns `followed` if that is the leader who told `candidate` to take over. A term has one leader, and its successor
+/// campaigns for the next term. A delayed request from an earlier term must not end the lease of the current leader.
+fn handed_over(followed: Vote, candidate: Vote) -> Option<Vote> {
+    (followed.leader_id.term.checked_add(1) == Some(candidate.leader_id.term)).then_some(followed)
 }
 
 impl RaftService {
@@ -57,7 +63,7 @@ impl pb::raft_server::Raft for RaftService {
         };
         self.check_and_adopt(request.header).await?;
         let response = self.0.raft.append_entries(rpc).await.map_err(stopped)?;
-        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+        if !matches!(response, Err(AppendError::HigherVote(_))) {
             self.0.record_leader_contact();
         }
         Ok(Response::new(response.into()))
@@ -69,10 +75,14 @@ impl pb::raft_server::Raft for RaftService {
         if !request.leadership_transfer && tokio::time::Instant::now() < self.0.votes_from {
             return Err(Status::unavailable("this replica has just restarted and cannot vote yet"));
         }
+        let (vote, followed) = (required_vote(request.vote)?, self.0.with_metrics(|metrics| metrics.vote));
         let rpc = VoteRequest {
-            vote: required_vote(request.vote)?,
+            vote,
             last_log_id: request.last.map(Into::into),
-            leadership_transfer: request.leadership_transfer,
+            leadership_transfer_from: request
+                .leadership_transfer
+                .then(|| handed_over(followed, vote))
+                .flatten(),
         };
         let answer =
             if request.pre_vote { self.0.raft.pre_vote(rpc).await } else { self.0.raft.vote(rpc).await };
@@ -120,5 +130,18 @@ impl pb::raft_server::Raft for RaftService {
             self.0.raft.handle_transfer_leader(TransferLeaderRequest::new(vote, request.successor, last));
         handled.await.map_err(stopped)?.map_err(|error| Status::aborted(error.to_string()))?;
         Ok(Response::new(pb::TransferLeaderResponse {}))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_transfer_from_the_current_term_ends_the_lease() {
+        let followed = Vote::new_committed(5, 1);
+        assert_eq!(handed_over(followed, Vote::new(6, 2)), Some(followed));
+        assert_eq!(handed_over(followed, Vote::new(5, 2)), None);
+        assert_eq!(handed_over(followed, Vote::new(7, 2)), None);
     }
 }

@@ -27,7 +27,7 @@ pub(crate) struct Choice {
 }
 
 /// The domains where a gang has credit or pending drains, in ascending order of `ValueIx`.
-pub(super) type Offers = SmallVec<[(ValueIx, Offer); 6]>;
+pub(super) type Offers = SmallVec<(ValueIx, Offer), 6>;
 
 impl Choice {
     /// The choice of a gang that requests nothing and so needs no domain.
@@ -38,7 +38,7 @@ impl Choice {
 
 /// Counts the machines that help a gang, by domain, kind and capacity.
 #[derive(Default)]
-struct DomainCounts(SmallVec<[(ValueIx, OfferKind, CapacityIx, u32); 64]>);
+struct DomainCounts(SmallVec<(ValueIx, OfferKind, CapacityIx, u32), 64>);
 
 impl DomainCounts {
     fn add(

@@ -70,7 +70,7 @@ struct SatisfiedGang {
     group_key: Arc<GroupKey>,
     domain: ValueIx,
     /// The domains where it has credit, with their coverage including free capacity.
-    own: SmallVec<[Coverage; 6]>,
+    own: SmallVec<Coverage, 6>,
     /// Its credit in each of these domains.
     credit: Box<[ResourceVector]>,
 }

@@ -19,7 +19,7 @@ use crate::pass::{
 /// The number of a Need's machines in each domain of each spread rule.
 #[derive(Debug)]
 pub(crate) struct Spread {
-    rules: SmallVec<[Tally; 1]>,
+    rules: SmallVec<Tally, 1>,
 }
 
 #[derive(Debug)]
@@ -191,7 +191,7 @@ fn in_order(pass: &mut Pass<'_>, row: &Row, requested: &DimensionSet) -> Arc<Ord
     order
 }
 
-fn texts(pass: &Pass<'_>, row: &Row, class: ClassIx) -> SmallVec<[Option<Arc<str>>; 1]> {
+fn texts(pass: &Pass<'_>, row: &Row, class: ClassIx) -> SmallVec<Option<Arc<str>>, 1> {
     let text = |rule: &SpreadRule| {
         let value = pass.fleet.classes.domain(class, rule.key)?;
         pass.symbols.value_text(value).cloned()

@@ -13,7 +13,7 @@ pub(crate) fn has(dense: &[u64], class: ClassIx) -> bool {
 #[derive(Debug, Default)]
 pub(crate) struct ClassBits {
     /// The non-empty words as (index in a dense set, bits), in ascending order.
-    words: SmallVec<[(usize, u64); 4]>,
+    words: SmallVec<(usize, u64), 4>,
 }
 
 impl ClassBits {

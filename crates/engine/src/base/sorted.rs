@@ -9,7 +9,7 @@ pub(crate) fn merge_tail<T: Clone>(list: &mut [T], sorted: usize, compare: impl 
     if sorted == 0 {
         return;
     }
-    let mut tail: smallvec::SmallVec<[T; 8]> = list[sorted..].into();
+    let mut tail: smallvec::SmallVec<T, 8> = list[sorted..].into();
     let mut end = sorted;
     while let Some(last) = tail.pop() {
         let at = list[..end].partition_point(|other| compare(other, &last).is_lt());

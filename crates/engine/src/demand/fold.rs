@@ -58,7 +58,7 @@ pub(crate) struct Plan {
     /// The folding of each set.
     pub(crate) foldings: Vec<Folding>,
     /// The profiles of gangs that no free machine holds whole.
-    pub(crate) cluster_dependent: SmallVec<[ProfileIx; 4]>,
+    pub(crate) cluster_dependent: SmallVec<ProfileIx, 4>,
     /// An unfolded gang needs a single host, and the classes do not distinguish hosts yet.
     pub(crate) needs_hosts: bool,
 }

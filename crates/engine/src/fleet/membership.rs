@@ -148,7 +148,7 @@ impl Membership {
         on_change: &mut impl FnMut(MembershipChange),
     ) {
         let (ClusterMachines { members, excess }, cluster) = (machines, moved[0].0.cluster);
-        let mut slots: SmallVec<[Slot; 16]> = moved.iter().map(|(_, slot)| *slot).collect();
+        let mut slots: SmallVec<Slot, 16> = moved.iter().map(|(_, slot)| *slot).collect();
         slots.sort_unstable();
 
         // Remove all touched machines, then add again those that are still members.

@@ -87,7 +87,7 @@ impl Fleet {
         symbols: &mut Symbols,
     ) {
         // Translate the batch's own place indices to those of the fleet.
-        let ours: SmallVec<[PlaceIx; 32]> =
+        let ours: SmallVec<PlaceIx, 32> =
             places.all().iter().map(|place| self.places.number(Some(place))).collect();
         for (at, Transition { machine: Handle { slot, generation }, to, has_owner }) in all.iter().enumerate()
         {

@@ -40,7 +40,7 @@ impl<'a> OwnerName<'a> {
 
 /// A fingerprint and a group in one byte string. The empty string means no attribution.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct NeedAttribution(SmallVec<[u8; 96]>);
+pub(crate) struct NeedAttribution(SmallVec<u8, 96>);
 
 impl NeedAttribution {
     /// This byte never occurs in UTF-8.
@@ -51,9 +51,9 @@ impl NeedAttribution {
     }
 
     fn join(fingerprint: &[u8], group: &str) -> Self {
-        let mut bytes = SmallVec::from_slice(fingerprint);
+        let mut bytes = SmallVec::from(fingerprint);
         bytes.push(Self::SEPARATOR);
-        bytes.extend_from_slice(group.as_bytes());
+        bytes.extend(group.as_bytes());
         Self(bytes)
     }
 

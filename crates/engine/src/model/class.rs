@@ -43,7 +43,7 @@ pub(crate) struct Traits {
     /// Whether an Idle machine is only a reservation.
     is_single_use: bool,
     /// The values of the label keys that requirements mention, by `KeyIx`.
-    pub(crate) attributes: SmallVec<[ValueIx; 8]>,
+    pub(crate) attributes: SmallVec<ValueIx, 8>,
 }
 
 impl Traits {

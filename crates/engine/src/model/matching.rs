@@ -30,7 +30,7 @@ pub fn matches(profile: &Profile, machine: &Machine) -> bool {
 struct Term {
     key: KeyIx,
     operator: Operator,
-    values: SmallVec<[ValueIx; 4]>,
+    values: SmallVec<ValueIx, 4>,
 }
 
 impl Term {
@@ -80,7 +80,7 @@ fn spread_rules(profile: &Profile, symbols: &mut Symbols) -> SpreadRules {
 }
 
 /// The enforced spreads of one profile.
-pub(crate) type SpreadRules = SmallVec<[SpreadRule; 1]>;
+pub(crate) type SpreadRules = SmallVec<SpreadRule, 1>;
 
 /// Identifies a profile even after its [`ProfileIx`] is reused. Caches that outlive a pass use it in their
 /// keys.

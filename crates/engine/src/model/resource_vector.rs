@@ -77,17 +77,17 @@ impl Dimensions {
 const WHOLE: i64 = 1_000_000_000;
 
 /// A small set of dimensions, in ascending order.
-pub(crate) type DimensionSet = SmallVec<[usize; 2]>;
+pub(crate) type DimensionSet = SmallVec<usize, 2>;
 
 /// Amounts in internal units; dimensions beyond the end are zero. A vector from [`Dimensions::vector`] has no
 /// trailing zero, so equal resources give equal values.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub(crate) struct ResourceVector(SmallVec<[i64; 4]>);
+pub(crate) struct ResourceVector(SmallVec<i64, 4>);
 
 impl Clone for ResourceVector {
     /// One `memcpy`; the derived implementation would copy element by element.
     fn clone(&self) -> Self {
-        Self(SmallVec::from_slice(&self.0))
+        Self(SmallVec::from(self.0.as_slice()))
     }
 }
 
@@ -194,7 +194,7 @@ impl ResourceVector {
 
 /// A sum of capacities that cannot overflow.
 #[derive(Debug, Default)]
-pub(crate) struct Sum(SmallVec<[i128; 4]>);
+pub(crate) struct Sum(SmallVec<i128, 4>);
 
 impl Sum {
     pub(crate) fn add(&mut self, capacity: &ResourceVector) {

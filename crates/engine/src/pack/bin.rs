@@ -29,7 +29,7 @@ pub(super) struct Bin {
     room: ResourceVector,
     overhead: ResourceVector,
     pool: PoolTag,
-    pub(super) loads: SmallVec<[Load; 2]>,
+    pub(super) loads: SmallVec<Load, 2>,
 }
 
 impl Bin {

@@ -58,19 +58,19 @@ impl<K: Hash + Eq, V, const KEPT: usize> Recent<K, V, KEPT> {
 }
 
 /// Some profiles, and the version of the set of populated classes.
-type Selection = (SmallVec<[Serial; 2]>, u64);
+type Selection = (SmallVec<Serial, 2>, u64);
 
 /// The shapes of a catalog. They are usually few, so a lookup does not allocate.
-pub(super) type Shapes = SmallVec<[PodShape; 1]>;
+pub(super) type Shapes = SmallVec<PodShape, 1>;
 
 /// A number that stands for a cached value in the keys of others. It is never reused.
 pub(super) type Id = u64;
 
 /// A profile, its cluster's offers, the requested devices and the row's overhead with its terms.
-type KindsKey = (Selection, Id, DimensionSet, SmallVec<[ResourceVector; 1]>, Vec<(Serial, usize)>);
+type KindsKey = (Selection, Id, DimensionSet, SmallVec<ResourceVector, 1>, Vec<(Serial, usize)>);
 
 /// A catalog, the pods, and one bit for each kind that is available.
-type PlanKey = (Id, Pods, SmallVec<[u64; 1]>);
+type PlanKey = (Id, Pods, SmallVec<u64, 1>);
 
 /// A plan, and the inventories for which the planner returns it.
 #[derive(Debug)]

@@ -28,7 +28,7 @@ pub(super) struct Cluster<'a> {
     /// The job number of each row handle.
     pub(super) numbers: Map<u32, usize>,
     /// By leader: the jobs that are packed together.
-    pub(super) members: Vec<SmallVec<[usize; 2]>>,
+    pub(super) members: Vec<SmallVec<usize, 2>>,
     /// Its creditable, unreported machines, by id.
     pub(super) joining: Vec<&'a Member>,
     /// The attributions of the rows that may still need their joining machines: plain rows, and rows that are
@@ -67,7 +67,7 @@ impl<'a> Cluster<'a> {
 
         let mut jobs = Vec::with_capacity(packed.clone().count());
         let (mut members, mut leaders) =
-            (Vec::<SmallVec<_>>::with_capacity(jobs.capacity()), KeyedMap::default());
+            (Vec::<SmallVec<_, _>>::with_capacity(jobs.capacity()), KeyedMap::default());
         let mut tags = PoolTags::default();
         for (handle, row_state) in packed {
             let Some(mut job) =

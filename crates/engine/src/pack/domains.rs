@@ -13,7 +13,7 @@ use crate::base::index::KeyIx;
 use crate::pass::Pass;
 
 /// How many machines of each group and tier are available, sorted and without zeros.
-type Supply = SmallVec<[(usize, Tier, u64); 1]>;
+type Supply = SmallVec<(usize, Tier, u64), 1>;
 
 /// The index for one pass. It stays current by reading the log of pool claims of all rows.
 pub(super) struct Domains {

@@ -52,14 +52,14 @@ struct Choice<'a, 's> {
     name: Name<'a>,
     attempt: Attempt<'s>,
     /// The indices of its inherited bins in the cluster.
-    places: SmallVec<[usize; 2]>,
+    places: SmallVec<usize, 2>,
 }
 
 /// The search for the domain of one gang.
 struct Search<'g, 'a, 's> {
     availability: Availability<'g, 'a>,
     /// The jobs in the order of packing.
-    jobs: SmallVec<[usize; 2]>,
+    jobs: SmallVec<usize, 2>,
     /// `None`: a domain is a single host.
     key: Option<KeyIx>,
     may_wait: bool,
@@ -89,7 +89,7 @@ impl<'a> Cluster<'a> {
             !(0..self.jobs[*job].left.len()).any(|unit| self.jobs[*job].needs_device(unit))
         });
         let helps = |at: &usize| jobs.iter().any(|job| self.bins[*at].may_help(&self.jobs[*job]));
-        let bins: SmallVec<[usize; 4]> = (0..self.bins.len()).filter(helps).collect();
+        let bins: SmallVec<usize, 4> = (0..self.bins.len()).filter(helps).collect();
         if let Some(key) = key {
             self.search_domains(&mut search, shared_supply, key, &bins, sources);
         } else {
@@ -130,7 +130,7 @@ impl<'a> Cluster<'a> {
         let shared = |at: usize| layout.pools(pass, at).filter_map(|(_, tier, pool)| of_pool(pool, tier, 1));
         let classes =
             sources.iter().map(|source| source.class).chain(bins.iter().map(|at| self.bins[*at].class));
-        let mut own: SmallVec<[usize; 4]> =
+        let mut own: SmallVec<usize, 4> =
             classes.filter_map(|class| layout.position(pass.fleet.classes.domain(class, key)?)).collect();
         own.sort_unstable();
         own.dedup();
@@ -181,7 +181,7 @@ impl<'a> Cluster<'a> {
         let mut parts: Vec<(Name<'a>, LowerBound, Part)> = Vec::with_capacity(bins.len() + sources.len());
         parts.extend(bins.iter().filter_map(of_bin).chain(sources.iter().enumerate().filter_map(of_source)));
         parts.sort_unstable();
-        let mut domains: SmallVec<[_; 8]> = parts.chunk_by(|a, b| a.0 == b.0).collect();
+        let mut domains: SmallVec<_, 8> = parts.chunk_by(|a, b| a.0 == b.0).collect();
         domains.sort_by_key(|parts| parts[0].1);
 
         for parts in domains {

@@ -10,7 +10,7 @@ use crate::base::index::{ClassIx, KeyIx, PlaceIx, PoolIx, ProfileIx, ValueIx};
 use crate::pass::Pass;
 
 /// The distinct profiles of a row or gang.
-pub(super) type Profiles = SmallVec<[ProfileIx; 2]>;
+pub(super) type Profiles = SmallVec<ProfileIx, 2>;
 
 /// The tiers of the machines that any cluster may take.
 pub(super) const SHARED: [(Tier, PlaceIx); 3] = [
@@ -66,13 +66,13 @@ impl Groups {
 #[derive(Debug)]
 pub(super) struct Layout {
     /// By position: the classes with their groups, sorted.
-    domains: Vec<SmallVec<[(usize, ClassIx); 1]>>,
+    domains: Vec<SmallVec<(usize, ClassIx), 1>>,
     positions: Map<ValueIx, usize>,
 }
 
 impl Layout {
     pub(super) fn new(pass: &Pass<'_>, groups: &Groups, key: KeyIx) -> Self {
-        let mut found: Map<ValueIx, SmallVec<_>> = Map::default();
+        let mut found: Map<ValueIx, SmallVec<_, _>> = Map::default();
         for (group, classes) in groups.classes.iter().enumerate() {
             for class in classes {
                 if let Some(value) = pass.fleet.classes.domain(*class, key) {

@@ -37,7 +37,7 @@ pub(super) fn distinct(profiles: impl Iterator<Item = ProfileIx>) -> Profiles {
 #[derive(PartialEq)]
 pub(super) struct Overheads {
     /// That of every machine, and then each conditional one.
-    parts: SmallVec<[ResourceVector; 1]>,
+    parts: SmallVec<ResourceVector, 1>,
     /// The sums, or empty without conditions.
     by_group: Vec<ResourceVector>,
 }
@@ -51,7 +51,7 @@ impl Overheads {
     ) -> Self {
         let all = std::iter::once(&demand.overhead)
             .chain(demand.conditional_overhead.iter().map(|one| &one.resources));
-        let parts: SmallVec<[ResourceVector; 1]> = all.map(|resources| offers.vector(resources)).collect();
+        let parts: SmallVec<ResourceVector, 1> = all.map(|resources| offers.vector(resources)).collect();
         let sum = |classes: &Vec<ClassIx>| {
             let mut sum = parts[0].clone();
             for terms in row.overhead_terms.chunk_by(|a, b| a.1 == b.1) {

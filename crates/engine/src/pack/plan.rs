@@ -3,10 +3,10 @@
 use smallvec::SmallVec;
 
 /// Numbers of pods, by shape.
-pub(super) type Pods = SmallVec<[u64; 4]>;
+pub(super) type Pods = SmallVec<u64, 4>;
 
 /// The pods of one machine: distinct shapes with their positive numbers.
-pub(super) type Fill = SmallVec<[(usize, u64); 4]>;
+pub(super) type Fill = SmallVec<(usize, u64), 4>;
 
 /// Machines of one kind that each hold the same pods.
 #[derive(Debug, Clone)]

@@ -28,7 +28,7 @@ struct MergedPools {
     ready: Arc<Vec<Slot>>,
     /// The next machine of each pool: its rank, the pool and its index there.
     heads: BinaryHeap<Reverse<(u32, PoolIx, usize)>>,
-    pools: SmallVec<[PoolIx; 4]>,
+    pools: SmallVec<PoolIx, 4>,
     /// The free machines of `pools` and the released claims of the pass, when all of `ready` was last checked.
     checked: Option<(u32, usize)>,
 }

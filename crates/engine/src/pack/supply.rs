@@ -29,7 +29,7 @@ impl<'a> Cluster<'a> {
     ) where
         'a: 's,
     {
-        let jobs: SmallVec<[&Job<'_>; 2]> = numbers.iter().map(|job| &self.jobs[*job]).collect();
+        let jobs: SmallVec<&Job<'_>, 2> = numbers.iter().map(|job| &self.jobs[*job]).collect();
         let of_pool = availability.pool_source();
         sources.extend(self.joining_sources(availability, &jobs, is_open));
         sources.extend(

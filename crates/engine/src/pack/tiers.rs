@@ -19,7 +19,7 @@ use super::tier::Tier;
 pub(super) const TIERS: usize = Tier::Victim as usize;
 
 /// By tier and kind: how many machines are available. An empty list stands for none.
-pub(super) type Inventory = [SmallVec<[u64; 4]>; TIERS];
+pub(super) type Inventory = [SmallVec<u64, 4>; TIERS];
 
 /// Adds machines of one tier and kind.
 pub(super) fn stock(

@@ -36,7 +36,7 @@ struct Spending {
     /// Whether the row may pass a limit of its pool by one machine while that holds back no pod.
     may_surge: bool,
     /// The accounts of the clusters that it has taken victims from.
-    victims: SmallVec<[(ClusterIx, Account); 1]>,
+    victims: SmallVec<(ClusterIx, Account), 1>,
     floors_only: bool,
     /// Whether it may pass the cluster's limits, and the fleet's, by one machine.
     surges: (bool, bool),

@@ -100,7 +100,7 @@ impl Room {
 }
 
 /// In the order of their measures.
-pub(super) type Rooms = SmallVec<[Room; 2]>;
+pub(super) type Rooms = SmallVec<Room, 2>;
 
 /// Takes `machines` of a class out of every room; a negative number puts them back.
 pub(super) fn charge(rooms: &mut Rooms, class: &Class, machines: i128) {

@@ -42,7 +42,7 @@ const MAX_DEFICITS: usize = 256;
 #[derive(Debug)]
 struct Domain {
     value: ValueIx,
-    classes: SmallVec<[ClassIx; 2]>,
+    classes: SmallVec<ClassIx, 2>,
     group: usize,
 }
 
@@ -107,7 +107,7 @@ impl DomainCapacityIndex {
     pub(super) fn build(supply: SupplyView<'_>, log: &ChangeLog, shape: GangShape<'_>, key: KeyIx) -> Self {
         let classes = supply.matching.classes(shape.profile);
         let mut index = Self { read: log.end(), seen: classes.len(), ..Self::default() };
-        let mut found: Map<ValueIx, SmallVec<[ClassIx; 2]>> = Map::default();
+        let mut found: Map<ValueIx, SmallVec<ClassIx, 2>> = Map::default();
         for class in classes {
             if let Some(value) = domain(supply, shape, key, *class) {
                 found.entry(value).or_default().push(*class);
@@ -134,7 +134,7 @@ impl DomainCapacityIndex {
         shape: GangShape<'_>,
         key: KeyIx,
     ) -> bool {
-        let mut changed: SmallVec<[usize; 16]> = SmallVec::new();
+        let mut changed: SmallVec<usize, 16> = SmallVec::new();
         let classes = supply.matching.classes(shape.profile);
         for class in classes.get(self.seen..).unwrap_or_default() {
             let Some(value) = domain(supply, shape, key, *class) else { continue };
@@ -236,7 +236,7 @@ impl DomainCapacityIndex {
             rank: group.offer.rank(deficit),
             per_mille: group.offer.total.per_mille(deficit),
         };
-        let mut first: SmallVec<[(Reverse<u16>, usize); MAX_CANDIDATES]> = SmallVec::new();
+        let mut first: SmallVec<(Reverse<u16>, usize), MAX_CANDIDATES> = SmallVec::new();
         for (place, group) in self.groups.iter().enumerate() {
             match scores.get_mut(place) {
                 Some(known) if known.generation == group.generation => {}

@@ -13,7 +13,7 @@ use crate::model::resource_vector::ResourceVector;
 pub(super) const MAX_CANDIDATES: usize = SameVerdict::CANDIDATES;
 
 /// The best covered domains, at most `MAX_CANDIDATES`. Names break ties.
-pub(crate) type BestDomains = SmallVec<[Coverage; MAX_CANDIDATES]>;
+pub(crate) type BestDomains = SmallVec<Coverage, MAX_CANDIDATES>;
 
 /// How well one domain covers a gang.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -41,4 +41,4 @@ impl<K: PartialEq> Order<K> {
 
 /// The acquisition key under a spread: the usual key, then the domain names, one per rule. Machine ids break
 /// ties.
-pub(crate) type SpreadKey = (AcquireKey, SmallVec<[Option<Arc<str>>; 1]>);
+pub(crate) type SpreadKey = (AcquireKey, SmallVec<Option<Arc<str>>, 1>);

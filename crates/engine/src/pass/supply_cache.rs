@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     fn cache_key(number: usize) -> CacheKey {
-        (0, Default::default(), DimensionSet::from_slice(&[number]))
+        (0, Default::default(), DimensionSet::from([number]))
     }
 
     #[test]
@@ -155,7 +155,7 @@ mod tests {
             for at in 0..number {
                 supply_cache.indexes.insert(cache_key(at), DomainCapacityIndex::default());
                 let none = Matched { number: 0, order: Arc::new(Order::of([])) };
-                supply_cache.orders.insert((0, DimensionSet::from_slice(&[at])), none);
+                supply_cache.orders.insert((0, DimensionSet::from([at])), none);
             }
             supply_cache.evict();
             assert_eq!((supply_cache.indexes.len(), supply_cache.orders.len()), (kept, kept));

@@ -16,7 +16,7 @@ type Kind = (ClusterIx, ProfileIx, ResourceVector, Option<ValueIx>);
 /// has no machines of its own fails too. A gang that moves releases machines, which clears the cache.
 #[derive(Debug, Default)]
 pub(super) struct InfeasibleGangs {
-    sizes: KeyedMap<Kind, SmallVec<[ResourceVector; 2]>>,
+    sizes: KeyedMap<Kind, SmallVec<ResourceVector, 2>>,
 }
 
 /// The maximum number of sizes kept per kind.

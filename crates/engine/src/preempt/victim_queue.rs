@@ -18,7 +18,7 @@ use crate::pass::{Allowance, Pass};
 use crate::state::PreemptionSet;
 
 /// The domains of a class, one per spread rule.
-pub(super) type Domains = SmallVec<[Option<ValueIx>; 1]>;
+pub(super) type Domains = SmallVec<Option<ValueIx>, 1>;
 
 /// Victim groups in the order of preemption.
 #[derive(Debug)]

@@ -52,7 +52,7 @@ impl Excess {
             let waits = |slot: &Slot| {
                 let since = fleet.start_excess(*slot, now);
                 let since = if goes_at_once(fleet, *slot) { AT_ONCE } else { since };
-                Some(since).filter(|_| fleet.releasable(*slot))
+                fleet.releasable(*slot).then_some(since)
             };
             self.set(*cluster, excess.iter().filter_map(waits).min());
         }

@@ -70,7 +70,7 @@ impl Deficit {
 /// Within it, each dimension is completed by the same machine, so the cached result of the row's steps stays
 /// valid.
 #[derive(Debug)]
-pub(crate) struct DemandBounds(SmallVec<[(i64, i64); 4]>);
+pub(crate) struct DemandBounds(SmallVec<(i64, i64), 4>);
 
 impl DemandBounds {
     /// Whether an aggregate is within the bounds.

@@ -30,7 +30,7 @@ pub(crate) struct ChangeSet {
     /// Every step runs anyway, so nothing is recorded.
     pub(crate) all_invalid: bool,
     /// The attributions of added machines and of changed drains, in ascending order.
-    attributions: SmallVec<[AttributionIx; 4]>,
+    attributions: SmallVec<AttributionIx, 4>,
     added: ClassBits,
     removed: ClassBits,
 }

@@ -108,7 +108,7 @@ pub(crate) struct ClusterState {
     /// The attributions of all rows, in ascending order.
     attributions: Vec<AttributionIx>,
     /// The attributions of replacement rows, whose unreported machines no other row takes.
-    replacements: SmallVec<[AttributionIx; 2]>,
+    replacements: SmallVec<AttributionIx, 2>,
     /// The changes since the last walk ended.
     pub(crate) changes: ChangeSet,
     /// Unused row indices.
@@ -117,7 +117,7 @@ pub(crate) struct ClusterState {
     pub(crate) planned: Vec<PlannedRow>,
     /// The profiles of gangs that no free machine holds whole. They fold only if a machine of this cluster
     /// does.
-    pub(crate) cluster_dependent: SmallVec<[ProfileIx; 4]>,
+    pub(crate) cluster_dependent: SmallVec<ProfileIx, 4>,
 }
 
 impl ClusterState {

@@ -26,7 +26,7 @@ pub(super) fn scalar(
     schema: Schema,
 ) -> Result<String, String> {
     let Some(tag) = tag else {
-        return Ok((style == ScalarStyle::Plain)
+        return Ok(matches!(style, ScalarStyle::Plain { .. })
             .then(|| plain(text, schema))
             .flatten()
             .unwrap_or_else(|| quoted(text)));

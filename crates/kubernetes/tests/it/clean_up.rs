@@ -1,5 +1,6 @@
 //! What `bigfleet clean-up` removes from Nodes, and what it leaves.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_kubernetes::clean_up::{self, Error};
@@ -59,7 +60,7 @@ async fn nothing_is_changed_while_an_operator_renews_its_lease() {
     let fake = Fake::default();
     fake.put("nodes/leaving", shutting_down(), false);
     let renew = async {
-        for second in 0.. {
+        for second in 0..3600 {
             let time = format!("2027-01-01T00:{:02}:{:02}.000000Z", second / 60, second % 60);
             let spec = json!({"holderIdentity": "operator", "leaseDurationSeconds": 15, "renewTime": time});
             fake.put(LEASE, json!({"spec": spec}), false);
@@ -70,7 +71,7 @@ async fn nothing_is_changed_while_an_operator_renews_its_lease() {
         biased;
         () = renew => {}
         result = clean_up::run(fake.client(), "system", Duration::ZERO) => {
-            assert!(matches!(result, Err(Error::OperatorRuns(_))), "{result:?}");
+            assert_matches!(result, Err(Error::OperatorRuns(_)));
         }
     }
     assert_eq!(fake.calls("PATCH", "nodes"), []);

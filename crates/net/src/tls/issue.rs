@@ -13,11 +13,11 @@ use rcgen::{
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::RootCertStore;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::guard::validity;
+use super::material::crypto;
 use super::renewal::{self, Refusal};
 use super::{Files, Identity, Peer, Role};
 
@@ -126,8 +126,7 @@ impl Authority {
         let old = renewal::parse(&certificate)?;
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(CertificateDer::pem_slice_iter(self.bundle.as_bytes()).flatten());
-        let verifier =
-            WebPkiClientVerifier::builder_with_provider(roots.into(), ring::default_provider().into());
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), crypto());
         renewal::verify(&certificate, &*verifier.build().map_err(|error| failed(&error))?)?;
 
         let identity = Identity { role: Role::Cluster, id: cluster.to_owned() };

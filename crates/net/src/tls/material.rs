@@ -19,6 +19,14 @@ use super::any_host::AnyHost;
 use super::guard::{Guarded, Guards};
 use super::{Error, Files, Summary, explain, renewal};
 
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but deny.toml excludes the alternative, aws-lc"
+)]
+pub(super) fn crypto() -> Arc<CryptoProvider> {
+    ring::default_provider().into()
+}
+
 /// The ALPN protocol of gRPC. Peers of the Go implementation refuse a connection without it.
 const ALPN: &[u8] = b"h2";
 
@@ -51,7 +59,7 @@ impl Material {
                 .map_err(|_| Error::file("tls-ca", &files.ca, &"contains an invalid X.509 certificate"))?;
         }
         let roots = Arc::new(roots);
-        let crypto: Arc<CryptoProvider> = ring::default_provider().into();
+        let crypto = crypto();
         let pair = |error: &rustls::Error| Error::Pair {
             cert: files.cert.clone(),
             key: files.key.clone(),

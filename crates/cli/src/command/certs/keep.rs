@@ -197,7 +197,7 @@ fn is_due(existing: Option<&Secret>, identity: &Identity, ca: &Secret, now: Syst
     Ok(!trusts_ca
         || *issued_to != identity.to_string()
         || ["tls.crt", "tls.key"].iter().any(|key| text(secret, key).is_empty())
-        || renew_after.is_none_or(|time| SystemTime::from(time) <= now))
+        || renew_after.is_none_or(|time| SystemTime::try_from(time).is_ok_and(|time| time <= now)))
 }
 
 fn certificate(

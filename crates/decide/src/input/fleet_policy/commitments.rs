@@ -98,7 +98,7 @@ fn until(node: Node<'_>) -> Result<UnixNanos, Refused> {
     let text = node.text()?;
     let of_date = || {
         let date: Date = text.parse().ok().filter(|_| !text.contains(':'))?;
-        Some(date.to_zoned(TimeZone::UTC).ok()?.timestamp())
+        Some(date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp())
     };
     let time = text.parse::<Timestamp>().ok().or_else(of_date);
     time.and_then(|time| i64::try_from(time.as_nanosecond()).ok()).map(UnixNanos).ok_or_else(|| {

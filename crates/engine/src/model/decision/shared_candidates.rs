@@ -30,9 +30,9 @@ pub(crate) fn merge_best<T: Clone>(
     own: &[T],
     same_domain: impl Fn(&T, &T) -> bool,
     precedes: impl Fn(&T, &T) -> bool,
-) -> SmallVec<[T; SameVerdict::CANDIDATES]> {
+) -> SmallVec<T, { SameVerdict::CANDIDATES }> {
     let others = free.iter().filter(|free| !own.iter().any(|own| same_domain(own, free)));
-    let mut best: SmallVec<[T; SameVerdict::CANDIDATES]> = others.cloned().collect();
+    let mut best: SmallVec<T, { SameVerdict::CANDIDATES }> = others.cloned().collect();
     for own in own {
         let place = best.iter().rposition(|other| precedes(other, own)).map_or(0, |last| last + 1);
         if place < SameVerdict::CANDIDATES {

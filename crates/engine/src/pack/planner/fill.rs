@@ -24,7 +24,7 @@ pub(super) struct Filler<'f> {
 /// A machine that is being filled.
 #[derive(Clone)]
 struct Machine {
-    room: SmallVec<[i64; 4]>,
+    room: SmallVec<i64, 4>,
     pods: Fill,
 }
 
@@ -68,7 +68,7 @@ impl<'f> Filler<'f> {
     }
 
     fn empty(&self, kind: usize) -> Machine {
-        Machine { room: SmallVec::from_slice(self.catalog.kind(kind).offer.amounts()), pods: Fill::new() }
+        Machine { room: SmallVec::from(self.catalog.kind(kind).offer.amounts()), pods: Fill::new() }
     }
 
     /// First-fit decreasing.
@@ -96,7 +96,7 @@ impl<'f> Filler<'f> {
     /// again. Shapes that need different resources thus alternate.
     fn mix(&self, machine: &mut Machine, left: &[u64], except: Option<usize>) {
         let others = self.order.iter().copied().filter(|at| left[*at] > 0 && Some(*at) != except);
-        let mut open: SmallVec<[usize; 64]> = others.collect();
+        let mut open: SmallVec<usize, 64> = others.collect();
         loop {
             self.work.set(self.work.get() + open.len() as u64);
             let mut best: Option<(f64, usize, u64)> = None;
