@@ -29,7 +29,7 @@ pub(crate) struct App {
 
 /// The prefix without its last slash. `None` if it has characters that HTML, a cookie or a route would interpret.
 pub(crate) fn path_prefix(path: &str) -> Option<&str> {
-    let path = path.strip_suffix('/').unwrap_or(path);
+    let path = path.trim_suffix('/');
     let is_plain = |segment: &str| {
         !matches!(segment, "" | "." | "..")
             && segment.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))

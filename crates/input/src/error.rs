@@ -39,7 +39,7 @@ impl Refused {
     }
 
     fn prefixed(self, segment: &str) -> Self {
-        let rest = self.path.strip_prefix('$').unwrap_or(&self.path);
+        let rest = self.path.trim_prefix('$');
         Self { path: format!("${segment}{rest}"), reason: self.reason }
     }
 }

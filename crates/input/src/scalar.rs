@@ -32,7 +32,7 @@ pub(crate) enum LeadingZero {
 
 /// A YAML number, such as `+1_000`, `0x1F` or `.5`, as a JSON number with all of its digits.
 pub(crate) fn yaml_number(text: &str, leading_zero: LeadingZero) -> Option<String> {
-    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let unsigned = text.trim_prefix(['-', '+']);
     if !unsigned.starts_with(|first: char| first == '.' || first.is_ascii_digit()) {
         return None;
     }

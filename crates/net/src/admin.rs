@@ -140,13 +140,15 @@ fn build_info(build: &BuildInfo) -> Response {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
     fn the_literal_zero_turns_the_listener_off() {
         assert_eq!("0".parse::<Addr>().unwrap(), Addr::Off);
         assert_eq!(":0".parse::<Addr>().unwrap().to_string(), ":0");
-        assert!(matches!(":8780".parse::<Addr>().unwrap(), Addr::On(_)));
+        assert_matches!(":8780".parse::<Addr>().unwrap(), Addr::On(_));
         for bad in ["", "00", "8780"] {
             assert!(bad.parse::<Addr>().is_err(), "{bad}");
         }

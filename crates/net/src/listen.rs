@@ -239,6 +239,8 @@ pub(crate) async fn next_connection(socket: &TcpListener) -> TcpStream {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -270,7 +272,7 @@ mod tests {
             ("a b:80", "neither a name"),
         ] {
             let err = text.parse::<Addr>().unwrap_err();
-            assert!(matches!(err, Error::Syntax { .. }));
+            assert_matches!(err, Error::Syntax { .. });
             let shown = err.to_string();
             assert!(shown.contains(problem) && shown.contains(&format!("{text:?}")), "{text}: {shown}");
         }

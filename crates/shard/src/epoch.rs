@@ -205,7 +205,7 @@ fn parse(bytes: &[u8]) -> Result<i64, &'static str> {
     if text.is_empty() {
         return Err("empty");
     }
-    let digits = text.strip_prefix('-').unwrap_or(text);
+    let digits = text.trim_prefix('-');
     if !digits.bytes().all(|b| b.is_ascii_digit()) || digits.is_empty() {
         return Err(NOT_A_NUMBER);
     }

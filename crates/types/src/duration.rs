@@ -38,7 +38,7 @@ pub fn parse(text: &str) -> Result<Duration, DurationError> {
     match text.strip_prefix('-') {
         Some(magnitude) if unsigned(magnitude) == Ok(Duration::ZERO) => Ok(Duration::ZERO),
         Some(_) => Err(DurationError::Negative),
-        None => unsigned(text.strip_prefix('+').unwrap_or(&text)),
+        None => unsigned(text.trim_prefix('+')),
     }
 }
 

@@ -147,7 +147,7 @@ fn parse_exponent(suffix: &str) -> Result<(Scale, Family), QuantityError> {
     let Some(exponent) = suffix.strip_prefix(['e', 'E']) else {
         return Err(QuantityError::Suffix);
     };
-    let digits = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+    let digits = exponent.trim_prefix(['+', '-']);
     if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
         return Err(QuantityError::Suffix);
     }

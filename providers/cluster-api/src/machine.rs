@@ -34,7 +34,7 @@ fn name(operation: &str) -> String {
 }
 
 pub(crate) fn cloned_kind(template_kind: &str) -> &str {
-    template_kind.strip_suffix("Template").unwrap_or(template_kind)
+    template_kind.trim_suffix("Template")
 }
 
 impl Recipe {

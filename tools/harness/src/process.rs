@@ -59,7 +59,7 @@ impl Process {
 
     /// The whole log, with the output of earlier processes.
     pub fn logged(&self) -> Result<String> {
-        Ok(String::from_utf8_lossy(&std::fs::read(&self.log)?).into_owned())
+        Ok(String::from_utf8_lossy_owned(std::fs::read(&self.log)?))
     }
 
     /// The process id.

@@ -206,6 +206,8 @@ fn print_end(log: &Path) {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::needs::Need;
     use super::*;
 
@@ -218,10 +220,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let runner = Runner::open(folder.path().to_owned(), None).unwrap();
         let outcomes = runner.run_all(&[&BAD, &UNFIT, &GOOD], 2);
-        assert!(matches!(
+        assert_matches!(
             outcomes[..],
             [(_, Outcome::Failed(_)), (_, Outcome::LeftOut(_)), (_, Outcome::Passed(_))]
-        ));
+        );
         assert!(outcomes[1].1.to_string().contains("no-such-program"));
         assert_eq!(runner.report(&outcomes, true).unwrap_err().to_string(), "failed: bad");
         assert!(runner.report(&outcomes[1..], false).unwrap_err().to_string().starts_with("left out: unfit"));
@@ -247,10 +249,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let mut runner = Runner::open(folder.path().to_owned(), None).unwrap();
         runner.sources = Some("of other files".to_owned());
-        assert!(matches!(runner.run(&GOOD), Outcome::Failed(_)));
+        assert_matches!(runner.run(&GOOD), Outcome::Failed(_));
         assert!(!folder.path().join("good.passed").exists());
         runner.sources = Some(sources_digest().unwrap());
-        assert!(matches!(runner.run(&GOOD), Outcome::Passed(_)));
+        assert_matches!(runner.run(&GOOD), Outcome::Passed(_));
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Errors of `bigfleet ctl` when a server is down, an address has the wrong port, or a file is wrong.
 
+use std::assert_matches;
+
 use crate::ctl::{assert_has, refusing};
 use crate::process::{Program, run, stderr, stdout};
 
@@ -35,7 +37,7 @@ const COORDINATOR_COMMANDS: [&str; 7] = [
 fn failure(command: &str, flags: &[&str]) -> String {
     let output = run(&[&["ctl"], &Vec::from_iter(command.split(' '))[..], flags].concat());
     let message = stdout(&output) + &stderr(&output);
-    assert!(matches!(output.status.code(), Some(1..=5)), "{command}: {message}");
+    assert_matches!(output.status.code(), Some(1..=5), "{command}: {message}");
     let dumps = ["{", "Some(", "Error(", "MetadataMap"];
     let libraries = ["tonic", "hyper", "h2 ", "transport error", "frame", "eof", "pipe", "reset", "stream"];
     for internal in dumps.into_iter().chain(libraries) {

@@ -1,5 +1,6 @@
 //! BigFleet's own providers are certified, and a run with skipped behaviours never is.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Arc;
@@ -65,7 +66,7 @@ async fn fakecloud_is_certified_under_tls_where_the_zero_token_is_refused() {
     let mode = std::fs::metadata(&key).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600, "a minted key is for its owner alone");
     let b308 = report.findings.iter().find(|f| f.id == "B308").unwrap();
-    assert!(matches!(b308.outcome, Outcome::NotApplicable(_)), "{b308:?}");
+    assert_matches!(b308.outcome, Outcome::NotApplicable(_), "{b308:?}");
     assert!(holds(&report, "N308"), "{}", report.text());
 }
 
@@ -95,10 +96,10 @@ async fn an_address_alone_leaves_the_durable_lane_incomplete() {
 
     let nothing = options(&[Profile::Core], Some("Z*"));
     let error = run(&subject, &nothing, &mut |_: &Event<'_>| {}).await.unwrap_err();
-    assert!(matches!(error, Error::Nothing { .. }), "{error}");
+    assert_matches!(error, Error::Nothing { .. }, "{error}");
     running.kill().await.unwrap();
     let silent = run(&subject, &options(&[Profile::Core], None), &mut |_: &Event<'_>| {}).await.unwrap_err();
-    assert!(matches!(silent, Error::Silent { .. }), "{silent}");
+    assert_matches!(silent, Error::Silent { .. }, "{silent}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

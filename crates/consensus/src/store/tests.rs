@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use parking_lot::RwLock;
@@ -58,6 +60,6 @@ fn a_store_of_a_newer_format_is_refused_and_left_unchanged() {
 
     let error = open(dir.path()).err().unwrap();
 
-    assert!(matches!(error, StartError::NewerFormat { found: 2, supported: 1, .. }), "{error}");
+    assert_matches!(error, StartError::NewerFormat { found: 2, supported: 1, .. }, "{error}");
     assert!(std::fs::read(&path).unwrap() == before);
 }

@@ -1,5 +1,6 @@
 //! A data directory that cannot be used stops start-up and stays as it is.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -67,7 +68,7 @@ async fn a_corrupt_or_missing_file_is_refused_with_a_remedy() {
                 fs::write(&path, bytes).unwrap();
             }
             let error = refusal(alone(dir.path())).await;
-            assert!(matches!(&error, StartError::Corrupt { path: named, .. } if *named == path), "{error}");
+            assert_matches!(&error, StartError::Corrupt { path: named, .. } if *named == path, "{error}");
             assert!(error.to_string().contains("snapshot restore"));
             fs::write(&path, &intact).unwrap();
         }
@@ -87,7 +88,7 @@ async fn a_newer_or_foreign_snapshot_and_another_id_are_refused() {
     let mut newer = fs::read(&path).unwrap();
     newer[8] += 1;
     fs::write(&path, newer).unwrap();
-    assert!(matches!(refusal(alone(dir.path())).await, StartError::NewerFormat { found: 2, .. }));
+    assert_matches!(refusal(alone(dir.path())).await, StartError::NewerFormat { found: 2, .. });
 
     fs::copy(other.path().join("snapshot"), &path).unwrap();
     assert!(refusal(alone(dir.path())).await.to_string().contains("another data directory"));
@@ -100,6 +101,6 @@ async fn a_directory_in_use_is_refused_and_its_replica_keeps_working() {
 
     let error = Replica::<Journal>::start(alone(dir.path())).await.unwrap_err();
 
-    assert!(matches!(error, StartError::Locked { .. }), "{error}");
+    assert_matches!(error, StartError::Locked { .. }, "{error}");
     write_all(&first, [1]).await;
 }

@@ -1,5 +1,6 @@
 //! Fail-over, partitions and leadership transfer.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -66,7 +67,7 @@ async fn an_isolated_leader_stops_leading_before_its_successor_starts() {
     };
     let (lost, ()) = tokio::join!(group.replica(old).propose(command(99), PATIENCE), takeover);
 
-    assert!(matches!(lost, Err(Error::NotLeader(_))), "{lost:?}");
+    assert_matches!(lost, Err(Error::NotLeader(_)));
     group.converged(&[1, 2]).await;
 }
 

@@ -1,5 +1,7 @@
 //! Joining and removing by request.
 
+use std::assert_matches;
+
 use bigfleet_consensus::Error;
 
 use crate::group::{Group, name};
@@ -43,11 +45,11 @@ async fn join_refuses_a_wrong_address_a_taken_name_and_another_group() {
         [("first", 1, "another replica named"), ("x", 1, "is first"), ("other", 2, "another cluster")]
     {
         let refusal = group.ask(async |_| leader.join(id, group.raft_addr(at)).await).await;
-        assert!(matches!(&refusal, Err(Error::Conflict(text)) if text.contains(expected)), "{refusal:?}");
+        assert_matches!(&refusal, Err(Error::Conflict(text)) if text.contains(expected));
     }
-    assert!(matches!(leader.join("absent", group.raft_addr(3)).await, Err(Error::Unavailable(_))));
+    assert_matches!(leader.join("absent", group.raft_addr(3)).await, Err(Error::Unavailable(_)));
     for (id, addr) in [("", group.raft_addr(1)), ("a\nb", group.raft_addr(1)), ("x", ""), ("x", ":7791")] {
-        assert!(matches!(leader.join(id, addr).await, Err(Error::Invalid(_))), "{id:?} {addr:?}");
+        assert_matches!(leader.join(id, addr).await, Err(Error::Invalid(_)), "{id:?} {addr:?}");
     }
     assert_eq!(leader.status().members.len(), 1);
 }
@@ -68,8 +70,8 @@ async fn removal_keeps_a_quorum_and_the_last_voter() {
         eventually("the member is removed", gone).await;
     };
 
-    assert!(matches!(remove(&group, 1).await, Err(Error::Unsafe(_))));
-    assert!(matches!(remove(&group, 7).await, Err(Error::NotFound(_))));
+    assert_matches!(remove(&group, 1).await, Err(Error::Unsafe(_)));
+    assert_matches!(remove(&group, 7).await, Err(Error::NotFound(_)));
     removed(&group, 2).await;
     group.converged(&[1]).await;
 
@@ -77,7 +79,7 @@ async fn removal_keeps_a_quorum_and_the_last_voter() {
     removed(&group, leader).await;
     until("the other replica leads alone", || group.replica(1 - leader).check_leader().is_ok()).await;
     group.stop(leader).await;
-    assert!(matches!(remove(&group, 1 - leader).await, Err(Error::Unsafe(_))));
+    assert_matches!(remove(&group, 1 - leader).await, Err(Error::Unsafe(_)));
 
     group.start_all([leader, 2]).await;
     group.write(2).await;

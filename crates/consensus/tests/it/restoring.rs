@@ -1,5 +1,7 @@
 //! Offline restore.
 
+use std::assert_matches;
+
 use bigfleet_consensus::{Fatal, Snapshot, StartError, restore};
 
 use crate::group::{Group, name};
@@ -24,7 +26,7 @@ async fn a_restored_replica_leads_stale_ones_stop_and_empty_ones_join() {
     group.start_all([0, 2]).await;
     for stale in [0, 2] {
         let fatal = tokio::time::timeout(PATIENCE, group.replica(stale).failed()).await.unwrap();
-        assert!(matches!(fatal, Fatal::Superseded { .. }), "{fatal}");
+        assert_matches!(fatal, Fatal::Superseded { .. }, "{fatal}");
         assert!(fatal.to_string().contains("move the data directory aside"));
         assert!(group.replica(stale).check_leader().is_err());
         group.wipe(stale).await;
@@ -43,14 +45,14 @@ async fn restore_refuses_a_running_replica_and_a_bad_snapshot_and_can_raise_the_
     assert_eq!(backup.cluster_id.to_string().parse(), Ok(backup.cluster_id));
     let restore = |snapshot: &Snapshot| restore::<Journal>(dir.path(), "node-1", "127.0.0.1:7791", snapshot);
 
-    assert!(matches!(restore(&backup), Err(StartError::Locked { .. })));
+    assert_matches!(restore(&backup), Err(StartError::Locked { .. }));
     replica.shutdown().await;
     for bad in [
         Snapshot { index: 0, ..backup.clone() },
         Snapshot { index: u64::MAX, ..backup.clone() },
         Snapshot { state: backup.state.slice(1..), ..backup.clone() },
     ] {
-        assert!(matches!(restore(&bad), Err(StartError::Config(_))));
+        assert_matches!(restore(&bad), Err(StartError::Config(_)));
     }
 
     restore(&Snapshot { index: 1 << 40, ..backup }).unwrap();

@@ -1,5 +1,6 @@
 //! One replica alone: restarts, limits and settings.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_consensus::{Config, Error, Fatal, MAX_COMMAND_BYTES, Replica, StartError};
@@ -19,7 +20,7 @@ async fn one_replica_snapshots_purges_and_restarts_on_another_port() {
         "{before:?}"
     );
     replica.shutdown().await;
-    assert!(matches!(replica.propose(command(21), PATIENCE).await, Err(Error::Unavailable(_))));
+    assert_matches!(replica.propose(command(21), PATIENCE).await, Err(Error::Unavailable(_)));
 
     let replica = start_leader(alone(dir.path())).await;
 
@@ -38,7 +39,7 @@ async fn large_commands_are_purged_early_and_larger_ones_refused() {
     let before = replica.status().last_log_index;
 
     let refusal = replica.propose(padded(1, MAX_COMMAND_BYTES + 1), PATIENCE).await;
-    assert!(matches!(refusal, Err(Error::Invalid(_))));
+    assert_matches!(refusal, Err(Error::Invalid(_)));
     assert_eq!(replica.status().last_log_index, before);
 
     for number in 0..33 {
@@ -55,7 +56,7 @@ async fn an_unknown_command_stops_the_replica_and_is_never_skipped() {
     assert!(replica.propose(Bytes::from_static(b"new"), PATIENCE).await.is_err());
 
     let fatal = replica.failed().await;
-    assert!(matches!(&fatal, Fatal::Unsupported { problem, .. } if problem == "unknown command"), "{fatal}");
+    assert_matches!(&fatal, Fatal::Unsupported { problem, .. } if problem == "unknown command", "{fatal}");
     replica.shutdown().await;
     let again = match Replica::<Journal>::start(alone(dir.path())).await {
         Ok(replica) => replica.failed().await.to_string(),

@@ -1,5 +1,6 @@
 //! Finding and following the leader.
 
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -129,7 +130,7 @@ async fn a_refusal_is_final_and_names_the_replica() {
         let replica = Replica::start(Role::Failing(code)).await;
         let error = client(&[replica.address]).call(TIMEOUT, epoch).await.unwrap_err();
         assert_eq!(error.to_string(), format!("coordinator {} refused: as scripted", replica.address));
-        assert!(matches!(error, CallError::Refused { status, .. } if status.code() == code));
+        assert_matches!(error, CallError::Refused { status, .. } if status.code() == code);
         assert_eq!(replica.requests(), 1);
     }
 }

@@ -1,5 +1,6 @@
 //! Explanations are complete and true, and do not affect decisions.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use bigfleet_engine::{
@@ -283,7 +284,7 @@ fn runners_up_of_every_kind_of_action() {
     let Why::Acquired { next } = &first.why else { panic!("{first:?}") };
     let next: Vec<_> = next.iter().map(|next| format!("{} {}", next.kind, next.machine)).collect();
     assert_eq!(next, ["Bootstrap i1", "Provision s0", "Provision s1"]);
-    assert!(matches!(excess.why, Why::Excess { since, .. } if since == secs(7)));
+    assert_matches!(excess.why, Why::Excess { since, .. } if since == secs(7));
 }
 
 /// The only victim that is large enough has no alternative; among four equal ones the next by id is the

@@ -1,5 +1,7 @@
 //! The Lease in which a leader stores its epoch and files.
 
+use std::assert_matches;
+
 use bigfleet_kubernetes::lease::state::{Error, Files, Store};
 use bigfleet_kubernetes::lease::{Leadership, Options};
 use bigfleet_types::chance::{Rng as _, Seeded};
@@ -35,8 +37,8 @@ async fn a_successor_gets_the_stored_files_and_a_higher_epoch_and_ends_its_prede
     let claimed = b.claim(Some(7), &files(&[("stale", "3")]), 50).await.unwrap();
     assert_eq!(claimed, (101, files(&[("kept", "1"), ("empty", "")])));
     let stored = fake.get(PATH);
-    assert!(matches!(a.save("kept", Some(b"late")).await, Err(Error::NotLeader(_))));
-    assert!(matches!(a.claim(Some(100), &files(&[]), 500).await, Err(Error::NotLeader(_))));
+    assert_matches!(a.save("kept", Some(b"late")).await, Err(Error::NotLeader(_)));
+    assert_matches!(a.claim(Some(100), &files(&[]), 500).await, Err(Error::NotLeader(_)));
     assert!(first.lost().is_cancelled() && !first.term().is_held());
     assert_eq!(fake.get(PATH), stored);
 }
@@ -60,7 +62,7 @@ async fn a_process_whose_term_has_ended_claims_nothing() {
     let fake = Fake::default();
     let (store, leadership) = process(&fake, "a").await;
     leadership.release().await;
-    assert!(matches!(store.claim(None, &Files::new(), 1).await, Err(Error::NotLeader(_))));
+    assert_matches!(store.claim(None, &Files::new(), 1).await, Err(Error::NotLeader(_)));
     assert_eq!(fake.get(PATH), None);
 }
 

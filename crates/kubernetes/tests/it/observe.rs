@@ -1,5 +1,7 @@
 //! Tests of the conversion of Kubernetes objects into placement's observations.
 
+use std::assert_matches;
+
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io::NodeTerm;
 use bigfleet_operator::placement::{Observation, Pod, PodSpec};
@@ -64,7 +66,7 @@ fn a_pod_has_its_scheduling_state_and_is_gone_once_finished() {
     assert_eq!(bound.deletion, Some(UnixNanos(2_000_000_000)));
     for phase in ["Succeeded", "Failed"] {
         let finished = observe::pod(&pods_kit::pod(json!({ "status": { "phase": phase } })));
-        assert!(matches!(finished, Some(Observation::PodGone(uid)) if &*uid == "uid-0"));
+        assert_matches!(finished, Some(Observation::PodGone(uid)) if &*uid == "uid-0");
     }
 }
 

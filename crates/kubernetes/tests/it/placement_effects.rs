@@ -1,5 +1,6 @@
 //! Placement's writes, against the API server in this process. Time is tokio's paused clock.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_operator::io::WriteError;
@@ -154,7 +155,7 @@ async fn no_effect_is_applied_after_the_lease_is_lost() {
     let fixture = limited_shell(&fake);
     fixture.halt.cancel();
     for effect in [warning("p", "no"), node_patch("u", None, Some("k")), Effect::SaveState(String::new())] {
-        assert!(matches!(fixture.shell.apply(effect).await, Err(WriteError::Other(_))));
+        assert_matches!(fixture.shell.apply(effect).await, Err(WriteError::Other(_)));
     }
 }
 

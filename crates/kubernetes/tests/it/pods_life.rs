@@ -1,5 +1,6 @@
 //! The lifecycle of a pod's request: which pods get one, when it is deleted, and which notices are reported.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_kubernetes::pods::core::{Action, Outcome, Rules, decide};
@@ -142,7 +143,7 @@ fn a_stuck_terminating_pod_counts_until_both_grace_periods_end() {
     assert_eq!((before.outcome, before.again), (Outcome::Created, Some(end)));
     let current = held(applied(&before), "cr-uid");
     let after = decide(&pod, Some(&current), &rules, &|_| false, end);
-    assert!(matches!(after.action, Action::Delete { .. }), "{after:?}");
+    assert_matches!(after.action, Action::Delete { .. }, "{after:?}");
     assert_eq!(after.outcome, Outcome::PodExcluded);
 }
 

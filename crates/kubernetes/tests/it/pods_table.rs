@@ -1,5 +1,6 @@
 //! Tests of the work queue: initial sync, relists, retries, one job per pod at a time, and orphans.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_kubernetes::pods::core::{Action, Current, Outcome, Rules};
@@ -312,7 +313,7 @@ fn no_request_is_created_in_a_terminating_namespace() {
     let other = json!({ "metadata": { "namespace": "research", "name": "d", "uid": "uid-d" } });
     table.on(Event::Pod(key("research", "d"), Seen::Readable(arc(other))));
     let asked: Vec<Job> = jobs(&mut table, NOW);
-    assert!(matches!(&asked[..], [job] if matches!(job.decision.action, Action::Apply(_))), "{asked:?}");
+    assert_matches!(&asked[..], [job] if matches!(job.decision.action, Action::Apply(_)), "{asked:?}");
     // A recreated namespace with the same name is noticed.
     let later = table.wakes().unwrap();
     assert!(later.since(NOW) <= Duration::from_secs(30));

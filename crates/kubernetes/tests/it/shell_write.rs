@@ -1,5 +1,6 @@
 //! Writes of the operator's shell against the API server in this process, and the answers that the core gets.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -242,7 +243,7 @@ async fn nothing_is_written_after_the_halt() {
     put_pod(&fake);
     let fixture = shell(&fake);
     fixture.halt.cancel();
-    assert!(matches!(fixture.shell.write(evict("u1")).await, Err(WriteError::Other(_))));
+    assert_matches!(fixture.shell.write(evict("u1")).await, Err(WriteError::Other(_)));
     assert!(fake.calls("POST", "").is_empty());
 }
 

@@ -129,6 +129,8 @@ pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<(SystemTime, 
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use rcgen::{CertificateParams, KeyPair, SanType, date_time_ymd};
 
     use super::*;
@@ -156,6 +158,6 @@ mod tests {
         std::fs::write(&file, format!("\u{feff}{uri}\r\n")).unwrap();
         let guarded = Guarded::read(&Guards { crl: None, denylist: Some(file.path().into()) }).unwrap();
         let judged = guarded.judge(Peer(Ok(Identity::of_uri(uri).unwrap())));
-        assert!(matches!(judged.0, Err(Unknown::Denied(denied)) if denied == uri));
+        assert_matches!(judged.0, Err(Unknown::Denied(denied)) if denied == uri);
     }
 }

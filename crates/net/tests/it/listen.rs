@@ -1,5 +1,7 @@
 //! Binding real addresses.
 
+use std::assert_matches;
+
 use bigfleet_net::listen::{Error, bind};
 use tokio::net::TcpStream;
 
@@ -19,7 +21,7 @@ async fn a_port_in_use_has_its_own_error() {
     for host in ["", "127.0.0.1"] {
         let addr = format!("{host}:{}", first.local_addr().port());
         let err = bind(&addr).await.unwrap_err();
-        assert!(matches!(err, Error::InUse { .. }), "{err:?}");
+        assert_matches!(err, Error::InUse { .. });
         assert!(err.to_string().contains(&addr), "{err}");
     }
 }
@@ -28,8 +30,8 @@ async fn a_port_in_use_has_its_own_error() {
 async fn non_local_and_unresolvable_hosts_have_their_own_errors() {
     // An address reserved for documentation, and a name that may never resolve.
     let err = bind("192.0.2.1:0").await.unwrap_err();
-    assert!(matches!(err, Error::NotLocal { .. }), "{err:?}");
+    assert_matches!(err, Error::NotLocal { .. });
     let err = bind("nobody.invalid:0").await.unwrap_err();
-    assert!(matches!(err, Error::Resolve { .. }), "{err:?}");
-    assert!(matches!(bind("nonsense").await.unwrap_err(), Error::Syntax { .. }));
+    assert_matches!(err, Error::Resolve { .. });
+    assert_matches!(bind("nonsense").await.unwrap_err(), Error::Syntax { .. });
 }

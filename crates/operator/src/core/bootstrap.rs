@@ -264,7 +264,7 @@ pub fn kubelet_version(
 
 /// Parses `v1.29.4`, `1.29` or `v1.29.4-gke.7` into major, minor and patch.
 fn parse(version: &str) -> Option<(u32, u32, u32)> {
-    let mut parts = version.strip_prefix('v').unwrap_or(version).splitn(3, '.');
+    let mut parts = version.trim_prefix('v').splitn(3, '.');
     let number = |text: &str| {
         let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
         text[..digits].parse::<u32>().ok()

@@ -1,5 +1,6 @@
 //! Tests of when a node counts as empty, and of drains that end early.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use bigfleet_operator::io::{Input, Node, Pod, Write, WriteError};
@@ -122,5 +123,5 @@ fn an_eviction_that_keeps_failing_is_reported_as_blocked() {
     instruct(&mut rig, "i", &["m-1"], 120);
     rig.seconds(100);
     let told: Vec<_> = rig.events.iter().filter(|event| event.reason == "BigFleetEvictionBlocked").collect();
-    assert!(matches!(&told[..], [one] if one.message.contains("more than one")), "{told:?}");
+    assert_matches!(&told[..], [one] if one.message.contains("more than one"), "{told:?}");
 }

@@ -1,5 +1,7 @@
 //! Tests of how `AvailableCapacity` objects are written and when they expire.
 
+use std::assert_matches;
+
 use bigfleet_operator::io::{AvailableCapacity, Input, Write};
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{AvailableCapacityUpdate, NodeSelectorRequirement, Resources};
@@ -62,10 +64,8 @@ fn hints_are_copied_with_care() {
             ..hint(&format!("k-{dollars}"))
         }));
         let written = hints(&mut rig);
-        assert!(
-            matches!(&written[..], [Ok(o)] if o.cost_per_hour == text && o.confidence == "None"),
-            "{written:?}"
-        );
+        assert_matches!(&written[..], [Ok(o)] if o.cost_per_hour == text && o.confidence == "None",
+            "{written:?}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! Tests of matching machines to Nodes, and of a Node during a drain and the next binding.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use bigfleet_operator::io::{Input, Node, Write, WriteError};
@@ -159,7 +160,7 @@ fn an_idle_host_that_registers_again_is_cordoned() {
     rig.input(Input::NodeGone("n-1".to_owned()));
     rig.take_writes();
     rig.input(Input::Node(Arc::new(Node { uid: "second".into(), ready: false, ..node("n-1", "m-1") })));
-    assert!(matches!(&rig.take_writes()[..], [Write::Cordon { uid, .. }] if &**uid == "second"));
+    assert_matches!(&rig.take_writes()[..], [Write::Cordon { uid, .. }] if &**uid == "second");
 }
 
 #[test]

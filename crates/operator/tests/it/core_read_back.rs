@@ -1,5 +1,6 @@
 //! UpcomingNodes and the labels of nodes.
 
+use std::assert_matches;
 use std::sync::Arc;
 
 use bigfleet_operator::core::names;
@@ -249,10 +250,8 @@ fn a_storm_of_frames() {
         rig.input(state_frame(&format!("m-{}", i % 300), MachineState::Configured));
     }
     assert_eq!(rig.writes.len(), 32, "writers");
-    assert!(
-        matches!(&rig.sent[..], [(_, Up::BootstrapResponse(r))] if r.error.is_empty()),
-        "answered in the middle"
-    );
+    assert_matches!(&rig.sent[..], [(_, Up::BootstrapResponse(r))] if r.error.is_empty(),
+        "answered in the middle");
     let mut done = 0;
     while done < rig.writes.len() {
         let (_, id, _) = rig.writes[done];

@@ -1,5 +1,6 @@
 //! Tests of `MemoryCluster`: joining and removing nodes, and watches.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,10 +44,10 @@ async fn joining_waits_for_ready_and_checks_the_blob() {
     );
 
     let other = cluster.join(&machine, b"cluster-id: c2\nmachine-id: m-1", labels(), &cpu("4")).await;
-    assert!(matches!(other, Err(JoinError::Cluster { .. })));
+    assert_matches!(other, Err(JoinError::Cluster { .. }));
     let other = cluster.join(&MachineId::trusted("m-2"), blob, labels(), &cpu("4")).await;
-    assert!(matches!(other, Err(JoinError::Machine { .. })));
-    assert!(matches!(cluster.join(&machine, b"x", labels(), &cpu("4")).await, Err(JoinError::Blob(_))));
+    assert_matches!(other, Err(JoinError::Machine { .. }));
+    assert_matches!(cluster.join(&machine, b"x", labels(), &cpu("4")).await, Err(JoinError::Blob(_)));
 
     cluster
         .apply_deployment(Deployment {
@@ -80,7 +81,7 @@ async fn a_machine_that_leaves_before_it_is_ready_never_joins() {
     tokio::time::timeout(PATIENCE, cluster.wait_for(|view| view.nodes.len() == 1)).await.unwrap();
     cluster.remove_node(&machine);
     let result = tokio::time::timeout(PATIENCE, joining).await.unwrap().unwrap();
-    assert!(matches!(result, Err(JoinError::Lost { .. })), "{result:?}");
+    assert_matches!(result, Err(JoinError::Lost { .. }));
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Tests of the in-memory `Store`: its controllers, scheduler, budgets and watch.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -265,9 +266,7 @@ fn budgets_refuse_evictions_until_replacements_run() {
     store.apply_budget(budget("second"));
     let now = at(40);
     settle(&mut store, now);
-    assert!(
-        matches!(evict(&mut store, now, "node-b"), Err(WriteError::Other(m)) if m.contains("both cover"))
-    );
+    assert_matches!(evict(&mut store, now, "node-b"), Err(WriteError::Other(m)) if m.contains("both cover"));
     store.remove_budget("second");
     store.remove_budget("keep-one");
     evict(&mut store, now, "node-b").unwrap();

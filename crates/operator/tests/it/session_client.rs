@@ -1,5 +1,6 @@
 //! Tests of the session over real gRPC: hello, queues, size limits, disconnects and reconnects.
 
+use std::assert_matches;
 use std::time::{Duration, SystemTime};
 
 use bigfleet_net::tls::issue::Authority;
@@ -46,13 +47,13 @@ impl Client {
 
     async fn connected(&mut self) -> u64 {
         let event = self.next().await;
-        assert!(matches!(event.input, Input::Connected), "{event:?}");
+        assert_matches!(event.input, Input::Connected, "{event:?}");
         event.session
     }
 
     async fn disconnected(&mut self) {
         let event = self.next().await;
-        assert!(matches!(event.input, Input::Disconnected), "{event:?}");
+        assert_matches!(event.input, Input::Disconnected, "{event:?}");
     }
 }
 
@@ -82,15 +83,15 @@ async fn hello_comes_first_and_frames_go_both_ways() {
 
     peer.ack("hello", 0).await;
     let event = client.next().await;
-    assert!(matches!(&event.input, Input::Frame(frame)
-        if matches!(&frame.payload, Some(shard_message::Payload::Ack(ack)) if ack.echo == "hello")));
+    assert_matches!(&event.input, Input::Frame(frame)
+        if matches!(&frame.payload, Some(shard_message::Payload::Ack(ack)) if ack.echo == "hello"));
 
     client.handle.rollup(number, rollup(7)).unwrap();
-    assert!(matches!(peer.next().await, Payload::Rollup(r) if r.timestamp_unix_nanos == 7));
+    assert_matches!(peer.next().await, Payload::Rollup(r) if r.timestamp_unix_nanos == 7);
     let event = client.next().await;
-    assert!(matches!(event.input, Input::RollupWritten { timestamp_unix_nanos: 7 }), "{event:?}");
+    assert_matches!(event.input, Input::RollupWritten { timestamp_unix_nanos: 7 }, "{event:?}");
     client.handle.send(number, ack(3)).unwrap();
-    assert!(matches!(peer.next().await, Payload::ReclaimAck(ack) if ack.nodes_started == 3));
+    assert_matches!(peer.next().await, Payload::ReclaimAck(ack) if ack.nodes_started == 3);
 
     client.stop.cancel();
     client.disconnected().await;
@@ -109,12 +110,12 @@ async fn an_oversized_rollup_is_not_sent_and_the_session_stays() {
         ..rollup(1)
     };
     let error = client.handle.rollup(number, large).unwrap_err();
-    assert!(matches!(error, QueueError::TooLarge { bytes: 1001.., limit: 1000 }), "{error}");
+    assert_matches!(error, QueueError::TooLarge { bytes: 1001.., limit: 1000 }, "{error}");
     let many = ClusterCapacityNeeds { needs: vec![CapacityNeed::default(); 250_001], ..rollup(1) };
     let error = client.handle.rollup(number, many).unwrap_err();
-    assert!(matches!(error, QueueError::TooLarge { .. }), "{error}");
+    assert_matches!(error, QueueError::TooLarge { .. }, "{error}");
     client.handle.rollup(number, rollup(2)).unwrap();
-    assert!(matches!(peer.next().await, Payload::Rollup(r) if r.timestamp_unix_nanos == 2));
+    assert_matches!(peer.next().await, Payload::Rollup(r) if r.timestamp_unix_nanos == 2);
     let stats = client.handle.stats();
     assert_eq!((stats.rollups_refused, stats.rollups_sent, stats.reconnects), (2, 1, 0));
 }
@@ -140,7 +141,7 @@ async fn a_rollup_above_four_mebibytes_goes_through() {
     let needs: Vec<CapacityNeed> = (0..200_000).map(need).collect();
     client.handle.rollup(number, ClusterCapacityNeeds { needs, ..rollup(1) }).unwrap();
     assert!(client.handle.stats().rollup_bytes > 4 * 1024 * 1024);
-    assert!(matches!(peer.next().await, Payload::Rollup(r) if r.needs.len() == 200_000));
+    assert_matches!(peer.next().await, Payload::Rollup(r) if r.needs.len() == 200_000);
     // And a frame of more than 4 MiB comes back.
     let supersedes_key = "k".repeat(5 * 1024 * 1024);
     let hint = AvailableCapacityUpdate { supersedes_key, ..AvailableCapacityUpdate::default() };
@@ -165,9 +166,9 @@ async fn reconnecting_discards_queued_frames() {
             assert_eq!(client.handle.rollup(number - 1, rollup(1)), Err(QueueError::Over(number - 1)));
         }
         client.handle.rollup(number, rollup(5)).unwrap();
-        assert!(matches!(peer.next().await, Payload::Rollup(_)));
+        assert_matches!(peer.next().await, Payload::Rollup(_));
         let written = client.next().await;
-        assert!(matches!(written.input, Input::RollupWritten { .. }));
+        assert_matches!(written.input, Input::RollupWritten { .. });
         match round % 3 {
             0 => drop(peer),
             1 => peer.fail(Status::unavailable("restarting")).await,
@@ -221,7 +222,7 @@ async fn a_good_session_resets_the_backoff() {
     let (peer, _) = shard.accept().await;
     client.connected().await;
     peer.ack("hello", 0).await;
-    assert!(matches!(client.next().await.input, Input::Frame(_)));
+    assert_matches!(client.next().await.input, Input::Frame(_));
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(31)).await;
     tokio::time::resume();

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use prost::Message as _;
 
 use super::{Change, Error, Schema, Subject, accept, check, compare};
@@ -214,10 +216,10 @@ fn damaged_input_is_refused_with_its_place() {
         ("message p.A = present\nmessage p.A = present\n", 2, "repeats an earlier line"),
     ] {
         let error = Schema::parse(text).unwrap_err();
-        assert!(matches!(error, Error::Text { line: l, problem: p } if l == line && p == problem), "{error}");
+        assert_matches!(error, Error::Text { line: l, problem: p } if l == line && p == problem, "{error}");
     }
-    assert!(matches!(Schema::decode(&[0xff]), Err(Error::Descriptor(_))));
+    assert_matches!(Schema::decode(&[0xff]), Err(Error::Descriptor(_)));
     let wide = protox_file("syntax = \"proto3\"; package p; message A { reserved 5 to max; }");
-    assert!(matches!(Schema::decode(&wide), Err(Error::Incomplete(_))));
+    assert_matches!(Schema::decode(&wide), Err(Error::Incomplete(_)));
     assert_eq!(Subject::Field("p.A".to_owned(), 1).to_string(), "field p.A 1");
 }

@@ -85,7 +85,7 @@ pub(super) fn decode_into<'a>(
 /// Accepts decimals with or without an exponent, and all common spellings of infinity. Skipping a pinned
 /// workload's penalty would make its machine the preferred preemption victim.
 fn dollars(text: &str) -> Option<StampedPenalty> {
-    let unsigned = text.strip_prefix('+').unwrap_or(text);
+    let unsigned = text.trim_prefix('+');
     if ["inf", "infinity"].iter().any(|word| unsigned.eq_ignore_ascii_case(word)) {
         return Some(StampedPenalty::Infinite);
     }

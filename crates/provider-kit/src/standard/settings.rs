@@ -259,6 +259,8 @@ fn log_level(text: &str) -> Result<tracing::Level, &'static str> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn read(words: &[&str]) -> Result<Settings, Unusable> {
@@ -346,7 +348,7 @@ mod tests {
     #[test]
     fn help_lists_every_flag() {
         for flag in ["--help", "-help", "-h", "--h"] {
-            assert!(matches!(read(&[flag]), Err(Unusable::Help)), "{flag}");
+            assert_matches!(read(&[flag]), Err(Unusable::Help), "{flag}");
         }
         let listed = Settings::HELP.lines().filter_map(|line| line.strip_prefix("  --")?.split(' ').next());
         let command = Flags::command();

@@ -260,6 +260,8 @@ impl Store for FileStore {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     /// A real directory whose `sync` fails while the flag is set.
@@ -304,8 +306,8 @@ mod tests {
         assert_eq!(store.broken(), None);
         fails.store(true, Ordering::SeqCst);
         let error = store.append(&[change()]).unwrap_err();
-        assert!(matches!(error, Error::Io { what: "sync", .. }), "{error}");
+        assert_matches!(error, Error::Io { what: "sync", .. }, "{error}");
         assert!(store.broken().unwrap().contains("machines.log"), "{:?}", store.broken());
-        assert!(matches!(store.append(&[change()]).unwrap_err(), Error::Broken { .. }));
+        assert_matches!(store.append(&[change()]).unwrap_err(), Error::Broken { .. });
     }
 }

@@ -1,5 +1,6 @@
 //! Restarts over real files.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -100,7 +101,7 @@ async fn one_process_uses_a_directory_at_a_time() {
     let dir = tempfile::tempdir().unwrap();
     let cloud = open(dir.path(), options()).await;
     let error = FileStore::open(dir.path()).unwrap_err();
-    assert!(matches!(error, Error::Locked { .. }), "{error}");
+    assert_matches!(error, Error::Locked { .. }, "{error}");
     cloud.stop().await;
     FileStore::open(dir.path()).unwrap();
 }
@@ -138,12 +139,12 @@ async fn damage_in_the_middle_stops_the_start_and_changes_nothing() {
     damaged[60] ^= 1;
     std::fs::write(log(dir.path()), &damaged).unwrap();
     let error = FileStore::open(dir.path()).unwrap_err();
-    assert!(matches!(error, Error::Corrupt { offset: 9..=60, .. }), "{error}");
+    assert_matches!(error, Error::Corrupt { offset: 9..=60, .. }, "{error}");
     assert!(error.to_string().contains("Restore the file from a backup"), "{error}");
     assert_eq!(std::fs::read(log(dir.path())).unwrap(), damaged);
 
     std::fs::write(log(dir.path()), b"something else").unwrap();
-    assert!(matches!(FileStore::open(dir.path()).unwrap_err(), Error::Foreign { .. }));
+    assert_matches!(FileStore::open(dir.path()).unwrap_err(), Error::Foreign { .. });
 }
 
 #[tokio::test]
@@ -408,6 +409,6 @@ async fn an_invalid_stored_record_aborts_the_start() {
     }
     let listener = bigfleet_net::listen::bind("127.0.0.1:0").await.unwrap();
     let error = FakeCloud::new(options()).unwrap().store(Nonsense).start(listener).await.unwrap_err();
-    assert!(matches!(error, StartError::Unreadable(_)), "{error}");
+    assert_matches!(error, StartError::Unreadable(_), "{error}");
     assert!(error.to_string().contains("state 99"), "{error}");
 }

@@ -1,5 +1,6 @@
 //! Health, metrics, readiness, start-up failures, and reconciliation with a back end whose machines change.
 
+use std::assert_matches;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -257,7 +258,7 @@ async fn reflection_is_served_only_when_enabled() {
         if on {
             let first: ServerReflectionResponse =
                 answer.unwrap().into_inner().message().await.unwrap().unwrap();
-            assert!(matches!(first.message_response, Some(MessageResponse::FileDescriptorResponse(_))));
+            assert_matches!(first.message_response, Some(MessageResponse::FileDescriptorResponse(_)));
         } else {
             assert_eq!(answer.unwrap_err().code(), tonic::Code::Unimplemented);
         }

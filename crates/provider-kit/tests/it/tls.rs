@@ -1,5 +1,6 @@
 //! Mutual TLS authorisation, with certificates that the tests generate.
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -204,8 +205,9 @@ async fn an_identity_on_the_deny_list_is_cut_off_and_not_let_in_again() {
     std::fs::write(&list, "# nobody yet\nbigfleet://shard/stolen\n").unwrap();
     let denied = eventually("the open connection ends", async || open.get("spec-0").await.err()).await;
     // Either the connection broke during the call, or a new connection was already denied.
-    assert!(
-        matches!(denied.code(), Code::Unavailable | Code::Unknown | Code::PermissionDenied | Code::Cancelled),
+    assert_matches!(
+        denied.code(),
+        Code::Unavailable | Code::Unknown | Code::PermissionDenied | Code::Cancelled,
         "{denied}"
     );
     let again = client(&cloud, Some(stolen), "stolen", 1);
@@ -235,14 +237,14 @@ async fn a_revoked_certificate_is_rejected_and_its_connections_close() {
         })
     };
     let revoked = client(&cloud, Some(shard(7)), "s", 1);
-    assert!(matches!(code(revoked.get("spec-0").await), Code::Unavailable | Code::Unknown));
+    assert_matches!(code(revoked.get("spec-0").await), Code::Unavailable | Code::Unknown);
     let (open, other) = (client(&cloud, Some(shard(8)), "s", 1), client(&cloud, Some(shard(9)), "s", 1));
     open.get("spec-0").await.unwrap();
     other.get("spec-0").await.unwrap();
     std::fs::write(&crl, authority.revocations(&[7, 8])).unwrap();
     eventually("the open connection ends and no other is let in", async || open.get("spec-0").await.err())
         .await;
-    assert!(matches!(code(open.get("spec-0").await), Code::Unavailable | Code::Unknown));
+    assert_matches!(code(open.get("spec-0").await), Code::Unavailable | Code::Unknown);
     other.get("spec-0").await.unwrap();
     cloud.stop().await;
 }
@@ -257,7 +259,7 @@ async fn certificates_outside_their_validity_period_are_rejected() {
             params.not_after = date_time_ymd(to, 1, 1);
         });
         let refused = code(client(&cloud, Some(tls), "s", 1).get("spec-0").await);
-        assert!(matches!(refused, Code::Unavailable | Code::Unknown), "{from}: {refused}");
+        assert_matches!(refused, Code::Unavailable | Code::Unknown, "{from}: {refused}");
     }
     cloud.stop().await;
 }
@@ -336,7 +338,7 @@ fn files_that_cannot_be_used_are_named() {
     let key = KeyPair::generate().unwrap().serialize_pem();
     std::fs::write(dir.path().join("other.key"), key).unwrap();
     let other = Tls::load(Files { key: dir.path().join("other.key"), ..files.clone() }).unwrap_err();
-    assert!(matches!(other, Error::Pair { .. }), "{other}");
+    assert_matches!(other, Error::Pair { .. }, "{other}");
     let empty = Tls::load(Files { ca: files.key.clone(), ..files }).unwrap_err();
     assert!(empty.to_string().contains("no certificate"), "{empty}");
 }

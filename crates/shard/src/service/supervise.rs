@@ -102,6 +102,8 @@ impl Running {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::metrics::Metrics;
     use bigfleet_net::clock::SystemClock;
@@ -148,7 +150,7 @@ mod tests {
         // A panic drops the sender unused.
         drop(set.decided.0);
         let end = set.running.supervise(set.decided.1, serving, set.superseded.1).await;
-        assert!(matches!(end, Err(Failure::Decisions)), "{end:?}");
+        assert_matches!(end, Err(Failure::Decisions));
     }
 
     #[tokio::test]
@@ -161,7 +163,7 @@ mod tests {
         });
         let serving = tokio::spawn(async { panic!("accept loop") });
         let end = set.running.supervise(set.decided.1, serving, set.superseded.1).await;
-        assert!(matches!(&end, Err(Failure::Listener(why)) if why.contains("panic")), "{end:?}");
+        assert_matches!(&end, Err(Failure::Listener(why)) if why.contains("panic"));
     }
 
     #[tokio::test]

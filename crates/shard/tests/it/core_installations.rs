@@ -1,5 +1,7 @@
 //! Two installations with the same provider, shard and cluster names in one account. Each provider lists the hosts of both.
 
+use std::assert_matches;
+
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, NodeEvidence, NodeReport, ReleaseClusterRequest};
 use bigfleet_proto::validate::machine::OwnIds;
@@ -73,7 +75,7 @@ fn a_second_installation_leaves_the_hosts_of_the_first_alone_and_says_why() {
             assert!(shard.causes().contains("may be another installation's"), "{}", shard.causes());
             shard = shard.restart();
         }
-        assert!(matches!(release(&mut shard, false), Err(ReleaseError::Unverified(_))));
+        assert_matches!(release(&mut shard, false), Err(ReleaseError::Unverified(_)));
         assert_eq!(shard.model.calls, []);
     }
 }

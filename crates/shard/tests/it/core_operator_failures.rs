@@ -1,5 +1,6 @@
 //! Failure tests of roll-ups and sessions as lists of events. Each names the mutation that makes it fail.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::shard_message::Payload;
@@ -188,7 +189,7 @@ fn a_second_session_replaces_the_first() {
     assert_eq!(world.closed, [(old, bigfleet_shard::io::CloseReason::Replaced)]);
     assert_eq!(world.outcomes(), [("Bootstrap", "m00".to_owned(), "ctx_canceled")]);
     assert!(world.frames.iter().all(|(session, _)| *session == new));
-    assert!(matches!(&world.frames[0].1, Payload::Ack(ack) if ack.echo == "hello"), "before anything else");
+    assert_matches!(&world.frames[0].1, Payload::Ack(ack) if ack.echo == "hello", "before anything else");
     assert_eq!((world.update_states("m000"), world.update_states("m001")), (vec![5], vec![5]), "resync");
     let lifecycle = |event| world.metric(&format!(r#"session_lifecycle_total{{event="{event}"}}"#));
     assert_eq!([lifecycle("installed"), lifecycle("replaced"), lifecycle("removed")], [1.0, 1.0, 0.0]);

@@ -1,5 +1,6 @@
 //! A shard acts only on its own machines, and reports only what is on disk.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
@@ -181,7 +182,7 @@ fn stored_assignments_that_cannot_be_trusted_are_refused() {
         Err(Error::NewerFormat(2))
     );
     for broken in ["", &stored[..stored.len() / 2], &stored.replace("restricted", "restrictex")] {
-        assert!(matches!(open("a", broken), Err(Error::Corrupt(_))), "{broken}");
+        assert_matches!(open("a", broken), Err(Error::Corrupt(_)), "{broken}");
     }
 }
 

@@ -1,5 +1,7 @@
 //! Random units, reports, answers, pauses and reconnects. The world audits every decision against a full pass.
 
+use std::assert_matches;
+
 use bigfleet_proto::v1alpha1::node_usage::Use::{self, Busy, Drained, Empty, Failed, Movable};
 use bigfleet_shard::control::Config;
 use bigfleet_shard::io::Input;
@@ -46,8 +48,9 @@ fn run(seed: u64) -> usize {
         for (id, _) in &world.model.drains[drains..] {
             let entry = a.node_report().nodes.iter().find(|entry| entry.machine_id == id.as_str());
             let node_use = entry.map(|entry| entry.r#use());
-            assert!(
-                matches!(node_use, Some(Drained | Failed)),
+            assert_matches!(
+                node_use,
+                Some(Drained | Failed),
                 "seed {seed}, step {step}: {id} was {node_use:?}"
             );
         }

@@ -1,5 +1,7 @@
 //! Units, node reports and what the shard answers to them.
 
+use std::assert_matches;
+
 use bigfleet_engine::Engine;
 use bigfleet_proto::v1alpha1::node_usage::Use::{Busy, Drained, Empty};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
@@ -143,7 +145,7 @@ fn a_node_gets_every_label_that_was_matched_and_its_price() {
     }];
     a.rollup.needs = vec![CapacityNeed { requirements: requirements.clone(), ..listed(0, &[(1, 5)]) }];
     a.send(&mut world);
-    assert!(matches!(&world.frames[0].1, Payload::Ack(ack) if ack.echo == "hello" && ack.placement));
+    assert_matches!(&world.frames[0].1, Payload::Ack(ack) if ack.echo == "hello" && ack.placement);
     let request = world.frames.iter().find_map(|(_, payload)| match payload {
         Payload::BootstrapRequest(request) => Some(request.clone()),
         _ => None,

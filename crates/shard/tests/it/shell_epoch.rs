@@ -1,5 +1,6 @@
 //! The epoch file and the lock of the data directory.
 
+use std::assert_matches;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
@@ -58,7 +59,7 @@ fn garbage_in_the_epoch_file_refuses_and_stays() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(file(&dir), held).unwrap();
         let error = Epoch::take(dir.path(), NOW).unwrap_err();
-        assert!(matches!(error, Error::Garbage { .. }), "{held:?}: {error:?}");
+        assert_matches!(error, Error::Garbage { .. }, "{held:?}: {error:?}");
         let message = error.to_string();
         let path = file(&dir).display().to_string();
         for part in [path.as_str(), shown, problem, "does not start", "restore the file"] {
@@ -76,7 +77,7 @@ fn a_volume_that_cannot_be_written_refuses_and_keeps_the_old_epoch() {
     fs::write(file(&dir), "41").unwrap();
     fs::create_dir(dir.path().join("epoch.new")).unwrap();
     let error = Epoch::take(dir.path(), NOW).unwrap_err();
-    assert!(matches!(error, Error::Unwritable { .. }), "{error:?}");
+    assert_matches!(error, Error::Unwritable { .. });
     assert!(error.to_string().contains("writable --data-dir"), "{error}");
     assert_eq!(fs::read_to_string(file(&dir)).unwrap(), "41");
 
@@ -84,7 +85,7 @@ fn a_volume_that_cannot_be_written_refuses_and_keeps_the_old_epoch() {
     let blocked = dir.path().join("file");
     fs::write(&blocked, "").unwrap();
     let error = Epoch::take(&blocked.join("data"), NOW).unwrap_err();
-    assert!(matches!(error, Error::Unwritable { .. }), "{error:?}");
+    assert_matches!(error, Error::Unwritable { .. });
 }
 
 #[test]
@@ -92,7 +93,7 @@ fn an_epoch_file_that_cannot_be_read_refuses() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(file(&dir)).unwrap();
     let error = Epoch::take(dir.path(), NOW).unwrap_err();
-    assert!(matches!(error, Error::Unreadable { .. }), "{error:?}");
+    assert_matches!(error, Error::Unreadable { .. });
     assert!(error.to_string().contains(&file(&dir).display().to_string()), "{error}");
 }
 
@@ -113,7 +114,7 @@ fn a_second_start_in_one_process_fails_on_the_lock() {
     let dir = tempfile::tempdir().unwrap();
     let first = Epoch::take(dir.path(), NOW).unwrap();
     let error = Epoch::take(dir.path(), NOW).unwrap_err();
-    assert!(matches!(error, Error::Locked { .. }), "{error:?}");
+    assert_matches!(error, Error::Locked { .. });
     assert!(error.to_string().contains(&dir.path().display().to_string()), "{error}");
     assert_eq!(first.check().unwrap().map(|e| e.to_string()), None, "the loser wrote");
     drop(first);
@@ -126,7 +127,7 @@ fn child_process_for_the_lock_test() {
     if let Some(dir) = std::env::var_os(CHILD) {
         let error = Epoch::take(dir.as_ref(), NOW).unwrap_err();
         println!("child: {error}");
-        assert!(matches!(error, Error::Locked { .. }), "{error:?}");
+        assert_matches!(error, Error::Locked { .. });
     }
 }
 
@@ -156,7 +157,7 @@ fn a_higher_epoch_in_the_file_means_a_successor() {
     assert_eq!((superseded.found, superseded.ours), (NOW_MILLIS + 7, NOW_MILLIS));
     // An unreadable file is no evidence of a successor.
     fs::write(file(&dir), "?").unwrap();
-    assert!(matches!(epoch.check().unwrap(), Some(Error::Garbage { .. })));
+    assert_matches!(epoch.check().unwrap(), Some(Error::Garbage { .. }));
     fs::remove_file(file(&dir)).unwrap();
-    assert!(matches!(epoch.check().unwrap(), Some(Error::Unreadable { .. })));
+    assert_matches!(epoch.check().unwrap(), Some(Error::Unreadable { .. }));
 }

@@ -1,5 +1,6 @@
 //! From demand to a machine and back, against the kit's asynchronous cloud.
 
+use std::assert_matches;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -249,7 +250,7 @@ async fn a_fenced_shard_ends_when_the_epoch_file_names_a_successor() {
         }
     });
     let end = tokio::time::timeout(LONG, zombie.wait()).await.expect("the zombie lives on").unwrap_err();
-    assert!(matches!(&end, Failure::Superseded(by) if by.found == zombie.epoch() + 1), "{end}");
+    assert_matches!(&end, Failure::Superseded(by) if by.found == zombie.epoch() + 1, "{end}");
     tokio::time::timeout(LONG, working).await.unwrap().unwrap();
     cloud.shutdown().await.unwrap();
 }

@@ -1,5 +1,6 @@
 //! An operator that a test controls message by message.
 
+use std::assert_matches;
 use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -48,7 +49,7 @@ impl Operator {
         operator.cluster = cluster.to_owned();
         operator.say(Said::Hello(hello(cluster, "v1alpha1"))).await;
         let first = operator.next().await.unwrap().unwrap();
-        assert!(matches!(&first, Heard::Ack(ack) if ack.echo == "hello"), "{first:?}");
+        assert_matches!(&first, Heard::Ack(ack) if ack.echo == "hello");
         operator.passed.push(first);
         operator
     }

@@ -1,5 +1,6 @@
 //! The provider client over real gRPC.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::Machine;
@@ -177,7 +178,7 @@ async fn a_provider_that_is_away_is_ambiguous_and_found_again() {
     let (client, _registry) = client(options(addr));
     for _ in 0..3 {
         let error = client.list(Box::default()).await.1.unwrap_err();
-        assert!(matches!(error, CallError::Ambiguous { deadline: false, .. }), "{error:?}");
+        assert_matches!(error, CallError::Ambiguous { deadline: false, .. });
     }
     let addr = addr.to_string();
     let complaints = shell_logs::with(&["the provider cannot be reached", &addr]);
@@ -208,6 +209,6 @@ async fn a_call_that_is_never_answered_meets_its_own_deadline() {
     tokio::time::pause();
     let begun = tokio::time::Instant::now();
     let error = client.mutate(&id("a"), Mutation::Delete).await.unwrap_err();
-    assert!(matches!(error, CallError::Ambiguous { deadline: true, .. }), "{error:?}");
+    assert_matches!(error, CallError::Ambiguous { deadline: true, .. });
     assert_eq!(begun.elapsed().as_secs(), 30);
 }

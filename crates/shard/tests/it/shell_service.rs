@@ -1,5 +1,6 @@
 //! Start-up, readiness, inspection and shutdown of a shard.
 
+use std::assert_matches;
 use std::fs;
 use std::time::{Duration, Instant};
 
@@ -89,7 +90,7 @@ async fn start_errors_name_their_cause() {
 
     let mut bad = good.clone();
     bad.audit_log = Some(dir.path().join("missing/audit"));
-    assert!(matches!(Shard::start(bad).await.unwrap_err(), StartError::Audit(_)));
+    assert_matches!(Shard::start(bad).await.unwrap_err(), StartError::Audit(_));
 
     let taken = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut bad = good.clone();
@@ -99,7 +100,7 @@ async fn start_errors_name_their_cause() {
 
     // None of these kept the lock.
     let handle = start(good.clone()).await;
-    assert!(matches!(Shard::start(good).await.unwrap_err(), StartError::Epoch(_)));
+    assert_matches!(Shard::start(good).await.unwrap_err(), StartError::Epoch(_));
     stop(handle).await;
 
     fs::write(dir.path().join("epoch"), "0x10").unwrap();

@@ -1,5 +1,6 @@
 //! Sessions over real gRPC: how they begin, replace each other and end.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use bigfleet_proto::v1alpha1::operator_message::Payload as Said;
@@ -61,7 +62,7 @@ async fn a_session_must_start_with_hello() {
     // An old operator that states no version is served.
     let mut operator = Operator::dial(addr).await;
     operator.say(Said::Hello(hello("c-1", ""))).await;
-    assert!(matches!(operator.next().await.unwrap(), Some(Heard::Ack(_))));
+    assert_matches!(operator.next().await.unwrap(), Some(Heard::Ack(_)));
     stop(stage.handle).await;
 }
 

@@ -1,5 +1,6 @@
 //! Workload reports over gRPC: what the shard keeps of them, and `ListWorkloads`.
 
+use std::assert_matches;
 use std::path::Path;
 use std::time::Duration;
 
@@ -199,7 +200,7 @@ async fn workloads_and_nodes_are_found_by_name_and_only_on_their_clusters_machin
         (0.5, 1.0),
         "b claims more than its machine costs"
     );
-    assert!(matches!(&page.notes[..], [note] if note.starts_with("c: its operator has not")), "{page:?}");
+    assert_matches!(&page.notes[..], [note] if note.starts_with("c: its operator has not"), "{page:?}");
     assert!(
         list(&handle, Ask { cluster_ids: vec!["a".into()], ..Default::default() }).await.notes.is_empty()
     );

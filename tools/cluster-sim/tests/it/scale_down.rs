@@ -1,5 +1,7 @@
 //! Scale-down releases unneeded machines without harming workloads.
 
+use std::assert_matches;
+
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Workload};
 
 use crate::harness::{Sim, ZONE};
@@ -313,12 +315,12 @@ fn pauses_between_evictions(replicas: u32) -> Vec<u64> {
 
 #[test]
 fn once_a_workload_has_moved_two_that_can_spare_a_pod_start_together() {
-    assert!(matches!(pauses_between_evictions(4)[..], [60..90, 0..10, 50..90]));
+    assert_matches!(pauses_between_evictions(4)[..], [60..90, 0..10, 50..90]);
 }
 
 #[test]
 fn small_workloads_move_one_after_another() {
-    assert!(matches!(pauses_between_evictions(3)[..], [60..90, 60..90, 60..90]));
+    assert_matches!(pauses_between_evictions(3)[..], [60..90, 60..90, 60..90]);
 }
 
 /// Two full nodes, after `quiet` seconds without a purchase. Returns the Deletes in the minute after one is released.

@@ -1,5 +1,6 @@
 //! Runs the program as a test would: starts it, sends it frames and reads its output.
 
+use std::assert_matches;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -57,14 +58,14 @@ async fn it_replays_machines_runs_the_script_and_prints_received_frames() {
         let frame = tokio::time::timeout(PATIENCE, answers.message()).await.unwrap().unwrap();
         frame.unwrap().payload.unwrap()
     };
-    assert!(matches!(hear().await, Payload::Ack(ack) if ack.echo == "hello"));
+    assert_matches!(hear().await, Payload::Ack(ack) if ack.echo == "hello");
     match hear().await {
         Payload::NodeStateUpdate(update) => {
             assert_eq!((update.machine_id.as_str(), update.state()), ("m-1", MachineState::Configured));
         }
         other => panic!("expected the machine, not {other:?}"),
     }
-    assert!(matches!(hear().await, Payload::Ack(ack) if ack.echo == "resync"));
+    assert_matches!(hear().await, Payload::Ack(ack) if ack.echo == "resync");
     assert_eq!(printed.next().unwrap(), r#"{"hello":"c"}"#);
 
     writeln!(script, r#"{{"reclaim": {{"id": "i-1", "machines": ["m-1"], "grace_seconds": 45}}}}"#).unwrap();

@@ -47,7 +47,7 @@ pub(super) fn latest(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
 /// The latest messages, newest first.
 fn messages(picture: &Picture) -> Paragraph<'_> {
     let lines = picture.story.iter().rev().enumerate().map(|(age, line)| {
-        let text = line.strip_prefix("scenario day: ").unwrap_or(line);
+        let text = line.trim_prefix("scenario day: ");
         Line::styled(text, if age == 0 { Modifier::BOLD } else { Modifier::DIM })
     });
     Paragraph::new(Vec::from_iter(lines)).wrap(Wrap { trim: true })

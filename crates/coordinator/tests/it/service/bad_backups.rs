@@ -1,5 +1,7 @@
 //! Damaged backups, and those of the Go implementation.
 
+use std::assert_matches;
+
 use bigfleet_coordinator::backup::{Backup, Error};
 use serde_json::{Value, json};
 
@@ -58,7 +60,7 @@ async fn a_truncated_archive_or_another_file_is_refused() {
     let cuts = (0..content).step_by(97).chain([content]).map(|end| &whole[..end]);
     for bytes in cuts.chain([&[b'x'; 2048][..]]) {
         std::fs::write(&path, bytes).unwrap();
-        assert!(matches!(Backup::read(&path), Err(Error::Corrupt(_))), "{} bytes", bytes.len());
+        assert_matches!(Backup::read(&path), Err(Error::Corrupt(_)), "{} bytes", bytes.len());
     }
     let unwritable = backup.save(&path.join("below-a-file")).unwrap_err().to_string();
     assert!(unwritable.starts_with("cannot write"), "{unwritable}");

@@ -1,5 +1,6 @@
 //! Registration by report, and the order of reports.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1 as pb;
@@ -80,9 +81,7 @@ async fn a_recorded_report_of_a_go_shard_is_listed_unchanged_and_answered_withou
     let ack = group.report(pb::ShardReport { cycle: 43, ..sent }).await;
     assert_eq!(ack.assignment, None);
     let [instruction] = &ack.instructions[..] else { panic!("{ack:?}") };
-    assert!(
-        matches!(&instruction.payload, Some(Payload::AssignDomain(domain)) if domain.topology_value == "r1")
-    );
+    assert_matches!(&instruction.payload, Some(Payload::AssignDomain(domain)) if domain.topology_value == "r1");
     assert_eq!(instruction.coordinator_term, ack.coordinator_term);
 }
 

@@ -239,7 +239,7 @@ impl Ordered {
     fn version_of(arguments: &[Value]) -> Option<Value> {
         let text = match arguments {
             [Value::String(text)] | [Value::String(text), Value::Bool(false)] => return Self::version(text),
-            [Value::String(text), Value::Bool(true)] => text.strip_prefix('v').unwrap_or(text),
+            [Value::String(text), Value::Bool(true)] => text.trim_prefix('v'),
             _ => return None,
         };
         let (numbers, suffix) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));

@@ -21,12 +21,8 @@ pub(super) fn call(function: Function, arguments: &[Value]) -> Option<Result<Val
         (F::Indent, [Int(width), Text(text)]) => indent(*width, text),
         (F::Nindent, [Int(width), Text(text)]) => indent(*width, text).map(|text| format!("\n{text}")),
         (F::Trim, [Text(text)]) => Ok(text.trim().to_owned()),
-        (F::TrimPrefix, [Text(part), Text(text)]) => {
-            Ok(text.strip_prefix(&**part).unwrap_or(text).to_owned())
-        }
-        (F::TrimSuffix, [Text(part), Text(text)]) => {
-            Ok(text.strip_suffix(&**part).unwrap_or(text).to_owned())
-        }
+        (F::TrimPrefix, [Text(part), Text(text)]) => Ok(text.trim_prefix(&**part).to_owned()),
+        (F::TrimSuffix, [Text(part), Text(text)]) => Ok(text.trim_suffix(&**part).to_owned()),
         (F::Upper, [Text(text)]) => Ok(text.to_uppercase()),
         (F::Lower, [Text(text)]) => Ok(text.to_lowercase()),
         (F::Replace, [Text(old), Text(new), Text(text)]) => {

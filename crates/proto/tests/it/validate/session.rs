@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{BootstrapBlobResponse, Hello, InspectNeedsRequest};
@@ -50,7 +51,7 @@ fn blob_size_and_ttl_are_validated() {
         (1, -1, "ttl_seconds: is -1, but must be at least 0"),
     ] {
         let refused = blob(response(bytes, ttl, "")).unwrap_err();
-        assert!(matches!(refused, NoBlob::Invalid(_)));
+        assert_matches!(refused, NoBlob::Invalid(_));
         assert_eq!(refused.to_string(), expected);
     }
 }

@@ -122,7 +122,7 @@ fn has_extension(path: &Path, extension: &str) -> bool {
 fn read(path: &Path) -> Result<Named> {
     let name = path.display().to_string();
     let bytes = std::fs::read(path).with_context(|| format!("reading {name}"))?;
-    Ok((name, String::from_utf8_lossy(&bytes).into_owned()))
+    Ok((name, String::from_utf8_lossy_owned(bytes)))
 }
 
 fn entries(folder: &Path) -> Result<Vec<PathBuf>> {
