@@ -21,6 +21,8 @@ pub const ZONE_ID: &str = "topology.k8s.aws/zone-id";
 pub const HASH_VERSION: &str = "karpenter.sh/nodepool-hash-version";
 /// That of Karpenter 1.0 to 1.16. Another may come with other rules for NodeClaims.
 const KNOWN_HASH_VERSION: &str = "v3";
+/// The reasons of a budget that names none. With the CRD of Karpenter 1.16, the API server adds them in this order.
+const DEFAULT_REASONS: [&str; 3] = ["Empty", "Drifted", "Underutilized"];
 
 /// A NodePool of `karpenter.sh/v1` in JSON.
 #[derive(Debug, Clone, Copy)]
@@ -66,6 +68,12 @@ fn text(value: &Value) -> &str {
 fn is_zero(value: &Value) -> bool {
     let written = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     Quantity::parse(written.trim_end_matches('%')).is_ok_and(|amount| amount.nano() == 0)
+}
+
+/// Whether a budget applies at least to the reasons of one that names none.
+fn has_default_reasons(budget: &Value) -> bool {
+    let named = budget["reasons"].as_array();
+    named.is_none_or(|named| DEFAULT_REASONS.iter().all(|reason| named.iter().any(|one| one == reason)))
 }
 
 /// The message of an object's Ready condition, if that is false.
@@ -126,7 +134,7 @@ impl<'a> NodePool<'a> {
 
     fn has_zero_budget(self) -> bool {
         let mut budgets = self.0["spec"]["disruption"]["budgets"].as_array().into_iter().flatten();
-        budgets.any(|one| is_zero(&one["nodes"]) && one["schedule"].is_null() && one["reasons"].is_null())
+        budgets.any(|one| is_zero(&one["nodes"]) && one["schedule"].is_null() && has_default_reasons(one))
     }
 
     /// Whether Karpenter neither buys nor removes its nodes.
@@ -196,10 +204,11 @@ impl<'a> NodePool<'a> {
         set(&mut object, &["metadata", "annotations", CLUSTER_ID], cluster_id.into());
         set(&mut object, &["spec", "limits", "cpu"], "0".into());
         if object["spec"]["disruption"]["consolidateAfter"].is_null() {
-            // Karpenter requires it beside budgets, and this is its default.
+            // Karpenter 1.14 and older require it beside budgets, and this is the default.
             set(&mut object, &["spec", "disruption", "consolidateAfter"], "0s".into());
         }
-        set(&mut object, &["spec", "disruption", "budgets"], json!([{"nodes": "0"}]));
+        let budgets = json!([{"nodes": "0", "reasons": DEFAULT_REASONS}]);
+        set(&mut object, &["spec", "disruption", "budgets"], budgets);
         object
     }
 }
@@ -244,6 +253,18 @@ mod tests {
     }
 
     #[test]
+    fn a_pool_stays_parked_when_the_api_server_adds_the_default_reasons() {
+        let original = pool(json!({"cpu": 100}), json!([{"nodes": "20%"}]));
+        let parked = NodePool::new(&original).parked("prod");
+        let mut stored = parked.clone();
+        stored["spec"]["disruption"]["budgets"][0]["reasons"] = json!(["Empty", "Drifted", "Underutilized"]);
+        assert!(NodePool::new(&stored).is_parked());
+        assert_eq!(NodePool::new(&stored).unparked(), original);
+        // Otherwise a repeated takeover and a GitOps tool would each see a difference.
+        assert_eq!(stored, parked);
+    }
+
+    #[test]
     fn a_limit_that_was_set_after_the_parking_is_kept() {
         let mut parked = NodePool::new(&pool(json!({"cpu": 100}), Value::Null)).parked("prod");
         parked["spec"]["limits"]["cpu"] = 50.into();
@@ -253,8 +274,12 @@ mod tests {
 
     #[test]
     fn a_budget_for_some_reasons_does_not_park() {
-        let object = pool(json!({"cpu": "0"}), json!([{"nodes": "0", "reasons": ["Drifted"]}]));
-        assert!(!NodePool::new(&object).is_parked());
+        let parks = |reasons: Value| {
+            NodePool::new(&pool(json!({"cpu": "0"}), json!([{"nodes": "0", "reasons": reasons}]))).is_parked()
+        };
+        assert!(!parks(json!(["Drifted"])));
+        assert!(!parks(json!(["Drifted", "Empty", "Unhealthy"])));
+        assert!(parks(json!(["Unhealthy", "Underutilized", "Drifted", "Empty"])));
         assert!(NodePool::new(&pool(json!({"cpu": 0}), json!([{"nodes": "0%"}]))).is_parked());
     }
 

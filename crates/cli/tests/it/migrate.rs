@@ -128,7 +128,8 @@ fn the_manifests_of_a_takeover_can_be_repeated_and_those_of_a_hand_back_restore_
     let [pool, parked] = &objects(&taken)[..] else { panic!("{taken}") };
     assert_eq!((&pool["kind"], &pool["spec"]["limits"]["cpu"]), (&json!("CapacityPool"), &json!("100")));
     assert_eq!(parked["spec"]["limits"]["cpu"], "0");
-    assert_eq!(parked["spec"]["disruption"]["budgets"], json!([{"nodes": "0"}]));
+    let budget = json!({"nodes": "0", "reasons": ["Empty", "Drifted", "Underutilized"]});
+    assert_eq!(parked["spec"]["disruption"]["budgets"], json!([budget]));
     assert_eq!(stdout(&manifests("take-over", &taken)), taken);
     assert_eq!(objects(&stdout(&manifests("give-back", &taken))), objects(WEB));
 }
