@@ -136,4 +136,5 @@ scenarios! {
     a_stuck_stateful_pod_does_not_block_the_replacement_of_its_own_node,
     headroom_moves_to_cheaper_machines_only_if_all_of_them_can_be_bought,
     no_cheaper_machine_is_bought_while_a_node_with_room_is_being_uncordoned,
+    a_rollout_ends_although_a_recurring_job_finds_every_node_tainted,
 }

@@ -37,6 +37,7 @@ mod restarts;
 mod savings;
 mod scale_down;
 mod scale_up;
+mod several_due_nodes;
 mod shutdown;
 mod single_use;
 mod slow_control_plane;

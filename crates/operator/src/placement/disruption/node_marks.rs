@@ -126,8 +126,14 @@ impl NodeMarks {
         let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
         let is_renewing = offers.disruptions.is_renewing();
         let had_job = |name: &Arc<str>| cluster.nodes.get(name).is_some_and(|node| node.jobs.is_any(now));
-        // If blocked due nodes repelled a recurring Job too, it would keep returning to the offered node.
-        let jobs_need_room = !is_renewing && empty.iter().chain(movable).any(had_job);
+        let job_returns =
+            |name: &Arc<str>| cluster.nodes.get(name).is_some_and(|node| node.jobs.recurring(now).is_some());
+        // If blocked due nodes repelled a recurring Job too, it would keep returning to the offered node. During a
+        // rollout they take it only once it has ignored the taint, and not while they must repel evicted pods.
+        let jobs_need_room = match is_renewing {
+            true => !evicting && empty.iter().chain(movable).any(job_returns),
+            false => empty.iter().chain(movable).any(had_job),
+        };
         let takes_jobs = |name: &Arc<str>| {
             jobs_need_room && !cluster.nodes.get(name).is_some_and(|node| cluster.has_job(node))
         };

@@ -17,6 +17,11 @@ use crate::placement::scheduling::topology::is_follower;
 /// The maximum number of empty nodes tried as a destination for one candidate.
 const UNUSED_TRIES: usize = 4;
 
+/// Whether a node is due because something is wrong with it, or the user says so.
+fn is_unfit(context: DisruptionContext<'_>, node: &str) -> bool {
+    matches!(context.due.reason(node), Some(Reason::Unhealthy | Reason::Requested))
+}
+
 impl Offers {
     /// Whether moving pods to a node would prevent its own removal. A node of its pool's minimum is never removed. Nor
     /// is one that a recurring Job needs, so it remains a destination between two runs.
@@ -30,7 +35,7 @@ impl Offers {
     pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
         self.disruptions.of(&node.name).is_none()
             && (!self.is_unused(context, node) || context.table().is_destination(&node.name))
-            && !matches!(context.due.reason(&node.name), Some(Reason::Unhealthy | Reason::Requested))
+            && !is_unfit(context, &node.name)
     }
 
     /// Places the pods of a node that is being emptied. If need be, any node is acceptable, even one that could be removed
@@ -148,7 +153,10 @@ impl Offers {
         let together = Some(&others[..]).filter(|others| as_due && others.len() > 1);
         let others = others.iter().map(std::slice::from_ref).chain(together);
         for unused in std::iter::once(targets).filter(|targets| !targets.is_empty()).chain(others) {
-            let accepts = |other: &NodeState| unused.contains(&other.name) || stays(other);
+            // A target may have become unfit since it joined.
+            let accepts = |other: &NodeState| {
+                (unused.contains(&other.name) && !is_unfit(context, &other.name)) || stays(other)
+            };
             result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
             if result.is_err()
                 && strategy == PlacementStrategy::Fullest

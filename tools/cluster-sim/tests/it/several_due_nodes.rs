@@ -1,0 +1,52 @@
+//! The replacement of one node while other nodes are due too.
+
+use bigfleet_cluster_sim::{Event, Process, Workload};
+use serde_json::json;
+
+use crate::disruption_kit::{install, large};
+use crate::harness::Sim;
+
+/// With the default `--reclaim-after`, which is longer than the pause between two runs of a Job.
+fn cluster() -> Sim {
+    let mut sim = install(&json!({}));
+    sim.world.set_flags("shard", "--reclaim-after=60s").unwrap();
+    sim.restart(Process::Shard);
+    sim
+}
+
+fn run_job_every_minute(sim: &mut Sim, minutes: std::ops::Range<u32>) {
+    for minute in minutes {
+        sim.apply(&Workload::job(&format!("job{minute}"), 1, "100m", 25).select("jobs", "true"));
+        sim.wait(60);
+    }
+}
+
+#[test]
+fn a_recurring_job_that_fits_only_on_due_nodes_does_not_stop_a_replacement() {
+    let mut sim = cluster();
+    sim.run(&large("db", 1).annotation("karpenter.sh/do-not-disrupt", "true"), 1);
+    sim.run(&Workload::deployment("web", 1, "3"), 2);
+    let [protected, old] = ["db", "web"].map(|app| sim.world.node_of(0, app).unwrap());
+    // The first runs taint the protected node. The scheduler then prefers the other, which is emptier.
+    for (node, minutes) in [(&protected, 0..2), (&old, 2..12)] {
+        sim.kubectl(&format!("patch node {node} '{}'", json!({"metadata": {"labels": {"jobs": "true"}}})));
+        sim.kubectl(&format!("annotate node {node} bigfleet.lucy.sh/replace=true"));
+        run_job_every_minute(&mut sim, minutes);
+    }
+    assert_ne!(sim.world.node_of(0, "web").unwrap(), old);
+    sim.expect("machines==2 creates==3 evictions==1 killed==0");
+}
+
+#[test]
+fn no_pod_moves_to_a_new_node_whose_own_replacement_is_requested() {
+    let mut sim = cluster();
+    sim.run(&large("web", 1), 1);
+    let old = sim.world.node_of(0, "web").unwrap();
+    sim.kubectl(&format!("annotate node {old} bigfleet.lucy.sh/replace=true"));
+    sim.next(60, |event| matches!(event, Event::Ready { .. }));
+    sim.wait(10);
+    let new = sim.world.nodes(0).into_iter().find(|node| *node != old).unwrap();
+    sim.kubectl(&format!("annotate node {new} bigfleet.lucy.sh/replace=true"));
+    sim.wait(1200);
+    sim.expect("running==1 machines==1 creates==3 evictions==1");
+}
