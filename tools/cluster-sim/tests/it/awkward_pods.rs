@@ -3,9 +3,8 @@
 use bigfleet_cluster_sim::{Event, MachineClass, Process, Settings, Workload};
 use serde_json::json;
 
-use crate::harness::Sim;
+use crate::harness::{DO_NOT_DISRUPT, Sim};
 
-const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt";
 const SAFE_TO_EVICT: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict";
 
 /// Runs `pods` pods of one CPU on a node that they fill together with the Deployment `filler`. A second node has

@@ -137,4 +137,5 @@ scenarios! {
     headroom_moves_to_cheaper_machines_only_if_all_of_them_can_be_bought,
     no_cheaper_machine_is_bought_while_a_node_with_room_is_being_uncordoned,
     a_rollout_ends_although_a_recurring_job_finds_every_node_tainted,
+    a_machine_of_a_split_may_stay_empty_while_the_others_join,
 }

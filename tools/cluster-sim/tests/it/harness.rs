@@ -7,6 +7,7 @@ use bigfleet_decide::policy::PolicyFile;
 
 pub(crate) const HOSTNAME: &str = "kubernetes.io/hostname";
 pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
+pub(crate) const DO_NOT_DISRUPT: &str = "karpenter.sh/do-not-disrupt";
 
 /// Methods without a cluster index act on the first cluster.
 pub(crate) struct Sim {

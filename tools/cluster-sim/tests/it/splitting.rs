@@ -2,7 +2,7 @@
 
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Workload};
 
-use crate::harness::Sim;
+use crate::harness::{DO_NOT_DISRUPT, Sim};
 
 fn is_create(event: &Event) -> bool {
     matches!(event, Event::Called { call: Call::Create, .. })
@@ -48,6 +48,59 @@ fn a_split_whose_machine_does_not_join_evicts_nothing() {
     sim.world.fail_joins(1);
     sim.wait(1800);
     sim.expect("running==11 cents==240 creates==4 evictions==0");
+}
+
+/// Removes the node of `api` while one machine of a split never joins. The node that is split has this many `cpus`.
+fn scale_down_during_a_split(cpus: &str) {
+    let mut sim = Sim::on(&[MachineClass::default(), MachineClass::new("large", 1, cpus, "192Gi", 2.4)]);
+    let protected = |name, cpu| Workload::deployment(name, 1, cpu).annotation(DO_NOT_DISRUPT, "true");
+    sim.run(&protected("keeper", "500m"), 1);
+    sim.run(&protected("db", "7"), 2);
+    sim.run(&Workload::deployment("api", 1, "7"), 3);
+    let underused = sim.world.node_of(0, "api").unwrap();
+    sim.kubectl(&format!("annotate node {underused} {DO_NOT_DISRUPT}=true"));
+    sim.run(&Workload::deployment("batch", 1, "9"), 4);
+    sim.kubectl("delete deployment batch");
+    sim.wait(35);
+    sim.run(&Workload::deployment("web", 11, "2"), 14);
+    sim.world.fail_joins(1);
+    sim.next(300, is_create);
+    sim.wait(60);
+    sim.expect("creates==6 evictions==0");
+    sim.kubectl("delete deployment db");
+    sim.kubectl(&format!("annotate node {underused} {DO_NOT_DISRUPT}-"));
+    sim.next(300, |event| matches!(event, Event::Evicted { .. }));
+    sim.wait(10);
+    assert_eq!(sim.world.node_of(0, "api"), sim.world.node_of(0, "keeper"));
+}
+
+#[test]
+fn an_evicted_pod_avoids_a_machine_that_waits_for_the_rest_of_a_split() {
+    scale_down_during_a_split("24");
+}
+
+#[test]
+fn an_evicted_pod_avoids_a_node_that_waits_for_its_replacement() {
+    scale_down_during_a_split("48");
+}
+
+#[test]
+fn no_replacement_is_bought_in_a_failing_zone() {
+    let in_zone = |zone: &str, price| MachineClass {
+        zones: vec![zone.to_owned()],
+        ..MachineClass::new(zone, 4, "8", "32Gi", price)
+    };
+    let mut sim = Sim::on(&[in_zone("zone-a", 0.4), in_zone("zone-b", 0.3)]);
+    sim.run(&Workload::deployment("db", 2, "7"), 2);
+    sim.world.fail_zone("zone-b");
+    sim.wait(120);
+    sim.kubectl("delete deployment db");
+    sim.apply(&Workload::deployment("web", 1, "7"));
+    sim.until(60, |world| world.node_of(0, "web").is_some());
+    let old = sim.world.node_of(0, "web").unwrap();
+    sim.kubectl(&format!("annotate node {old} bigfleet.lucy.sh/replace=true"));
+    sim.until(300, |world| world.node_of(0, "web").is_some_and(|node| node != old));
+    sim.expect("creates==4 evictions==1");
 }
 
 #[test]

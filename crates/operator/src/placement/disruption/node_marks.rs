@@ -65,6 +65,26 @@ fn unused_destinations(
     nodes.into_iter().cloned().collect()
 }
 
+/// While `evicting`, the old nodes and the unused new ones of the replacements that still wait for a machine. An evicted pod
+/// would have to move again, or would take the room that was bought for other pods.
+fn incomplete_replacements(
+    context: DisruptionContext<'_>,
+    offers: &Offers,
+    evicting: bool,
+) -> BTreeSet<Arc<str>> {
+    let is_unused =
+        |name: &&Arc<str>| context.cluster.nodes.get(*name).is_some_and(|node| context.is_unused(node));
+    let table = context.table();
+    let records = offers.disruptions.all().filter(|record| evicting && record.purchase().is_some());
+    records
+        .flat_map(|record| {
+            record.sources.iter().map(|(name, _)| name).chain(record.targets.iter().filter(is_unused))
+        })
+        .filter(|name| table.owners(name).all(|owner| owner.tier() != Tier::Evicted))
+        .cloned()
+        .collect()
+}
+
 impl NodeMarks {
     /// Records the marks of a changed node.
     pub(super) fn observe(&mut self, cluster: &Cluster, name: &Arc<str>) {
@@ -121,7 +141,8 @@ impl NodeMarks {
         let (spare, awaiting) =
             (reserved_nodes(context, evicting), unused_destinations(context, offers, evicting));
         let (movable, empty) = (offers.disruptions.offered(), &offers.empty);
-        let to_avoid = [movable, empty, &offers.finishing, &awaiting, &spare];
+        let incomplete = incomplete_replacements(context, offers, evicting);
+        let to_avoid = [movable, empty, &offers.finishing, &awaiting, &incomplete, &spare];
         let keep = offers.holds.unannotated(now, cluster);
         let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
         let is_renewing = offers.disruptions.is_renewing();

@@ -10,7 +10,7 @@ use super::holds::{Demand, Scope};
 use super::protection::has_failed_before;
 use super::relocation::pods_to_move;
 use super::split::split;
-use crate::io::NodeTerm;
+use crate::io::{NodeCondition, NodeTerm};
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::matching::{holds, selects};
@@ -22,7 +22,7 @@ use crate::placement::scheduling::choices::{affinity_conditions, exclusion_condi
 use crate::placement::scheduling::device_needs::total_size;
 use crate::placement::scheduling::pool_choice::Batch;
 use crate::placement::scheduling::preferences::{self, Rule};
-use crate::placement::scheduling::requirements::{Conditions, RequirementBuilder, condition};
+use crate::placement::scheduling::requirements::{Conditions, RequirementBuilder, accept, condition};
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::target::{self, wants_accelerator};
@@ -231,6 +231,7 @@ impl ReplacementRequest {
                 }
             }
         }
+        conditions.extend(outside_failing_zones(builder, load, &conditions));
         let priority = load.pods.iter().map(|(pod, _)| pod.pod.spec.priority).max()?;
         let group = &if number == 1 { Group::new(GROUP) } else { Group::new(&format!("{GROUP}-{number}")) };
         let Load { penalties, wants_accelerator, .. } = *load;
@@ -260,6 +261,19 @@ impl ReplacementRequest {
             units,
         })
     }
+}
+
+/// Excludes the failing zones that `conditions` allow. The zone of an old node stays allowed, because that node works, and
+/// its pods or the fleet may have no other.
+fn outside_failing_zones(
+    builder: RequirementBuilder<'_>,
+    load: &Load<'_>,
+    conditions: &Conditions,
+) -> Option<NodeCondition> {
+    let is_own = |zone: &str| load.nodes.iter().any(|node| node.label(keys::ZONE) == Some(zone));
+    let mut zones = builder.failing_zones();
+    zones.retain(|zone| !is_own(zone) && accept(conditions, keys::ZONE, zone));
+    (!zones.is_empty()).then(|| condition(keys::ZONE, "NotIn", zones))
 }
 
 /// What one pod requires of the new machines. The scheduler may put any pod of the load on any of them.

@@ -78,6 +78,15 @@ impl Monitor {
                 replacement.is_some() && world.now.since(memory.kept) <= MERGE_WAITS + EMPTY_LIMIT,
                 "it was bought for a merge, and waits for a node whose drain was cancelled",
             ),
+            (
+                replacement.is_some()
+                    && world
+                        .shards
+                        .iter()
+                        .flatten()
+                        .any(|one| one.replacement_limits.get(&at).is_some_and(Option::is_some)),
+                "other machines of its replacement are joining",
+            ),
             (self.renewals.has_due_node(cluster), "a node of the cluster is due"),
             (is_merging, "a merge is under way"),
             (was_destination, "it was kept for the pods of a due node, or one of twice its price"),
