@@ -187,7 +187,12 @@ impl Placement {
     pub(crate) fn sync_machine(&mut self, now: UnixNanos, id: &MachineId, view: Option<MachineView<'_>>) {
         match view {
             Some(view) => self.machines.put(now, &self.config, &view),
-            None => self.machines.forget(id),
+            None => {
+                if let Some(pool) = self.machines.all.get(id).and_then(|machine| machine.pool.as_deref()) {
+                    self.supply.pool_has_shrunk(now, pool);
+                }
+                self.machines.forget(id);
+            }
         }
         if !self.machines.changed.is_empty() {
             self.invalidate();

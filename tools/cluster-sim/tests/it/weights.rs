@@ -1,8 +1,8 @@
 //! The weights of pools hold after the purchase, and one pool's trouble does not stop another.
 
-use bigfleet_cluster_sim::{Event, MachineClass, Process, Workload};
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Workload};
 
-use crate::disruption_kit::node_uids;
+use crate::disruption_kit::{is_launch, node_uids};
 use crate::harness::Sim;
 use crate::pools::{POOL, large, of_type};
 
@@ -99,6 +99,21 @@ fn pods_return_only_as_far_as_the_preferred_pools_limit_allows() {
     sim.wait(3600);
     assert_eq!(nodes_in(&sim, "first"), 2);
     sim.expect("running==4 joins==5 evictions==1");
+}
+
+#[test]
+fn a_pod_that_waits_for_two_full_pools_gets_the_first_room_in_the_lower_one() {
+    let mut sim = Sim::on(&[MachineClass::default(), MachineClass::new("small", 4, "2", "8Gi", 0.1)]);
+    sim.pool("first", "{weight: 50, limits: {nodes: '1'}}");
+    sim.pool("second", "{limits: {nodes: '1'}}");
+    sim.run(&large("web", 1), 1);
+    sim.run(&Workload::deployment("api", 1, "1").select(POOL, "second"), 2);
+    sim.kubectl("scale deployment web --replicas=2");
+    sim.wait(30);
+    sim.kubectl("delete deployment api");
+    sim.next(200, |event| matches!(event, Event::Called { call: Call::Drain, .. }));
+    sim.next(10, is_launch);
+    sim.reach(60, "running==2");
 }
 
 #[test]

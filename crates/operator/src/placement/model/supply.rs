@@ -149,6 +149,16 @@ impl Supply {
         self.full_pools.contains_key(pool)
     }
 
+    /// Lets the shortages of a full pool expire, because one of its machines has left. A pod that no pool can serve is
+    /// listed for its first, so the shard cannot tell it of room in another.
+    pub(crate) fn pool_has_shrunk(&mut self, now: UnixNanos, name: &str) {
+        if self.holds_pods(name) {
+            let limits =
+                self.limits.iter_mut().filter(|(key, _)| pool::name(key.group.as_str()) == Some(name));
+            limits.for_each(|(_, limit)| limit.until = now);
+        }
+    }
+
     /// How many pods of a unit can be served; `None` when no shortage is known.
     pub(crate) fn limit(&self, key: &UnitKey) -> Option<u64> {
         self.limits.get(key).map(|limit| limit.pods)
