@@ -208,7 +208,7 @@ impl Placement {
     }
 
     pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate) {
-        self.supply.update(now, update);
+        self.supply.update(now, update, &self.orders.listing);
         // A machine that was Idle may have joined before the next plan.
         self.update_destinations(now);
         self.dirty = true;

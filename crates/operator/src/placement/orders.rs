@@ -155,6 +155,21 @@ impl Orders {
         self.listing.add(row, key, exclusion)
     }
 
+    /// Lists one more pod for each place on a coming machine that the pod of another unit takes, so that the shard finds
+    /// further machines. It must run after the last order of a plan.
+    pub(crate) fn replace_taken_places(&mut self, supply: &Supply, machines: &Machines) {
+        for keys in self.listing.divided_units() {
+            // The verdicts are older than the listing, so some of the pods that took a place may have been bound since.
+            let mut earlier = 0;
+            for key in keys {
+                let taken = supply.verdict(&key).into_iter().flat_map(|verdict| &verdict.taken);
+                let taken: u64 = taken.filter(|(id, _)| machines.is_coming(id)).map(|(_, pods)| pods).sum();
+                self.listing.pad(&key, taken.min(earlier));
+                earlier += self.listing.count(&key);
+            }
+        }
+    }
+
     /// Records the units that a pod has passed over, so that they are not tried again while its machine is coming.
     pub(crate) fn pass_over(&mut self, pick: Pick<'_>) {
         let earlier =

@@ -1,6 +1,8 @@
-//! Scale-down keeps the soft spread and preferred anti-affinity that are met.
+//! Scale-up meets preferences where it can, and scale-down keeps those that are met.
 
-use bigfleet_cluster_sim::{MachineClass, Workload};
+use std::time::Duration;
+
+use bigfleet_cluster_sim::{MachineClass, Settings, Workload};
 use serde_json::json;
 
 use crate::harness::{HOSTNAME, Sim, ZONE};
@@ -97,4 +99,41 @@ fn a_due_node_is_emptied_in_spite_of_preferences() {
 fn the_move_of_two_replicas_is_not_cancelled_once_one_has_left() {
     let sim = shrink("{}", 0, &[apart(6, HOSTNAME)]);
     assert_eq!(sim.warnings("Node/"), "");
+}
+
+/// Expects that `workloads` get `machines` in one round, and no further ones in whichever order those join.
+fn buys_at_once(fleet: &[MachineClass], workloads: &[Workload], machines: u32) {
+    for seed in 0..8 {
+        let boot_time = Duration::from_secs(60);
+        let mut sim =
+            Sim::stopped(Settings { seed, fleet: fleet.to_vec(), boot_time, ..Settings::default() });
+        sim.world.start_all();
+        workloads.iter().for_each(|workload| sim.apply(workload));
+        sim.wait(30);
+        sim.expect(&format!("creates=={machines} running==0"));
+        sim.wait(300);
+        sim.expect(&format!("creates=={machines} running=={machines} untold==0"));
+    }
+}
+
+#[test]
+fn pods_that_exclude_each_other_get_their_machines_at_once_if_the_preferred_zone_has_too_few() {
+    let in_zone = |zone: &str, count| MachineClass {
+        zones: vec![zone.to_owned()],
+        ..MachineClass::new(zone, count, "8", "32Gi", 0.4)
+    };
+    let term = json!({"matchExpressions": [{"key": ZONE, "operator": "In", "values": ["zone-a"]}]});
+    let preferred =
+        json!({"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": term}]});
+    for (replicas, elsewhere, machines) in [(3, 8, 3), (5, 8, 5), (5, 1, 3), (3, 0, 2)] {
+        let web = Workload::deployment("web", replicas, "1").host_port(80);
+        let web = web.spec("affinity", json!({"nodeAffinity": preferred}));
+        buys_at_once(&[in_zone("zone-a", 2), in_zone("zone-b", elsewhere)], &[web], machines);
+    }
+}
+
+#[test]
+fn pods_of_different_priorities_with_one_host_port_get_their_machines_at_once() {
+    let workload = |name, priority| Workload::deployment(name, 2, "1").host_port(80).priority(priority);
+    buys_at_once(&[MachineClass::default()], &[workload("low", 0), workload("high", 100)], 4);
 }

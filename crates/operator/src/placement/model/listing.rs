@@ -1,5 +1,7 @@
 //! The units of a roll-up: pods that need another machine, by row and shape.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::{self as wire, CapacityNeed};
@@ -88,6 +90,28 @@ impl Listing {
         });
         self.rows[row_at].1[unit_at].count += 1;
         row_at
+    }
+
+    /// The keys of each set of pending pods that limit each other per machine and are in several units, the highest priority
+    /// first. A key that has the pods of several sets is left out, because one verdict covers them all.
+    pub(crate) fn divided_units(&self) -> Vec<Vec<Arc<UnitKey>>> {
+        let mut sets = BTreeMap::<u64, BTreeMap<_, Arc<UnitKey>>>::new();
+        for ((key, exclusion), &(row_at, unit_at)) in &self.unit_index {
+            let (row, units) = &self.rows[row_at];
+            let is_limited = *exclusion != 0 && key.max_per_machine > 0;
+            let is_alone = || units.iter().filter(|unit| unit.key == *key).count() == 1;
+            if is_limited && row.max_effective_cost.is_none() && !row.atomic && is_alone() {
+                let order = (Reverse(row.profile.priority()), row_at, unit_at);
+                sets.entry(*exclusion).or_default().insert(order, key.clone());
+            }
+        }
+        sets.into_values().filter(|set| set.len() > 1).map(|set| set.into_values().collect()).collect()
+    }
+
+    /// Asks for room for more pods than are listed under a key. [`Self::count`] does not change.
+    pub(crate) fn pad(&mut self, key: &UnitKey, pods: u64) {
+        let Some(at) = self.row_index.get(&(key.fingerprint, key.group.clone())) else { return };
+        self.rows[*at].1.iter_mut().filter(|unit| *unit.key == *key).for_each(|unit| unit.count += pods);
     }
 
     /// Whether both listings have the same rows and units.

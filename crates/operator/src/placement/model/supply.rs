@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::{MachineComing, NoteKind, PlacementUpdate};
 use bigfleet_types::{Fingerprint, Group, MachineId, Resources, UnixNanos, pool};
 use hashbrown::HashMap;
 
-use super::listing::{UnitKey, without_part};
+use super::listing::{Listing, UnitKey, without_part};
 use super::prices::Prices;
 use super::quantities::parse;
 
@@ -26,6 +26,8 @@ pub(crate) struct Verdict {
     pub(crate) reason: Reason,
     pub(crate) largest: Resources,
     pub(crate) machines: Vec<MachineComing>,
+    /// The places that the shard counts on but that other pods take, by machine.
+    pub(crate) taken: Vec<(MachineId, u64)>,
     /// Why the machines are not being delivered; empty when they are.
     pub(crate) note: String,
     pub(crate) note_kind: NoteKind,
@@ -76,7 +78,7 @@ pub(crate) struct Supply {
 impl Supply {
     /// Replaces the labels and verdicts with the shard's update. Malformed entries are skipped, so their pods
     /// keep waiting.
-    pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate) {
+    pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate, listing: &Listing) {
         self.labels = update.labels.into_iter().map(|label| (label.key, label.values)).collect();
         self.verdicts.clear();
         for row in update.rows {
@@ -104,6 +106,7 @@ impl Supply {
                 }
             }
         }
+        self.discount_taken_places(listing);
         for (key, verdict) in &self.verdicts {
             if verdict.unserved > 0 {
                 self.limits
@@ -115,6 +118,27 @@ impl Supply {
                 }
             } else if self.limits.get(key).is_some_and(|limit| verdict.served > limit.pods) {
                 self.limits.remove(key);
+            }
+        }
+    }
+
+    /// The shard applies a limit per machine within one unit. If pods that limit each other are in several, as when a preferred
+    /// zone has too few machines, it may plan them on the same machines. Those places do not count as served.
+    fn discount_taken_places(&mut self, listing: &Listing) {
+        for keys in listing.divided_units() {
+            let mut planned = BTreeMap::<String, i64>::new();
+            for key in keys {
+                let Some(verdict) = self.verdicts.get_mut(&*key) else { continue };
+                for machine in &mut verdict.machines {
+                    let earlier = planned.entry(machine.machine_id.clone()).or_default();
+                    let usable = machine.pods.min(i64::from(key.max_per_machine) - *earlier).max(0);
+                    let taken = u64::try_from(machine.pods - usable).unwrap_or(0);
+                    (*earlier, machine.pods) = (*earlier + usable, usable);
+                    verdict.served = verdict.served.saturating_sub(taken);
+                    let id = MachineId::parse(&machine.machine_id).ok().filter(|_| taken > 0);
+                    verdict.taken.extend(id.map(|id| (id, taken)));
+                }
+                verdict.machines.retain(|machine| machine.pods > 0);
             }
         }
     }

@@ -82,6 +82,7 @@ impl Placement {
         self.assignments = table.into_inner();
         self.assignments.assert_consistent(&self.cluster);
         accepted.iter().for_each(|node| self.machines.touch(node));
+        self.orders.replace_taken_places(&self.supply, &self.machines);
         self.awaits_rollup |= !last_units.is_same(&self.orders.listing);
         self.report_nodes(usages, progress.settled) | self.ask_for_labels(now)
     }
