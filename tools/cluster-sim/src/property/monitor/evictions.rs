@@ -120,6 +120,13 @@ pub(super) fn judge_preference(
             && other.created >= cordoned
             && preferences::could_be_met(cluster, other)
     };
+    // The scheduler places a new replica without counting the terminating ones.
+    let is_added = |other: &Pod| {
+        other.owner_uid() == pod.owner_uid()
+            && other.created >= cordoned
+            && memory.newcomers.contains(other.name())
+            && !memory.was_met.contains_key(other.name())
+    };
     let excuses = [
         (memory.disturbed.after(RACE) >= evicted, "another pod changed meanwhile"),
         // A due node has to go even if that breaks a preference.
@@ -129,6 +136,7 @@ pub(super) fn judge_preference(
         ),
         // The scheduler weighs a preference against free resources, and a spread counts less the more replicas there are.
         (cluster.pods.values().any(is_misplaced), "the scheduler passed over a node that keeps it"),
+        (cluster.pods.values().any(is_added), "a replica was added during the drain"),
     ];
     Rule::ScaleDownIsHarmless.require(
         "a preference stays met",
