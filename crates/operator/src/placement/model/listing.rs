@@ -99,7 +99,7 @@ impl Listing {
         for ((key, exclusion), &(row_at, unit_at)) in &self.unit_index {
             let (row, units) = &self.rows[row_at];
             let is_limited = *exclusion != 0 && key.max_per_machine > 0;
-            let is_alone = || units.iter().filter(|unit| unit.key == *key).count() == 1;
+            let is_alone = || self.count(key) <= units[unit_at].count;
             if is_limited && row.max_effective_cost.is_none() && !row.atomic && is_alone() {
                 let order = (Reverse(row.profile.priority()), row_at, unit_at);
                 sets.entry(*exclusion).or_default().insert(order, key.clone());
