@@ -23,7 +23,7 @@ use crate::placement::assignments::{Assignment, Owner, Tier};
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::Effect;
 use crate::placement::model::machines::Binding;
-use crate::placement::model::reason::Rollout;
+use crate::placement::model::reason::{Reason, Rollout};
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -143,6 +143,9 @@ impl Evictions {
             if matches!(room, Ok(Room::Lacking(_))) {
                 later.insert(&node.name);
             }
+            let needless = matches!(room, Ok(Room::Free | Room::Releasing))
+                .then(|| lost_saving(context, offers, node, evacuation))
+                .flatten();
             let Some(evacuation) = offers.disruptions.evacuation_mut(&name) else { continue };
             evacuation.has_harmed |= harm.is_some();
             let step = match room {
@@ -150,6 +153,7 @@ impl Evictions {
                     Step::Postpone("new nodes have another revision now".to_owned())
                 }
                 Err(why) => Step::Cancel(why),
+                Ok(_) if let Some(why) = needless => Step::Postpone(why),
                 Ok(_) if evacuation.shutdown.is_some() => {
                     intrusion(context, node, object).map_or(Step::Emptied, Step::Cancel)
                 }
@@ -230,6 +234,35 @@ fn take_room<'a>(
     context.assignments.borrow_mut().assign(owner, room);
     let is_free = moves.iter().all(|(_, to)| simulation.has_room(to, &cluster.releasing(to)));
     if is_free { Room::Free } else { Room::Releasing }
+}
+
+/// Why an underused node should stay after all: a destination has lost its own pods, and to release that one saves as much
+/// without another eviction.
+fn lost_saving(
+    context: DisruptionContext<'_>,
+    offers: &Offers,
+    node: &NodeState,
+    evacuation: &Evacuation,
+) -> Option<String> {
+    if evacuation.cause.reason != Reason::Underused
+        || evacuation.follows_interruption
+        || context.due.reason(&node.name).is_some()
+        || context.cluster.workload_pods(node).all(|pod| pod.pod.deletion.is_some())
+    {
+        return None;
+    }
+    let (table, owner) = (context.table(), Owner::Evicted(node.name.clone()));
+    let cost = |name: &str| context.cost(name, context.penalties(node).interruption);
+    let own = cost(&node.name)?;
+    let mut destinations = table.of(&owner).iter().filter_map(|one| context.cluster.nodes.get(&one.node));
+    let empty = destinations.find(|other| {
+        offers.is_unused(context, other)
+            && table.owners(&other.name).all(|one| *one == owner)
+            && !offers.disruptions.is_target(&other.name)
+            && !context.is_preferred(&other.name, &node.name)
+            && cost(&other.name).is_some_and(|cost| cost >= own)
+    })?;
+    Some(format!("its pods would move to {}, which has become empty and costs no less", empty.name))
 }
 
 /// Why an emptied node must stay after all.
