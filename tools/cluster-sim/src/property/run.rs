@@ -222,8 +222,14 @@ impl Run {
             let tried = waits.iter().filter(|(pod, _)| self.monitor.has_awaited_trial(at, pod));
             let tried = Vec::from_iter(tried.map(|(pod, _)| workload(pod)));
             let is_trial = |(pod, _): &(String, _)| tried.contains(&workload(pod));
-            waits.sort_by_key(|wait| !is_trial(wait));
-            let excuses = [(waits.last().is_some_and(is_trial), "two GPU types were tried there")];
+            // Until then its pools were full, for example with the machines that never joined.
+            let is_recent =
+                |(pod, _): &(String, _)| self.world.now.since(self.waits[&(at, pod.clone())]) <= WAIT_LIMIT;
+            waits.sort_by_key(|wait| !is_trial(wait) && !is_recent(wait));
+            let excuses = [
+                (waits.last().is_some_and(is_trial), "two GPU types were tried there"),
+                (waits.last().is_some_and(is_recent), "no machine was available until late in the outage"),
+            ];
             Rule::PodsRun.require("no pod waits for a failed zone", waits.is_empty(), &excuses, || {
                 waits.pop().map(|(_, wait)| wait.message).unwrap_or_default()
             })?;
@@ -357,13 +363,10 @@ impl Run {
         let mut before = std::mem::take(&mut self.waits);
         for at in 0..world.sites.len() {
             for (pod, wait) in settled::needless_waits(world, at, None, Duration::ZERO) {
-                let since = before
-                    .remove(&(at, pod.clone()))
-                    .unwrap_or(now)
-                    .max(self.monitor.down_until)
-                    .max(self.outage_ends);
+                let first = before.remove(&(at, pod.clone())).unwrap_or(now);
+                let since = first.max(self.monitor.down_until).max(self.outage_ends);
                 let has_awaited_trial = self.monitor.has_awaited_trial(at, &pod);
-                self.waits.insert((at, pod), since);
+                self.waits.insert((at, pod), first);
                 let waited = now.since(since);
                 // Only its timeout tells a machine that never joins from a slow one, and a back-off follows the second.
                 let excuses = [

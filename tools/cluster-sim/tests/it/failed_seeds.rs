@@ -138,6 +138,7 @@ scenarios! {
     no_cheaper_machine_is_bought_while_a_node_with_room_is_being_uncordoned,
     a_rollout_ends_although_a_recurring_job_finds_every_node_tainted,
     a_machine_of_a_split_may_stay_empty_while_the_others_join,
+    a_pod_whose_pools_were_full_until_late_in_an_outage_may_still_wait_at_its_end,
     a_drain_stops_when_its_pods_would_only_move_to_an_empty_node_of_the_same_cost,
     a_replica_that_is_added_during_a_drain_may_break_a_soft_spread,
 }
