@@ -40,6 +40,8 @@ impl Domain {
             let shares = [share(&self.credit), share(&self.own), share(near)];
             (true, shares, Reverse(commitment.coverage(deficit, false)), count)
         } else {
+            // A sibling may preempt a machine because of the gang, and that machine must not move it either.
+            let count = if share(&self.credit) == 0 { self.count } else { self.unspoken_count };
             (false, [share(&self.total), share(&self.credit), share(&self.own)], Reverse(0), count)
         }
     }

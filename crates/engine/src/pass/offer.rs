@@ -43,7 +43,8 @@ pub(crate) struct Offer {
 /// Domains that hold the gang come first, and compare by credit, own machines, existing machines and least
 /// over-commitment. The others compare by total, credit and own machines. The number of machines breaks ties.
 /// Where credit covers the gang, only uncontested credit counts from the third criterion on, so that neither
-/// free machines nor the purchases of sibling Needs can move the gang.
+/// free machines nor the purchases of sibling Needs can move the gang. For the same reason, only uncontested
+/// machines break a tie between domains that have credit but cannot hold it.
 pub(crate) type Rank = (bool, [i128; 3], Reverse<i128>, u64);
 
 impl Offer {
@@ -57,6 +58,7 @@ impl Offer {
             let shares = [share(&self.credit), share(&self.own), share(existing)];
             (true, shares, Reverse(commitment.coverage(deficit, false)), count)
         } else {
+            let count = if share(&self.credit) == 0 { self.count } else { self.uncontested_count };
             (false, [share(&self.total), share(&self.credit), share(&self.own)], Reverse(0), count)
         }
     }

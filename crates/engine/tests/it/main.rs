@@ -22,6 +22,7 @@ mod properties;
 mod random;
 mod satisfied_gangs;
 mod stats;
+mod unmet_gangs;
 mod verdicts;
 mod victim_rank;
 mod world;
