@@ -3,7 +3,7 @@
 use bigfleet_cluster_sim::{Event, Process, Workload};
 use serde_json::json;
 
-use crate::disruption_kit::{install, large};
+use crate::disruption_kit::{install, large, set_pool};
 use crate::harness::Sim;
 
 /// With the default `--reclaim-after`, which is longer than the pause between two runs of a Job.
@@ -49,4 +49,25 @@ fn no_pod_moves_to_a_new_node_whose_own_replacement_is_requested() {
     sim.kubectl(&format!("annotate node {new} bigfleet.lucy.sh/replace=true"));
     sim.wait(1200);
     sim.expect("running==1 machines==1 creates==3 evictions==1");
+}
+
+#[test]
+fn pods_that_move_to_a_due_node_do_not_take_the_new_machine_of_another() {
+    let mut sim = cluster();
+    set_pool(&mut sim, &json!({"disruption": {"drift": true}}));
+    sim.run(&Workload::deployment("db", 1, "5").annotation("karpenter.sh/do-not-disrupt", "true"), 1);
+    sim.run(&Workload::deployment("filler", 1, "2500m"), 2);
+    sim.run(&large("web", 1), 3);
+    sim.run(&Workload::deployment("small", 1, "2500m"), 4);
+    let [protected, old] = ["db", "web"].map(|app| sim.world.node_of(0, app).unwrap());
+    // The node of `small` is offered first, so it is emptied while the new node of `web` is still unused.
+    sim.kubectl("scale deployment filler --replicas=0");
+    sim.wait(20);
+    for node in [&protected, &old] {
+        sim.world.set_flags("provider", &format!("--outdated={node}")).unwrap();
+    }
+    sim.wait(1200);
+    assert_ne!(sim.world.node_of(0, "web").unwrap(), old);
+    assert_eq!(sim.world.node_of(0, "small").unwrap(), protected);
+    sim.expect("running==3 machines==2 creates==4 evictions==2");
 }

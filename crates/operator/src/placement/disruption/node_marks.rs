@@ -158,8 +158,15 @@ impl NodeMarks {
         let takes_jobs = |name: &Arc<str>| {
             jobs_need_room && !cluster.nodes.get(name).is_some_and(|node| cluster.has_job(node))
         };
-        let is_candidate =
-            |name: &Arc<str>| is_offered(name) || (due.nodes.contains_key(name) && !takes_jobs(name));
+        // Among tainted nodes the scheduler prefers the emptiest. If the due destinations of a drain were tainted too, its
+        // pods would take an unused node, and a node that was bought for other pods would be bought again.
+        let protects_room = [empty, &awaiting, &incomplete, &spare].iter().any(|nodes| !nodes.is_empty());
+        let takes_evicted = |name: &Arc<str>| {
+            protects_room && context.table().owners(name).any(|owner| owner.tier() == Tier::Evicted)
+        };
+        let is_candidate = |name: &Arc<str>| {
+            is_offered(name) || (due.nodes.contains_key(name) && !takes_jobs(name) && !takes_evicted(name))
+        };
         let needs_taint = |name: &Arc<str>| {
             ((evicting && (is_renewing || is_offered(name))) || had_job(name)) && is_candidate(name)
         };
