@@ -335,8 +335,11 @@ fn a_terminal_shows_it_live_obeys_keys_and_is_restored() {
     for text in ["BigFleet demo", "payments/checkout", "What is simulated", "first node after"] {
         demo.draws(text);
     }
+    keys.write_all(b"+").unwrap();
+    demo.draws("analytics/reports in cluster-a is scaled to 49 pods");
+    // `k` needs a node in this cluster, and the first node may be in another one.
+    demo.draws("analytics/reports 100 49/49");
     for (key, answer) in [
-        ("+", "analytics/reports in cluster-a is scaled to 49 pods"),
         ("p", "PAUSED"),
         ("p", "resumed"),
         ("b", "PROVIDER BROKEN"),
