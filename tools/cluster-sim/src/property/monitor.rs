@@ -82,6 +82,8 @@ struct Memory {
     changed: UnixNanos,
     /// When a machine was last configured while a rollout stopped a pod on a node that was to be replaced.
     rolled_out: UnixNanos,
+    /// When a pod without a controller was last evicted.
+    ownerless_evicted: UnixNanos,
     pools_changed: UnixNanos,
     /// By machine: the pool that it was bought for.
     pools: BTreeMap<String, String>,

@@ -43,6 +43,7 @@ scenarios! {
     pods_need_not_move_to_an_empty_due_node_of_a_pools_minimum,
     a_due_node_need_not_move_to_due_nodes_of_lower_weight,
     a_replacement_may_stay_unused_if_the_budget_of_crashing_pods_closes_again,
+    a_replacement_may_stay_unused_if_nothing_recreates_an_ownerless_pod,
     a_replacement_is_withdrawn_when_its_pool_is_deleted,
     evicted_pods_do_not_take_the_room_for_the_successor_of_an_interrupted_pod,
     a_cancelled_reclaim_does_not_uncordon_an_interrupted_node,

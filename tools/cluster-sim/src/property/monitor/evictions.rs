@@ -50,6 +50,9 @@ impl Monitor {
             }
         }
         memory.evicted.extend(successor_key(pod).map(|owner| (owner.to_owned(), world.now)));
+        if pod.owner_uid().is_none() {
+            memory.ownerless_evicted = world.now;
+        }
         let price = |node: &str| slot_of(world, node).map_or(0.0, |slot| slot.class.price_per_hour);
         // An empty node at half the price or less may be the replacement that this eviction makes use of. One for a due
         // node or a merge may cost more, and have to wait.

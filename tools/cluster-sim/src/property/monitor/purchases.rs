@@ -131,6 +131,8 @@ impl Monitor {
                 is_replacement && memory.evicted.values().any(|at| at.after(STALENESS) > bought),
                 "the pods went elsewhere",
             ),
+            // A program that sets no owner reference may recreate its pod, so the pod gets room like any other.
+            (is_replacement && memory.ownerless_evicted > bought, "nothing recreated an ownerless pod"),
             // Its real size, its attach limits, and how its pods start show only once it has joined.
             (is_replacement && memory.kept > bought, "its replacement failed, and the node is kept"),
         ];
