@@ -16,7 +16,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The compatibility checks build earlier releases.
+          # The upgrade test builds the last release.
           fetch-depth: 0
       - uses: ./.github/actions/prepare
       - run: .ci/run release --restart --allow-left-out

@@ -231,7 +231,7 @@ fn beside_last_release(bin: &str, flags: &[String]) -> Result<()> {
     let mut command = program("bigfleet-cluster-sim", bin);
     command.args(flags).current_dir(std::env::current_dir()?);
     if !flags.iter().filter_map(|flag| flag.split('=').next()).any(|name| WITHOUT_BASELINE.contains(&name)) {
-        let root = releases::check_out(releases::LAST)?;
+        let root = releases::check_out_last()?;
         std::fs::copy(workspace::root().join(DAY), root.join(DAY))?;
         for folder in FOLDERS {
             std::fs::create_dir_all(root.join(folder))?;

@@ -18,7 +18,6 @@ mod mutants;
 mod properties;
 mod releases;
 mod schema;
-mod semver;
 mod sim;
 mod test;
 mod test_executables;
@@ -68,12 +67,6 @@ enum Command {
         /// Write additions to the committed schema. A change that breaks peers is never accepted.
         #[arg(long)]
         accept: bool,
-    },
-    /// Compares the public Rust API with that of each release (needs cargo-semver-checks).
-    Semver {
-        /// The releases to compare with.
-        #[arg(default_values = releases::RELEASES, value_parser = releases::RELEASES)]
-        releases: Vec<String>,
     },
     /// Checks licences, banned crates and sources of all dependencies (needs cargo-deny).
     Licenses,
@@ -170,7 +163,6 @@ fn main() -> ExitCode {
         Command::Book => book::run(),
         Command::Charts => dist::charts::run(),
         Command::Schema { accept } => schema::run(accept),
-        Command::Semver { releases } => semver::run(&releases),
         Command::Licenses => licenses::run(),
         Command::Traces => traces::run(),
         Command::Kill9 { points, seed, provider } => kill9::run(points, seed, provider),

@@ -1,4 +1,4 @@
-//! The released commits, and their sources.
+//! The sources and the programs of the last release.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -7,15 +7,12 @@ use anyhow::{Context, Result};
 
 use crate::workspace;
 
-/// The commits that count as released.
-pub(crate) const RELEASES: [&str; 4] = ["83f6eb6", "7a96b45", "d45e4b1", "8cf8c12"];
-
-/// The latest of them.
-pub(crate) const LAST: &str = RELEASES[RELEASES.len() - 1];
+/// The commit of release 0.4.0.
+const LAST: &str = "b4e75681";
 
 /// Builds the program `bin` of the last release with a cargo profile, and returns its path.
 pub(crate) fn build_last(package: &str, bin: &str, profile: &str) -> Result<PathBuf> {
-    let root = check_out(LAST)?;
+    let root = check_out_last()?;
     // A separate target folder, because cargo cannot distinguish two checkouts of one workspace.
     let target = root.join("target");
     let mut build =
@@ -24,13 +21,13 @@ pub(crate) fn build_last(package: &str, bin: &str, profile: &str) -> Result<Path
     Ok(target.join(if profile == "dev" { "debug" } else { profile }).join(bin))
 }
 
-/// Unpacks the release in the target folder, unless it is there, and returns its root.
-pub(crate) fn check_out(release: &str) -> Result<PathBuf> {
-    let folder = workspace::target()?.join("releases").join(release);
+/// Unpacks the last release in the target folder, unless it is there, and returns its root.
+pub(crate) fn check_out_last() -> Result<PathBuf> {
+    let folder = workspace::target()?.join("releases").join(LAST);
     if !folder.join("Cargo.toml").exists() {
         let archive = tempfile::NamedTempFile::new()?;
         let mut git = Command::new("git");
-        git.current_dir(workspace::root()).args(["archive", release, "--output"]).arg(archive.path());
+        git.current_dir(workspace::root()).args(["archive", LAST, "--output"]).arg(archive.path());
         workspace::run(&mut git).context("the clone lacks the release; run `git fetch --unshallow`")?;
         let unpacked = tar::Archive::new(archive.reopen()?).unpack(&folder);
         unpacked.with_context(|| format!("cannot unpack the release into {}", folder.display()))?;

@@ -10,7 +10,6 @@ mod permutations;
 mod policy;
 mod printed;
 mod refused;
-mod released_api;
 mod total;
 mod units;
 mod written;

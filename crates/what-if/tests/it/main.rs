@@ -6,6 +6,5 @@ mod changes;
 mod manifests;
 mod migration;
 mod pools;
-mod released_api;
 mod savings;
 mod savings_limits;

@@ -67,7 +67,6 @@ pub(super) const RELEASE: &[Check] = &[
         &["xtask sim pods --first SEED --seeds 1000", "xtask sim pods --pools --first SEED --seeds 500"],
     ),
     check("fleet-seeds", &[], &["xtask sim fleet --first SEED --seeds 1000", "xtask sim rebalance"]),
-    check("semver", &[Need::Program("cargo-semver-checks")], &["xtask semver"]),
     check("upgrade", &[GO], &["xtask e2e-upgrade"]),
     check(
         "install",

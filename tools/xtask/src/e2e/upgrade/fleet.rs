@@ -82,7 +82,7 @@ impl Fleet {
         Ok(Self {
             programs: Programs::default(),
             versions: BTreeMap::new(),
-            sources: [releases::check_out(releases::LAST)?, workspace::root()],
+            sources: [releases::check_out_last()?, workspace::root()],
             clusters: SIDES.into_iter().map(start).collect::<Result<_>>()?,
             folder: folder.to_owned(),
             launchers: executables.map(|executable| Launcher::new(&executable, folder)),
