@@ -26,6 +26,10 @@ const IN_TREE: [(&str, &str); 3] = [
 const ZONE_SEPARATOR: &str = "__";
 /// The deprecated form of `spec.storageClassName`, which Kubernetes still prefers to the field.
 const CLASS_ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
+/// The scheduler's choice of a node for a volume that is provisioned for its first pod.
+const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+/// With `"true"`, a claim's local volume does not keep its host.
+const DISPOSABLE: &str = "bigfleet.lucy.sh/disposable";
 
 /// A PersistentVolumeClaim.
 #[must_use]
@@ -39,6 +43,10 @@ pub fn claim(object: &PersistentVolumeClaim) -> Option<Observation> {
     claim.deleting = object.metadata.deletion_timestamp.is_some();
     let modes = spec.and_then(|spec| spec.access_modes.as_deref()).unwrap_or_default();
     claim.exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
+    let mut owners = object.metadata.owner_references.iter().flatten();
+    let is_ephemeral = owners.any(|owner| owner.kind == "Pod" && owner.controller == Some(true));
+    claim.disposable = is_ephemeral || annotation(&object.metadata, DISPOSABLE) == Some("true");
+    claim.selected_node = annotation(&object.metadata, SELECTED_NODE).map(str::to_owned);
     Some(Observation::Claim(namespaced_name(&object.metadata)?, Some(claim)))
 }
 
@@ -60,6 +68,7 @@ pub fn volume(object: &PersistentVolume) -> Option<Observation> {
             .or_else(gce)
             .or_else(azure)
     });
+    volume.is_host_path = object.spec.as_ref().is_some_and(|spec| spec.host_path.is_some());
     Some(Observation::Volume(object.metadata.name.clone()?, Some(volume)))
 }
 

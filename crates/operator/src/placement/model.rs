@@ -10,6 +10,7 @@ pub(super) mod devices;
 pub(super) mod instance_types;
 pub(super) mod io;
 pub(super) mod listing;
+pub(crate) mod local_volumes;
 pub(super) mod machines;
 pub(crate) mod matching;
 pub(super) mod namespace_limits;

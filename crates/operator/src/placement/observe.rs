@@ -59,13 +59,13 @@ impl Placement {
                 }
                 changed
             }
-            Observation::Claim(name, claim) => set(&mut cluster.storage.claims, name, claim),
+            Observation::Claim(name, claim) => cluster.set_claim(name, claim),
             Observation::Volume(name, mut volume) => {
                 volume
                     .iter_mut()
                     .flat_map(|volume| &mut volume.node_terms)
                     .for_each(|terms| volumes::normalise(terms));
-                set(&mut cluster.storage.volumes, name, volume)
+                cluster.set_volume(name, volume)
             }
             Observation::StorageClass(name, mut class) => {
                 class
@@ -117,7 +117,6 @@ impl Placement {
                 self.pools.changed |= !is_same;
                 return !is_same;
             }
-            Observation::PoolsWatched(is) => (self.pools.are_unread, self.pools.changed) = (!is, true),
             Observation::NodePool(name, pool) => {
                 self.pools.changed |= set(&mut self.pools.node_pools, name, pool.map(|pool| *pool));
                 return self.pools.changed;

@@ -272,6 +272,10 @@ pub struct Claim {
     pub deleting: bool,
     /// Whether its access modes let only one node or one pod use it at a time.
     pub exclusive: bool,
+    /// Whether its data may be lost: it ends with its pod, or is annotated `bigfleet.lucy.sh/disposable: "true"`.
+    pub disposable: bool,
+    /// The node for which the scheduler had its volume provisioned.
+    pub selected_node: Option<String>,
 }
 
 /// A PersistentVolume.
@@ -282,6 +286,8 @@ pub struct Volume {
     pub node_terms: Option<Vec<NodeTerm>>,
     /// Its CSI driver and volume handle.
     pub csi: Option<(String, String)>,
+    /// Whether it is a `hostPath` volume.
+    pub is_host_path: bool,
 }
 
 /// A StorageClass.

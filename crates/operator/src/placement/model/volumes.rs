@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_types::placement::ATTACHABLE_VOLUMES;
 use bigfleet_types::{ResourceName, Resources, keys};
 
+use super::local_volumes::{ClaimName, LocalVolumes};
 use super::objects::{Claim, PodSpec, StorageClass, Volume};
 use crate::io::NodeTerm;
 
 /// Claims, volumes and storage classes.
 #[derive(Debug, Default)]
 pub(crate) struct Storage {
-    /// By namespace and name.
-    pub(crate) claims: BTreeMap<(String, String), Claim>,
-    pub(crate) volumes: BTreeMap<String, Volume>,
+    pub(crate) claims: BTreeMap<ClaimName, Claim>,
+    pub(super) volumes: BTreeMap<String, Volume>,
+    pub(super) local: LocalVolumes,
     pub(crate) classes: BTreeMap<String, StorageClass>,
     /// By node and CSI driver: how many volumes can be attached.
     pub(crate) attach_limits: BTreeMap<String, BTreeMap<String, u32>>,
