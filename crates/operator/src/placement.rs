@@ -23,6 +23,7 @@ mod orders;
 mod persistence;
 mod plan;
 mod pools;
+mod protections;
 mod provisioning;
 mod report;
 mod reservation;
@@ -37,7 +38,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
 pub(crate) use self::disruption::evacuation::{Command, DrainState};
-pub use self::disruption::protection::lasting_protection;
+pub use self::disruption::protection::{lasting_protection, volume_protections};
 use self::model::adjustments::Adjustments;
 use self::model::cluster::Cluster;
 pub use self::model::device_objects::{

@@ -1,11 +1,13 @@
 //! A pool's `terminationGracePeriod` ends the protections of a due node, and nothing else.
 
-use bigfleet_cluster_sim::{Event, Process, Workload};
+use std::time::Duration;
+
+use bigfleet_cluster_sim::{Event, MachineClass, Process, Workload};
 use bigfleet_types::keys;
 use serde_json::{Value, json};
 
 use crate::disruption_kit::{
-    are_replaced, install, is_cordon, is_eviction, large, node_uids, publish, set_pool,
+    are_replaced, install, install_on, is_cordon, is_eviction, large, machines, node_uids, publish, set_pool,
 };
 use crate::harness::Sim;
 
@@ -54,14 +56,11 @@ fn the_new_node_is_ready_before_a_protected_pod_is_evicted() {
 }
 
 #[test]
-fn the_deadline_ends_the_protection_of_a_job_and_of_the_node_itself() {
+fn the_deadline_ends_the_protection_of_a_job_and_of_a_cordon() {
     let mut sim = install(&pool("m"));
     sim.run(&Workload::job("batch", 1, "6", 100_000), 1);
     sim.run(&large("web", 2), 3);
     let old = node_uids(&sim.world);
-    for node in sim.world.nodes(0) {
-        sim.kubectl(&format!("annotate node {node} karpenter.sh/do-not-disrupt=true"));
-    }
     sim.kubectl(&format!("cordon {}", sim.world.node_of(0, "web").unwrap()));
     publish(&mut sim, "good");
     sim.wait(1200);
@@ -136,4 +135,65 @@ fn a_pause_stops_a_drain_that_the_deadline_has_started() {
     pause(&mut sim, true);
     sim.wait(600);
     sim.expect("running==4 evictions==1 cordoned==0");
+}
+
+#[test]
+fn a_platforms_early_notice_of_an_expiry_begins_no_period() {
+    let labels = [(keys::SINGLE_USE.to_owned(), "true".to_owned())].into();
+    let mut sim = install_on(MachineClass { labels, ..machines() }, Duration::from_secs(5), &pool("m"));
+    sim.run(&protected("web", 1), 1);
+    let node = sim.world.nodes(0).remove(0);
+    sim.world.set_flags("provider", &format!("--host-notice={node}:expiring")).unwrap();
+    sim.wait(1800);
+    sim.expect("running==1 joins==1 evictions==0");
+    assert!(sim.warnings("Node/").contains("due for replacement (expired)"));
+}
+
+#[test]
+fn the_period_of_a_drifted_node_begins_when_a_budget_has_room_for_it() {
+    let with_budget = |nodes: &str| {
+        let mut spec = pool("m");
+        spec["disruption"]["budgets"] = json!([{"nodes": nodes, "reasons": ["Drifted"]}]);
+        spec
+    };
+    let mut sim = install(&with_budget("0"));
+    sim.run(&protected("web", 2), 2);
+    publish(&mut sim, "good");
+    sim.wait(1200);
+    set_pool(&mut sim, &with_budget("1"));
+    for evictions in 0..2 {
+        sim.wait(115);
+        sim.expect(&format!("evictions=={evictions}"));
+        sim.next(120, is_eviction);
+    }
+}
+
+#[test]
+fn an_annotated_node_is_replaced_after_its_expiry_but_not_for_drift() {
+    let mut spec = pool("m");
+    spec["template"]["spec"]["expireAfter"] = "1h".into();
+    let mut sim = install(&spec);
+    sim.run(&large("web", 1), 1);
+    sim.kubectl(&format!("annotate node {} karpenter.sh/do-not-disrupt=true", sim.world.nodes(0)[0]));
+    publish(&mut sim, "good");
+    sim.wait(3660);
+    sim.expect("evictions==0");
+    sim.next(300, is_eviction);
+}
+
+#[test]
+fn a_protected_pod_that_starts_during_the_period_gets_all_of_it_on_a_cordoned_node() {
+    let mut spec = pool("m");
+    spec["template"]["spec"]["terminationGracePeriod"] = "1h".into();
+    let mut sim = install(&spec);
+    sim.run(&protected("web", 1), 1);
+    let old = node_uids(&sim.world);
+    publish(&mut sim, "good");
+    sim.wait(3000);
+    sim.run(&Workload::deployment("late", 1, "1").annotation("karpenter.sh/do-not-disrupt", "true"), 2);
+    sim.wait(3590);
+    sim.expect("evictions==0 cordoned==1 joins==2");
+    sim.wait(600);
+    assert!(are_replaced(&sim.world, &old));
+    sim.expect("running==2 evictions==2 joins==2 killed==0");
 }

@@ -71,9 +71,32 @@ impl Budgets {
         all.filter(move |(limit, _)| limit.reasons.contains(&reason))
     }
 
+    /// The budgets that name no reason, which also bound preemption: how many nodes may go at once, and the pool whose
+    /// nodes count if not all do.
+    pub(super) fn general(&self) -> Vec<(usize, Option<&str>)> {
+        let of_pools =
+            self.by_pool.iter().flat_map(|(pool, limits)| limits.iter().map(|limit| (limit, Some(&**pool))));
+        let all = self.limits.iter().map(|limit| (limit, None)).chain(of_pools);
+        let is_general = |limit: &Limit| {
+            [Reason::Drifted, Reason::Underused, Reason::Empty].iter().all(|one| limit.reasons.contains(one))
+        };
+        all.filter(|(limit, _)| is_general(limit)).map(|(limit, pool)| (limit.nodes, pool)).collect()
+    }
+
     /// Whether a budget of zero applies.
     pub(super) fn forbids(&self, context: DisruptionContext<'_>, node: &str, reason: Reason) -> bool {
         self.of(context, node, reason).any(|(limit, _)| limit.nodes == 0)
+    }
+
+    /// Whether each budget of a node allows more than are `taken`, in a pool or in the whole cluster.
+    pub(super) fn has_room(
+        &self,
+        context: DisruptionContext<'_>,
+        node: &str,
+        reason: Reason,
+        taken: impl Fn(Option<&str>) -> usize,
+    ) -> bool {
+        self.of(context, node, reason).all(|(limit, pool)| taken(pool) < limit.nodes)
     }
 
     /// # Errors

@@ -19,6 +19,8 @@ use crate::placement::model::pools::Pools;
 use crate::placement::model::reason::{Reason, Rollout};
 use crate::placement::model::requests::Penalties;
 use crate::placement::model::reservations::Reservations;
+use crate::placement::scheduling::preferences::{self, Rule};
+use crate::placement::scheduling::simulation::Simulation;
 
 /// The state of the cluster during a plan.
 #[derive(Debug, Clone, Copy)]
@@ -111,6 +113,16 @@ impl<'a> DisruptionContext<'a> {
         Err(Obstacle::Protected(format!("its pool {pool} {why}")))
     }
 
+    /// An unhealthy node is of no use to a minimum. In a pool that can buy nothing, [`Self::check_pool`] decides.
+    ///
+    /// # Errors
+    /// A due node must wait for its successor, because its pool's minimum needs it.
+    pub(super) fn check_minimum(&self, node: &str) -> Result<(), Obstacle> {
+        let is_needed = self.pools.minimum.contains(node) && self.due.reason(node) != Some(Reason::Unhealthy);
+        let pool = self.pools.get(self.pool(node)).filter(|pool| is_needed && pool.problem.is_none());
+        pool.map_or(Ok(()), |pool| Err(Obstacle::Minimum(pool.spec.name.clone())))
+    }
+
     /// Whether a node stays for its pool's minimum, so that room on it costs nothing.
     pub(crate) fn stays_for_minimum(&self, node: &str) -> bool {
         self.pools.minimum.contains(node) && self.due.reason(node).is_none()
@@ -133,9 +145,24 @@ impl<'a> DisruptionContext<'a> {
         self.mass_failure != MassFailure::None || self.due.is_mass_failure
     }
 
-    /// Whether moving a node's pods must keep their soft spread and preferred anti-affinity.
+    /// Whether moving a node's pods must keep their soft spread and preferred anti-affinity. The pods of an unhealthy
+    /// node may not work, so they wait for no machine.
     pub(super) fn keeps_preferences(&self, node: &NodeState) -> bool {
-        !self.policy(&node.name).ignore_preferences && self.due.reason(&node.name).is_none()
+        !self.policy(&node.name).ignore_preferences && self.due.reason(&node.name) != Some(Reason::Unhealthy)
+    }
+
+    /// The rules that keep the preferences of a pod which leaves a node.
+    pub(super) fn preference_rules(
+        &self,
+        simulation: &Simulation<'a>,
+        pod: &'a PodState,
+        node: &'a NodeState,
+    ) -> Vec<Rule<'a>> {
+        let mut rules = preferences::rules(simulation, &pod.pod.spec, node);
+        if self.due.reason(&node.name).is_some() {
+            rules.iter_mut().for_each(|rule| rule.open_domain_of(node));
+        }
+        rules
     }
 
     /// The highest penalties of a node's pods.
@@ -167,6 +194,7 @@ impl<'a> DisruptionContext<'a> {
         let is_new = self.now.since(node.status.created) < self.config.node_failure_timeout;
         (is_new || self.machines.of_node(&node.name).is_some())
             && self.table().importance(&node.name).is_none()
+            && !self.cluster.holds_volume(node)
     }
 
     /// Whether a managed node stays for nothing but headroom.

@@ -11,12 +11,14 @@ use serde::{Deserialize, Serialize};
 use super::backlog::Backlog;
 use super::context::DisruptionContext;
 use super::evacuation::{Command, DrainState};
+use super::grace;
 use super::holds::Holds;
 use super::interruptions::Interruptions;
 use super::lifecycle::Lifecycle;
 use super::method::{NodeCandidate, Planner};
 use super::methods::METHODS;
 use super::node_marks::NodeMarks;
+use super::obstacle::Obstacle;
 use super::offers::{is_candidate, rank};
 use super::protection;
 use super::record::{Disruption, Move, Stage};
@@ -165,6 +167,14 @@ impl DisruptionController {
         [self.lifecycle.offers.disruptions.offered(), &self.lifecycle.offers.empty]
     }
 
+    /// Whether a node's pods have a place to go to, so that at most its pool's minimum keeps it.
+    pub(crate) fn is_ready_to_go(&self, node: &str) -> bool {
+        let offers = &self.lifecycle.offers;
+        matches!(offers.obstacles.get(node), Some(Obstacle::Minimum(_)))
+            || offers.disruptions.offered().contains(node)
+            || !offers.disruptions.targets_of(node).is_empty()
+    }
+
     /// Whether a machine is requested for some node, or has joined and waits for its pods.
     pub(crate) fn is_replacing(&self) -> bool {
         self.lifecycle.offers.disruptions.all().any(Disruption::is_replacement)
@@ -207,6 +217,11 @@ impl DisruptionController {
     /// The earliest time at which a tick scans for removable nodes.
     pub(crate) fn next_scan(&self) -> UnixNanos {
         if self.queue.is_empty() && !self.lifecycle.needs_scan { self.next_pass } else { UnixNanos(i64::MIN) }
+    }
+
+    /// See [`super::budgets::Budgets::general`].
+    pub(crate) fn general_budgets(&self) -> Vec<(usize, Option<&str>)> {
+        self.lifecycle.offers.budgets.general()
     }
 
     /// The nodes that are being emptied.
@@ -309,13 +324,18 @@ impl DisruptionController {
     /// Orders the machines of the replacements, frees the room of removals that have ended, and on a `tick` reviews the
     /// due nodes.
     pub(crate) fn conclude(&mut self, context: DisruptionContext<'_>, orders: &mut Orders, tick: bool) {
-        let offers = &self.lifecycle.offers;
+        let offers = &mut self.lifecycle.offers;
         offers.disruptions.assert_consistent();
         offers.disruptions.order_machines(orders);
         offers.release_room(context);
         if tick {
             self.due_nodes = self.backlog.review(context, offers, &mut self.commands);
         }
+    }
+
+    /// See [`grace::turns`].
+    pub(crate) fn grace_turns(&self, context: DisruptionContext<'_>) -> Vec<Arc<str>> {
+        grace::turns(context, &self.lifecycle.offers)
     }
 
     /// The nodes whose disposition may have changed since the last call.

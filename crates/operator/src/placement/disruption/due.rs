@@ -1,10 +1,10 @@
 //! Finds the nodes that must be replaced whatever it costs.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_types::{HostNotice, UnixNanos};
 
+use super::grace::GracePeriods;
 use super::protection::{self, is_requested};
 use super::too_small;
 use crate::io::Node;
@@ -26,8 +26,7 @@ pub(crate) struct Due {
     server: Option<(u32, u32)>,
     /// Each due node's reason, and when this process found it due.
     pub(super) nodes: ByNode<(Reason, UnixNanos)>,
-    /// Those that have been due for their pool's `terminationGracePeriod`.
-    overdue: BTreeSet<Arc<str>>,
+    pub(crate) grace: GracePeriods,
     /// The nodes that only their platform may remove, each with the reason. No grace period ends that.
     left_alone: ByNode<&'static str>,
     /// The nodes that cannot hold their DaemonSets. They are drifted even if drift is off.
@@ -51,6 +50,14 @@ fn reason_to_leave_alone(pools: &Pools, machine: &Machine, node: &Node) -> Optio
     is_unparked.then_some("its NodePool is not parked, so Karpenter manages it")
 }
 
+/// Whether a machine has reached its pool's `expireAfter`, if its age counts from `since`.
+fn has_expired(now: UnixNanos, pools: &Pools, machine: &Machine, since: UnixNanos) -> bool {
+    let name = machine.pool.as_deref();
+    // A node that a pool has adopted must not expire because the pool was created.
+    let age = now.since(pools.get(name).map_or(since, |pool| since.max(pool.spec.created)));
+    pools.policy(name).expire_after.is_some_and(|limit| age >= limit)
+}
+
 impl Due {
     pub(crate) fn set_server_version(&mut self, version: &str) {
         self.server = minor_version(version);
@@ -62,7 +69,7 @@ impl Due {
 
     /// Whether the annotations and other protections of a node and its pods no longer keep it.
     pub(super) fn is_overdue(&self, node: &str) -> bool {
-        self.overdue.contains(node)
+        self.grace.has_ended(node)
     }
 
     /// Whether a node is to go although someone else has cordoned it.
@@ -75,17 +82,20 @@ impl Due {
         self.left_alone.get(node).copied()
     }
 
-    /// The protection of a node itself, unless it has ended.
-    pub(super) fn node_protection(&self, node: &Node) -> Option<String> {
+    /// The protection of a node itself, unless it has ended. That of its volumes never does.
+    pub(super) fn node_protection(&self, cluster: &Cluster, node: &NodeState) -> Option<String> {
+        let object = node.object.as_deref()?;
         if let Some(why) = self.left_alone(&node.name) {
             return Some(why.to_owned());
         }
-        protection::of_node(node).filter(|_| !self.is_overdue(&node.name) || is_control_plane(node))
+        let own =
+            protection::of_node(object).filter(|_| !self.is_overdue(&node.name) || is_control_plane(object));
+        own.or_else(|| protection::of_volumes(cluster, node))
     }
 
     /// The protection of a node or of one of its pods, unless it has ended.
     pub(super) fn protection(&self, now: UnixNanos, cluster: &Cluster, node: &NodeState) -> Option<String> {
-        let own = node.object.as_deref().and_then(|object| self.node_protection(object));
+        let own = self.node_protection(cluster, node);
         if own.is_some() || self.is_overdue(&node.name) {
             own
         } else {
@@ -106,7 +116,7 @@ impl Due {
         let mut changed = self.update_some(now, pools, cluster, machines.all.values());
         let is_gone = |node: &Arc<str>| machines.of_node(node).is_none() || cluster.node(node).is_none();
         changed.extend(self.nodes.extract_if(.., |node, _| is_gone(node)).map(|(node, _)| node));
-        self.overdue.retain(|node| self.nodes.contains_key(node));
+        self.grace.retain(|node| self.nodes.contains_key(node));
         self.left_alone.retain(|node, _| !is_gone(node));
         let with_node =
             machines.all.values().filter_map(|one| Some((one, cluster.node(one.node.as_deref()?)?.0)));
@@ -146,14 +156,11 @@ impl Due {
                 self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, since))));
                 changed.push(node.name.clone());
             }
-            let grace = pools.policy(machine.pool.as_deref()).termination_grace;
-            let waited = self.nodes.get(&node.name).map(|(_, since)| now.since(*since));
-            let has_changed = if waited.zip(grace).is_some_and(|(waited, grace)| waited >= grace) {
-                self.overdue.insert(node.name.clone())
-            } else {
-                self.overdue.remove(&node.name)
-            };
-            if has_changed {
+            let period = reason.and(pools.policy(machine.pool.as_deref()).termination_grace);
+            // Karpenter counts a node's age from its launch, which lies between its binding and its registration.
+            let begins_now = matches!(reason, Some(Reason::Unhealthy | Reason::Requested))
+                || has_expired(now, pools, machine, machine.bound_at.max(node.status.created));
+            if self.grace.update(now, &node.name, period, begins_now) {
                 changed.push(node.name.clone());
             }
         }
@@ -169,8 +176,6 @@ impl Due {
         object: &Node,
     ) -> Option<Reason> {
         let (policy, pool) = (pools.policy(machine.pool.as_deref()), pools.get(machine.pool.as_deref()));
-        // A node that a pool has adopted must not expire because the pool was created.
-        let age = now.since(pool.map_or(machine.bound_at, |pool| machine.bound_at.max(pool.spec.created)));
         let is_unhealthy = || {
             policy.unhealthy.iter().any(|symptom| {
                 node.status.conditions.iter().any(|(kind, status, since)| {
@@ -196,10 +201,9 @@ impl Due {
             Some(Reason::Requested)
         } else if self.too_small.contains_key(&node.name) || (policy.drift && is_drifted()) {
             Some(Reason::Drifted)
-        } else if machine.notice == Some(HostNotice::Expiring) {
-            Some(Reason::Expired)
         } else {
-            policy.expire_after.filter(|limit| age >= *limit).map(|_| Reason::Expired)
+            let is_expiring = machine.notice == Some(HostNotice::Expiring);
+            (is_expiring || has_expired(now, pools, machine, machine.bound_at)).then_some(Reason::Expired)
         }
     }
 }

@@ -10,6 +10,7 @@ use bigfleet_types::{Resources, UnixNanos};
 
 use super::context::DisruptionContext;
 use super::evacuation::{Command, Evacuation, Next, Room, Step, is_spread};
+use super::grace;
 use super::holds::{Harm, Holds};
 use super::obstacle::Obstacle;
 use super::offers::Offers;
@@ -156,6 +157,10 @@ impl Evictions {
                 Ok(_) if let Some(why) = needless => Step::Postpone(why),
                 Ok(_) if evacuation.shutdown.is_some() => {
                     intrusion(context, node, object).map_or(Step::Emptied, Step::Cancel)
+                }
+                Ok(Room::Free | Room::Releasing) if grace::late_pod(context, node).is_some() => {
+                    evacuation.record_progress(context.now);
+                    Step::Wait
                 }
                 Ok(room) => {
                     evacuation.step(context, node, outcomes, room, &self.rounds, &mut offers.successors)

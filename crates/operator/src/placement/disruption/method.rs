@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bigfleet_proto::v1alpha1::node_usage::KeptFor;
 use bigfleet_types::UnixNanos;
 
 use super::budgets::backoff;
@@ -25,6 +26,8 @@ use crate::placement::scheduling::topology::repel_across_nodes;
 pub(crate) enum Disposition {
     /// It stays, for this reason.
     Keep(String),
+    /// It stays until someone acts, for this reason.
+    Kept(KeptFor, String),
     /// It stays only for headroom, as described.
     Spare(String),
     /// Its node has no pod to evict.
@@ -208,8 +211,11 @@ impl<'a> Planner<'a, '_> {
         let (number, holds) =
             (self.free_number().ok_or(Requested::NotYet)?, &mut self.lifecycle.offers.holds);
         let pool = builder.pool.map(|pool| pool.spec.name.clone());
-        let own =
-            if let [node] = load.nodes[..] { Some(Scope::Request(node.name.clone(), pool)) } else { None };
+        // The node's refusal may be that of the request with its preferences.
+        let own = match load.nodes[..] {
+            [node] if !load.is_relaxed => Some(Scope::Request(node.name.clone(), pool)),
+            _ => None,
+        };
         // Finding the requirements reads other nodes, so it is done once per node and refusal, not in every scan.
         if own.as_ref().is_some_and(|own| holds.is_refused(own, &load.demand)) {
             return Err(Requested::Refused);

@@ -41,6 +41,8 @@ pub(super) struct Offers {
     pub(super) empty: BTreeSet<Arc<str>>,
     /// Nodes that will be movable or empty once their Jobs have finished.
     pub(super) finishing: BTreeSet<Arc<str>>,
+    /// The due nodes that go in spite of their pods' preferences, because no machine keeps them. Each has a record.
+    pub(super) relaxed: BTreeSet<Arc<str>>,
     /// A deleted node that still had pods in the last simulation.
     deleted_node: Option<Arc<str>>,
     /// Why each node that was checked stays.
@@ -145,10 +147,17 @@ impl Offers {
 
     /// What a due node waits for, or `None` while it makes progress.
     pub(super) fn obstacle(&self, context: DisruptionContext<'_>, name: &str) -> Option<Obstacle> {
-        if self.disruptions.step(name).and_then(Move::cause).is_some() || self.empty.contains(name) {
+        if self.disruptions.step(name).and_then(Move::cause).is_some() {
             return None;
         }
-        let protected = context.cluster.node(name).and_then(|(_, node)| context.due.node_protection(node));
+        if self.empty.contains(name) {
+            return context.check_minimum(name).err();
+        }
+        let protected = context
+            .cluster
+            .nodes
+            .get(name)
+            .and_then(|node| context.due.node_protection(context.cluster, node));
         let has_pods = context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node));
         protected.map(Obstacle::Protected).or_else(|| self.obstacles.get(name).filter(|_| has_pods).cloned())
     }
@@ -204,7 +213,7 @@ impl Offers {
                 protection::of_budgets(now, cluster, &pods).filter(|_| !context.deletes_pods(&node.name));
             budget.or_else(|| protection::of_spread(cluster, &pods))
         };
-        (context.due.node_protection(object).or_else(|| protected_pod(false)).map(Obstacle::Protected))
+        (context.due.node_protection(cluster, node).or_else(|| protected_pod(false)).map(Obstacle::Protected))
             .or_else(|| pods.iter().copied().filter(|pod| pod.pod.deletion.is_none()).find_map(of_workload))
             .or_else(|| by_budget().map(Obstacle::Protected))
             .or_else(|| protected_pod(true).map(Obstacle::Unfinished))
@@ -264,10 +273,17 @@ impl Offers {
         let Some(reason) = context.due.reason(&node.name) else {
             return self.reserve_for(simulation, context, node, None);
         };
-        let obstacle = match self
+        let mut result = self
             .admit(context, &node.name, reason)
-            .and_then(|()| self.reserve_for(simulation, context, node, Some(reason)))
+            .and_then(|()| self.reserve_for(simulation, context, node, Some(reason)));
+        // If its own machines do not keep the preferences, further ones would not either.
+        if result.as_ref().is_err_and(Obstacle::is_lack_of_room)
+            && self.has_idle_targets(context, &node.name)
+            && self.relaxed.insert(node.name.clone())
         {
+            result = self.reserve_for(simulation, context, node, Some(reason));
+        }
+        let obstacle = match result {
             Ok(cause) => return Ok(cause),
             Err(obstacle) => obstacle,
         };
@@ -278,6 +294,16 @@ impl Offers {
             return Err(obstacle);
         }
         self.reserve_for(simulation, context, node, None).map_err(|_| obstacle)
+    }
+
+    /// Whether all machines for a node have joined, and no other pods have taken their room.
+    fn has_idle_targets(&self, context: DisruptionContext<'_>, node: &str) -> bool {
+        let is_idle = |name: &Arc<str>| {
+            let target = context.cluster.nodes.get(name).filter(|_| !context.table().is_destination(name));
+            target.is_some_and(|target| target.schedulable_since.is_some() && context.is_unused(target))
+        };
+        let record = self.disruptions.of(node).filter(|record| record.purchase().is_none());
+        record.is_some_and(|record| !record.targets.is_empty() && record.targets.iter().all(is_idle))
     }
 
     /// Reserves destinations for a node that goes because it is `due`, or else for its cost.
@@ -300,7 +326,11 @@ impl Offers {
         };
         // This obstacle is checked last, so that the user is told of any that outlasts it.
         let deleted_node = self.deleted_node.clone().map(Obstacle::DeletedNode);
-        let obstacle = self.admit(context, &node.name, cause.reason).err().or(deleted_node);
+        let obstacle = self
+            .admit(context, &node.name, cause.reason)
+            .and_then(|()| context.check_minimum(&node.name))
+            .err()
+            .or(deleted_node);
         // While it waits for its turn, the nodes of a preferred pool must not take that room from each other.
         let keeps_room = |obstacle: &Obstacle| {
             due.is_none()
@@ -346,7 +376,8 @@ impl Offers {
     }
 
     /// Frees the room of the nodes that are no longer offered or being emptied.
-    pub(super) fn release_room(&self, context: DisruptionContext<'_>) {
+    pub(super) fn release_room(&mut self, context: DisruptionContext<'_>) {
+        self.relaxed.retain(|node| self.disruptions.of(node).is_some());
         context.assignments.borrow_mut().retain(|owner| match owner {
             Owner::Evicted(node) => matches!(self.disruptions.step(node), Some(Move::Evicting(_))),
             Owner::Offered(node) => self.disruptions.offered().contains(node),

@@ -1,6 +1,7 @@
 //! The rules that protect a pod or a node from scale-down.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bigfleet_types::{PenaltyBucket, UnixNanos, keys};
 
@@ -9,7 +10,7 @@ use crate::io::Node;
 use crate::node_annotations::KEEP_UNTIL;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::matching::{selects, tolerates_cordon};
-use crate::placement::model::objects::{Budget, PodSpec, Readiness};
+use crate::placement::model::objects::{Budget, Claim, NodeStatus, PodSpec, Readiness, Volume};
 use crate::placement::model::workloads::serves;
 use crate::placement::scheduling::device_needs::DeviceNeeds;
 
@@ -23,13 +24,16 @@ pub(super) fn is_requested(node: &Node) -> bool {
     node.annotations.get(REPLACE).is_some_and(|value| value == "true")
 }
 
+/// The key of an annotation that protects a node.
+pub(super) fn annotation(node: &Node) -> Option<&'static str> {
+    NODE_ANNOTATIONS.into_iter().find(|key| node.annotations.get(*key).is_some_and(|value| value == "true"))
+}
+
 /// Why a node must stay even if it is empty or dead.
 pub(super) fn of_node(node: &Node) -> Option<String> {
-    let annotated =
-        NODE_ANNOTATIONS.iter().find(|key| node.annotations.get(**key).is_some_and(|value| value == "true"));
     if is_requested(node) && !crate::node_labels::is_control_plane(node) {
         None
-    } else if let Some(key) = annotated {
+    } else if let Some(key) = annotation(node) {
         Some(format!("the node has the annotation {key}"))
     } else if let Some(key) = invalid_annotation(node) {
         Some(format!("the node has an invalid annotation {key}"))
@@ -39,6 +43,47 @@ pub(super) fn of_node(node: &Node) -> Option<String> {
         (node.unschedulable && !crate::node_annotations::is_our_cordon(node))
             .then(|| "someone else cordoned the node".to_owned())
     }
+}
+
+/// Why a node must stay for its data.
+pub(super) fn of_volumes(cluster: &Cluster, node: &NodeState) -> Option<String> {
+    let (namespace, name) = cluster.local_claims(node).next()?;
+    Some(format!(
+        "the node {} holds the local volume of the PersistentVolumeClaim {namespace}/{name} until that is deleted",
+        node.name
+    ))
+}
+
+/// Why each node that holds a claimed volume stays, for tools that have a cluster's objects and no operator.
+pub fn volume_protections<'a>(
+    nodes: impl IntoIterator<Item = &'a Arc<Node>>,
+    claims: &BTreeMap<(String, String), Claim>,
+    volumes: &BTreeMap<String, Volume>,
+) -> BTreeMap<String, String> {
+    let mut cluster = Cluster::default();
+    for (name, volume) in volumes {
+        cluster.set_volume(name.clone(), Some(volume.clone()));
+    }
+    for (name, claim) in claims {
+        cluster.set_claim(name.clone(), Some(claim.clone()));
+    }
+    for node in nodes {
+        cluster.put_node(UnixNanos(0), node.clone(), NodeStatus::default());
+    }
+    cluster
+        .nodes
+        .values()
+        .filter_map(|node| Some((node.name.to_string(), of_volumes(&cluster, node)?)))
+        .collect()
+}
+
+/// Whether one of a node's pods uses a volume that the node holds.
+pub(super) fn uses_volume(cluster: &Cluster, node: &NodeState) -> bool {
+    cluster.local_claims(node).any(|(namespace, name)| {
+        cluster
+            .pods_on(node)
+            .any(|pod| pod.pod.spec.namespace == *namespace && pod.pod.spec.claims.contains(name))
+    })
 }
 
 /// The key of a protecting annotation whose value is neither `true` nor `false`.
@@ -73,27 +118,54 @@ pub(super) fn of_some_pods<'a>(
     running.find_map(|pod| of_pod(now, cluster, pod).map(|why| format!("pod {} {why}", pod.display())))
 }
 
-fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
+pub(super) fn of_pod(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
+    of_running(now, cluster, pod).or_else(|| of_move(cluster, pod).filter(|_| !pod.template.is_per_node()))
+}
+
+/// Why a pod must keep running: its owner says so, or its work would be lost.
+pub(super) fn of_running(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
+    of_marks(now, cluster, pod).or_else(|| of_work(pod))
+}
+
+/// How a pod is marked as not to be disrupted.
+pub(super) fn of_marks(now: UnixNanos, cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
     let spec = &pod.pod.spec;
     let is_young = |time| pod.pod.started.is_none_or(|at| now.since(at) < time);
-    of_annotations(spec).or_else(|| match spec.safe_to_evict {
-        _ if spec.protected_for.is_some_and(is_young) => Some("is annotated as not to be disrupted yet"),
+    let is_pinned = || !pod.template.is_per_node() && cluster.requests.penalties(&pod.pod).is_pinned();
+    of_annotations(spec)
+        .or_else(|| {
+            spec.protected_for.is_some_and(is_young).then_some("is annotated as not to be disrupted yet")
+        })
+        .or_else(|| is_pinned().then_some(PINNED))
+}
+
+/// Why an eviction would lose a pod's work.
+pub(super) fn of_work(pod: &PodState) -> Option<&'static str> {
+    let spec = &pod.pod.spec;
+    match spec.safe_to_evict {
         _ if pod.template.is_per_node() => None,
-        _ if cluster.requests.penalties(&pod.pod).is_pinned() => Some(PINNED),
-        _ if rollouts::is_blocked_by_claim(cluster, pod) => Some(
-            "moves by rollout, but its new pod could not use its volume while the old one runs; remove its move-by annotation",
-        ),
-        _ if spec.shares_claim() => Some("uses a device claim that other pods may share"),
-        _ if spec.resource_claims
-            && DeviceNeeds::of(cluster, spec, &[]).is_ok_and(|needs| needs.constrained) =>
-        {
-            Some("has constraints between its devices, which BigFleet does not check")
-        }
         Some(_) => None,
         None if pod.template.owner_is("Job") => Some("belongs to a running Job"),
-        None if spec.runs_once && spec.owner.is_some() => Some("runs to completion"),
-        None => of_successor(spec),
-    })
+        None if spec.owner.is_none() => of_successor(spec),
+        None => spec.runs_once.then_some("runs to completion"),
+    }
+}
+
+/// Why a pod could not be moved to another node.
+fn of_move(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
+    let spec = &pod.pod.spec;
+    if rollouts::is_blocked_by_claim(cluster, pod) {
+        Some(
+            "moves by rollout, but its new pod could not use its volume while the old one runs; remove its move-by annotation",
+        )
+    } else if spec.shares_claim() {
+        Some("uses a device claim that other pods may share")
+    } else if spec.resource_claims && DeviceNeeds::of(cluster, spec, &[]).is_ok_and(|needs| needs.constrained)
+    {
+        Some("has constraints between its devices, which BigFleet does not check")
+    } else {
+        of_successor(spec).filter(|_| spec.safe_to_evict.is_none())
+    }
 }
 
 fn of_annotations(spec: &PodSpec) -> Option<&'static str> {
@@ -195,15 +267,21 @@ pub(super) fn budgets<'a>(
 pub(super) fn of_budgets(now: UnixNanos, cluster: &Cluster, pods: &[&PodState]) -> Option<String> {
     let is_evicted =
         |pod: &PodState| pod.pod.deletion.is_none() && rollouts::restart(now, cluster, pod).is_none();
-    pods.iter().filter(|pod| is_evicted(pod)).find_map(|pod| {
-        let mut covering = budgets(cluster, pod);
-        match (covering.next()?, covering.next()) {
-            // The API server evicts no pod that has two budgets.
-            (_, Some(_)) => Some(format!("pod {} has more than one PodDisruptionBudget", pod.display())),
-            ((_, budget), None) if budget.allows_unready && !serves(&pod.pod) => None,
-            ((name, budget), None) => (budget.disruptions_allowed == 0).then(|| {
-                format!("the PodDisruptionBudget {name} allows no eviction of pod {}", pod.display())
-            }),
-        }
-    })
+    pods.iter().filter(|pod| is_evicted(pod)).find_map(|pod| of_budget(cluster, pod, |_| 1))
+}
+
+/// Why a disruption budget would refuse a pod's eviction, if that makes so many `disruptions` of the pods that it covers.
+pub(super) fn of_budget(
+    cluster: &Cluster,
+    pod: &PodState,
+    disruptions: impl FnOnce(&Budget) -> usize,
+) -> Option<String> {
+    let mut covering = budgets(cluster, pod);
+    match (covering.next()?, covering.next()) {
+        // The API server evicts no pod that has two budgets.
+        (_, Some(_)) => Some(format!("pod {} has more than one PodDisruptionBudget", pod.display())),
+        ((_, budget), None) if budget.allows_unready && !serves(&pod.pod) => None,
+        ((name, budget), None) => (disruptions(budget) > budget.disruptions_allowed as usize)
+            .then(|| format!("the PodDisruptionBudget {name} allows no eviction of pod {}", pod.display())),
+    }
 }

@@ -77,8 +77,10 @@ impl Placement {
         steps.reserve_room(&mut self.reserver, &outcomes);
         steps.order_minimums(&mut self.statuses, &lacking);
         steps.offer_nodes(&self.statuses);
+        let turns = if progress.tick { steps.disruption.grace_turns(steps.context) } else { Vec::new() };
         let (usages, accepted) = steps.answer_proposals();
 
+        self.due.grace.begin(now, turns);
         self.assignments = table.into_inner();
         self.assignments.assert_consistent(&self.cluster);
         accepted.iter().for_each(|node| self.machines.touch(node));
@@ -197,7 +199,7 @@ impl<'a> Steps<'a> {
         }
     }
 
-    fn order_minimums(&mut self, statuses: &mut pools::Statuses, lacking: &BTreeMap<Arc<str>, usize>) {
+    fn order_minimums(&mut self, statuses: &mut pools::Statuses, lacking: &BTreeMap<Arc<str>, pools::Lack>) {
         let waits = pools::list_minimum(self.builder, lacking, self.orders);
         statuses.write(self.context.now, (self.context.pools, self.builder.supply), &waits, self.effects);
     }

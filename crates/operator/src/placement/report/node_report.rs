@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_proto::v1alpha1::node_usage::Use;
+use bigfleet_proto::v1alpha1::node_usage::{KeptFor, Use};
 use bigfleet_proto::v1alpha1::{NodeReport, NodeUsage, PenaltyBucket, PoolUsage, TypeAllocatable};
-use bigfleet_types::MachineId;
+use bigfleet_types::{MachineId, Protections};
 
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::controller::dispositions::Classified;
@@ -17,8 +17,11 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
     let cluster = context.cluster;
     let node = context.machines.all.get(id).and_then(|machine| cluster.nodes.get(machine.node.as_ref()?));
     let is_spare = matches!(disposition, Disposition::Spare(_));
+    let kept_for = if let Disposition::Kept(what, _) = disposition { what } else { KeptFor::Unspecified };
     let (node_use, reason) = match disposition {
-        Disposition::Keep(reason) | Disposition::Spare(reason) => (Use::Busy, reason),
+        Disposition::Keep(reason) | Disposition::Kept(_, reason) | Disposition::Spare(reason) => {
+            (Use::Busy, reason)
+        }
         Disposition::Empty => (Use::Empty, String::new()),
         Disposition::Movable => (Use::Movable, progress),
         Disposition::Drained => (Use::Drained, String::new()),
@@ -41,12 +44,15 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
         interruption_penalty_bucket: PenaltyBucket::from(penalties.interruption).into(),
         reclamation_penalty_bucket: PenaltyBucket::from(penalties.reclamation).into(),
         retire,
+        kept_for: kept_for.into(),
         has_waited: matches!(node_use, Use::Empty | Use::Movable)
             && node.is_some_and(|node| {
                 context.policy(&node.name).consolidation.after.is_some()
                     && context.due.reason(&node.name).is_none()
             }),
         pool: context.pool_of_machine(id).unwrap_or_default().to_owned(),
+        // They depend on other nodes too, so the report keeps them apart.
+        protections: Vec::new(),
     }
 }
 
@@ -54,6 +60,7 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     nodes: BTreeMap<MachineId, NodeUsage>,
+    protections: BTreeMap<MachineId, Protections>,
     types: Vec<TypeAllocatable>,
     pools: Vec<PoolUsage>,
     catalogue_keys: Vec<String>,
@@ -127,6 +134,11 @@ impl Report {
         changed
     }
 
+    pub(crate) fn set_protections(&mut self, protections: BTreeMap<MachineId, Protections>) {
+        self.version += u64::from(self.protections != protections);
+        self.protections = protections;
+    }
+
     pub(crate) fn set_needs_system_node(&mut self, needs: bool) {
         self.version += u64::from(std::mem::replace(&mut self.needs_system_node, needs) != needs);
     }
@@ -153,8 +165,14 @@ impl Report {
     }
 
     pub(crate) fn message(&self, label_keys: &BTreeSet<String>) -> NodeReport {
+        let entry = |(id, usage): (&MachineId, &NodeUsage)| NodeUsage {
+            protections: bigfleet_proto::protection::encode(
+                self.protections.get(id).copied().unwrap_or_default(),
+            ),
+            ..usage.clone()
+        };
         NodeReport {
-            nodes: self.nodes.values().cloned().collect(),
+            nodes: self.nodes.iter().map(entry).collect(),
             types: self.types.clone(),
             label_keys: label_keys.iter().cloned().collect(),
             want_prices: true,

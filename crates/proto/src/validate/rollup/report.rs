@@ -7,7 +7,8 @@ use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, TypeAllocatable}
 use bigfleet_types::{MachineId, pool};
 
 use super::{Error, MAX_REASON_BYTES, Problem, Texts, amounts, bucket, length, limit, shown, text};
-use crate::v1alpha1::{self as wire, node_usage::Use};
+use crate::v1alpha1 as wire;
+use crate::v1alpha1::node_usage::{KeptFor, Use};
 
 /// The maximum number of nodes in one report.
 pub const MAX_NODES: usize = 250_000;
@@ -33,6 +34,8 @@ pub struct Report {
     pub usage: Arc<NodeReport>,
     /// The operator's reasons that nodes are kept or have failed, where it gives one.
     pub reasons: BTreeMap<MachineId, Arc<str>>,
+    /// The machines that stay until someone acts.
+    pub kept_for: BTreeMap<MachineId, KeptFor>,
     /// The label keys whose values the operator asks for, sorted and without duplicates.
     pub label_keys: Vec<Arc<str>>,
     /// The machines whose hosts should be deleted as soon as they are drained.
@@ -81,6 +84,9 @@ fn accept_fields(report: &wire::NodeReport, texts: &mut Texts) -> Result<Report,
         if !node.pool.is_empty() {
             text("pool", &node.pool).map_err(at)?;
             checked.pool_of.insert(id.clone(), texts.text(&node.pool));
+        }
+        if node.kept_for() != KeptFor::Unspecified {
+            checked.kept_for.insert(id.clone(), node.kept_for());
         }
         checked.retiring.extend(node.retire.then(|| id.clone()));
         if usage.nodes.insert(id, accepted).is_some() {
@@ -162,6 +168,7 @@ fn accept_node(node: &wire::NodeUsage) -> Result<(MachineId, NodeUsage), Error> 
     });
     length("reason", &node.reason, MAX_REASON_BYTES)?;
     (usage.priority, usage.has_waited) = (node.priority, node.has_waited);
+    usage.protections = crate::protection::of_node(&node.protections);
     usage.interruption = bucket("interruption_penalty_bucket", node.interruption_penalty_bucket)?;
     usage.reclamation = bucket("reclamation_penalty_bucket", node.reclamation_penalty_bucket)?;
     Ok((id, usage))

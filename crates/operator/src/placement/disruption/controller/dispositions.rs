@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bigfleet_proto::v1alpha1::node_usage::KeptFor;
 use bigfleet_types::MachineId;
 
 use super::DisruptionController;
@@ -9,6 +10,7 @@ use crate::placement::assignments::Owner;
 use crate::placement::disruption::backlog::describe_wait;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::evacuation::Command;
+use crate::placement::disruption::grace;
 use crate::placement::disruption::interruptions::is_interrupted;
 use crate::placement::disruption::method::{Disposition, MachineCandidate};
 use crate::placement::disruption::methods::METHODS;
@@ -70,9 +72,12 @@ impl DisruptionController {
                     disposition = Disposition::Keep(obstacle.to_string());
                 } else if self.lifecycle.offers.budgets.forbids(context, name, Reason::Empty) {
                     disposition = Disposition::Keep("the disruption budget for empty nodes is 0".to_owned());
+                } else if let Some((obstacle, reason)) = context.check_minimum(name).err().zip(due) {
+                    disposition = Disposition::Keep(describe_wait(reason, &obstacle.to_string()));
+                    self.lifecycle.offers.obstacles.insert(name.clone(), obstacle);
                 }
             }
-            (Disposition::Keep(why) | Disposition::Spare(why), Some(reason)) => {
+            (Disposition::Keep(why) | Disposition::Kept(_, why) | Disposition::Spare(why), Some(reason)) => {
                 *why = describe_wait(reason, why)
             }
             _ => {}
@@ -80,8 +85,11 @@ impl DisruptionController {
         let step = self.lifecycle.offers.disruptions.step(name);
         let evacuation = step.and_then(Move::evacuation);
         let cause = step.and_then(Move::cause).filter(|cause| cause.reason.is_replacement());
-        let stage =
-            if evacuation.is_some() { "its pods are being evicted" } else { "its pods have room elsewhere" };
+        let stage = match evacuation.map(|_| grace::late_pod(context, node)) {
+            Some(Some(pod)) => format!("pod {} gets the rest of its terminationGracePeriod", pod.display()),
+            Some(None) => "its pods are being evicted".to_owned(),
+            None => "its pods have room elsewhere".to_owned(),
+        };
         // Holding a host pays only if its type is likely to be wanted again.
         let is_unwanted =
             !machine.was_used || evacuation.is_some_and(|one| one.cause.reason == Reason::Cheaper);
@@ -104,7 +112,6 @@ impl DisruptionController {
         let node = match machine.health {
             Health::Joining => return None,
             Health::Healthy => node?,
-            // The pods of a dead node are not running, so they protect nothing.
             Health::Unready(_) | Health::NeverJoined(_) => return release(node, false),
         };
         let step = self.lifecycle.offers.disruptions.step(&node.name);
@@ -125,6 +132,16 @@ impl DisruptionController {
                 Disposition::Keep(Obstacle::Interrupted.to_string())
             } else {
                 Disposition::Drained
+            });
+        }
+        if let Some(reason) = protection::of_volumes(context.cluster, node) {
+            // Nothing is wrong with a node whose pods use its data, unless it should be replaced.
+            let is_in_order =
+                context.due.reason(&node.name).is_none() && protection::uses_volume(context.cluster, node);
+            return Some(if is_in_order {
+                Disposition::Keep(reason)
+            } else {
+                Disposition::Kept(KeptFor::Volume, reason)
             });
         }
         if let Some(reason) = context.due.protection(context.now, context.cluster, node) {
@@ -199,11 +216,17 @@ impl DisruptionController {
         let (node, offers) = (machine.node.clone()?, &self.lifecycle.offers);
         let empty = Cause::new(Reason::Empty, machine.price());
         let cause = match self.disposition(context, machine)? {
-            Disposition::Empty => offers.admit(context, &node, Reason::Empty).ok().map(|()| empty)?,
+            Disposition::Empty => offers
+                .admit(context, &node, Reason::Empty)
+                .and(context.check_minimum(&node))
+                .ok()
+                .map(|()| empty)?,
             Disposition::Movable | Disposition::Drained => {
                 offers.disruptions.step(&node).and_then(Move::cause).unwrap_or(empty)
             }
-            Disposition::Keep(_) | Disposition::Spare(_) | Disposition::Failed(_) => return None,
+            Disposition::Keep(_) | Disposition::Kept(..) | Disposition::Spare(_) | Disposition::Failed(_) => {
+                return None;
+            }
         };
         Some((node, cause))
     }
