@@ -75,8 +75,8 @@ impl PolicyFile {
         }
         if !self.shares.is_empty() {
             for one in Arc::make_mut(&mut Arc::make_mut(&mut policy).commitments) {
-                (one.amount, one.price) =
-                    (self.part(id, one.amount), NanoDollars::from_nano(self.part(id, one.price.nano())));
+                one.amount = self.part(id, one.amount);
+                one.price = one.price.map(|price| NanoDollars::from_nano(self.part(id, price.nano())));
             }
         }
         policy

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::v1alpha1::{Facet, FacetValue, GetCostResponse};
+use bigfleet_proto::v1alpha1::{CommitmentStatus, Facet, FacetValue, GetCostResponse};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -131,6 +131,30 @@ pub fn lines(answers: &[&GetCostResponse], by: Dimension) -> Vec<Line> {
     let mut lines: Vec<Line> = lines.into_iter().map(named).collect();
     lines.sort_by(|a, b| b.dollars_per_hour.total_cmp(&a.dollars_per_hour).then(b.machines.cmp(&a.machines)));
     lines
+}
+
+/// What is known of a commitment's price, in dollars an hour.
+#[derive(Debug, Clone, PartialEq)]
+pub struct CommitmentPrice {
+    /// `None` if the policy gives none.
+    pub dollars_per_hour: Option<f64>,
+    /// The part that no host uses. `None` if there is a `problem`.
+    pub waste_per_hour: Option<f64>,
+    /// Why the price is in no total.
+    pub problem: Option<String>,
+}
+
+impl CommitmentPrice {
+    /// Reads a shard's status of a commitment.
+    #[must_use]
+    pub fn of(status: &CommitmentStatus) -> Self {
+        let problem = Some(status.price_problem.clone()).filter(|why| !why.is_empty());
+        Self {
+            dollars_per_hour: (!status.is_unpriced).then_some(status.dollars_per_hour),
+            waste_per_hour: problem.is_none().then_some(status.waste_per_hour),
+            problem,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -31,6 +31,8 @@ pub(crate) struct Outcome {
     fleet: Sums,
     /// What commitments and node costs add to their list prices, in nano-dollars an hour.
     policy_change: i128,
+    /// A note on each commitment whose price is missing or implausible.
+    price_problems: Vec<String>,
     /// Those of them that are in a cluster.
     pub(crate) bound: Vec<Arc<Machine>>,
     /// Machines by the victim's and the preemptor's cluster and priority.
@@ -100,6 +102,15 @@ impl Outcome {
         let waste =
             pricing.iter().flat_map(|all| all.coverage.uses()).map(|one| i128::from(one.waste.nano()));
         self.policy_change = waste.sum();
+        let uses = pricing.iter().flat_map(|all| all.coverage.uses());
+        for one in uses.filter(|one| !one.commitment.has_expired(now)) {
+            self.price_problems.extend(one.check.problem(one.commitment).map(|why| {
+                format!(
+                    "the machines of the commitment {} count at list prices, because {why}",
+                    one.commitment.name
+                )
+            }));
+        }
         for machine in machines.filter(|machine| machine.state != MachineState::Speculative) {
             add(&mut self.fleet, machine.cluster.as_ref(), &machine);
             let billed = pricing.as_ref().map_or(machine.price, |all| all.coverage.billed(&machine));
@@ -325,6 +336,7 @@ fn difference(without: &Sums, with: &Sums) -> Vec<Machines> {
 impl Prediction {
     pub(crate) fn new(without: &Outcome, with: &Outcome, mut notes: Vec<String>) -> Self {
         notes.extend(with.notes());
+        notes.extend(with.price_problems.iter().cloned());
         let preempted = with.preempted.iter().filter_map(|(key, machines)| {
             let machines = machines - without.preempted.get(key).unwrap_or(&0);
             let (cluster, priority, by_cluster, by_priority) = key.clone();

@@ -26,7 +26,7 @@ pub use self::options::Options;
 use self::plan::{Plan, Surroundings, keep_cheaper_groups, plan};
 pub use self::policy::policy_bill;
 pub(crate) use self::report::too_many_pools;
-pub use self::report::{Fleet, PolicyBill, Report, Row, Side, Unplaced};
+pub use self::report::{Fleet, NotCounted, PolicyBill, Report, Row, Side, Unplaced};
 
 /// Compares the cost of a cluster's nodes with that of the machines which BigFleet would buy for their pods.
 ///

@@ -2,15 +2,15 @@
 
 mod workloads;
 
-use bigfleet_inspect::cost::{self, Dimension, Line};
+use bigfleet_inspect::cost::{self, CommitmentPrice, Dimension, Line};
 use bigfleet_inspect::spreadsheet::{self, Cell};
-use bigfleet_proto::v1alpha1::{CostGrouping, GetCostRequest, MachineFilter};
+use bigfleet_proto::v1alpha1::{CommitmentStatus, CostGrouping, GetCostRequest, MachineFilter};
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 use serde::Serialize;
 
 use super::client::{self, Shard};
-use super::output::{List, printable};
+use super::output::{List, notice, printable};
 use super::{Context, names, text};
 use crate::console::print;
 use crate::outcome::{Failure, Outcome};
@@ -24,43 +24,65 @@ struct Row {
     by: &'static str,
     value: String,
     machines: i64,
-    dollars_per_hour: f64,
+    /// `None` if it is unknown, as is the waste.
+    dollars_per_hour: Option<f64>,
     idle_machines: i64,
-    idle_waste_per_hour: f64,
+    idle_waste_per_hour: Option<f64>,
+    /// Why a commitment's price is not in the total.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<String>,
 }
 
 impl Row {
     fn new(by: &'static str, line: Line) -> Self {
         let Line { label, machines, dollars_per_hour, idle_machines, idle_waste_per_hour, .. } = line;
-        Self { by, value: label, machines, dollars_per_hour, idle_machines, idle_waste_per_hour }
+        let (dollars_per_hour, idle_waste_per_hour) = (Some(dollars_per_hour), Some(idle_waste_per_hour));
+        Self {
+            by,
+            value: label,
+            machines,
+            dollars_per_hour,
+            idle_machines,
+            idle_waste_per_hour,
+            problem: None,
+        }
     }
 
     /// A line that is no group of the machines.
-    fn apart(by: &'static str, value: &str, machines: i64, (price, waste): (f64, f64)) -> Self {
-        let value = value.to_owned();
-        Self { by, value, machines, dollars_per_hour: price, idle_machines: 0, idle_waste_per_hour: waste }
+    fn apart(by: &'static str, value: &str, machines: i64, price: f64) -> Self {
+        let (value, dollars_per_hour, idle_waste_per_hour) = (value.to_owned(), Some(price), Some(0.0));
+        Self { by, value, machines, dollars_per_hour, idle_machines: 0, idle_waste_per_hour, problem: None }
+    }
+
+    fn of_commitment(one: &CommitmentStatus) -> Self {
+        let CommitmentPrice { dollars_per_hour, waste_per_hour, problem } = CommitmentPrice::of(one);
+        let row = Self::apart("commitment", &one.name, one.machines, 0.0);
+        Self { dollars_per_hour, idle_waste_per_hour: waste_per_hour, problem, ..row }
     }
 
     fn cells(&self) -> [String; HEADERS.len()] {
+        let dollars =
+            |amount: Option<f64>| amount.map_or("unknown".to_owned(), |amount| format!("{amount:.2}"));
         [
             self.by.to_owned(),
             self.value.clone(),
             self.machines.to_string(),
-            format!("{:.2}", self.dollars_per_hour),
+            dollars(self.dollars_per_hour),
             self.idle_machines.to_string(),
-            format!("{:.2}", self.idle_waste_per_hour),
+            dollars(self.idle_waste_per_hour),
         ]
     }
 
     fn csv_cells(&self) -> Vec<Cell> {
         let texts = [self.by.to_owned(), printable(&self.value)].map(Cell::Text);
         let numbers = [
-            self.machines as f64,
+            Some(self.machines as f64),
             self.dollars_per_hour,
-            self.idle_machines as f64,
+            Some(self.idle_machines as f64),
             self.idle_waste_per_hour,
         ];
-        texts.into_iter().chain(numbers.map(Cell::Number)).collect()
+        let cell = |number: Option<f64>| number.map_or(Cell::Text(String::new()), Cell::Number);
+        texts.into_iter().chain(numbers.map(cell)).collect()
     }
 }
 
@@ -82,21 +104,24 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     for by in dimensions {
         rows.extend(cost::lines(&[&answer], by).into_iter().map(|line| Row::new(by.name(), line)));
     }
-    let mut total = Row::new("total", cost::total(&[&answer]));
-    // What nobody uses of a commitment belongs to no cluster.
-    for one in answer.commitments.iter().filter(|one| cluster.is_empty() && !one.has_expired) {
-        rows.push(Row::apart(
-            "commitment",
-            &one.name,
-            one.machines,
-            (one.dollars_per_hour, one.waste_per_hour),
-        ));
-        total.dollars_per_hour = cost::exact(total.dollars_per_hour + one.waste_per_hour);
-        total.idle_waste_per_hour = cost::exact(total.idle_waste_per_hour + one.waste_per_hour);
+    let mut total = cost::total(&[&answer]);
+    for one in answer.commitments.iter().filter(|one| !one.has_expired) {
+        if !one.price_problem.is_empty() {
+            notice(&printable(&format!(
+                "the machines of the commitment {} count at list prices, because {}; see `bigfleet ctl doctor`",
+                one.name, one.price_problem
+            )));
+        }
+        // What nobody uses of a commitment belongs to no cluster.
+        if cluster.is_empty() {
+            rows.push(Row::of_commitment(one));
+            total.dollars_per_hour = cost::exact(total.dollars_per_hour + one.waste_per_hour);
+            total.idle_waste_per_hour = cost::exact(total.idle_waste_per_hour + one.waste_per_hour);
+        }
     }
-    rows.push(total);
+    rows.push(Row::new("total", total));
     rows.extend(
-        answer.node_cost.iter().map(|sum| Row::apart("nodeCost", "", sum.count, (sum.dollars_per_hour, 0.0))),
+        answer.node_cost.iter().map(|sum| Row::apart("nodeCost", "", sum.count, sum.dollars_per_hour)),
     );
     if text(matches, "output") == "csv" {
         let headers = context.headers.then_some(&CSV_HEADERS[..]);

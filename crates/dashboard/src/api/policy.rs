@@ -1,5 +1,6 @@
 //! The fleet policy: its rules, and how much of each is in use.
 
+use bigfleet_inspect::cost::CommitmentPrice;
 use bigfleet_proto::v1alpha1 as wire;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -40,21 +41,25 @@ struct Commitment {
     covers: Option<BoundUse>,
     /// The hosts to which it applies.
     machines: i64,
-    /// 0 once it has expired.
-    dollars_per_hour: f64,
-    /// The part of that which no host uses.
-    waste_per_hour: f64,
+    /// 0 once it has expired, and null if the policy gives no price.
+    dollars_per_hour: Option<f64>,
+    /// The part of that which no host uses. Null if there is a problem.
+    waste_per_hour: Option<f64>,
+    /// Why its price is in no total, if it is missing or implausible.
+    problem: Option<String>,
     until: Option<String>,
     has_expired: bool,
 }
 
 fn commitment(one: &wire::CommitmentStatus) -> Commitment {
+    let CommitmentPrice { dollars_per_hour, waste_per_hour, problem } = CommitmentPrice::of(one);
     Commitment {
         name: one.name.clone(),
         covers: bounds(one.covers.as_slice()).pop(),
         machines: one.machines,
-        dollars_per_hour: one.dollars_per_hour,
-        waste_per_hour: one.waste_per_hour,
+        dollars_per_hour,
+        waste_per_hour,
+        problem,
         until: time(one.until_unix_nanos),
         has_expired: one.has_expired,
     }

@@ -2,7 +2,7 @@
 
 use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, Commitment, FleetPolicy, Measure, ProviderAccess};
 use bigfleet_input::Node;
-use bigfleet_types::{NanoDollars, Resources, duration};
+use bigfleet_types::{NanoDollars, Protection, Resources, duration};
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
@@ -49,6 +49,12 @@ fn rules(rules: &ClusterRules, inherited: &ClusterRules) -> Value {
     if rules.node_cost != inherited.node_cost {
         all["nodeCost"] = rules.node_cost.dollars().into();
     }
+    if rules.ignored_protections != inherited.ignored_protections {
+        all["preemption"]["ignore"] = rules.ignored_protections.iter().map(Protection::name).collect();
+    }
+    if let Some(group) = rules.trust_group.as_deref() {
+        all["trustGroup"] = group.into();
+    }
     if let Some(ceiling) = rules.max_priority {
         all["maxPriority"] = ceiling.into();
     }
@@ -73,7 +79,13 @@ fn commitment(one: &Commitment) -> Value {
         _ => json!({ "machines": one.amount }),
     };
     let requirements = Vec::from_iter(one.requirements.iter().map(requirement));
-    let mut all = json!({ "name": &*one.name, "requirements": requirements, "covers": covers, "dollarsPerHour": one.price.dollars() });
+    let mut all = json!({ "name": &*one.name, "requirements": requirements, "covers": covers });
+    if let Some(price) = one.price {
+        all["dollarsPerHour"] = price.dollars().into();
+    }
+    if one.is_price_confirmed {
+        all["priceConfirmed"] = true.into();
+    }
     if let Some(provider) = one.provider.as_deref() {
         all["provider"] = provider.into();
     }

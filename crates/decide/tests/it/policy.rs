@@ -18,14 +18,15 @@ clusters:
     limits: {machines: 200, resources: {nvidia.com/gpu: 16, cpu: 0}}
     floor: {machines: 20}
     maxPriority: 1000000
-    preemption: {machines: 5, sparePinned: true}
+    preemption: {machines: 5, sparePinned: true, ignore: [budgets]}
     capacityTypes: [bare-metal, on-demand]
     surge: false
   007:
 defaults:
   limits: {machines: 50, dollarsPerHour: 1.25, resources: {memory: 1Ti}}
   maxPriority: -5
-  preemption: {machines: 1, per: 1h30m}
+  preemption: {machines: 1, per: 1h30m, ignore: [jobs]}
+  trustGroup: fleet
 ";
 
 fn parse(text: &str) -> Result<PolicyFile, String> {
@@ -46,6 +47,9 @@ fn an_entry_overrides_the_defaults_key_by_key() {
     assert_eq!(prod.preemption_rate, Some(PreemptionRate::new(5, Duration::from_mins(90))));
     assert_eq!(prod.capacity_types, Some(vec![CapacityType::BareMetal, CapacityType::OnDemand]));
     assert_eq!((prod.max_priority, prod.spare_pinned, prod.surge), (Some(1_000_000), true, false));
+    let ignored = [prod, &policy.defaults].map(|rules| rules.ignored_protections.to_string());
+    assert_eq!(ignored, ["disruption budgets", "running Jobs or pods without a controller"]);
+    assert!(policy.trusts("prod", "unknown") && policy.trusts_all());
     assert_eq!(policy.clusters[&ClusterId::trusted("007")], policy.defaults);
     assert_eq!((policy.defaults.max_priority, policy.defaults.surge), (Some(-5), true));
 }
@@ -102,6 +106,8 @@ fn an_invalid_file_is_refused_with_its_field_and_line() {
         (", per: 1h30m", "", "defaults.preemption.per: is missing", 17),
         ("machines: 1, per", "per", "defaults.preemption.machines: is missing", 17),
         ("on-demand", "ondemand", "capacityTypes[1]: \"ondemand\" is unknown", 11),
+        ("[budgets]", "[pdb]", "ignore[0]: \"pdb\" is unknown; use one of: jobs,", 10),
+        ("trustGroup: fleet", "trustGroup: none", "trustGroup: \"none\" is not the name of a group", 18),
         ("bare-metal, on-demand", "", "capacityTypes: is empty", 11),
         ("shard-b: 1", "shard-b: -1", "shares[\"shard-b\"]: -1 is not a weight", 4),
         ("shard-a: 3, shard-b: 1, ", "", "fleet.shares: are all 0", 4),
@@ -186,7 +192,7 @@ commitments:
     until: 2028-03-01
     provider: aws
   - {name: plan, covers: {listDollarsPerHour: 8}, until: '2028-03-01T01:00:00+01:00'}
-  - {name: '7', covers: {machines: 10}}
+  - {name: '7', covers: {machines: 10}, dollarsPerHour: 0, priceConfirmed: true}
 defaults: {nodeCost: 0.03}
 clusters: {own: {nodeCost: 0}}
 ";
@@ -196,12 +202,14 @@ fn commitments_are_divided_by_the_shares_and_saved_with_a_fleet() {
     let file = parse(&format!("{PREPAID}fleet: {{shares: {{a: 3, b: 1}}}}")).unwrap();
     let parts = |shard| {
         let policy = file.for_shard(shard, true);
-        let part =
-            |one: &Commitment| format!("{} ${}", one.measure.describe(one.amount), one.price.dollars());
+        let part = |one: &Commitment| {
+            let price = one.price.map_or("unpriced".to_owned(), |price| format!("${}", price.dollars()));
+            format!("{} {price}", one.measure.describe(one.amount))
+        };
         Vec::from_iter(policy.commitments.iter().map(part)).join(", ")
     };
-    assert_eq!(parts("a"), "300 cpu $9, $6 an hour $0, 7 machines $0");
-    assert_eq!(parts("other"), "0 cpu $0, $0 an hour $0, 0 machines $0");
+    assert_eq!(parts("a"), "300 cpu $9, $6 an hour unpriced, 7 machines $0");
+    assert_eq!(parts("other"), "0 cpu $0, $0 an hour unpriced, 0 machines $0");
     assert!(file.for_saved_fleet(None).unwrap_err().contains("--shard"));
 
     let policy = parse(PREPAID).unwrap().for_shard("any", true);
@@ -228,6 +236,7 @@ fn an_invalid_commitment_is_refused_with_its_field() {
     for (from, to, field) in [
         ("cpu: 400", "cpu: -400", "[0].covers.cpu: \"-400\" is negative"),
         ("cpu: 400", "", "[0].covers: has 0 amounts"),
+        ("dollarsPerHour: 12", "priceConfirmed: true", "[0].priceConfirmed: has no effect without"),
         ("cpu: 400", "cpu: 400, machines: 2", "[0].covers: has 2 amounts"),
         ("cpu: 400", "cpus: 400", "covers.cpus: is unknown"),
         ("cpu: 400", "cpu: ", "covers.cpu: has no value"),

@@ -1,11 +1,15 @@
 //! Prepaid capacity, and how much of it some hosts use. Coverage belongs to the total of the hosts, not to any one of them.
 
+mod price_check;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{CapacityType, Machine, NanoDollars, Requirement, Resources, UnixNanos, keys, provider};
 
+pub use self::price_check::PriceCheck;
+pub(crate) use self::price_check::check_prices;
 use super::measure::Measure;
 use super::requirement::meets;
 use super::shape::MachineShape;
@@ -24,8 +28,10 @@ pub struct Commitment {
     pub measure: Measure,
     /// How much it covers.
     pub amount: i64,
-    /// What it costs in an hour. No decision depends on it.
-    pub price: NanoDollars,
+    /// What it costs in an hour, if that is known. Decisions use it only for its [`PriceCheck`].
+    pub price: Option<NanoDollars>,
+    /// Whether its price is right, however far it is from the list prices.
+    pub is_price_confirmed: bool,
     /// From this time on it covers and costs nothing.
     pub until: Option<UnixNanos>,
 }
@@ -37,8 +43,8 @@ impl Commitment {
     /// A commitment without a price or an end, for all on-demand machines.
     #[must_use]
     pub fn new(name: &str, measure: Measure, amount: i64) -> Self {
-        let (requirements, provider, price, until) = Default::default();
-        Self { name: name.into(), requirements, provider, measure, amount, price, until }
+        let (requirements, provider, price, is_price_confirmed, until) = Default::default();
+        Self { name: name.into(), requirements, provider, measure, amount, price, is_price_confirmed, until }
     }
 
     /// Whether it has ended at `now`.
@@ -112,6 +118,8 @@ struct Hosts {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Coverage {
     commitments: Arc<[Commitment]>,
+    /// By commitment. One with an implausible price covers nothing. Empty if all count as declared.
+    checks: Arc<[PriceCheck]>,
     now: UnixNanos,
     /// By [`Consumption::matched`].
     hosts: BTreeMap<u64, Hosts>,
@@ -129,8 +137,10 @@ pub struct CommitmentUse<'c> {
     pub hosts: i64,
     /// How much of it they use, in its measure.
     pub used: i64,
-    /// The part of its hourly price that no host uses. Zero once it has expired.
+    /// The part of its hourly price that no host uses. Zero once it has expired, and unless `check` accepts the price.
     pub waste: NanoDollars,
+    /// Whether its price can be believed.
+    pub check: PriceCheck,
 }
 
 /// A part of an amount, rounded to the nearest unit.
@@ -142,11 +152,17 @@ fn part_of(amount: i64, part: f64) -> i64 {
 impl Coverage {
     pub(crate) fn new<'h>(
         commitments: &Arc<[Commitment]>,
+        checks: Arc<[PriceCheck]>,
         now: UnixNanos,
         hosts: impl Iterator<Item = (&'h Consumption, i64)>,
     ) -> Self {
-        let mut coverage =
-            Self { commitments: commitments.clone(), now, hosts: BTreeMap::new(), demand: Vec::new() };
+        let mut coverage = Self {
+            commitments: commitments.clone(),
+            checks,
+            now,
+            hosts: BTreeMap::new(),
+            demand: Vec::new(),
+        };
         hosts.for_each(|(host, count)| coverage.add(host, count));
         coverage.apply();
         coverage
@@ -183,7 +199,12 @@ impl Coverage {
 
     fn size(&self, at: usize) -> f64 {
         let commitment = &self.commitments[at];
-        if commitment.has_expired(self.now) { 0.0 } else { commitment.amount as f64 }
+        let is_void = commitment.has_expired(self.now) || self.check(at).is_implausible();
+        if is_void { 0.0 } else { commitment.amount as f64 }
+    }
+
+    fn check(&self, at: usize) -> PriceCheck {
+        self.checks.get(at).copied().unwrap_or(PriceCheck::Accepted)
     }
 
     /// The part of its demand that a commitment covers.
@@ -218,7 +239,7 @@ impl Coverage {
     }
 
     /// A counted host's part of the bill in an hour: its share of the commitments' prices by use, and the list price of
-    /// the rest.
+    /// the rest. A commitment without a price lowers no bill.
     #[must_use]
     pub fn billed(&self, host: &Machine) -> NanoDollars {
         Consumption::of(&self.commitments, host).map_or(host.price, |one| self.billed_for(&one, host.price))
@@ -228,7 +249,9 @@ impl Coverage {
         let (mut uncovered, mut prepaid) = (1.0, 0_i64);
         for (at, amount) in host.amounts.iter().copied().filter(|(at, _)| self.size(*at) > 0.0) {
             let covered = uncovered * self.covered_part(at);
-            let share = self.commitments[at].price.scaled(covered * amount as f64 / self.size(at));
+            let share = self.commitments[at]
+                .price
+                .map_or(list.scaled(covered), |price| price.scaled(covered * amount as f64 / self.size(at)));
             (uncovered, prepaid) = (uncovered - covered, prepaid.saturating_add(share.nano()));
         }
         NanoDollars::from_nano(prepaid.saturating_add(list.scaled(uncovered).nano()))
@@ -243,7 +266,8 @@ impl Coverage {
                 commitment,
                 hosts: own.map(|hosts| hosts.count).sum(),
                 used: part_of(1, self.size(at) - self.unused(at)),
-                waste: commitment.price.scaled(unused),
+                waste: commitment.price.unwrap_or_default().scaled(unused),
+                check: self.check(at),
             }
         })
     }
@@ -270,15 +294,15 @@ mod tests {
         let mut reserved = Commitment::new("reserved", Measure::Resource(ResourceName::new("cpu")), 10);
         let (key, values) = (keys::INSTANCE_TYPE.into(), vec!["m".into()]);
         reserved.requirements.push(Requirement { key, operator: Operator::In, values });
-        (reserved.price, reserved.until) = (NanoDollars::from_nano(6 * DOLLAR), Some(UnixNanos(100)));
+        (reserved.price, reserved.until) = (Some(NanoDollars::from_nano(6 * DOLLAR)), Some(UnixNanos(100)));
         let mut plan = Commitment::new("plan", Measure::Dollars, 5 * DOLLAR);
-        plan.price = NanoDollars::from_nano(4 * DOLLAR);
+        plan.price = Some(NanoDollars::from_nano(4 * DOLLAR));
         [reserved, plan].into()
     }
 
     fn coverage(hosts: &[Machine], now: i64) -> Coverage {
         let hosts = Vec::from_iter(hosts.iter().filter_map(|host| Consumption::of(&commitments(), host)));
-        Coverage::new(&commitments(), UnixNanos(now), hosts.iter().map(|host| (host, 1)))
+        Coverage::new(&commitments(), Arc::default(), UnixNanos(now), hosts.iter().map(|host| (host, 1)))
     }
 
     fn next(hosts: &[Machine], now: i64, machine: &Machine) -> Option<f64> {
@@ -299,6 +323,14 @@ mod tests {
     fn the_first_commitment_applies_first_until_it_expires() {
         let hosts = [host("m", 8)];
         assert_eq!([0, 100].map(|now| next(&hosts, now, &host("c", 4))), [Some(0.0), Some(1.0)]);
+    }
+
+    #[test]
+    fn a_commitment_without_a_price_leaves_its_hosts_at_their_list_prices() {
+        let (all, host) = (Arc::from([Commitment::new("unpriced", Measure::Machines, 2)]), host("m", 4));
+        let taken = Consumption::of(&all, &host).unwrap();
+        let coverage = Coverage::new(&all, Arc::default(), UnixNanos(0), [(&taken, 1)].into_iter());
+        assert_eq!((coverage.billed(&host), coverage.of_next(&taken)), (host.price, 0.0));
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //! Each host is priced as if those that are leaving before it had gone. Otherwise two clusters would both see the last
 //! uncovered part, and both replace a node to save it.
 
+use std::sync::Arc;
+
 use bigfleet_types::UnixNanos;
 use bigfleet_types::placement::NodeUse;
 
@@ -10,7 +12,7 @@ use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, Slot};
 use crate::demand::Demand;
 use crate::fleet::Fleet;
-use crate::model::commitments::Coverage;
+use crate::model::commitments::{Coverage, check_prices};
 use crate::model::symbols::Symbols;
 
 /// Parts of list prices.
@@ -23,7 +25,10 @@ pub(crate) struct Savings {
 /// The coverage of all hosts; `None` without commitments.
 pub(crate) fn coverage(fleet: &Fleet, symbols: &Symbols, now: UnixNanos) -> Option<Coverage> {
     let hosts = fleet.classes.iter().filter_map(|class| class.consumption());
-    (!symbols.commitments.is_empty()).then(|| Coverage::new(&symbols.commitments, now, hosts))
+    let populated = fleet.classes.iter().filter(|class| class.is_populated());
+    let kinds = populated.filter_map(|class| Some((class.price, class.traits.consumption.as_ref()?)));
+    let all = &symbols.commitments;
+    (!all.is_empty()).then(|| Coverage::new(all, check_prices(all, kinds), now, hosts))
 }
 
 impl Savings {
@@ -33,7 +38,9 @@ impl Savings {
         // Idle and draining hosts are in no cluster, and will be deleted unless one takes them.
         let members = (0..symbols.cluster_count()).flat_map(|at| fleet.membership.of(ClusterIx::new(at)));
         let hosts = Vec::from_iter(members.filter_map(|one| Some((one.slot, consumption(one.slot)?))));
-        let mut coverage = Coverage::new(&symbols.commitments, now, hosts.iter().map(|(_, one)| (*one, 1)));
+        // Implausible commitments count here, or a mistyped edit would move the pods off hosts that are really covered.
+        let counted = hosts.iter().map(|(_, one)| (*one, 1));
+        let mut coverage = Coverage::new(&symbols.commitments, Arc::default(), now, counted);
 
         let is_offered = |slot: &Slot| fleet.node_use(*slot).is_some_and(|usage| usage != NodeUse::Busy);
         let mut offered = Vec::from_iter(hosts.iter().map(|(slot, _)| *slot).filter(is_offered));

@@ -98,7 +98,8 @@ impl CostMetrics {
             Some(([one.name.as_str()], covers.used / covers.bound))
         });
         self.commitment_use.replace(uses, None, FloatGauge::set);
-        let waste = active.map(|one| ([one.name.as_str()], one.waste_per_hour));
+        let priced = active.filter(|one| one.price_problem.is_empty());
+        let waste = priced.map(|one| ([one.name.as_str()], one.waste_per_hour));
         self.commitment_waste.replace(waste, None, FloatGauge::set);
         let clusters = bills.clusters.iter().map(|(cluster, rate)| ([cluster.as_str()], *rate));
         self.clusters.replace(clusters, Some([OTHER_CLUSTERS]), FloatGauge::set);

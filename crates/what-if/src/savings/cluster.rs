@@ -6,7 +6,9 @@ use std::sync::Arc;
 use bigfleet_input::{Limits, ParseError, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io;
-use bigfleet_operator::placement::{Budget, CapacityPool, Conversion, Labels, Observation, Volume};
+use bigfleet_operator::placement::{
+    Budget, CapacityPool, Claim, Conversion, Labels, Observation, Volume, volume_protections,
+};
 use bigfleet_types::{Resources, keys};
 use k8s_openapi::api::core::v1;
 
@@ -41,8 +43,7 @@ pub struct Cluster {
     /// Without those that have finished or are being deleted.
     pub(super) pods: BTreeMap<Name, Pod>,
     pub(super) namespaces: Vec<Observation>,
-    /// The volume of each bound claim.
-    claims: BTreeMap<Name, String>,
+    claims: BTreeMap<Name, Claim>,
     volumes: BTreeMap<String, Volume>,
     pub(super) budgets: BTreeMap<Name, Budget>,
     /// CapacityPools, and NodePools as they would be converted.
@@ -69,10 +70,11 @@ impl Cluster {
             "Pod" => self.add_pod(node.deserialize()?)?,
             "Namespace" => self.namespaces.extend(observe::namespace(&node.deserialize()?)),
             "PersistentVolumeClaim" => {
-                let claim: v1::PersistentVolumeClaim = node.deserialize()?;
-                let name =
-                    (objects::namespace(&claim.metadata).into(), objects::name(&claim.metadata).into());
-                self.claims.extend(claim.spec.and_then(|spec| Some((name, spec.volume_name?))));
+                let mut claim: v1::PersistentVolumeClaim = node.deserialize()?;
+                claim.metadata.namespace = Some(objects::namespace(&claim.metadata).into());
+                if let Some(Observation::Claim(name, Some(claim))) = observe::claim(&claim) {
+                    self.claims.insert(name, claim);
+                }
             }
             "PersistentVolume" => {
                 if let Some(Observation::Volume(name, Some(volume))) = observe::volume(&node.deserialize()?) {
@@ -125,7 +127,12 @@ impl Cluster {
     }
 
     pub(super) fn volume_of(&self, claim: &Name) -> Option<&Volume> {
-        self.volumes.get(self.claims.get(claim)?)
+        self.volumes.get(self.claims.get(claim)?.volume.as_ref()?)
+    }
+
+    /// See [`volume_protections`].
+    pub(super) fn kept_for_volumes(&self) -> BTreeMap<String, String> {
+        volume_protections(self.nodes.values().map(|node| &node.object), &self.claims, &self.volumes)
     }
 
     fn add_node(&mut self, node: &v1::Node) -> Result<(), Refused> {

@@ -159,6 +159,7 @@ impl<'a> Today<'a> {
     fn find_protected(&mut self, cluster: &Cluster, mut pods: BTreeMap<&str, Vec<(&str, &PodSpec)>>) {
         let used = BTreeSet::from_iter(self.pods.iter().map(|(_, node)| node.name));
         let has_karpenter = cluster.has_karpenter();
+        let mut kept_for_volumes = cluster.kept_for_volumes();
         let mut kept_by_pool: BTreeMap<&str, usize> = BTreeMap::new();
         for Group { nodes, pool, .. } in &self.groups {
             let fixed = pool.filter(|pool| pool.is_consolidated() == Ok(false));
@@ -168,6 +169,7 @@ impl<'a> Today<'a> {
                 let (object, pods) =
                     (&cluster.nodes[node.name].object, pods.remove(node.name).unwrap_or_default());
                 let reason = unmanaged(node, cluster, has_karpenter)
+                    .or_else(|| kept_for_volumes.remove(node.name))
                     .or_else(|| lasting_protection(object, pods, &cluster.budgets))
                     .or_else(|| {
                         let pool = fixed.filter(|_| used.contains(node.name))?;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bigfleet_decide::State;
 use bigfleet_engine::Facts;
-use bigfleet_engine::fleet_policy::{ClusterRules, FleetPolicy};
+use bigfleet_engine::fleet_policy::{ClusterRules, Commitment, FleetPolicy};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 
 use super::groups::Today;
 use super::plan::{Surroundings, keep_cheaper_groups, plan};
-use super::report::{PolicyBill, Sum, side};
+use super::report::{NotCounted, PolicyBill, Sum, side};
 use super::{Catalogue, Cluster, Entry, Error, Options};
 use crate::world::World;
 
@@ -32,9 +32,11 @@ pub fn policy_bill(
 ) -> Result<PolicyBill, Error> {
     let expired =
         policy.commitments.iter().filter(|one| one.has_expired(now)).map(|one| one.name.to_string());
-    let (expired, policy) = (expired.collect(), prices_of(policy, now));
+    let expired = expired.collect();
     let todays = clusters.iter().map(|(_, cluster)| Today::of(cluster, catalogue).map_err(Error::Incomplete));
     let todays = todays.collect::<Result<Vec<_>, _>>()?;
+    let (commitments, not_counted) = checked(policy, now, catalogue, &todays);
+    let policy = prices_of(policy, commitments);
     let ids = Vec::from_iter(clusters.iter().map(|(name, _)| ClusterId::trusted(*name)));
     let plan_of = |at: usize, around: &Surroundings| -> Result<Vec<Host<'_>>, Error> {
         let today = &todays[at];
@@ -82,19 +84,47 @@ pub fn policy_bill(
         saving: less(before),
         added_by_sharing: less(unshared),
         expired,
+        not_counted,
     })
 }
 
-/// Only the commitments that are in force, and the node costs.
-fn prices_of(policy: &FleetPolicy, now: UnixNanos) -> Arc<FleetPolicy> {
+/// Divides the commitments that are in force into those whose price can be believed, and the others.
+fn checked(
+    policy: &FleetPolicy,
+    now: UnixNanos,
+    catalogue: &Catalogue,
+    todays: &[Today<'_>],
+) -> (Vec<Commitment>, Vec<NotCounted>) {
+    let zones = BTreeSet::from_iter(todays.iter().flat_map(Today::nodes).map(|node| node.zone));
+    let offers =
+        catalogue.entries().flat_map(|entry| zones.iter().map(move |zone| (entry, Arc::from(*zone))));
+    let offers = hosts(&[ClusterId::trusted("catalogue")], &[offers.collect()]);
+    let (mut counted, mut others) = (Vec::new(), Vec::new());
+    for one in policy.commitments.iter().filter(|one| !one.has_expired(now)) {
+        let mut one = one.clone();
+        one.provider = None;
+        let check = one.check_price(&offers);
+        if let Some(problem) = check.problem(&one) {
+            others.push(NotCounted {
+                name: one.name.to_string(),
+                reason: format!("{problem}; {}", check.remedy()),
+            });
+        } else {
+            // Each plan sees only a part of the catalogue, and must not judge it again by that.
+            one.is_price_confirmed = true;
+            counted.push(one);
+        }
+    }
+    (counted, others)
+}
+
+/// Only the node costs of a policy, with these commitments.
+fn prices_of(policy: &FleetPolicy, commitments: Vec<Commitment>) -> Arc<FleetPolicy> {
     let node_cost = |rules: &ClusterRules| {
         let mut own = ClusterRules::default();
         own.node_cost = rules.node_cost;
         Arc::new(own)
     };
-    let mut commitments =
-        Vec::from_iter(policy.commitments.iter().filter(|one| !one.has_expired(now)).cloned());
-    commitments.iter_mut().for_each(|one| one.provider = None);
     let mut prices = FleetPolicy::default();
     (prices.commitments, prices.defaults) = (commitments.into(), node_cost(&policy.defaults));
     prices.clusters = policy.clusters.iter().map(|(id, rules)| (id.clone(), node_cost(rules))).collect();

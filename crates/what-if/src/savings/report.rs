@@ -110,6 +110,18 @@ pub struct PolicyBill {
     pub added_by_sharing: Side,
     /// The commitments that have expired, and are not counted.
     pub expired: Vec<String>,
+    /// The commitments whose price is missing or implausible. Their machines count at list prices.
+    pub not_counted: Vec<NotCounted>,
+}
+
+/// A commitment that is left out of the bill.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[non_exhaustive]
+pub struct NotCounted {
+    /// Its name in the policy.
+    pub name: String,
+    /// What is wrong with its price, and what to do.
+    pub reason: String,
 }
 
 /// The reports of several clusters, and their sums. Each cluster is planned alone.

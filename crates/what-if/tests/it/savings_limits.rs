@@ -122,3 +122,39 @@ fn clusters_share_a_commitment_that_list_prices_would_leave_idle() {
     assert_eq!(bill(UnixNanos(0)), ([4.7, 2.3, 2.4], 0));
     assert_eq!(bill(UnixNanos(i64::MAX)), ([3.2, 3.2, 0.0], 1));
 }
+
+#[test]
+fn a_commitment_with_a_missing_or_implausible_price_is_left_out_of_the_bill() {
+    let catalogue = Catalogue::read(&format!("{PRICES}reserved,8,32Gi,0.50,\n")).unwrap();
+    let one = cluster(&four_nodes(&json!({}), "7"));
+    for (price, reason) in [
+        ("", "no dollarsPerHour"),
+        ("dollarsPerHour: 0.03,", "a discount of 99.0 %"),
+        ("dollarsPerHour: 0,", "100.0 %"),
+    ] {
+        let policy = format!(
+            "{{format: bigfleet.policy/v1, commitments: [{{name: r, covers: {{machines: 6}}, {price} \
+             requirements: [{{key: node.kubernetes.io/instance-type, operator: In, values: [reserved]}}]}}]}}"
+        );
+        let policy = PolicyFile::parse("policy", policy.as_bytes()).unwrap();
+        let bill =
+            policy_bill(&[("a", &one)], (&catalogue, &Options::default()), policy.whole(), UnixNanos(0))
+                .unwrap();
+        assert_eq!([bill.today, bill.bigfleet].map(|side| side.dollars_per_hour), [1.6, 1.6]);
+        assert!(bill.not_counted[0].reason.contains(reason), "{:?}", bill.not_counted);
+    }
+}
+
+#[test]
+fn a_node_with_a_claimed_local_volume_is_kept_although_no_pod_uses_it() {
+    let mut items = four_nodes(&json!({}), "1");
+    let name = items.iter().find(|item| item["kind"] == "Node").unwrap()["metadata"]["name"].clone();
+    let term = json!({ "matchFields": [{ "key": "metadata.name", "operator": "In", "values": [name] }] });
+    let spec = json!({ "nodeAffinity": { "required": { "nodeSelectorTerms": [term] } } });
+    let object = |kind, spec| json!({ "apiVersion": "v1", "kind": kind, "metadata": { "name": "data" }, "spec": spec });
+    items.extend([
+        object("PersistentVolume", spec),
+        object("PersistentVolumeClaim", json!({ "volumeName": "data" })),
+    ]);
+    assert!(reasons(&run(&items)).contains("the local volume of the PersistentVolumeClaim default/data"));
+}

@@ -13,9 +13,14 @@ fn two_types(clusters: usize) -> Sim {
     Sim::with(Settings { fleet, clusters, ..Settings::default() })
 }
 
+/// It has a price that suits any amount.
 fn commitment(types: &str, covers: &str) -> String {
+    priced(types, covers, "dollarsPerHour: 1, priceConfirmed: true")
+}
+
+fn priced(types: &str, covers: &str, price: &str) -> String {
     let requirement = format!("{{key: node.kubernetes.io/instance-type, operator: In, values: [{types}]}}");
-    format!("commitments: [{{name: prepaid, requirements: [{requirement}], covers: {{{covers}}}}}]")
+    format!("commitments: [{{name: prepaid, requirements: [{requirement}], covers: {{{covers}}}, {price}}}]")
 }
 
 fn hosts(sim: &Sim) -> impl Iterator<Item = &Machine> {
@@ -86,6 +91,42 @@ fn only_one_of_several_clusters_replaces_a_node_to_free_the_last_uncovered_part(
     sim.set_policy(&commitment("reserved", "machines: 5"));
     sim.wait(3600);
     assert_eq!((counts(&sim), creates(&sim), evictions(&sim)), ([5, 1], 7, 1));
+}
+
+#[test]
+fn a_commitment_with_an_implausible_price_attracts_no_pod_and_is_reported() {
+    for (covers, price) in [("cpu: 800", "0.25"), ("cpu: 16", "0"), ("cpu: 16", "365")] {
+        let mut sim = two_types(1);
+        deploy(&mut sim, &[2]);
+        sim.wait(600);
+        sim.set_policy(&priced("reserved", covers, &format!("dollarsPerHour: {price}")));
+        sim.kubectl("scale deployment web --replicas=3");
+        sim.wait(3600);
+        assert_eq!((counts(&sim), evictions(&sim)), ([0, 3], 0));
+        assert_eq!(sim.problems(), ["commitment_implausible"]);
+    }
+}
+
+#[test]
+fn a_mistyped_edit_moves_no_pod_off_the_covered_hosts() {
+    let mut sim = two_types(1);
+    sim.set_policy(&priced("reserved", "cpu: 16", "dollarsPerHour: 0.5"));
+    deploy(&mut sim, &[4]);
+    sim.wait(600);
+    assert_eq!((counts(&sim), sim.problems()), ([2, 2], vec![]));
+    sim.set_policy(&priced("reserved", "cpu: 160", "dollarsPerHour: 0.5"));
+    sim.wait(3600);
+    assert_eq!((counts(&sim), evictions(&sim)), ([2, 2], 0));
+}
+
+#[test]
+fn a_commitment_without_a_price_is_used_and_reported() {
+    let mut sim = two_types(1);
+    sim.set_policy(&priced("reserved", "cpu: 16", ""));
+    deploy(&mut sim, &[3]);
+    sim.wait(600);
+    assert_eq!(counts(&sim), [2, 1]);
+    assert_eq!(sim.problems(), ["commitment_unpriced"]);
 }
 
 #[test]

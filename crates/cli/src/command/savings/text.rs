@@ -80,6 +80,9 @@ fn policy(bill: &PolicyBill) -> Vec<String> {
     );
     lines.extend(output::fields("Sharing", [added]));
     lines.extend(output::fields("Expired", (!bill.expired.is_empty()).then(|| bill.expired.join(", "))));
+    let not_counted =
+        bill.not_counted.iter().map(|one| format!("the commitment {}: {}", one.name, one.reason));
+    lines.extend(output::fields("Left out", not_counted));
     lines
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bigfleet_inspect::cost::CommitmentPrice;
 use bigfleet_inspect::policy;
 use bigfleet_proto::v1alpha1::{BoundUse, CommitmentStatus, GetStatusResponse, PolicyStatus, SessionRow};
 use bigfleet_types::duration;
@@ -43,33 +44,46 @@ struct Commitment {
     name: String,
     covers: Option<Bound>,
     machines: i64,
-    dollars_per_hour: f64,
-    waste_per_hour: f64,
+    /// `None` if it is unknown, as is the waste.
+    dollars_per_hour: Option<f64>,
+    waste_per_hour: Option<f64>,
+    /// Why its price is in no total.
+    problem: Option<String>,
     until: Option<String>,
     expired: bool,
 }
 
 impl Commitment {
     fn new(status: &CommitmentStatus) -> Self {
+        let CommitmentPrice { dollars_per_hour, waste_per_hour, problem } = CommitmentPrice::of(status);
         Self {
             name: status.name.clone(),
             covers: bounds(status.covers.as_slice()).pop(),
             machines: status.machines,
-            dollars_per_hour: status.dollars_per_hour,
-            waste_per_hour: status.waste_per_hour,
+            dollars_per_hour,
+            waste_per_hour,
+            problem,
             until: time::timestamp(status.until_unix_nanos),
             expired: status.has_expired,
         }
     }
 
     fn line(&self) -> String {
-        let Self { name, dollars_per_hour, waste_per_hour, .. } = self;
+        let name = &self.name;
         if self.expired {
             return format!("{name}: expired");
         }
         let until = self.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
         let covers = joined(self.covers.as_slice());
-        format!("{name}: {covers}, ${waste_per_hour:.2} of ${dollars_per_hour:.2} an hour unused{until}")
+        match (self.dollars_per_hour, self.waste_per_hour) {
+            (Some(price), Some(waste)) => {
+                format!("{name}: {covers}, ${waste:.2} of ${price:.2} an hour unused{until}")
+            }
+            (Some(_), None) => {
+                format!("{name}: not used, because {}", self.problem.as_deref().unwrap_or_default())
+            }
+            (None, _) => format!("{name}: {covers}, price unknown{until}"),
+        }
     }
 }
 

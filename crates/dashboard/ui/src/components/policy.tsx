@@ -109,6 +109,7 @@ export function FleetPolicy({ shards }: { shards: Schema<"Shard">[] }): VNode | 
 export function Commitments({ shards }: { shards: Schema<"Shard">[] }): VNode | null {
   const rows = shards.flatMap(({ pod, policy }) => (policy?.commitments ?? []).map((one) => ({ pod, ...one })));
   if (rows.length === 0) return null;
+  const known = (dollars?: number | null): string => (typeof dollars === "number" ? perHour(dollars) : "unknown");
   const use = ({ measure, used, bound, usedText, boundText }: Schema<"BoundUse">): VNode => (
     <>
       <Meter fraction={used / bound} /> {percent(used / bound)}
@@ -128,11 +129,16 @@ export function Commitments({ shards }: { shards: Schema<"Shard">[] }): VNode | 
           ["Commitment", ({ name, pod }) => (shards.length > 1 ? `${name} (${pod})` : name)],
           [
             "In use",
-            ({ covers, hasExpired }) => (hasExpired ? <Badge tone="warn">expired</Badge> : covers && use(covers)),
+            ({ covers, hasExpired, problem }) => (
+              <>
+                {hasExpired ? <Badge tone="warn">expired</Badge> : covers && use(covers)}
+                {problem && <p class="muted small">Its machines count at list prices, because {problem}.</p>}
+              </>
+            ),
           ],
           ["Machines", ({ machines }) => count(machines), "number"],
-          ["Price", ({ dollarsPerHour }) => perHour(dollarsPerHour), "number"],
-          ["Unused", ({ wastePerHour }) => perHour(wastePerHour), "number"],
+          ["Price", ({ dollarsPerHour }) => known(dollarsPerHour), "number"],
+          ["Unused", ({ wastePerHour }) => known(wastePerHour), "number"],
           ["Ends", ({ until }) => until?.slice(0, 10) ?? "never"],
         ]}
       />

@@ -37,13 +37,17 @@ fn commitment(node: Node<'_>) -> Result<Commitment, Refused> {
     let requirements = object.take("requirements", |node| node.each(|_, node| condition(node)));
     let provider = object.take("provider", provider_name);
     let (price, until) = (object.take("dollarsPerHour", price), object.take("until", until));
+    let is_confirmed = object.take("priceConfirmed", Node::boolean).unwrap_or_default();
     object.finish()?;
+    if is_confirmed && price.is_none() {
+        return Err(Refused::at("priceConfirmed", "has no effect without dollarsPerHour; add the price"));
+    }
     let name = name.ok_or_else(|| Refused::at("name", "is missing; write a name for reports"))?;
     let (measure, amount) =
         covers.ok_or_else(|| Refused::at("covers", format_args!("is missing; {ONE_AMOUNT}")))?;
     let mut one = Commitment::new(&name, measure, amount);
     (one.requirements, one.provider) = (requirements.unwrap_or_default(), provider);
-    (one.price, one.until) = (price.unwrap_or_default(), until);
+    (one.price, one.is_price_confirmed, one.until) = (price, is_confirmed, until);
     Ok(one)
 }
 

@@ -29,16 +29,20 @@ handler! {
 
 impl CommitmentView<'_> {
     pub(crate) fn statuses(&self, now: UnixNanos) -> Vec<CommitmentStatus> {
-        let status =
-            |CommitmentUse { commitment, hosts, used, waste, .. }: CommitmentUse<'_>| CommitmentStatus {
+        let status = |CommitmentUse { commitment, hosts, used, waste, check, .. }: CommitmentUse<'_>| {
+            let has_expired = commitment.has_expired(now);
+            CommitmentStatus {
                 name: commitment.name.to_string(),
                 covers: Some(bound_use(&commitment.measure, commitment.amount, used)),
                 machines: hosts,
-                dollars_per_hour: if commitment.has_expired(now) { 0.0 } else { commitment.price.dollars() },
+                dollars_per_hour: commitment.price.filter(|_| !has_expired).unwrap_or_default().dollars(),
                 waste_per_hour: waste.dollars(),
                 until_unix_nanos: commitment.until.unwrap_or_default().0,
-                has_expired: commitment.has_expired(now),
-            };
+                has_expired,
+                is_unpriced: commitment.price.is_none() && !has_expired,
+                price_problem: check.problem(commitment).filter(|_| !has_expired).unwrap_or_default(),
+            }
+        };
         self.results.pricing.iter().flat_map(|pricing| pricing.coverage.uses()).map(status).collect()
     }
 
@@ -62,7 +66,10 @@ impl CommitmentView<'_> {
             return Vec::new();
         };
         let payers = std::cell::LazyCell::new(|| self.payers(pricing));
-        let judge = |(CommitmentUse { commitment, used, .. }, is_matched): (CommitmentUse<'_>, &bool)| {
+        let judge = |(CommitmentUse { commitment, used, check, .. }, is_matched): (
+            CommitmentUse<'_>,
+            &bool,
+        )| {
             let (name, unused) = (&commitment.name, commitment.amount - used);
             if commitment.has_expired(now) {
                 let title = format!("The commitment {name} has expired");
@@ -73,7 +80,10 @@ impl CommitmentView<'_> {
                 let remedy =
                     "check its requirements, provider and resource against `bigfleet ctl machines -o json`";
                 Some(problem(Kind::CommitmentUnmatched, title, "it is paid for and cannot be used", remedy))
-            } else if unused as f64 > IDLE_FROM * commitment.amount as f64 && !payers.is_empty() {
+            } else if !check.is_implausible()
+                && unused as f64 > IDLE_FROM * commitment.amount as f64
+                && !payers.is_empty()
+            {
                 let title =
                     format!("{} of the commitment {name} are unused", commitment.measure.describe(unused));
                 let named = Vec::from_iter(payers.iter().map(|payer| self.describe(payer, commitment)));
@@ -85,7 +95,9 @@ impl CommitmentView<'_> {
                 None
             }
         };
-        pricing.coverage.uses().zip(&pricing.is_matched).filter_map(judge).collect()
+        let of_prices = pricing.coverage.uses().filter(|one| !one.commitment.has_expired(now));
+        let of_uses = pricing.coverage.uses().zip(&pricing.is_matched).filter_map(judge);
+        of_prices.filter_map(of_price).chain(of_uses).collect()
     }
 
     /// The pools that pay most for machines to which no commitment applies.
@@ -130,6 +142,23 @@ impl CommitmentView<'_> {
         let pool = pool.map(|pool| format!("pool {pool} of ")).unwrap_or_default();
         format!("{pool}cluster {cluster} (${:.2} an hour){}", dollars(*sum), why.unwrap_or_default())
     }
+}
+
+fn of_price(CommitmentUse { commitment, check, .. }: CommitmentUse<'_>) -> Option<ShardProblem> {
+    let (name, why) = (&commitment.name, check.problem(commitment)?);
+    Some(if check.is_implausible() {
+        let title = format!("The commitment {name} has an implausible price, and is not used");
+        let cause = format!("{why}. No pod moves for it, and its machines count at list prices");
+        problem(Kind::CommitmentImplausible, title, cause, check.remedy())
+    } else {
+        let cause = "its amount cannot be checked, and costs count its machines at list prices";
+        problem(
+            Kind::CommitmentUnpriced,
+            format!("The commitment {name} has no price"),
+            cause,
+            check.remedy(),
+        )
+    })
 }
 
 /// A cluster and its pool, with nano-dollars an hour.

@@ -37,8 +37,8 @@ impl Commitment {
         let family = |operator: &str| json!([{"key": FAMILY_KEY, "operator": operator, "values": [FAMILY]}]);
         match sharing {
             Sharing::Shared => {
-                let commitment =
-                    json!({"name": FAMILY, "requirements": family("In"), "covers": {"cpu": cpus}});
+                let commitment = json!({"name": FAMILY, "requirements": family("In"), "covers": {"cpu": cpus},
+                           "dollarsPerHour": cpus * LIST_PRICE * PAID});
                 let text = json!({"format": "bigfleet.policy/v1", "commitments": [commitment]}).to_string();
                 let file =
                     PolicyFile::parse("policy", text.as_bytes()).map_err(|error| anyhow!("{error}"))?;
