@@ -18,6 +18,7 @@ mod explain;
 mod export;
 mod flags;
 pub(crate) mod fleet;
+mod forget_provider;
 mod kubectl;
 mod machines;
 mod names;
@@ -222,6 +223,7 @@ async fn dispatch(context: &Context, command: &str, flags: &ArgMatches) -> Outco
         "actions" => actions::run(context, flags).await,
         "sessions" => sessions::run(context, flags).await,
         "domains" => domains::run(context, flags).await,
+        "forget-provider" => forget_provider::run(context, flags).await,
         "release-cluster" => release::run(context, flags).await,
         "status" => status::run(context).await,
         "audit" => audit::run(context, flags),

@@ -17,7 +17,7 @@ use bigfleet_types::ShardId;
 
 pub(crate) use assignment::{Slice, quota_region};
 pub use state::Error;
-pub(crate) use state::{ClusterRecord, Owner, ProviderUsage, State};
+pub(crate) use state::{ClusterRecord, Owner, ProviderHosts, ProviderUsage, State};
 pub(crate) use transfers::{Lending, LentMachine, Stage};
 
 /// A shard's identity and its settings for sharing a provider.

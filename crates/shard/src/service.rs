@@ -17,6 +17,7 @@ mod pinned_group;
 mod policy_file;
 mod providers;
 mod supervise;
+mod used_hosts;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -37,6 +38,8 @@ use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use tracing::Instrument as _;
 
 use crate::audit::{self, Audit, Reopen, Ring};
+use crate::cluster_keys::ClusterKeys;
+pub use crate::cluster_keys::Unreadable;
 use crate::control::{self, Control};
 use crate::cost_history::CostHistory;
 use crate::election::Store;
@@ -63,7 +66,7 @@ const ADMIN_BOUND_WITHIN: Duration = Duration::from_secs(1);
 const ACCESS: &[Rule] = &[
     ("bigfleet.v1alpha1.Shard", &["Session"], &[Role::Cluster]),
     ("bigfleet.v1alpha1.ClusterCertificates", &["RenewCertificate"], &[Role::Cluster]),
-    ("bigfleet.v1alpha1.ShardAdmin", &["ReleaseCluster"], ADMINS),
+    ("bigfleet.v1alpha1.ShardAdmin", &["ReleaseCluster", "ForgetProvider"], ADMINS),
     ("bigfleet.v1alpha1.ShardRead", &["InspectNeeds"], READERS),
     (
         "bigfleet.v1alpha1.ShardInspect",
@@ -92,6 +95,9 @@ pub enum StartError {
     /// The audit log cannot be opened.
     #[error(transparent)]
     Audit(#[from] audit::OpenError),
+    /// A record of the clusters' keys cannot be read.
+    #[error(transparent)]
+    Keys(#[from] Unreadable),
     /// The operating system provides no random numbers.
     #[error(transparent)]
     Chance(#[from] ids::Error),
@@ -167,7 +173,7 @@ impl Shard {
         mut registry: Registry,
     ) -> Result<Handle, StartError> {
         options.validate_with(&settings)?;
-        let renewals = certificates::server(&settings)?;
+        let issuer = certificates::issuer(&settings)?;
         let entries = options.providers(&settings);
         providers::refuse_aliases(&entries).await?;
         let rng = OsRng::new()?;
@@ -209,6 +215,7 @@ impl Shard {
             ownership.advertise_addr = grpc_addr.to_string();
         }
         assignments::load(&mut core, &options.data_dir, ownership)?;
+        let used_hosts = used_hosts::UsedHosts::load(&mut core, &options.data_dir)?;
         let policy = span.in_scope(|| policy_file::Poller::begin(&settings, &mut core, clock.now()))?;
 
         providers::refuse_removals(&core, &settings.forgotten_providers)?;
@@ -222,6 +229,8 @@ impl Shard {
         });
         let audit = audit.transpose()?;
         let reopen = audit.as_ref().map(Audit::reopener);
+
+        let keys = ClusterKeys::open(&options.data_dir, settings.cluster_keys_file.clone())?;
 
         let (inputs, incoming) = mpsc::channel(INPUTS);
         let (published, readers) = watch::channel(Arc::new(Published::default()));
@@ -258,14 +267,15 @@ impl Shard {
             stop: stops.streams.clone(),
         };
         let (shard_inspect, workload_inspect) = InspectService::start(sources, &options, &settings);
+        let keeping_keys = Box::pin(keys.clone().run(store.clone(), issuer.clone()).instrument(span.clone()));
         let server = server
             .add_service(
-                SessionService::new(sessions.clone(), inputs.clone(), workloads, span.clone())
+                SessionService::new(sessions.clone(), inputs.clone(), workloads, keys.clone(), span.clone())
                     .checking(Access::new("shard", tls), metrics.session_identity_rejected.clone())
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(ShardAdminServer::new(commands::AdminService(inputs.clone())))
-            .add_service(renewals)
+            .add_service(certificates::server(Access::new("shard", tls), keys, issuer))
             .add_service(needs.into_server())
             .add_service(shard_inspect)
             .add_service(workload_inspect);
@@ -305,6 +315,9 @@ impl Shard {
             shell.spawn(core, incoming, stops.decisions.clone(), span.clone()).map_err(StartError::Thread)?;
         tokio::spawn(paused.run(stops.decisions.clone()).instrument(span.clone()));
         tokio::spawn(stops.decisions.clone().run_until_cancelled_owned(checks));
+        let saving = used_hosts.save_regularly(inputs.clone()).instrument(span.clone());
+        tokio::spawn(stops.decisions.clone().run_until_cancelled_owned(saving));
+        tokio::spawn(stops.decisions.clone().run_until_cancelled_owned(keeping_keys));
         if let Some(policy) = policy {
             tokio::spawn(policy.run(inputs.clone(), stops.decisions.clone()).instrument(span.clone()));
         }

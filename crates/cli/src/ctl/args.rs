@@ -117,6 +117,13 @@ pub(crate) fn command() -> Command {
                     switch("yes", "Confirm the release, which ends any pod that still runs on the machines"),
                     switch("keep-machines", "Only forget the cluster's identity, and stop holding Idle hosts for it"),
                 ]),
+            Command::new("forget-provider")
+                .about("Confirm that the hosts of a removed provider are gone, so that doctor stops reporting them")
+                .after_help("Without --yes, it shows the hosts and their cost, and exits with status 1. Under TLS it needs the admin identity.")
+                .args([
+                    option("name", "NAME", "The provider's name; default for the one of --provider-addr").required(true),
+                    switch("yes", "Confirm that its hosts are deleted; BigFleet deletes none of them"),
+                ]),
             Command::new("domains")
                 .about("Count machines and gangs by zone, rack or another topology label")
                 .arg(option("key", "LABEL", "Topology label to group by").default_value(bigfleet_types::keys::ZONE)),

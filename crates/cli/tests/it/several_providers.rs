@@ -165,6 +165,52 @@ fn a_commitment_at_the_more_expensive_provider_is_used_first_and_reported() {
     }
 }
 
+#[test]
+fn a_missing_or_implausible_price_of_a_commitment_is_in_no_total() {
+    let lab = Lab::start();
+    let policy = lab.folder.path().join("policy.yaml");
+    let commitments = "[{name: typo, covers: {cpu: 200}, dollarsPerHour: 1}, {name: old, covers: {cpu: 2}}]";
+    std::fs::write(&policy, format!("{{format: bigfleet.policy/v1, commitments: {commitments}}}")).unwrap();
+    let shard = lab.shard(None, &format!("--provider-addr=ONE --policy-file={}", policy.display()));
+    lab.serve(&shard, &[], [2, 0]);
+    crate::ctl::assert_has(
+        &shard.ctl(0, "policy"),
+        &["typo: not used", "99.5 %", "old: cpu 2/2, price unknown"],
+    );
+    let lines = ["commitment,typo,2,1,0,\n", "commitment,old,2,,0,\n", "total,(total),2,4,0,0"];
+    crate::ctl::assert_has(&shard.ctl(0, "cost --by cluster -o csv").replace('"', ""), &lines);
+}
+
+#[test]
+fn the_idle_hosts_of_a_removed_provider_are_reported_until_someone_confirms_that_they_are_gone() {
+    const FINDING: &str = "Provider cloud is no longer configured, and had 2 hosts for $2.00 an hour";
+    let (lab, both) = (Lab::start(), "--provider-addr=ONE --provider=cloud=TWO --reclaim-cap-fraction=0");
+    let shard = lab.shard(None, both);
+    lab.serve(&shard, &["cloud"], [0, 2]);
+    lab.serve(&shard, &["default"], [1, 0]);
+    shard.program.terminate();
+    // Each finding is shown by `doctor`, whose other checks do not matter here.
+    let findings = |shard: &Shard| {
+        lab.serve(shard, &["default"], [1, 0]);
+        crate::process::stdout(&run(&["ctl", "--shard", &shard.address.to_string(), "doctor"]))
+    };
+    for (flags, is_reported) in [("--provider-addr=ONE", true), ("--provider-addr=ONE", true), (both, false)]
+    {
+        let shard = lab.shard(None, flags);
+        assert_eq!(findings(&shard).contains(FINDING), is_reported, "{flags}");
+        shard.program.terminate();
+    }
+
+    let shard = lab.shard(None, "--provider-addr=ONE");
+    crate::ctl::assert_has(&findings(&shard), &[FINDING, "cloud.m-", "forget-provider --name cloud"]);
+    assert!(shard.ctl(1, "forget-provider --name=default --yes").contains("no hosts of a removed provider"));
+    assert!(shard.ctl(1, "forget-provider --name=cloud").contains("add --yes"));
+    assert!(shard.ctl(0, "forget-provider --name=cloud --yes").contains("2 hosts for $2.00"));
+    assert!(!findings(&shard).contains(FINDING));
+    shard.program.terminate();
+    assert!(!findings(&lab.shard(None, "--provider-addr=ONE")).contains(FINDING));
+}
+
 /// `OLDER_BIGFLEET` names a release for the first shard.
 #[test]
 fn a_shard_with_bound_machines_gains_a_provider_without_an_action_and_loses_it_once_that_is_unused() {

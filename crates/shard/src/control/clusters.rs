@@ -1,6 +1,8 @@
-//! The entry points of [`Control`] for a cluster's identity and its release.
+//! The entry points of [`Control`] for a cluster's identity, and for giving up a cluster or a provider.
 
-use bigfleet_proto::v1alpha1::{ReleaseClusterRequest, ReleaseClusterResponse};
+use bigfleet_proto::v1alpha1::{
+    ForgetProviderRequest, ForgetProviderResponse, ReleaseClusterRequest, ReleaseClusterResponse,
+};
 use bigfleet_types::{ClusterId, UnixNanos};
 use tracing::warn;
 
@@ -11,11 +13,12 @@ use crate::control::inputs::sessions::SessionHandler;
 use crate::control::state::ownership::clusters::Refusal;
 use crate::convert::dollars;
 use crate::io::SessionId;
+use crate::ownership::ProviderHosts;
 
 /// The most machine ids in the answer to a release.
 const NAMED_MACHINES: usize = 100;
 
-/// Why a cluster is not released.
+/// Why a cluster or a provider is not given up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReleaseError {
@@ -25,6 +28,11 @@ pub enum ReleaseError {
     /// The shard has nothing of it.
     #[error("cluster {0} has no session, demand or machine in this shard")]
     Unknown(String),
+    /// The shard reports no hosts of a removed provider with this name.
+    #[error(
+        "this shard remembers no hosts of a removed provider {0}; `bigfleet ctl doctor` names those that it does"
+    )]
+    UnknownProvider(String),
     /// Its operator has a session.
     #[error("the operator of cluster {0} is connected; to give its machines back, scale its workloads down")]
     Connected(String),
@@ -63,10 +71,42 @@ impl Control {
         SessionHandler!(self).on_opened(now, session, cluster, (uid, providers));
     }
 
+    /// Implements `ShardAdmin.ForgetProvider`.
+    ///
+    /// # Errors
+    /// [`ReleaseError::NotReady`] or [`ReleaseError::UnknownProvider`].
+    pub fn forget_provider(
+        &mut self,
+        request: &ForgetProviderRequest,
+    ) -> Result<ForgetProviderResponse, ReleaseError> {
+        if !self.ready() {
+            return Err(ReleaseError::NotReady);
+        }
+        let is_meant = |one: &ProviderHosts| one.is_removed && one.name == request.name;
+        let stored = &mut self.ownership.state.extension.provider_hosts;
+        let meant = || stored.iter().filter(|one| is_meant(one));
+        let first = meant().next().ok_or_else(|| ReleaseError::UnknownProvider(request.name.clone()))?;
+        let response = ForgetProviderResponse {
+            hosts: meant().map(|one| one.hosts).sum(),
+            dollars_per_hour: dollars(meant().map(|one| i128::from(one.nano_dollars_per_hour)).sum()),
+            machine_ids: first.machines.clone(),
+        };
+        if request.confirm {
+            warn!(
+                provider = request.name,
+                hosts = response.hosts,
+                "an administrator has confirmed that the hosts are gone"
+            );
+            stored.retain(|one| !is_meant(one));
+            self.ownership.version += 1;
+        }
+        Ok(response)
+    }
+
     /// Implements `ShardAdmin.ReleaseCluster`.
     ///
     /// # Errors
-    /// Every variant of [`ReleaseError`]. Nothing has changed then.
+    /// Every variant of [`ReleaseError`] that is about a cluster. Nothing has changed then.
     pub fn release_cluster(
         &mut self,
         now: UnixNanos,

@@ -12,6 +12,8 @@ pub(super) mod obstacles;
 pub(super) mod pricing;
 pub(super) mod provider_access;
 pub(super) mod provider_faults;
+pub(super) mod provider_hosts;
 pub(super) mod quotas;
 pub(super) mod records;
+pub(super) mod used_hosts;
 pub(super) mod verdicts;

@@ -83,6 +83,20 @@ pub(crate) struct ProviderUsage {
     pub(crate) resources: BTreeMap<String, i64>,
 }
 
+/// The hosts that a provider had when it was last listed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ProviderHosts {
+    pub(crate) name: String,
+    pub(crate) address: String,
+    pub(crate) hosts: i64,
+    pub(crate) nano_dollars_per_hour: i64,
+    /// The machine ids of a few of them.
+    pub(crate) machines: Vec<String>,
+    /// No configured provider has these hosts, and nobody has confirmed that they are gone.
+    pub(crate) is_removed: bool,
+}
+
 /// The part of the state that release 0.1 does not know. It has a file of its own, so that a rollback works.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -118,6 +132,9 @@ pub(crate) struct Extension {
     /// By provider, for a shard with several and a fleet policy.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) usage: BTreeMap<String, ProviderUsage>,
+    /// Each provider that has hosts, or had some when it was removed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) provider_hosts: Vec<ProviderHosts>,
 }
 
 impl Extension {

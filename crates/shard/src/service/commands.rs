@@ -1,7 +1,9 @@
 //! The `ShardAdmin` service.
 
 use bigfleet_proto::v1alpha1::shard_admin_server::ShardAdmin;
-use bigfleet_proto::v1alpha1::{ReleaseClusterRequest, ReleaseClusterResponse};
+use bigfleet_proto::v1alpha1::{
+    ForgetProviderRequest, ForgetProviderResponse, ReleaseClusterRequest, ReleaseClusterResponse,
+};
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status};
 
@@ -17,14 +19,25 @@ impl ShardAdmin for AdminService {
         request: Request<ReleaseClusterRequest>,
     ) -> Result<Response<ReleaseClusterResponse>, Status> {
         let request = request.into_inner();
-        let answer = ask(&self.0, move |core, now| core.release_cluster(now, &request)).await;
-        let answer = answer.ok_or_else(|| Status::unavailable("the shard is stopping"))?;
-        answer.map(Response::new).map_err(|error| match error {
-            ReleaseError::NotReady => Status::unavailable(error.to_string()),
-            ReleaseError::Unknown(_) => Status::not_found(error.to_string()),
-            ReleaseError::Connected(_) | ReleaseError::Unverified(_) => {
-                Status::failed_precondition(error.to_string())
-            }
-        })
+        respond(ask(&self.0, move |core, now| core.release_cluster(now, &request)).await)
     }
+
+    async fn forget_provider(
+        &self,
+        request: Request<ForgetProviderRequest>,
+    ) -> Result<Response<ForgetProviderResponse>, Status> {
+        let request = request.into_inner();
+        respond(ask(&self.0, move |core, _| core.forget_provider(&request)).await)
+    }
+}
+
+fn respond<T>(answer: Option<Result<T, ReleaseError>>) -> Result<Response<T>, Status> {
+    let answer = answer.ok_or_else(|| Status::unavailable("the shard is stopping"))?;
+    answer.map(Response::new).map_err(|error| match error {
+        ReleaseError::NotReady => Status::unavailable(error.to_string()),
+        ReleaseError::Unknown(_) | ReleaseError::UnknownProvider(_) => Status::not_found(error.to_string()),
+        ReleaseError::Connected(_) | ReleaseError::Unverified(_) => {
+            Status::failed_precondition(error.to_string())
+        }
+    })
 }

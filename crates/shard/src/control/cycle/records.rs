@@ -7,6 +7,7 @@ use bigfleet_engine::fleet_policy::is_elastic;
 use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::warn;
 
+use crate::control::cycle::provider_hosts::ProviderHostCounter;
 use crate::control::handler::handler;
 use crate::control::machines::accounting::OwnershipAccounting;
 use crate::control::machines::engine_sync::EngineSync;
@@ -103,6 +104,7 @@ impl RecordKeeper<'_> {
         if self.ownership.evidence.stored.is_some_and(is_current) {
             return;
         }
+        ProviderHostCounter!(self).update();
         let (bound, usage) = (self.clusters(), self.usage());
         let idle = [MachineState::Idle, MachineState::Creating, MachineState::Draining];
         let idle_hosts = (!bound.is_empty())

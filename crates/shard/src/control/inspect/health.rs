@@ -8,11 +8,15 @@ use bigfleet_types::{ResourceName, UnixNanos, keys};
 use crate::control::handler::handler;
 use crate::control::inspect::commitments::CommitmentView;
 use crate::control::inspect::doubts::DoubtView;
+use crate::control::inspect::kept_hosts::KeptHostView;
+use crate::control::inspect::withheld::WithheldView;
 use crate::control::state::sessions::ABSENT_AFTER;
 use crate::control::state::{
-    Context, CycleResults, Demand, Inventory, Ownership, Placement, Reconcile, Restrictions, Sessions,
+    BufferedEngine, Context, CycleResults, Demand, Inventory, Ownership, Placement, Reconcile, Restrictions,
+    Sessions,
 };
 use crate::convert::{count, dollars};
+use crate::ownership::ProviderHosts;
 use crate::problem::{Kind, counted, of_cluster, problem};
 
 const MAX_PROBLEMS: usize = 1000;
@@ -23,6 +27,7 @@ handler! {
         reads {
             ctx: Context,
             inventory: Inventory,
+            engine: BufferedEngine,
             ownership: Ownership,
             restrictions: Restrictions,
             sessions: Sessions,
@@ -42,8 +47,12 @@ impl HealthView<'_> {
         found.extend(self.of_provider_records());
         found.extend(DoubtView!(self).problems(now));
         found.extend(self.disconnected(now));
+        found.extend(KeptHostView!(self).problems());
+        found.extend(self.of_removed_providers());
+        found.extend(WithheldView!(self).problems());
         found.extend(self.of_pools());
         found.extend(self.of_deleted_pools());
+        found.extend(self.of_waiting_operators());
         found.extend(self.of_operator_states());
         found.extend(self.of_system_nodes());
         found.extend(self.of_policy());
@@ -150,6 +159,26 @@ impl HealthView<'_> {
         found
     }
 
+    fn of_removed_providers(&self) -> impl Iterator<Item = ShardProblem> {
+        self.ownership.state.extension.provider_hosts.iter().filter(|one| one.is_removed).map(|one| {
+            let ProviderHosts { name, address, .. } = one;
+            let title = format!(
+                "Provider {name} is no longer configured, and had {} for ${:.2} an hour",
+                counted(one.hosts, "host"),
+                dollars(one.nano_dollars_per_hour.into())
+            );
+            let cause = format!(
+                "nothing deletes them, so they may still be billed. It was at {address}, and its machines include {}",
+                one.machines.join(", ")
+            );
+            let remedy = format!(
+                "restore its entry until its hosts are deleted; or delete them yourself, and confirm that with \
+                 `bigfleet ctl forget-provider --name {name}`"
+            );
+            problem(Kind::ProviderRemoved, title, cause, remedy)
+        })
+    }
+
     fn of_pools(&self) -> impl Iterator<Item = ShardProblem> {
         self.placement.reports.iter().flat_map(|(cluster, known)| {
             known.report.pool_problems.iter().map(move |(name, why)| {
@@ -182,6 +211,14 @@ impl HealthView<'_> {
             }
         }
         found
+    }
+
+    fn of_waiting_operators(&self) -> impl Iterator<Item = ShardProblem> {
+        self.sessions.waiting.iter().map(|(cluster, text)| {
+            let title = format!("The operator of cluster {cluster} reports no demand");
+            let remedy = "provide that; the operator then continues by itself, and the cluster keeps its machines meanwhile";
+            of_cluster(cluster, problem(Kind::OperatorWaiting, title, text, remedy))
+        })
     }
 
     fn of_operator_states(&self) -> impl Iterator<Item = ShardProblem> {

@@ -53,6 +53,8 @@ pub(crate) struct ProviderTotals {
     pub(crate) by_state: BTreeMap<MachineState, i64>,
     /// Those with a cluster.
     pub(crate) bound: i64,
+    /// Those that have or are getting a host.
+    pub(crate) billed: i64,
     /// Of the billed ones, in nano-dollars an hour.
     pub(crate) price: i128,
 }
@@ -106,6 +108,7 @@ impl InventoryGauges {
         totals.bound += sign * i64::from(machine.cluster.is_some());
         if record.is_billed() {
             let cost = if is_charged { weight * i128::from(machine.price.nano()) } else { 0 };
+            totals.billed += sign;
             totals.price += cost;
             let (machines, price) = self.billed.entry(machine.cluster.clone()).or_default();
             *machines += sign;
