@@ -1,5 +1,6 @@
 //! The TLS flags that all servers share.
 
+use bigfleet_net::listen;
 use bigfleet_net::tls::{Files, Guards, Identity, Role, Tls};
 
 use crate::config::kind::{FilePath, Optional, Switch};
@@ -85,9 +86,11 @@ pub(crate) fn identity(role: Role, id: &str) -> Result<Identity, String> {
     })
 }
 
-/// Call this after all settings are validated, so that an invalid setting produces only its error.
-pub(crate) fn warn_of_plaintext(tls: Option<&Tls>) {
+/// `listeners` are the control ports, each with its flag. Call this after all settings are validated, so that an invalid
+/// setting produces only its error.
+pub(crate) fn warn_of_plaintext(tls: Option<&Tls>, listeners: &[(&str, &listen::Addr)]) {
     if tls.is_none() {
+        listeners.iter().for_each(|(flag, addr)| addr.explain_loopback(flag));
         tracing::warn!(
             "no TLS: peers are not authenticated and traffic is not encrypted; run on a trusted network, or give \
              --tls-cert, --tls-key and --tls-ca (see `bigfleet certs --help`)"

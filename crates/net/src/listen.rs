@@ -81,6 +81,24 @@ pub struct Addr {
 }
 
 impl Addr {
+    /// The default address of a port that accepts commands: all interfaces with TLS, and otherwise loopback, because
+    /// nobody is authenticated then.
+    #[must_use]
+    pub fn control_default(port: u16, has_tls: bool) -> Self {
+        Self { host: if has_tls { String::new() } else { Ipv4Addr::LOCALHOST.to_string() }, port }
+    }
+
+    /// If this is loopback, logs how other hosts could reach it. Call it in a process without TLS; `flag` sets the address.
+    pub fn explain_loopback(&self, flag: &str) {
+        if self.port != 0 && *self == Self::control_default(self.port, false) {
+            tracing::info!(
+                "listening on {self}, which other hosts cannot reach; for them give --tls-cert, --tls-key and --tls-ca, \
+                 or on a trusted network --{flag}=:{}",
+                self.port
+            );
+        }
+    }
+
     /// The host without brackets; empty for all interfaces.
     #[must_use]
     pub fn host(&self) -> &str {

@@ -140,6 +140,9 @@ async fn serve(
     };
     let listener = listen::bind_addr(&settings.addr).await?;
     let mut provider = start(listener, store).await?;
+    if settings.kit.tls.is_none() {
+        settings.addr.explain_loopback("addr");
+    }
     let mut out = std::io::stdout();
     writeln!(out, "ready provider {}", provider.dial_addr())?;
     out.flush()?;

@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::shard::{ControlFlags, Launch, PaceFlags, ProviderTlsFlags, TuningFlags};
 use super::{Failure, Outcome, block_on, ready};
-use crate::config::kind::{Address, FilePath, Line, Listen, ListenOrOff, OneOf, Optional};
+use crate::config::kind::{Address, ControlListen, FilePath, Line, ListenOrOff, OneOf, Optional};
 use crate::config::{Program, settings};
 use crate::embedded_dashboard::{self, EmbeddedDashboard};
 use crate::logging::LogFlags;
@@ -27,7 +27,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 settings! {
     pub(super) struct Flags {
         /// Address of the shard's gRPC server for operators, ctl and the dashboard
-        "shard-listen" => shard_listen: Listen = ":7780",
+        "shard-listen" => shard_listen: ControlListen = ":7780",
         /// Address of the shard's HTTP server for metrics and health probes; 0 disables it
         "shard-metrics-addr" => shard_metrics_addr: ListenOrOff = ":8780",
         /// Directory for all state, in the subdirectories shard, coord and provider
@@ -109,7 +109,7 @@ fn run(flags: &Flags) -> Outcome {
             launch.coordinator = Some((client, REPORT_INTERVAL));
         }
         let running = Box::pin(launch.start(0)).await?;
-        transport::warn_of_plaintext(tls.as_ref());
+        transport::warn_of_plaintext(tls.as_ref(), &[("shard-listen", &flags.shard_listen)]);
         running.announce()?;
         let leader = coordinator.as_ref().map(|coordinator| coordinator.grpc_addr().to_string());
         let dashboard =

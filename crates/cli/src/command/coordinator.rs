@@ -8,8 +8,8 @@ use bigfleet_net::tls::Role;
 
 use super::{Failure, Outcome, block_on, print, ready};
 use crate::config::kind::{
-    Address, AnyDuration, Count, FilePath, Line, List, Listen, ListenOrOff, Optional, PositiveDuration,
-    Switch,
+    Address, AnyDuration, ControlListen, Count, FilePath, Line, List, ListenOrOff, Optional,
+    PositiveDuration, Switch,
 };
 use crate::config::{Program, settings};
 use crate::logging::LogFlags;
@@ -23,13 +23,13 @@ settings! {
         /// Directory for the Raft log and snapshot
         "data-dir" => data_dir: FilePath = "./coord-data",
         /// Address of the gRPC server for shards, ctl and the dashboard
-        "listen" => listen: Listen = ":7790",
+        "listen" => listen: ControlListen = ":7790",
         /// Address at which clients reach --listen; defaults to its port on the host of --raft-advertise
         "grpc-advertise" => grpc_advertise: Optional<Address> = "",
         /// Address of the HTTP server for metrics and health probes; 0 disables it
         "metrics-addr" => metrics_addr: ListenOrOff = ":8790",
         /// Address of the Raft listener for the other replicas
-        "raft-bind" => raft_bind: Listen = ":7791",
+        "raft-bind" => raft_bind: ControlListen = ":7791",
         /// Address at which the other replicas reach --raft-bind; required with --join-addr if --raft-bind has no host
         /// or a wildcard host
         "raft-advertise" => raft_advertise: Optional<Address> = "",
@@ -114,7 +114,10 @@ fn run(flags: &Flags) -> Outcome {
         let tls = options.tls.clone();
         let mut coordinator =
             Coordinator::start(options).await.map_err(|error| not_started(error, "listen"))?;
-        transport::warn_of_plaintext(tls.as_ref());
+        transport::warn_of_plaintext(
+            tls.as_ref(),
+            &[("listen", &flags.listen), ("raft-bind", &flags.raft_bind)],
+        );
         announce(&coordinator)?;
         tokio::select! {
             signal = signals.next() => tracing::info!(signal, "stopping"),

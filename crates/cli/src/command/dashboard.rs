@@ -189,7 +189,7 @@ fn run(flags: &Flags) -> Outcome {
                 _ => Failure::Usage(error.to_string()),
             },
         )?;
-        transport::warn_of_plaintext(tls.as_ref());
+        transport::warn_of_plaintext(tls.as_ref(), &[]);
         if is_open {
             tracing::warn!(
                 "--insecure-no-auth: anyone who can reach the dashboard can read the fleet's data"

@@ -21,6 +21,8 @@ pub(crate) trait Kind {
     const IS_REPEATED: bool = false;
     /// The flag's default applies only if this other flag is set.
     const REQUIRED_WITHOUT: Option<&'static str> = None;
+    /// Whether the default is a listen address whose host is loopback unless `--tls-cert` is set.
+    const IS_CONTROL_PORT: bool = false;
 
     /// Parses a value. The error completes a sentence that begins with the flag and the quoted text.
     fn parse(text: &str) -> Result<Self::Value, String>;
@@ -177,6 +179,19 @@ impl Kind for Listen {
     }
 }
 
+/// As [`Listen`], for a port that accepts commands. Write its default as `:PORT`; without TLS that means loopback.
+pub(crate) struct ControlListen;
+
+impl Kind for ControlListen {
+    type Value = listen::Addr;
+    const PLACEHOLDER: &'static str = Listen::PLACEHOLDER;
+    const IS_CONTROL_PORT: bool = true;
+
+    fn parse(text: &str) -> Result<listen::Addr, String> {
+        Listen::parse(text)
+    }
+}
+
 /// As [`Listen`], or `0` for no listener.
 pub(crate) struct ListenOrOff;
 
@@ -207,6 +222,26 @@ impl Kind for Switch {
 
     fn canonical(value: &bool) -> Option<String> {
         Some(value.to_string())
+    }
+}
+
+/// A [`Switch`], or `None` for `auto`, with which the program decides.
+pub(crate) struct AutoSwitch;
+
+impl Kind for AutoSwitch {
+    type Value = Option<bool>;
+    const PLACEHOLDER: &'static str = Switch::PLACEHOLDER;
+    const IS_SWITCH: bool = true;
+
+    fn parse(text: &str) -> Result<Option<bool>, String> {
+        match text {
+            "auto" => Ok(None),
+            _ => Switch::parse(text).map(Some).map_err(|_| "is neither true nor false nor auto".to_owned()),
+        }
+    }
+
+    fn canonical(value: &Option<bool>) -> Option<String> {
+        value.as_ref().and_then(Switch::canonical)
     }
 }
 

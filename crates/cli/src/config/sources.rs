@@ -75,6 +75,15 @@ impl<'a> Sources<'a> {
             || self.file.get(name).is_some()
     }
 
+    /// An empty `--tls-cert` means plaintext, and overrides the sources below it.
+    fn has_tls(&self) -> bool {
+        let name = "tls-cert";
+        let given =
+            argument(self.matches, name).map(OsString::from).or_else(|| (self.environment)(&variable(name)));
+        let path = given.or_else(|| self.file.get(name).map(|(text, _)| text.into()));
+        path.is_some_and(|path| !path.is_empty())
+    }
+
     fn parse<K: Kind>(&self, flag: &Flag) -> Result<(K::Value, String, Origin), String> {
         let name = flag.name;
         let parse = |text: &str, origin, place: &str| match K::parse(text) {
@@ -92,10 +101,11 @@ impl<'a> Sources<'a> {
             parse(text, Origin::File, &place).or_else(|problem| {
                 flag_syntax(text).and_then(|text| parse(&text, Origin::File, &place).ok()).ok_or(problem)
             })
-        } else if let Some(text) =
-            flag.default.filter(|_| K::REQUIRED_WITHOUT.is_none_or(|other| self.is_set(other)))
+        } else if let Some(text) = flag
+            .default_for(K::IS_CONTROL_PORT && self.has_tls())
+            .filter(|_| K::REQUIRED_WITHOUT.is_none_or(|other| self.is_set(other)))
         {
-            parse(text, Origin::Default, &format!("--{name}"))
+            parse(&text, Origin::Default, &format!("--{name}"))
         } else {
             Err(format!("--{name}: is required: {}", flag.help))
         }

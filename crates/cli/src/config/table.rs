@@ -1,5 +1,6 @@
 //! The description of one flag, from which its command-line argument and help text are built.
 
+use bigfleet_net::listen::Addr;
 use clap::{Arg, ArgAction};
 
 use super::kind::Kind;
@@ -15,6 +16,7 @@ pub(crate) struct Flag {
     placeholder: &'static str,
     is_switch: bool,
     is_repeated: bool,
+    is_control_port: bool,
     choices: Vec<&'static str>,
 }
 
@@ -28,6 +30,7 @@ impl Flag {
             placeholder: K::PLACEHOLDER,
             is_switch: K::IS_SWITCH,
             is_repeated: K::IS_REPEATED,
+            is_control_port: K::IS_CONTROL_PORT,
             choices: K::choices(),
         }
     }
@@ -36,11 +39,24 @@ impl Flag {
         Self { default: Some(default), ..self }
     }
 
+    /// The default of a process with or without TLS.
+    pub(super) fn default_for(&self, has_tls: bool) -> Option<String> {
+        let default = self.default?;
+        let addr = default.parse::<Addr>().ok().filter(|_| self.is_control_port);
+        Some(addr.map_or_else(
+            || default.to_owned(),
+            |addr| Addr::control_default(addr.port(), has_tls).to_string(),
+        ))
+    }
+
     /// The argument accepts any text, because values of all origins are validated together later.
     pub(super) fn argument(&self) -> Arg {
-        let mut help = match self.default {
+        let mut help = match self.default_for(false).as_deref() {
             None => format!("{} [required]", self.help),
             Some("") => self.help.to_owned(),
+            Some(default) if self.is_control_port => {
+                format!("{}. With TLS, it defaults to all interfaces [default: {default}]", self.help)
+            }
             Some(default) => format!("{} [default: {default}]", self.help),
         };
         if !self.choices.is_empty() {

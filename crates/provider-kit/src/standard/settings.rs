@@ -64,8 +64,8 @@ pub enum Unusable {
 #[derive(Debug, Parser)]
 #[command(no_binary_name = true, args_override_self = true, mut_args = go_syntax)]
 struct Flags {
-    #[arg(long, default_value = ":9000")]
-    addr: listen::Addr,
+    #[arg(long)]
+    addr: Option<listen::Addr>,
     #[arg(long, default_value = ":9090")]
     metrics_addr: admin::Addr,
     #[arg(long)]
@@ -107,7 +107,7 @@ impl Settings {
     pub const HELP: &str = "\
 Serve the BigFleet CapacityProvider gRPC API. Flags take one dash or two.
 
-  --addr HOST:PORT           gRPC address that shards connect to [:9000]
+  --addr HOST:PORT           gRPC address that shards connect to [127.0.0.1:9000; with TLS :9000]
   --metrics-addr HOST:PORT   address of /metrics, /healthz and /readyz; 0 disables them [:9090]
   --provider NAME            provider name recorded in each machine's host reference
   --state DIR                directory that keeps the state across restarts [memory only]
@@ -177,7 +177,7 @@ Serve the BigFleet CapacityProvider gRPC API. Flags take one dash or two.
             ..Options::default()
         };
         let settings = Self {
-            addr: flags.addr,
+            addr: flags.addr.unwrap_or_else(|| listen::Addr::control_default(9000, kit.tls.is_some())),
             provider,
             use_fake_backend: flags.use_fake_backend,
             seed_count: flags.seed_count,
@@ -295,7 +295,7 @@ mod tests {
         for words in [&[][..], &empty] {
             let settings = read(words).unwrap();
             assert_eq!((settings.provider.as_str(), settings.seed_count), ("mine", 32));
-            assert_eq!(settings.addr, ":9000".parse().unwrap());
+            assert_eq!(settings.addr, "127.0.0.1:9000".parse().unwrap());
             assert_eq!(settings.kit.metrics_addr, ":9090".parse().unwrap());
             assert_eq!(settings.log_level, tracing::Level::INFO);
             assert_eq!((settings.state, settings.kit.admin_socket), (None, None));

@@ -44,6 +44,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [/bigfleet-provider-cluster-api]
           args:
+            - --addr=:9000
             - {{ print "--provider=" (.Values.providerName | default (print .Release.Namespace "." .Release.Name)) | quote }}
             - {{ print "--namespace=" .Values.watchNamespace | quote }}
             - {{ print "--provisioning-timeout=" .Values.provisioningTimeout | quote }}

@@ -31,6 +31,8 @@ containers:
       - {{ print "--reconcile-interval=" .Values.reconcileInterval | quote }}
       {{- if $isCheck }}
       - --preflight
+      {{- else }}
+      - --addr=:9000
       {{- end }}
       {{- if $hasTLS }}
       - --tls-cert=/tls/tls.crt

@@ -53,6 +53,7 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [/bigfleet-provider-karpenter]
           args:
+            - --addr=:9000
             - --provider=karpenter
             - --reconcile-interval=30s
             - {{ print "--max-slots=" (int .Values.maxSlots) | quote }}

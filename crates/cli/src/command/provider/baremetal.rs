@@ -8,14 +8,14 @@ use bigfleet_provider_kit::{Backend, seeds};
 
 use super::flags::CommonFlags;
 use super::server::Server;
-use crate::config::kind::{FilePath, Listen, Machines, Optional};
+use crate::config::kind::{ControlListen, FilePath, Machines, Optional};
 use crate::config::{Program, settings};
 use crate::outcome::{Failure, Outcome};
 
 settings! {
     pub(super) struct Flags {
         /// Address of the gRPC server for shards
-        "addr" => addr: Listen = ":9000",
+        "addr" => addr: ControlListen = ":9000",
         /// YAML or JSON file that lists the machines and their hooks. It is reloaded once a minute
         "inventory" => inventory: Optional<FilePath> = "",
         /// Number of simulated machines with --use-fake-backend

@@ -6,7 +6,7 @@ use bigfleet_provider_kit::exec::{Exec, schema, single_use_schema};
 
 use super::flags::{CommandLine, CommonFlags};
 use super::server::Server;
-use crate::config::kind::{Listen, Machines, PositiveDuration, Switch};
+use crate::config::kind::{ControlListen, Machines, PositiveDuration, Switch};
 use crate::config::{Program, settings};
 use crate::console::print;
 use crate::outcome::{Failure, Outcome};
@@ -14,7 +14,7 @@ use crate::outcome::{Failure, Outcome};
 settings! {
     pub(super) struct Flags {
         /// Address of the gRPC server for shards
-        "addr" => addr: Listen = ":9000",
+        "addr" => addr: ControlListen = ":9000",
         /// Backend program and its arguments, quoted as in a shell. Required unless --print-schema is given
         "command" => command: CommandLine = "",
         /// Print the JSON Schema of the backend's requests and responses, and exit

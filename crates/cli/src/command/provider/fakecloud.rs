@@ -15,7 +15,7 @@ use super::flags::{CommandLine, CommonFlags};
 use super::server::Server;
 use crate::command::savings;
 use crate::config::kind::{
-    AnyDuration, Choice, Count, FilePath, Fraction, List, Listen, Machines, Number, OneOf, Optional,
+    AnyDuration, Choice, ControlListen, Count, FilePath, Fraction, List, Machines, Number, OneOf, Optional,
     PositiveDuration, Switch, Text,
 };
 use crate::config::{Program, settings};
@@ -39,7 +39,7 @@ impl Choice for Dwell {
 settings! {
     pub(super) struct Flags {
         /// Address of the gRPC server for shards
-        "addr" => addr: Listen = ":9000",
+        "addr" => addr: ControlListen = ":9000",
         /// Number of initial Speculative slots seed-N, split evenly between on-demand and spot in two zones
         "seed-count" => seed_count: Machines<u64> = "0",
         /// Name of this instance. Its trailing number selects its clusters under --seed-cluster-stride

@@ -6,14 +6,14 @@ use bigfleet_provider_kit::fault::Fault;
 
 use super::flags::CommonFlags;
 use super::server::Server;
-use crate::config::kind::{Count, Listen};
+use crate::config::kind::{ControlListen, Count};
 use crate::config::{Program, settings};
 use crate::outcome::Outcome;
 
 settings! {
     pub(super) struct Flags {
         /// Address of the gRPC server for shards and the conformance suite
-        "addr" => addr: Listen = ":9400",
+        "addr" => addr: ControlListen = ":9400",
         /// Number of healthy Speculative slots, in addition to eight whose Create fails
         "seed-count" => seed_count: Count<u64> = "64",
     }

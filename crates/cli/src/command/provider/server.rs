@@ -81,6 +81,9 @@ impl<'a> Server<'a> {
             let mut signals = Signals::listen()?;
             let listener = listen::bind_addr(self.addr).await?;
             let mut provider = start(listener).await?;
+            if self.tls.is_none() {
+                self.addr.explain_loopback("addr");
+            }
             ready("provider", provider.dial_addr())?;
             let mut metrics = provider.admin_bound();
             loop {

@@ -69,7 +69,7 @@ impl ElectionFlags {
         let namespace = config.default_namespace.clone();
         let client = connect::client_of(config)?;
         let standby = Box::pin(Standby::start(&mut launch)).await?;
-        transport::warn_of_plaintext(launch.settings.tls.as_ref());
+        transport::warn_of_plaintext(launch.settings.tls.as_ref(), &[("listen", &launch.options.listen)]);
 
         let (id, identity) = (&launch.options.id, lease::identity(&launch.settings.ownership.advertise_addr));
         let options = |suffix: &str| {
