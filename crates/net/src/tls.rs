@@ -15,6 +15,7 @@ mod guard;
 pub mod identity;
 #[cfg(feature = "issue")]
 pub mod issue;
+pub mod keys;
 mod material;
 mod own;
 mod renewal;

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use std::{fmt, fs, io};
 
+use bigfleet_net::tls::keys::Keys;
+
 use crate::durable_file;
 
 pub(crate) const ASSIGNMENTS: &str = "assignments.json";
@@ -14,14 +16,17 @@ pub(crate) const EXTENSION: &str = "assignments-extension.json";
 pub(crate) const GROUP: &str = "coordinator-group";
 pub(crate) const PAUSE: &str = "PAUSE";
 
-/// A summary of the cost history. The shard can do without it, so it gives way if the state is too large.
+/// A summary of the cost history.
 pub const COST_SUMMARY: &str = "cost-history-summary.json";
+
+/// The files that give way to others if the state is too large, in that order.
+pub const DISPENSABLE: [&str; 2] = [COST_SUMMARY, Keys::FILE];
 
 /// The default of [`crate::control::Settings::reconnect_wait`] for a shard with an election.
 pub(crate) const RECONNECT_WAIT: Duration = Duration::from_secs(10);
 
 /// The files of the data directory that a standby needs.
-pub const FILES: [&str; 4] = [EXTENSION, GROUP, PAUSE, ASSIGNMENTS];
+pub const FILES: [&str; 5] = [Keys::FILE, EXTENSION, GROUP, PAUSE, ASSIGNMENTS];
 
 /// An election that this process has won.
 pub trait Election: fmt::Debug + Send + Sync {

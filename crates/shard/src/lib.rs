@@ -5,6 +5,7 @@
 
 pub mod audit;
 mod cause;
+mod cluster_keys;
 pub mod control;
 mod convert;
 mod cost_history;

@@ -50,6 +50,8 @@ pub struct Settings {
     pub provider_tls: Option<bigfleet_net::tls::Tls>,
     /// The `host:port` to which renewals of clusters' certificates are passed, `--certificate-issuer-addr`. Needs `tls`.
     pub certificate_issuer_addr: Option<String>,
+    /// The issuer's record of the clusters' newest keys, `--cluster-keys-file`. It is reloaded while the shard runs.
+    pub cluster_keys_file: Option<PathBuf>,
     /// The named providers, `--provider`.
     pub providers: Vec<ProviderEntry>,
     /// Providers that may be missing although they had bound machines, `--forget-providers`.
@@ -108,7 +110,7 @@ impl Options {
     pub fn new(provider_addr: impl Into<String>) -> Result<Self, listen::Error> {
         Ok(Self {
             id: ShardId::trusted("shard-0"),
-            listen: ":7780".parse()?,
+            listen: listen::Addr::control_default(7780, false),
             metrics_addr: ":8780".parse()?,
             data_dir: PathBuf::from("./data"),
             provider_addr: provider_addr.into(),

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | first frame is no usable Hello, or none within 10 s; a later Hello of another cluster | INVALID_ARGUMENT |
 //! | under TLS, a Hello for another cluster than the certificate's; a second cluster with one id | PERMISSION_DENIED |
+//! | under TLS, the cluster has connected with a newer key | PERMISSION_DENIED |
 //! | unknown protocol version | UNIMPLEMENTED |
 //! | a newer session of the cluster | ABORTED |
 //! | too many sessions, a frame above the limit, an operator that does not read | RESOURCE_EXHAUSTED |
@@ -23,6 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::grpc::Connection;
+use bigfleet_net::tls::keys::Replaced;
 use bigfleet_net::tls::{Access, Role};
 use bigfleet_proto::frames::shard_server::{Shard, ShardServer};
 use bigfleet_proto::frames::{OperatorFrame, Payload};
@@ -36,6 +38,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::Instrument as _;
 
+use crate::cluster_keys::ClusterKeys;
 use crate::control::Position;
 use crate::io::{Blob, Input, SessionId};
 use crate::outbox::{Outbox, Outgoing};
@@ -61,6 +64,7 @@ pub(crate) struct SessionService {
     decode_budget: Arc<Semaphore>,
     workloads: Intake,
     access: Access,
+    keys: ClusterKeys,
     identity_rejected: Counter,
     /// The span of its tasks' log lines.
     span: tracing::Span,
@@ -73,11 +77,12 @@ impl SessionService {
         sessions: Sessions,
         inputs: mpsc::Sender<Message>,
         workloads: Intake,
+        keys: ClusterKeys,
         span: tracing::Span,
     ) -> Self {
         let decode_budget = Arc::new(Semaphore::new(DECODE_BUDGET_KIB));
         let (access, identity_rejected) = (Access::new("shard", None), Counter::default());
-        Self { sessions, inputs, decode_budget, workloads, access, identity_rejected, span }
+        Self { sessions, inputs, decode_budget, workloads, access, keys, identity_rejected, span }
     }
 
     /// Requires that a session is for the cluster in the operator's certificate.
@@ -139,12 +144,23 @@ impl SessionService {
             self.identity_rejected.inc();
             return refusal;
         }
+        let key = self.keys.presented(connection.as_ref(), cluster.as_str());
+        let refuse_key = |replaced: Replaced| {
+            self.identity_rejected.inc();
+            self.access.note_replaced_key(connection.as_ref(), "Session");
+            Status::permission_denied(replaced.to_string())
+        };
+        if let Err(replaced) = key.check() {
+            return refuse_key(replaced);
+        }
         let (id, uid) = (cluster.clone(), hello.cluster_uid.clone());
         match ask(&self.inputs, move |core, now| core.check_identity(now, &id, &uid)).await {
             Some(Ok(())) => {}
             Some(Err(refusal)) => return Status::permission_denied(refusal.message),
             None => return stopping(),
         }
+        // Only now, so that a new key that is installed in the wrong cluster does not lock out the right one.
+        key.record().await;
         let installed = self.sessions.install(&cluster, hello, outbox, &self.inputs).await;
         let (session, ended) = match installed {
             Ok(installed) => installed,
@@ -161,6 +177,7 @@ impl SessionService {
             warned: false,
         };
         let end = tokio::select! {
+            replaced = key.replaced() => refuse_key(replaced),
             end = reader.run(&mut stream, &ended, self) => end,
             never = workloads.serve() => match never {},
         };
@@ -297,6 +314,7 @@ impl Reader<'_> {
             {
                 Message::NodeObservation { session, observation }
             }
+            Some(Payload::Status(status)) => Message::OperatorStatus { session, status },
             Some(Payload::NodeObservation(_)) => return Ok(()),
             None => {
                 self.warn("a frame of an unknown kind");

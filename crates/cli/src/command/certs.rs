@@ -1,6 +1,7 @@
 //! `bigfleet certs`: a certificate authority and certificates for a first installation.
 
 mod add_cluster;
+mod cluster_keys;
 mod issuer;
 mod keep;
 mod names;

@@ -16,7 +16,7 @@ use bigfleet_net::tls::{Expect, Role, Tls};
 use bigfleet_types::ShardId;
 
 use super::{Failure, Outcome, block_on};
-use crate::config::kind::{Address, FilePath, Line, Listen, ListenOrOff, Optional, Switch};
+use crate::config::kind::{Address, ControlListen, FilePath, Line, ListenOrOff, Optional, Switch};
 use crate::config::{Program, Unsupported, settings};
 use crate::logging::LogFlags;
 use crate::stop::Signals;
@@ -33,7 +33,7 @@ settings! {
         /// ID of this shard. It must not change across restarts
         "id" => id: Line = "shard-0",
         /// Address of the gRPC server for operators, ctl and the dashboard
-        "listen" => listen: Listen = ":7780",
+        "listen" => listen: ControlListen = ":7780",
         /// Address of the HTTP server for metrics and health probes; 0 disables it
         "metrics-addr" => metrics_addr: ListenOrOff = ":8780",
         /// Directory for the fencing epoch and domain assignments. A file named PAUSE in it pauses all actions
@@ -42,6 +42,9 @@ settings! {
         "provider-addr" => provider_addr: UnnamedAddress = "",
         /// Address (host:port) of `bigfleet certs keep --listen`, which renews the certificates of this shard's clusters
         "certificate-issuer-addr" => certificate_issuer_addr: Optional<Address> = "",
+        /// File in which `bigfleet certs keep` records each cluster's newest key for all shards; earlier keys are refused.
+        /// It is reloaded when it changes, and may be missing
+        "cluster-keys-file" => cluster_keys_file: Optional<FilePath> = "",
     }
     include {
         providers: ProviderFlags,
@@ -152,6 +155,7 @@ fn run(flags: &Flags) -> Outcome {
     settings.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
     settings.tls.clone_from(&tls);
     settings.certificate_issuer_addr.clone_from(&flags.certificate_issuer_addr);
+    settings.cluster_keys_file.clone_from(&flags.cluster_keys_file);
     flags.providers.apply(&mut settings, options.id.as_str(), &flags.tls)?;
     options.validate_with(&settings).map_err(|error| Failure::Usage(error.to_string()))?;
     flags.election.validate(&options.id)?;
@@ -168,7 +172,7 @@ fn run(flags: &Flags) -> Outcome {
             return Box::pin(flags.election.run(launch, signals)).await;
         }
         let running = Box::pin(launch.start(0)).await?;
-        transport::warn_of_plaintext(tls.as_ref());
+        transport::warn_of_plaintext(tls.as_ref(), &[("listen", &flags.listen)]);
         running.announce()?;
         Box::pin(launch.serve(running, signals)).await
     })

@@ -1,6 +1,8 @@
 //! Mutual TLS between real processes, with certificates from `bigfleet certs`.
 
 mod fleet;
+mod keys;
+mod loopback;
 mod matrix;
 mod mistakes;
 mod renewal;

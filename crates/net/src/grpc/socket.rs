@@ -42,11 +42,12 @@ impl Socket {
         cut: CancellationToken,
     ) -> Self {
         let cut_wait = Box::pin(cut.clone().cancelled_owned());
-        let tcp = match &transport {
-            Transport::Plain(tcp) => tcp,
-            Transport::Tls(tls) => tls.get_ref().0,
+        let (tcp, chain) = match &transport {
+            Transport::Plain(tcp) => (tcp, None),
+            Transport::Tls(tls) => (tls.get_ref().0, tls.get_ref().1.peer_certificates()),
         };
-        let connection = Connection { remote: tcp.peer_addr().ok(), peer };
+        let certificate = chain.and_then(<[_]>::first).map(|leaf| leaf.as_ref().into());
+        let connection = Connection { remote: tcp.peer_addr().ok(), peer, certificate };
         let closed = cut.clone().drop_guard();
         Self { transport, connection, cut, cut_wait, _closed: closed, _permit: permit }
     }

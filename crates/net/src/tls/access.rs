@@ -111,6 +111,11 @@ impl Access {
         self.require(connection, method, |identity| identity.role == role && identity.id == id, required)
     }
 
+    /// Counts and logs a call that is refused because its cluster has connected with a newer key.
+    pub fn note_replaced_key(&self, connection: Option<&Connection>, method: &'static str) {
+        drop(self.require(connection, method, |_| false, || "the cluster's newest key".to_owned()));
+    }
+
     /// Requires an administrator, or the replica with this name.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! The connection details that a server attaches to each request.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use super::identity::Peer;
 
@@ -11,4 +12,6 @@ pub struct Connection {
     pub remote: Option<SocketAddr>,
     /// The client's identity; `None` on a server without TLS.
     pub peer: Option<Peer>,
+    /// The client's certificate in DER; `None` on a server without TLS.
+    pub certificate: Option<Arc<[u8]>>,
 }

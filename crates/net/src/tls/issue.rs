@@ -1,5 +1,7 @@
 //! A small certificate authority, for a first installation and for tests.
 
+mod provider_bundle;
+
 use std::io::Write as _;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -19,7 +21,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 use super::guard::validity;
 use super::material::crypto;
 use super::renewal::{self, Refusal};
-use super::{Files, Identity, Peer, Role};
+use super::{Files, Identity, Peer, Role, keys};
 
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(10 * 365 * 86_400);
 /// Certificates are backdated by this much, for machines whose clocks are behind.
@@ -85,7 +87,8 @@ impl Authority {
     }
 
     /// Writes `tls.crt`, `tls.key` and `ca.crt` into `dir`, replacing an earlier certificate of the same identity.
-    /// `hosts` are DNS names or IP addresses. Clusters and readers get a certificate that no server can use.
+    /// `hosts` are DNS names or IP addresses. Clusters and readers get a certificate that no server can use. A provider
+    /// gets a `ca.crt` that limits its clients to shards, because not every provider checks their identity.
     ///
     /// # Errors
     /// A host is invalid, `dir` holds another identity's certificate, or a file cannot be written.
@@ -106,13 +109,27 @@ impl Authority {
                 "is the certificate of {other}, not {identity}; choose another id"
             )));
         }
-        let params = leaf_parameters(identity, hosts, until).map_err(at(dir))?;
+        let mut params = leaf_parameters(identity, hosts, until).map_err(at(dir))?;
         let key = KeyPair::generate().map_err(at(&files.key))?;
+        params.serial_number = Some(keys::serial_number(key.der_bytes(), SystemTime::now()).into());
         let certificate = params.signed_by(&key, &self.issuer).map_err(at(&files.cert))?;
-        write_private(&files.ca, &self.bundle)?;
+        let bundle = match identity.role {
+            Role::Provider => provider_bundle::of(&self.bundle, self.issuer.key()).map_err(at(&files.ca))?,
+            _ => self.bundle.clone(),
+        };
+        write_private(&files.ca, &bundle)?;
         write_private(&files.key, &key.serialize_pem())?;
         write_private(&files.cert, &certificate.pem())?;
         Ok(files)
+    }
+
+    /// Whether a `ca.crt` has a certificate with this authority's key, as all do that [`Self::issue`] writes.
+    #[must_use]
+    pub fn is_in(&self, bundle: &str) -> bool {
+        CertificateDer::pem_slice_iter(bundle.as_bytes()).flatten().any(|certificate| {
+            renewal::parse(&certificate)
+                .is_ok_and(|it| it.public_key().subject_public_key.data == self.issuer.key().der_bytes())
+        })
     }
 
     /// Renews a cluster's certificate, given in DER. The result has the same key and lifetime, and begins now. It also

@@ -10,6 +10,7 @@ use bigfleet_proto::v1alpha1::{RenewCertificateRequest, RenewCertificateResponse
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
+use crate::cluster_keys::ClusterKeys;
 use crate::options::{Invalid, Settings};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -18,24 +19,32 @@ const REQUEST_BYTES: usize = 16 << 10;
 
 pub(super) struct Service {
     access: Access,
+    keys: ClusterKeys,
     issuer: Option<ClusterCertificatesClient<Channel>>,
 }
 
-pub(super) fn server(settings: &Settings) -> Result<ClusterCertificatesServer<Service>, Invalid> {
+/// The channel to the issuer, if the shard has one.
+pub(super) fn issuer(settings: &Settings) -> Result<Option<Channel>, Invalid> {
     let connect = |(addr, tls): (&String, &Tls)| {
         // The issuer has the CA, and so every right.
         let issuer = Expect::Identity(Identity { role: Role::Admin, id: String::new() });
         let channel = channel::connect_lazy(addr, &channel::Options::with_tls(Some(tls.expecting(issuer))));
-        channel.map(ClusterCertificatesClient::new).map_err(|_| Invalid {
+        channel.map_err(|_| Invalid {
             flag: "certificate-issuer-addr",
             found: format!("{addr:?}"),
             problem: "write host:port",
         })
     };
-    let tls = settings.tls.as_ref();
-    let issuer = settings.certificate_issuer_addr.as_ref().zip(tls).map(connect).transpose()?;
-    let service = Service { access: Access::new("shard", tls), issuer };
-    Ok(ClusterCertificatesServer::new(service).max_decoding_message_size(REQUEST_BYTES))
+    settings.certificate_issuer_addr.as_ref().zip(settings.tls.as_ref()).map(connect).transpose()
+}
+
+pub(super) fn server(
+    access: Access,
+    keys: ClusterKeys,
+    issuer: Option<Channel>,
+) -> ClusterCertificatesServer<Service> {
+    let service = Service { access, keys, issuer: issuer.map(ClusterCertificatesClient::new) };
+    ClusterCertificatesServer::new(service).max_decoding_message_size(REQUEST_BYTES)
 }
 
 #[tonic::async_trait]
@@ -46,6 +55,12 @@ impl ClusterCertificates for Service {
     ) -> Result<Response<RenewCertificateResponse>, Status> {
         let (_, extensions, request) = request.into_parts();
         self.access.require_own(extensions.get(), "RenewCertificate", Role::Cluster, &request.cluster_id)?;
+        let key = self.keys.presented(extensions.get(), &request.cluster_id);
+        if let Err(replaced) = key.check() {
+            self.access.note_replaced_key(extensions.get(), "RenewCertificate");
+            return Err(Status::failed_precondition(replaced.to_string()));
+        }
+        key.record_if_first().await;
         let mut issuer = self.issuer.clone().ok_or_else(|| {
             Status::failed_precondition(
                 "the shard has no --certificate-issuer-addr; the chart bigfleet-stack sets it if certs.enabled is true",

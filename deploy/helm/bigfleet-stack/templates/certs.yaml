@@ -72,6 +72,7 @@ spec:
             - --days={{ .Values.certs.days }}
             {{- if $issued }}
             - --listen=:7782
+            - --keys-secret={{ $prefix }}-cluster-keys
             {{- end }}
             - --metrics-addr=:8782
             {{- range .Values.certs.extraArgs }}
@@ -114,7 +115,7 @@ rules:
   # They are created by server-side apply, so the names restrict `create` too.
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: {{ concat (list (print $prefix "-ca") $token) (keys $issued) | compact | sortAlpha | toJson }}
+    resourceNames: {{ concat (list (print $prefix "-ca") (print $prefix "-cluster-keys") $token) (keys $issued) | compact | sortAlpha | toJson }}
     verbs: [get, create, patch]
 {{- include "bigfleet.binding" (append (initial $it) "Role") }}
 {{- end }}

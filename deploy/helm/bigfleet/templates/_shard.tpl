@@ -96,6 +96,7 @@ spec:
             {{- end }}
             {{- with $values.certificateIssuerAddr }}
             - {{ print "--certificate-issuer-addr=" . | quote }}
+            - --cluster-keys-file=/etc/bigfleet/tls/cluster-keys.json
             {{- end }}
             {{- include "bigfleet.serverTlsArgs" $it | nindent 12 }}
             {{- range $values.extraArgs }}
@@ -184,8 +185,7 @@ spec:
   {{- end }}
   {{- $_ := set $policy "fleet" (set ($policy.fleet | default dict) "shares" $shares) }}
 {{- end -}}
-format: bigfleet.policy/v1
-{{ toYaml $policy }}
+{{ toYaml (set $policy "format" "bigfleet.policy/v1") }}
 {{- end }}
 
 {{/* The paragraphs of NOTES.txt about the policy and the standby. Takes $. */}}

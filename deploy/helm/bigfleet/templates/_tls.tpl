@@ -32,6 +32,11 @@
     sources:
       - configMap:
           name: {{ include "bigfleet.name" (list (index . 0) "bigfleet-revocations") }}
+      {{- if (index . 2).certificateIssuerAddr }}
+      - secret:
+          name: {{ include "bigfleet.name" (list (index . 0) "bigfleet-cluster-keys") }}
+          optional: true
+      {{- end }}
       {{- if include "bigfleet.perOrdinal" . }}
       {{- range $ordinal := until (int (index . 2).replicas) }}
       - secret:
@@ -45,6 +50,11 @@
       - secret:
           name: {{ $secret }}
       {{- end }}
+{{- end }}
+
+{{/* The Secret with the readonly certificate. bigfleet-stack sets the name, and the default is that of `bigfleet certs`. Takes $. */}}
+{{- define "bigfleet.readonlySecret" -}}
+{{ .ReadonlySecret | default "bigfleet-dashboard-tls" }}
 {{- end }}
 
 {{/* The NetworkPolicy peers in this namespace that may always reach shards and the coordinator, as JSON. Takes $. */}}

@@ -32,7 +32,8 @@ pub(super) fn command() -> Command {
         .after_help(
             "Run it against the cluster that has the chart bigfleet-stack, then install the chart bigfleet-operator in \
              the new cluster with these values. The file holds a private key. The operator then renews its \
-             certificate by itself.",
+             certificate by itself. Run it again to replace a key: once the cluster has connected with the new one, its \
+             earlier keys are refused.",
         )
         .args([
             Arg::new("cluster")
@@ -124,7 +125,6 @@ async fn values(client: kube::Client, matches: &ArgMatches, identity: &Identity)
         "shardAddress": address,
         // The shard's certificate does not name its load balancer.
         "shardID": shard,
-        "podDemand": true,
         "avoidManagedNodes": true,
         "image": image_values(image),
         "tls": {"cert": tls.get("tls.crt"), "key": tls.get("tls.key"), "ca": tls.get("ca.crt")},

@@ -1,4 +1,5 @@
-//! The server of `bigfleet certs keep --listen`, which renews the certificates of added clusters for the shards.
+//! The server of `bigfleet certs keep --listen`, at which shards renew the certificates of added clusters and record
+//! their keys.
 
 use std::time::{Duration, SystemTime};
 
@@ -7,17 +8,26 @@ use bigfleet_net::grpc;
 use bigfleet_net::listen::Listener;
 use bigfleet_net::tls::access::Rule;
 use bigfleet_net::tls::issue::Authority;
+use bigfleet_net::tls::keys::Key;
 use bigfleet_net::tls::{Identity, Role, Tls};
 use bigfleet_proto::v1alpha1::cluster_certificates_server::{ClusterCertificates, ClusterCertificatesServer};
-use bigfleet_proto::v1alpha1::{RenewCertificateRequest, RenewCertificateResponse};
+use bigfleet_proto::v1alpha1::cluster_keys_server::{ClusterKeys, ClusterKeysServer};
+use bigfleet_proto::v1alpha1::{
+    RecordKeysRequest, RecordKeysResponse, RenewCertificateRequest, RenewCertificateResponse,
+};
 use k8s_openapi::api::core::v1::Secret;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Request, Response, Status};
 
+use super::cluster_keys::Record;
 use super::secrets;
+use crate::outcome::one_line;
 
-const ACCESS: &[Rule] = &[("bigfleet.v1alpha1.ClusterCertificates", &["RenewCertificate"], &[Role::Shard])];
+const ACCESS: &[Rule] = &[
+    ("bigfleet.v1alpha1.ClusterCertificates", &["RenewCertificate"], &[Role::Shard]),
+    ("bigfleet.v1alpha1.ClusterKeys", &["RecordKeys"], &[Role::Shard]),
+];
 /// The validity of the server's own certificate, which never leaves this process.
 const OWN_LIFETIME: Duration = Duration::from_hours(30 * 24);
 
@@ -31,13 +41,14 @@ pub(super) struct Issuer {
 
 impl Issuer {
     /// `kept` are the identities whose certificates are in this cluster's Secrets.
-    pub(super) fn start(listener: Listener, ca: &Secret, kept: Vec<Identity>) -> Result<Self> {
+    pub(super) fn start(listener: Listener, ca: &Secret, kept: Vec<Identity>, keys: Record) -> Result<Self> {
         let (authority, files) = (secrets::authority(ca)?, secrets::scratch()?);
         let own = Identity { role: Role::Admin, id: String::new() };
         let tls = Tls::load(authority.issue(files.path(), &own, &[], SystemTime::now() + OWN_LIFETIME)?)?;
         let server = grpc::Server::new(listener)
             .tls_with_rules(Some(&tls), "certs", ACCESS)
-            .add_service(ClusterCertificatesServer::new(Service { authority, kept }));
+            .add_service(ClusterKeysServer::new(keys.clone()))
+            .add_service(ClusterCertificatesServer::new(Service { authority, kept, keys }));
         let serving = AbortOnDropHandle::new(tokio::spawn(async {
             if let Err(error) = Box::pin(server.serve(CancellationToken::new(), Duration::ZERO)).await {
                 tracing::error!(%error, "cannot serve renewals; starting again at the next check");
@@ -63,6 +74,33 @@ impl Issuer {
 struct Service {
     authority: Authority,
     kept: Vec<Identity>,
+    keys: Record,
+}
+
+fn unavailable(error: &anyhow::Error) -> Status {
+    Status::unavailable(one_line(error))
+}
+
+#[tonic::async_trait]
+impl ClusterKeys for Record {
+    async fn record_keys(
+        &self,
+        request: Request<RecordKeysRequest>,
+    ) -> Result<Response<RecordKeysResponse>, Status> {
+        let read = |(cluster, certificate): (String, _)| match Key::of(certificate) {
+            Some(key) => Ok((cluster, key)),
+            None => Err(Status::invalid_argument(format!(
+                "certificates[{cluster:?}] is not an X.509 certificate in DER"
+            ))),
+        };
+        let certificates = request.get_ref().certificates.iter();
+        let connected = certificates
+            .map(|(cluster, der)| (cluster.clone(), &der[..]))
+            .map(read)
+            .collect::<Result<_, _>>()?;
+        self.add(connected).await.map_err(|error| unavailable(&error))?;
+        Ok(Response::new(RecordKeysResponse {}))
+    }
 }
 
 #[tonic::async_trait]
@@ -77,6 +115,12 @@ impl ClusterCertificates for Service {
             return Err(Status::failed_precondition(
                 "the certificate of the shard's own cluster is renewed in its Secret; remove --renew-certificate",
             ));
+        }
+        // The shard that asks may not have read the record yet.
+        let keys = self.keys.read().await.map_err(|error| unavailable(&error))?.unwrap_or_default();
+        if let Some(Err(replaced)) = Key::of(&certificate).map(|key| keys.check(&cluster_id, &key)) {
+            tracing::warn!(cluster = cluster_id, "refused to renew the certificate of a replaced key");
+            return Err(Status::failed_precondition(replaced.to_string()));
         }
         let renewed = self.authority.renew(&cluster_id, &certificate).map_err(|refusal| {
             tracing::warn!(cluster = ?cluster_id, %refusal, "refused to renew a certificate");

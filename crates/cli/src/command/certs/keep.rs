@@ -8,26 +8,24 @@ use anyhow::{Context as _, Result, bail};
 use bigfleet_kubernetes::connect;
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness};
 use bigfleet_net::listen;
-use bigfleet_net::tls::Identity;
+use bigfleet_net::tls::{Identity, Role};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt as _};
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
+use super::cluster_keys::Record;
 use super::issuer::Issuer;
 use super::names::{self, IDENTITY_LABEL};
-use super::secrets::{self, Data, ISSUED_TO, text};
-use crate::command::kubeconfig::api_error;
+use super::secrets::{self, ISSUED_TO, apply, get, manifest, text};
 use crate::config::kind::{Count, FilePath, Line, List, ListenOrOff, Optional, Text};
 use crate::config::{Program, settings};
 use crate::logging::LogFlags;
 use crate::outcome::{Failure, Outcome, block_on, one_line};
 use crate::stop::Signals;
 
-const MANAGER: &str = "bigfleet-certs";
 const RENEW_AFTER: &str = "bigfleet.lucy.sh/renew-after";
 /// The time between two checks, and the limit of one.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -50,6 +48,8 @@ settings! {
         "days" => days: Count<u16, 1> = "365",
         /// Address of the gRPC server at which shards renew the certificates of added clusters; 0 disables it
         "listen" => listen: ListenOrOff = "0",
+        /// Secret in which the newest key of each cluster is recorded, with --listen. Shards mount it as --cluster-keys-file
+        "keys-secret" => keys_secret: Line = "bigfleet-cluster-keys",
         /// Address of the HTTP server for metrics and health probes; 0 disables it
         "metrics-addr" => metrics_addr: ListenOrOff = "0",
     }
@@ -77,8 +77,8 @@ fn wanted(flags: &Flags) -> Result<Vec<(String, Identity)>, Failure> {
     let parse = |item: &String| {
         let wrong = |problem| Failure::Usage(format!("--secrets: {item:?}: {problem}"));
         let (secret, identity) = item.split_once('=').ok_or_else(|| wrong("write SECRET=IDENTITY"))?;
-        if secret.is_empty() || secret == flags.ca_secret {
-            return Err(wrong("name a Secret other than that of the CA"));
+        if secret.is_empty() || secret == flags.ca_secret || secret == flags.keys_secret {
+            return Err(wrong("name a Secret other than --ca-secret and --keys-secret"));
         }
         Ok((secret.to_owned(), names::identity(identity).map_err(wrong)?))
     };
@@ -99,9 +99,10 @@ fn run(flags: &Flags) -> Outcome {
             tokio::spawn(admin::Server::bind(addr, pages).await?.serve(CancellationToken::new()));
         }
         let keep = Box::pin(async {
-            let mut issuer = None;
+            let (mut issuer, keys) = (None, Record::new(api.clone(), flags.keys_secret.clone()));
             loop {
-                let checked = tokio::time::timeout(INTERVAL, check(&api, flags, &wanted, &mut issuer)).await;
+                let checked =
+                    tokio::time::timeout(INTERVAL, check(&api, flags, &wanted, &keys, &mut issuer)).await;
                 if let Err(error) = checked.context("the API server does not answer").flatten() {
                     let error = one_line(&error);
                     tracing::error!(error, "cannot keep the Secrets; trying again");
@@ -125,6 +126,7 @@ async fn check(
     api: &Api<Secret>,
     flags: &Flags,
     wanted: &[(String, Identity)],
+    keys: &Record,
     issuer: &mut Option<Issuer>,
 ) -> Result<()> {
     if !flags.token_secret.is_empty() && get(api, &flags.token_secret).await?.is_none() {
@@ -145,7 +147,7 @@ async fn check(
         }
     };
     // One faulty Secret must not stop the renewal of the others.
-    let mut result = serve_renewals(flags, wanted, &ca, issuer).await;
+    let mut result = serve_renewals(flags, wanted, &ca, keys, issuer).await;
     for (name, identity) in wanted {
         let renew = async {
             let existing = get(api, name).await?;
@@ -168,22 +170,26 @@ async fn serve_renewals(
     flags: &Flags,
     wanted: &[(String, Identity)],
     ca: &Secret,
+    keys: &Record,
     issuer: &mut Option<Issuer>,
 ) -> Result<()> {
+    let admin::Addr::On(addr) = &flags.listen else { return Ok(()) };
     if let Some(stale) = issuer.take_if(|issuer| issuer.is_stale(ca)) {
         stale.stop().await;
     }
-    if let (None, admin::Addr::On(addr)) = (&issuer, &flags.listen) {
+    if issuer.is_none() {
         let kept = wanted.iter().map(|(_, identity)| identity.clone()).collect();
-        *issuer = Some(Issuer::start(listen::bind_addr(addr).await.context("--listen")?, ca, kept)?);
+        *issuer =
+            Some(Issuer::start(listen::bind_addr(addr).await.context("--listen")?, ca, kept, keys.clone())?);
     }
-    Ok(())
+    // Creates the Secret, and shows a missing permission in the readiness.
+    keys.add(Vec::new()).await
 }
 
 /// Whether a Secret needs a new certificate. One that someone else has made is never replaced.
 fn is_due(existing: Option<&Secret>, identity: &Identity, ca: &Secret, now: SystemTime) -> Result<bool> {
     let Some(secret) = existing else { return Ok(true) };
-    let trusts_ca = text(secret, "ca.crt").contains(text(ca, "tls.crt").trim());
+    let trusts_ca = secrets::authority(ca)?.is_in(text(secret, "ca.crt"));
     let Some(issued_to) = secret.annotations().get(ISSUED_TO) else {
         if !trusts_ca {
             let (name, ca) = (secret.name_any(), ca.name_any());
@@ -194,7 +200,11 @@ fn is_due(existing: Option<&Secret>, identity: &Identity, ca: &Secret, now: Syst
         return Ok(false);
     };
     let renew_after = secret.annotations().get(RENEW_AFTER).and_then(|time| time.parse::<Timestamp>().ok());
+    // With the CA's own certificate, a public provider accepts every identity. All others need exactly that one.
+    let has_wrong_bundle =
+        text(secret, "ca.crt").contains(text(ca, "tls.crt").trim()) == (identity.role == Role::Provider);
     Ok(!trusts_ca
+        || has_wrong_bundle
         || *issued_to != identity.to_string()
         || ["tls.crt", "tls.key"].iter().any(|key| text(secret, key).is_empty())
         || renew_after.is_none_or(|time| SystemTime::try_from(time).is_ok_and(|time| time <= now)))
@@ -219,28 +229,6 @@ fn certificate(
     Ok(secret)
 }
 
-fn manifest(name: &str, kind: &str, data: &Data) -> Value {
-    let labels = json!({"app.kubernetes.io/part-of": "bigfleet", "app.kubernetes.io/managed-by": MANAGER});
-    let data =
-        data.iter().map(|(key, text)| (*key, json!(k8s_openapi::ByteString(text.clone().into_bytes()))));
-    json!({
-        "apiVersion": "v1", "kind": "Secret", "type": kind, "metadata": {"name": name, "labels": labels},
-        "data": Value::from_iter(data),
-    })
-}
-
-async fn get(api: &Api<Secret>, name: &str) -> Result<Option<Secret>> {
-    api.get_opt(name).await.map_err(api_error).with_context(|| format!("reading Secret {name}"))
-}
-
-async fn apply(api: &Api<Secret>, secret: Value) -> Result<Secret> {
-    let name = secret["metadata"]["name"].as_str().unwrap_or_default();
-    let written = api.patch(name, &PatchParams::apply(MANAGER).force(), &Patch::Apply(&secret)).await;
-    let written = written.map_err(api_error).with_context(|| format!("writing Secret {name}"))?;
-    tracing::info!(secret = name, "written");
-    Ok(written)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -248,6 +236,18 @@ mod tests {
     fn new_ca() -> Secret {
         serde_json::from_value(manifest("ca", "kubernetes.io/tls", &secrets::new_authority().unwrap()))
             .unwrap()
+    }
+
+    #[test]
+    fn a_provider_that_would_accept_every_identity_gets_a_new_secret() {
+        let (ca, now, provider) = (new_ca(), SystemTime::now(), names::identity("provider/p").unwrap());
+        let mut secret: Secret =
+            serde_json::from_value(certificate("s", &provider, &ca, "ns", 30, now).unwrap()).unwrap();
+        assert!(!is_due(Some(&secret), &provider, &ca, now).unwrap());
+        assert!(is_due(Some(&secret), &provider, &new_ca(), now).unwrap());
+        let whole_ca = k8s_openapi::ByteString(text(&ca, "tls.crt").into());
+        secret.data.as_mut().unwrap().insert("ca.crt".to_owned(), whole_ca);
+        assert!(is_due(Some(&secret), &provider, &ca, now).unwrap());
     }
 
     #[test]

@@ -8,7 +8,13 @@ use bigfleet_net::tls::Identity;
 use bigfleet_net::tls::issue::{Authority, write_private};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
+use kube::Api;
+use kube::api::{Patch, PatchParams};
+use serde_json::{Value, json};
 
+use crate::command::kubeconfig::api_error;
+
+const MANAGER: &str = "bigfleet-certs";
 /// The annotation with the identity of a certificate that `certs keep` has issued.
 pub(super) const ISSUED_TO: &str = "bigfleet.lucy.sh/issued-to";
 
@@ -58,4 +64,26 @@ pub(super) fn issue(
     let files = ca.issue(dir.path(), identity, hosts, until)?;
     let read = std::fs::read_to_string;
     Ok([("tls.crt", read(files.cert)?), ("tls.key", read(files.key)?), ("ca.crt", read(files.ca)?)].into())
+}
+
+/// A Secret for [`apply`].
+pub(super) fn manifest(name: &str, kind: &str, data: &Data) -> Value {
+    let labels = json!({"app.kubernetes.io/part-of": "bigfleet", "app.kubernetes.io/managed-by": MANAGER});
+    let data = data.iter().map(|(key, text)| (*key, json!(ByteString(text.clone().into_bytes()))));
+    json!({
+        "apiVersion": "v1", "kind": "Secret", "type": kind, "metadata": {"name": name, "labels": labels},
+        "data": Value::from_iter(data),
+    })
+}
+
+pub(super) async fn get(api: &Api<Secret>, name: &str) -> Result<Option<Secret>> {
+    api.get_opt(name).await.map_err(api_error).with_context(|| format!("reading Secret {name}"))
+}
+
+pub(super) async fn apply(api: &Api<Secret>, secret: Value) -> Result<Secret> {
+    let name = secret["metadata"]["name"].as_str().unwrap_or_default();
+    let written = api.patch(name, &PatchParams::apply(MANAGER).force(), &Patch::Apply(&secret)).await;
+    let written = written.map_err(api_error).with_context(|| format!("writing Secret {name}"))?;
+    tracing::info!(secret = name, "written");
+    Ok(written)
 }

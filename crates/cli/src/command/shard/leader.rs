@@ -98,13 +98,13 @@ impl election::Election for Leader {
     ) -> Pin<Box<dyn Future<Output = io::Result<()>> + Send + '_>> {
         Box::pin(async move {
             let save = || self.store.save(file, content.as_deref());
-            match save().await {
-                Err(state::Error::TooLarge { .. }) if file != election::COST_SUMMARY => {
-                    self.store.save(election::COST_SUMMARY, None).await.and(save().await)
+            let mut saved = save().await;
+            for other in election::DISPENSABLE.into_iter().take_while(|other| *other != file) {
+                if matches!(saved, Err(state::Error::TooLarge { .. })) {
+                    saved = self.store.save(other, None).await.and(save().await);
                 }
-                result => result,
             }
-            .map_err(io::Error::other)
+            saved.map_err(io::Error::other)
         })
     }
 }

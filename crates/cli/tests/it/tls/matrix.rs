@@ -75,6 +75,8 @@ fn every_method_admits_exactly_its_roles_on_the_leader_and_on_a_follower() {
     let mut methods = Vec::new();
     for service in schema.file.iter().flat_map(|file| &file.service) {
         let servers = match service.name() {
+            // Only `bigfleet certs keep` serves it, which needs a cluster.
+            "ClusterKeys" => Vec::new(),
             "CapacityProvider" => vec![(fleet.provider_addr, &Expect::Host)],
             name if name.starts_with("Shard")
                 || ["WorkloadInspect", "ClusterCertificates"].contains(&name) =>
