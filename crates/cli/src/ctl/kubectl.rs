@@ -35,7 +35,7 @@ pub(super) struct Tunnel {
     pub(super) address: String,
     /// `NAMESPACE/NAME` of the shard's Service.
     pub(super) service: String,
-    /// The client certificate, or why its Secret cannot be listed.
+    /// The client certificate, or why its Secret cannot be read.
     certificate: anyhow::Result<Option<certificate::Loaded>>,
     _child: Child,
 }
@@ -50,8 +50,8 @@ impl Tunnel {
     pub(super) fn explain_failure(&self) {
         if let Err(problem) = &self.certificate {
             notice(&format!(
-                "no client certificate was used: {problem:#}. If the shard requires TLS, ask for the right to list \
-                 that Secret, or give --tls-cert, --tls-key and --tls-ca"
+                "no client certificate was used: {problem:#}. If the shard requires TLS, ask to be bound to the Role \
+                 bigfleet-viewer in its namespace, or give --tls-cert, --tls-key and --tls-ca"
             ));
         }
     }
@@ -84,7 +84,7 @@ impl Kubectl {
         };
         let name = service.metadata.path();
         let (child, address) = self.forward(&service).await.with_context(|| {
-            format!("forwarding a port to Service {name}, which needs a running shard and the right to create pods/portforward")
+            format!("forwarding a port to Service {name}, which needs a running shard and the right to create pods/portforward, which the Role bigfleet-viewer has")
         })?;
         Ok(Tunnel { address, service: name, certificate, _child: child })
     }

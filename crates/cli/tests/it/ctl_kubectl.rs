@@ -155,4 +155,16 @@ fn the_plugin_takes_its_certificate_from_the_secret() {
     assert_has(&cluster.run(0, &["status"]), &["shard-0"]);
     secret("shard-0/tls.key");
     assert_has(&cluster.run(1, &["status"]), &["(tls.key of Secret fleet/reader)", "does not belong"]);
+
+    // A viewer may get the Secret that the Service names, and list none.
+    secret("readonly/tls.key");
+    let listed: Value = serde_json::from_str(&cluster.read("secrets.json")).unwrap();
+    std::fs::remove_file(cluster.path().join("secrets.json")).unwrap();
+    let mut naming = service("shard", "0", "10.0.0.1");
+    naming["metadata"]["annotations"] = json!({"bigfleet.lucy.sh/readonly-secret": "reader"});
+    cluster.list("services", &[naming]);
+    assert_has(&cluster.run(1, &["status"]), &["reading Secret fleet/reader", "Role bigfleet-viewer"]);
+    std::fs::create_dir(cluster.path().join("secret")).unwrap();
+    std::fs::write(cluster.path().join("secret/reader.json"), listed["items"][0].to_string()).unwrap();
+    assert_has(&cluster.run(0, &["status"]), &["shard-0"]);
 }

@@ -71,6 +71,7 @@ from its own, and renders their templates with those.
 {{- end }}
 
 {{- $dashboard := $parts.dashboard.Values }}
+{{- $_ := set $parts.bigfleet "ReadonlySecret" $dashboard.tls.secretName }}
 {{- if not (or $dashboard.coordinatorAddr $dashboard.shardAddrs) }}
   {{- if $hub.coordinator.enabled }}
     {{- $_ := set $dashboard "coordinatorAddr" (printf "%s-coordinator.%s.svc:%v" $prefix $namespace $hub.coordinator.service.grpcPort) }}

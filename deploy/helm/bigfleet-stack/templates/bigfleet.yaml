@@ -1,1 +1,1 @@
-{{- include "bigfleet.stack.render" (list $ "bigfleet" (list "checks" "coordinator" "extras" "fakecloud" "monitoring" "serviceaccount" "shard" "shard-services" "tls")) }}
+{{- include "bigfleet.stack.render" (list $ "bigfleet" (list "checks" "coordinator" "extras" "fakecloud" "monitoring" "serviceaccount" "shard" "shard-services" "tls" "viewer")) }}

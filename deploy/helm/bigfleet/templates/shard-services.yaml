@@ -21,11 +21,16 @@ spec:
 {{- $_ := set $pods (print "bigfleet-shard-" .) (print "bigfleet-shard-" .) }}
 {{- end }}
 {{- range $name, $pod := $pods }}
+{{- $annotations := ternary ($service.annotations | default dict | deepCopy) dict (eq $name $pod) }}
+{{- if $.Values.tls.enabled }}
+{{- /* With the name, `kubectl bigfleet` needs no right to list Secrets. */}}
+{{- $_ := set $annotations "bigfleet.lucy.sh/readonly-secret" (include "bigfleet.readonlySecret" $) }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "bigfleet.metadataWith" (list $ $name (ternary (pick $service "annotations") dict (eq $name $pod))) | nindent 2 }}
+  {{- include "bigfleet.metadataWith" (list $ $name (dict "annotations" $annotations)) | nindent 2 }}
 spec:
   type: {{ ternary $service.type "ClusterIP" (eq $name $pod) }}
   {{- if $paired }}

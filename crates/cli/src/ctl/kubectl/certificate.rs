@@ -16,6 +16,8 @@ use super::service::{Metadata, Service};
 use crate::ctl::output::show_as;
 
 const LABEL: &str = "bigfleet.lucy.sh/identity=readonly";
+/// The annotation of the shard's Service that names the Secret.
+const NAMED_BY: &str = "bigfleet.lucy.sh/readonly-secret";
 
 #[derive(Deserialize)]
 pub(super) struct Secret {
@@ -34,8 +36,26 @@ pub(super) struct Loaded {
 pub(super) async fn find(kubectl: &Kubectl, service: &Service) -> anyhow::Result<Option<Secret>> {
     let namespace = &service.metadata.namespace;
     let flags = [format!("--namespace={namespace}"), format!("--selector={LABEL}")];
-    let secrets = kubectl.list::<Secret>("secrets", &[&flags[0], &flags[1]]).await;
-    let secrets = secrets.with_context(|| format!("looking for the Secret {LABEL} in {namespace}"))?;
+    // By name first, because the right to list Secrets also gives the CA's key.
+    let named = match service.metadata.annotations.get(NAMED_BY) {
+        Some(name) => {
+            let printed = kubectl.run(&["get", &format!("secret/{name}"), "--output=json", &flags[0]]).await;
+            // The parser's own error could quote a private key.
+            let parse =
+                |json: Vec<u8>| serde_json::from_slice(&json).ok().context("kubectl printed no Secret");
+            printed.and_then(parse).map(Some).with_context(|| format!("reading Secret {namespace}/{name}"))
+        }
+        None => Ok(None),
+    };
+    if let Ok(Some(_)) = named {
+        return named;
+    }
+    let secrets = match kubectl.list::<Secret>("secrets", &[&flags[0], &flags[1]]).await {
+        Ok(secrets) => secrets,
+        Err(error) => {
+            return named.and(Err(error.context(format!("looking for the Secret {LABEL} in {namespace}"))));
+        }
+    };
     Ok(secrets.into_iter().min_by_key(|secret| secret.metadata.release() != service.metadata.release()))
 }
 

@@ -17,6 +17,7 @@ pub(super) struct Metadata {
     pub(super) namespace: String,
     pub(super) name: String,
     labels: BTreeMap<String, String>,
+    pub(super) annotations: BTreeMap<String, String>,
 }
 
 impl Metadata {
@@ -102,7 +103,9 @@ async fn list(kubectl: &Kubectl, namespace: &str, filter: &str) -> anyhow::Resul
             return Ok(found);
         }
     }
-    bail!("{refusal}; name it with --shard-service NAMESPACE/NAME")
+    bail!(
+        "{refusal}; name it with --shard-service NAMESPACE/NAME, or ask to be bound to the Role bigfleet-viewer in its namespace"
+    )
 }
 
 /// The chart has a headless Service for all shards, and more than one Service for the first.

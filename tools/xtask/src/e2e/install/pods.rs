@@ -226,7 +226,10 @@ impl Pods {
         for kind in ["configMap", "secret"] {
             let Some(reference) = source.get(kind) else { continue };
             let object_name = reference["secretName"].as_str().unwrap_or_else(|| text(&reference["name"]));
-            let object = self.kubectl.get(&[kind, object_name, "-n", NAMESPACE])?;
+            let object = match self.kubectl.get(&[kind, object_name, "-n", NAMESPACE]) {
+                Err(_) if reference["optional"] == true => continue,
+                object => object?,
+            };
             for (key, value) in object["data"].as_object().into_iter().flatten() {
                 let bytes = match kind {
                     "secret" => base64::engine::general_purpose::STANDARD.decode(text(value))?,
