@@ -62,6 +62,22 @@ fn the_shipped_templates_give_a_kubelet_only_valid_labels_that_it_may_set() {
 }
 
 #[test]
+fn the_k3s_template_leaves_no_token_on_the_host_whether_or_not_the_agent_starts() {
+    for (timeout, status) in [("true", 0), ("false", 79)] {
+        let host = tempfile::tempdir().unwrap();
+        let script = render(&shipped("k3s"), "m-1").unwrap().replace("/etc/rancher/", "./");
+        let programs = format!(
+            "k3s() {{ :; }}; systemctl() {{ :; }}; journalctl() {{ :; }}; timeout() {{ {timeout}; }}"
+        );
+        let ran =
+            Command::new("sh").args(["-c", &format!("{programs}\n{script}")]).current_dir(&host).output();
+        assert_eq!(ran.unwrap().status.code(), Some(status));
+        let left = std::fs::read_to_string(host.path().join("k3s/config.yaml.d/bigfleet.yaml")).unwrap();
+        assert!(left.contains("15ad::000000.0000000000000000\"\n") && !left.contains("abcdef"), "{left}");
+    }
+}
+
+#[test]
 fn a_peers_text_with_special_characters_is_printed_only_when_quoted() {
     for source in [
         "{{ .MachineID }}",
