@@ -15,7 +15,7 @@ mod victim_group;
 mod victim_queue;
 mod victims;
 
-pub(crate) use self::importance::{effective_importance, has_pods, is_spared};
+pub(crate) use self::importance::{effective_importance, has_pods, is_exempt};
 pub(crate) use self::rank::Candidate;
 pub use self::rank::VictimRank;
 pub(crate) use self::replay::{Replay, may_count_on, score_of};

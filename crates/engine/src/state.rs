@@ -13,6 +13,6 @@ pub(crate) use self::bounds::Deficit;
 pub(crate) use self::change_set::{ChangeSet, Trigger};
 pub(crate) use self::claims::{Claim, Claims, Unclaimed};
 pub(crate) use self::cluster::{ClusterState, PlannedRow};
-pub(crate) use self::preemption_set::PreemptionSet;
+pub(crate) use self::preemption_set::{PreemptionSet, Protected};
 pub(crate) use self::request::{AcquisitionRequest, Shortage};
 pub(crate) use standing::StandingPlans;

@@ -24,6 +24,7 @@ mod nodes;
 mod overhead;
 pub mod phase;
 mod placement;
+mod preemption;
 mod reclaim;
 mod retry;
 mod reversal;

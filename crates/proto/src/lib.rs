@@ -6,12 +6,14 @@
 //! * [`FILE_DESCRIPTOR_SET`]: the encoded schema.
 //! * [`frames`]: operator frames with undecoded roll-ups, for shards.
 //! * [`names`]: the limits and the pod hash of the workload report.
+//! * [`protection`]: the conversion of protections.
 //! * [`validate`]: validation, and conversion between wire and domain types.
 //! * [`schema`]: the check that schema changes are backward compatible.
 
 pub mod frames;
 pub mod names;
 mod note_kind;
+pub mod protection;
 pub mod schema;
 pub mod validate;
 

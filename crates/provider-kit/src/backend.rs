@@ -154,6 +154,12 @@ pub trait Backend: Send + Sync + 'static {
         false
     }
 
+    /// Whether [`Backend::drain`] or [`Backend::configure`] erases every disk of a host, as by reimaging it. If not, a
+    /// used host reaches only the clusters that trust its last one. Default false.
+    fn wipes_disks(&self) -> bool {
+        false
+    }
+
     /// Whether shards may release Failed machines, which drains them and deletes their hosts. If not, only the
     /// provider's owner can. Default true.
     fn releases_failed(&self) -> bool {

@@ -157,6 +157,10 @@ impl Backend for BareMetal {
         self.run("release", Inventory::release, operation, None).await
     }
 
+    fn wipes_disks(&self) -> bool {
+        self.known().wipes_disks
+    }
+
     fn can_delete(&self, _machine: &pb::Machine) -> bool {
         self.known().power_off().is_some()
     }

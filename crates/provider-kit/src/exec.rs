@@ -55,6 +55,7 @@ struct Capabilities {
     can_delete: bool,
     confirms_ready: bool,
     resumes: bool,
+    wipes_disks: bool,
 }
 
 /// A back end that delegates every operation to an external program.
@@ -198,9 +199,9 @@ impl Backend for Exec {
     async fn describe(&self) -> Result<Vec<Instance>, Error> {
         let environment = vec![("BIGFLEET_OPERATION", Task::Describe.name().to_owned())];
         let described: Described = self.ask(&self.empty(), environment).await?;
-        let Described { machines, can_delete, confirms_ready, resumes } = described;
+        let Described { machines, can_delete, confirms_ready, resumes, wipes_disks } = described;
         *self.capabilities.lock().unwrap_or_else(PoisonError::into_inner) =
-            Capabilities { can_delete, confirms_ready, resumes };
+            Capabilities { can_delete, confirms_ready, resumes, wipes_disks };
         Ok(machines.into_iter().map(|machine| machine.instance(self.label())).collect())
     }
 
@@ -223,6 +224,10 @@ impl Backend for Exec {
 
     async fn drain(&self, operation: Operation<'_>) -> Result<(), Error> {
         self.run_drain(operation, false).await
+    }
+
+    fn wipes_disks(&self) -> bool {
+        self.capabilities().wipes_disks
     }
 
     fn can_delete(&self, _machine: &pb::Machine) -> bool {

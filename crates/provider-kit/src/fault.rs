@@ -89,6 +89,10 @@ impl Backend for Fault {
         if operation.machine.cluster == "fault-drain-error" { Err(on_purpose(&operation)) } else { Ok(()) }
     }
 
+    fn wipes_disks(&self) -> bool {
+        self.sound.wipes_disks()
+    }
+
     fn can_delete(&self, machine: &pb::Machine) -> bool {
         self.sound.can_delete(machine)
     }

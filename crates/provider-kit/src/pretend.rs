@@ -50,6 +50,11 @@ impl Backend for Pretend {
         Ok(())
     }
 
+    /// Simulated hosts have no disks.
+    fn wipes_disks(&self) -> bool {
+        true
+    }
+
     fn can_delete(&self, _machine: &pb::Machine) -> bool {
         self.can_delete
     }

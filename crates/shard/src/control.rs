@@ -22,6 +22,7 @@ mod machines;
 mod outputs;
 mod policy;
 mod state;
+mod used_hosts;
 
 pub use clusters::ReleaseError;
 pub use driver::Control;

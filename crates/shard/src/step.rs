@@ -185,7 +185,11 @@ impl<P: StepProvider> Stepper<P> {
 
     fn answer(&mut self, output: Output) -> Option<Input> {
         match output {
-            Output::List { call, known } => Some(Input::listed(call, known, self.provider.list())),
+            Output::List { call, mut known } => {
+                // Simulated hosts have no disks.
+                known.set_wipes_disks(true);
+                Some(Input::listed(call, known, self.provider.list()))
+            }
             Output::Get { call, machine } => Some(Input::Got { call, result: self.provider.get(&machine) }),
             Output::Mutate { call, machine, mutation } => {
                 Some(Input::Acked { call, result: self.provider.mutate(&machine, &mutation) })

@@ -26,6 +26,12 @@ pub enum CapacityType {
 }
 
 impl CapacityType {
+    /// Whether a host that is deleted and created again has a new disk. Owned hardware is only switched off.
+    #[must_use]
+    pub fn loses_disk_on_delete(self) -> bool {
+        self != Self::BareMetal
+    }
+
     /// Converts a wire number. Returns `None` for unknown numbers.
     #[must_use]
     pub fn from_number(number: i32) -> Option<Self> {
@@ -199,6 +205,8 @@ pub struct Machine {
     pub host: Option<Host>,
     /// The cluster that it belongs to.
     pub cluster: Option<ClusterId>,
+    /// The cluster whose data may be on the disk of an unbound machine, if its provider records that.
+    pub last_cluster: Option<ClusterId>,
     /// The instance type; empty if unspecified.
     pub instance_type: Arc<str>,
     /// The zone; empty if unspecified.
@@ -223,7 +231,7 @@ pub struct Machine {
 
 impl Machine {
     /// Whether both machines have the same instance type, zone, capacity type, price, interruption
-    /// probability, resources and labels. Id, state, host, cluster, attribution and last error may differ.
+    /// probability, resources and labels. Id, state, host, clusters, attribution and last error may differ.
     #[must_use]
     pub fn is_same_kind(&self, other: &Self) -> bool {
         let Self {
@@ -239,6 +247,7 @@ impl Machine {
             state: _,
             host: _,
             cluster: _,
+            last_cluster: _,
             last_error: _,
             attribution: _,
         } = self;
@@ -256,6 +265,7 @@ impl Machine {
             state,
             host: None,
             cluster: None,
+            last_cluster: None,
             instance_type: "".into(),
             zone: "".into(),
             capacity_type: CapacityType::Unspecified,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{MachineId, NanoDollars, PenaltyBucket, Requirement, Resources, pool};
+use crate::{MachineId, NanoDollars, PenaltyBucket, Protections, Requirement, Resources, pool};
 
 /// The maximum number of units in one row.
 pub const MAX_UNITS: usize = 64;
@@ -125,6 +125,8 @@ pub struct NodeUsage {
     pub reclamation: PenaltyBucket,
     /// Whether the operator has applied the waiting time of the node's pool, so that the shard adds none.
     pub has_waited: bool,
+    /// What protects the node from preemption.
+    pub protections: Protections,
 }
 
 impl NodeUsage {
@@ -137,6 +139,7 @@ impl NodeUsage {
             interruption: PenaltyBucket::ZERO,
             reclamation: PenaltyBucket::ZERO,
             has_waited: false,
+            protections: Protections::NONE,
         }
     }
 }

@@ -47,6 +47,12 @@ pub mod keys {
     /// A number from 1 to 255 on the shard's copy of a slot that is like others whose Creates have failed. The engine
     /// takes such a slot only when none with a lower number, or without the label, holds the pods. No node has it.
     pub const AVOIDED: &str = "bigfleet.lucy.sh/avoided";
+    /// `true` on the shard's copy of a bound machine whose host can be neither wiped nor replaced. The engine preempts it
+    /// only for a cluster of the same trust group. No node has it.
+    pub const KEEPS_DISK: &str = "bigfleet.lucy.sh/keeps-disk";
+    /// On the shard's copy of such a machine once it leaves a cluster: that cluster. The engine gives it only to a cluster
+    /// of the same trust group. No node has it.
+    pub const USED_BY: &str = "bigfleet.lucy.sh/used-by";
     /// The name of the node's CapacityPool.
     pub const POOL: &str = "bigfleet.lucy.sh/pool";
     /// Karpenter's name for [`POOL`].

@@ -156,6 +156,7 @@ pub(crate) struct Provider {
     /// Whether it notices lost hosts and releases Failed machines, as the provider kit does.
     pub(crate) has_extensions: bool,
     pub(crate) can_delete: bool,
+    pub(crate) wipes_disks: bool,
     pub(crate) lies: lies::Lies,
     pub(crate) launches: launches::Launches,
     boot_time: Duration,
@@ -207,6 +208,7 @@ impl Provider {
             has_machine_labels: false,
             has_extensions: true,
             can_delete: true,
+            wipes_disks: true,
             lies: lies::Lies::default(),
             launches: launches::Launches::default(),
             boot_time,

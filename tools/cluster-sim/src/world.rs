@@ -252,6 +252,11 @@ impl World {
         self.provider.can_delete = false;
     }
 
+    /// Makes the provider leave a host's disk as it is when the host leaves its cluster.
+    pub fn keep_disks(&mut self) {
+        self.provider.wipes_disks = false;
+    }
+
     /// Sets `--configure-delay` for the shard's next start.
     pub fn delay_configures(&mut self, delay: Duration) {
         self.shard_settings.configure_delay = delay;

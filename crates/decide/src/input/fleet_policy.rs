@@ -10,7 +10,9 @@ use bigfleet_engine::fleet_policy::{
     Bounds, ClusterAccess, ClusterRules, FleetPolicy, Measure, PreemptionRate, ProviderAccess,
 };
 use bigfleet_input::{Node, Object, Refused, shown};
-use bigfleet_types::{CapacityType, ClusterId, NanoDollars, ResourceName, Rounding, duration, provider};
+use bigfleet_types::{
+    CapacityType, ClusterId, NanoDollars, Protection, Protections, ResourceName, Rounding, duration, provider,
+};
 
 use super::of_format;
 use super::values::{amount, price};
@@ -135,6 +137,7 @@ fn rules(node: Node<'_>, mut rules: ClusterRules) -> Result<ClusterRules, Refuse
     rules.capacity_types = object.take("capacityTypes", capacity_types).or(rules.capacity_types);
     rules.node_cost = object.take("nodeCost", price).unwrap_or(rules.node_cost);
     rules.surge = object.take("surge", Node::boolean).unwrap_or(rules.surge);
+    rules.trust_group = object.take("trustGroup", trust_group).or(rules.trust_group);
     object.finish()?;
     for (measure, floor) in &rules.floor {
         if let Some(limit) = rules.limits.get(measure).filter(|limit| *limit < floor) {
@@ -179,6 +182,7 @@ fn preemption(node: Node<'_>, rules: &mut ClusterRules) -> Result<(), Refused> {
     let machines = object.take("machines", count).or(inherited.map(|rate| rate.machines));
     let per = object.take("per", period).or(inherited.map(|rate| rate.per).filter(|per| !per.is_zero()));
     rules.spare_pinned = object.take("sparePinned", Node::boolean).unwrap_or(rules.spare_pinned);
+    rules.ignored_protections = object.take("ignore", protections).unwrap_or(rules.ignored_protections);
     object.finish()?;
     rules.preemption_rate = match (machines, per) {
         (None, None) => None,
@@ -190,6 +194,26 @@ fn preemption(node: Node<'_>, rules: &mut ClusterRules) -> Result<(), Refused> {
         }
     };
     Ok(())
+}
+
+fn protections(node: Node<'_>) -> Result<Protections, Refused> {
+    let kinds = node.each(|_, node| {
+        let (text, known) = (node.text()?, Protection::ALL.map(Protection::name).join(", "));
+        let unknown = || Refused::here(format_args!("{} is unknown; use one of: {known}", shown(&text)));
+        Protection::ALL.into_iter().find(|kind| kind.name() == text).ok_or_else(unknown)
+    })?;
+    Ok(kinds.into_iter().collect())
+}
+
+fn trust_group(node: Node<'_>) -> Result<Arc<str>, Refused> {
+    let name = node.text()?;
+    // `trustGroup: none` for two clusters would make them trust each other.
+    if ["", "none", "false", "no", "off"].contains(&name.trim().to_ascii_lowercase().as_str()) {
+        let reason =
+            "is not the name of a group; to keep a cluster apart, give it a group of its own, such as its id";
+        return Err(Refused::here(format_args!("{} {reason}", shown(&name))));
+    }
+    Ok(name.into())
 }
 
 fn period(node: Node<'_>) -> Result<Duration, Refused> {

@@ -194,11 +194,15 @@ fn usage(node: Node<'_>, machines: &mut Ids) -> Result<(MachineId, NodeUsage), R
     let priority = object.take("priority", Node::int32).unwrap_or_default();
     let interruption = object.take("interruptionPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
     let reclamation = object.take("reclamationPenaltyBucket", bucket).unwrap_or(PenaltyBucket::ZERO);
+    let protection =
+        |_, node: Node<'_>| enum_number(node, wire::Protection::from_str_name, wire::Protection::as_str_name);
+    let protections = object.take("protections", |node| node.each(protection)).unwrap_or_default();
     object.finish()?;
     let id = id.ok_or_else(|| Refused::at("machineId", "must not be empty"))?;
     let mut usage = NodeUsage::new(node_use.ok_or_else(|| Refused::at("use", "must be specified"))?);
     (usage.priority, usage.interruption, usage.reclamation) = (priority, interruption, reclamation);
     usage.has_waited = has_waited;
+    usage.protections = bigfleet_proto::protection::of_node(&protections);
     Ok((MachineId::trusted(id), usage))
 }
 

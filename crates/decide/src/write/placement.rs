@@ -99,6 +99,8 @@ struct UsageView<'a> {
     reclamation_penalty_bucket: &'static str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     has_waited: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    protections: Vec<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -118,6 +120,11 @@ pub(super) fn report(report: &NodeReport) -> ReportView<'_> {
         interruption_penalty_bucket: bucket(usage.interruption),
         reclamation_penalty_bucket: bucket(usage.reclamation),
         has_waited: usage.has_waited,
+        protections: usage
+            .protections
+            .iter()
+            .map(|kind| bigfleet_proto::v1alpha1::Protection::from(kind).as_str_name())
+            .collect(),
     });
     let types = report.types.iter().map(|(instance_type, known)| TypeView {
         instance_type,

@@ -265,6 +265,7 @@ impl Engine {
             self.rebuild(false);
         }
         self.rebuilt_early = false;
+        self.enforce_trust();
         // Nothing was applied, so only the passing of time can change the result.
         if self.fleet.changes.none && !self.awaits_refill {
             self.stats = DecisionStats::default();
@@ -299,7 +300,7 @@ impl Engine {
         ended(Phase::Phase2);
 
         let actions = actions::of(&pass, &allocation.outcomes, &incremental.taken);
-        self.restraints = restraints::of(&pass, &packer, &allocation.outcomes);
+        self.restraints = restraints::of(&pass, &packer, &allocation.outcomes, &incremental.taken);
         self.replacement_limits = restraints::of_replacements(&pass);
         self.awaits_refill = pass.budgets.awaits_refill;
         let packed = packer.results(&pass);

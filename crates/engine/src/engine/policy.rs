@@ -26,9 +26,18 @@ impl Engine {
         self.policy_changed();
     }
 
+    /// Without a policy no cluster trusts another, and only the accounts of a policy can keep a disk from a row.
+    pub(super) fn enforce_trust(&mut self) {
+        if self.policy_input.is_none() && self.symbols.disks_restrict() {
+            self.set_fleet_policy(None);
+        }
+    }
+
     fn policy_changed(&mut self) {
-        self.policy_input
-            .take_if(|input| input.policy().is_none() && *input.access == ProviderAccess::default());
+        let is_needed = self.symbols.disks_restrict();
+        self.policy_input.take_if(|input| {
+            !is_needed && input.policy().is_none() && *input.access == ProviderAccess::default()
+        });
         (self.fleet.changes.none, self.fleet.changes.policy) = (false, true);
     }
 

@@ -52,8 +52,8 @@ impl Engine {
     }
 
     /// How harmful it would be to preempt a bound machine for demand elsewhere that has this priority and
-    /// interruption penalty. `None` if the machine is at least as important, or serves a gang. Eligibility is
-    /// not considered.
+    /// interruption penalty. `None` if the machine is at least as important, is protected, or serves a gang.
+    /// Eligibility is not considered.
     #[must_use]
     pub fn victim_rank(&self, machine: &MachineId, preemptor: (i32, PenaltyBucket)) -> Option<VictimRank> {
         let (candidate, _) = self.candidate(machine)?;
@@ -62,7 +62,7 @@ impl Engine {
     }
 
     /// Like [`Self::victim_rank`], but by the rule of this engine's own preemptions: any lower priority gives way, unless
-    /// the fleet policy spares it. Penalties only order the victims, and the machines of gangs go last.
+    /// it is protected. Penalties only order the victims, and the machines of gangs go last.
     #[must_use]
     pub fn victim_rank_by_priority(&self, machine: &MachineId, priority: i32) -> Option<VictimRank> {
         let (candidate, cluster) = self.candidate(machine)?;

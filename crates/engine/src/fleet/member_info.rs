@@ -1,8 +1,8 @@
 //! The properties of a cluster's machine that credit and preemption read. Very many machines share each
 //! combination, so they are interned and stay in the CPU cache.
 
-use bigfleet_types::StampedPenalty;
 use bigfleet_types::placement::{NodeUsage, NodeUse};
+use bigfleet_types::{Protections, StampedPenalty};
 
 use crate::base::hash::KeyedMap;
 use crate::base::index::{CapacityIx, ClassIx, MemberInfoIx};
@@ -22,6 +22,8 @@ pub(crate) struct MemberInfo {
     pub(crate) preemptible: Option<Importance>,
     /// `None` if its cluster does not report it.
     pub(crate) node_use: Option<NodeUse>,
+    /// As its cluster reports them.
+    pub(crate) protections: Protections,
 }
 
 impl MemberInfo {
@@ -92,6 +94,7 @@ impl MemberInfoTable {
                 .filter(|binding| binding.preemptible && node_use != Some(NodeUse::Failed))
                 .map(|binding| Importance::of(binding, usage)),
             node_use,
+            protections: binding.and(usage).map_or(Protections::NONE, |usage| usage.protections),
         };
         *self.numbers.entry(info).or_insert_with(|| {
             self.all.push(info);

@@ -1,7 +1,9 @@
-//! Why a fleet policy leaves a Need unmet.
+//! The rules that can leave a Need unmet although the fleet has machines for it.
 
 use std::fmt;
 use std::sync::Arc;
+
+use bigfleet_types::{ClusterId, Protection, Protections};
 
 use crate::model::measure::Measure;
 
@@ -39,6 +41,15 @@ pub enum Restraint {
     Provider(Arc<str>),
     /// The machines of a provider are unknown, and would have to be counted.
     Uncounted,
+    /// Machines of a lower priority are protected from preemption.
+    Protected {
+        /// One cluster that has such machines.
+        cluster: ClusterId,
+        /// The fewest protections that its policy would have to ignore.
+        protections: Protections,
+    },
+    /// The matching hosts have the disks of a cluster outside the Need's trust group.
+    UsedDisks,
     /// A limit of the Need's CapacityPool.
     PoolLimit {
         /// The pool's name.
@@ -65,6 +76,8 @@ impl Restraint {
             Self::PriorityCeiling(_) => "PRIORITY_CEILING",
             Self::Provider(_) => "PROVIDER",
             Self::Uncounted => "UNCOUNTED",
+            Self::Protected { .. } => "PROTECTED",
+            Self::UsedDisks => "USED_DISKS",
             Self::PoolLimit { .. } => "POOL_LIMIT",
         }
     }
@@ -72,13 +85,30 @@ impl Restraint {
 
 impl fmt::Display for Restraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !matches!(self, Self::Provider(_) | Self::Uncounted | Self::PoolLimit { .. }) {
+        if !matches!(
+            self,
+            Self::Provider(_)
+                | Self::Uncounted
+                | Self::PoolLimit { .. }
+                | Self::Protected { .. }
+                | Self::UsedDisks
+        ) {
             f.write_str("the fleet policy ")?;
         }
         match self {
             Self::Provider(name) => {
                 write!(f, "provider {name} has matching machines, but this cluster does not use it")
             }
+            Self::Protected { protections, .. } => write!(
+                f,
+                "another cluster's machines of a lower priority are protected by {protections}; \
+                 `preemption: {{ignore: [{}]}}` for that cluster in the fleet policy would allow their preemption",
+                Vec::from_iter(protections.iter().map(Protection::name)).join(", ")
+            ),
+            Self::UsedDisks => f.write_str(
+                "the matching hosts have another cluster's data on their disks, and can be neither wiped nor replaced; \
+                 the same `trustGroup` for both clusters in the fleet policy would allow their reuse",
+            ),
             Self::Uncounted => {
                 f.write_str("nothing is acquired until the machines of all providers are counted")
             }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{CapacityType, ClusterId, NanoDollars, ResourceName, UnixNanos};
+use bigfleet_types::{CapacityType, ClusterId, NanoDollars, Protections, ResourceName, UnixNanos};
 
 use crate::model::commitments::Commitment;
 use crate::model::measure::Measure;
@@ -45,7 +45,7 @@ impl PreemptionRate {
     }
 }
 
-/// The rules of one cluster. The default restricts nothing.
+/// The rules of one cluster. The default has the effect of no policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClusterRules {
@@ -59,6 +59,10 @@ pub struct ClusterRules {
     pub preemption_rate: Option<PreemptionRate>,
     /// Its machines with pinned pods are never preempted.
     pub spare_pinned: bool,
+    /// The protections of its nodes that preemption ignores.
+    pub ignored_protections: Protections,
+    /// Clusters with the same group may get each other's hosts with their disks.
+    pub trust_group: Option<Arc<str>>,
     /// It acquires only machines of these types.
     pub capacity_types: Option<Vec<CapacityType>>,
     /// A replacement may pass a limit by one machine, unless a limit holds back a pod.
@@ -69,9 +73,18 @@ pub struct ClusterRules {
 
 impl Default for ClusterRules {
     fn default() -> Self {
-        let (limits, floor, max_priority, preemption_rate, spare_pinned, capacity_types) = Default::default();
-        let (surge, node_cost) = (true, NanoDollars::ZERO);
-        Self { limits, floor, max_priority, preemption_rate, spare_pinned, capacity_types, surge, node_cost }
+        Self {
+            limits: Bounds::new(),
+            floor: Bounds::new(),
+            max_priority: None,
+            preemption_rate: None,
+            spare_pinned: false,
+            ignored_protections: Protections::NONE,
+            trust_group: None,
+            capacity_types: None,
+            surge: true,
+            node_cost: NanoDollars::ZERO,
+        }
     }
 }
 
@@ -89,7 +102,7 @@ impl ClusterRules {
     }
 }
 
-/// The policy of one shard. The default restricts nothing.
+/// The policy of one shard. The default has the effect of none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FleetPolicy {
@@ -108,6 +121,20 @@ impl FleetPolicy {
     #[must_use]
     pub fn rules(&self, cluster: &ClusterId) -> &Arc<ClusterRules> {
         self.clusters.get(cluster).unwrap_or(&self.defaults)
+    }
+
+    /// Whether a disk that one of two clusters has used may reach the other.
+    #[must_use]
+    pub fn trusts(&self, one: &str, other: &str) -> bool {
+        let group = |cluster: &str| &self.clusters.get(cluster).unwrap_or(&self.defaults).trust_group;
+        one == other || (group(one).is_some() && group(one) == group(other))
+    }
+
+    /// Whether all clusters, known or not, are in one trust group.
+    #[must_use]
+    pub fn trusts_all(&self) -> bool {
+        let group = &self.defaults.trust_group;
+        group.is_some() && self.clusters.values().all(|rules| rules.trust_group == *group)
     }
 
     /// The resources that its limits, floors and commitments name.

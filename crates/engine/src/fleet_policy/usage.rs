@@ -114,7 +114,7 @@ impl Usage {
         }
         let destination = match (machine.state, purpose) {
             (MachineState::Creating, _) => created_for.as_ref(),
-            (MachineState::Draining, Purpose::Preemption(by)) => Some(&by.need),
+            (MachineState::Draining | MachineState::Deleting, Purpose::Preemption(by)) => Some(&by.need),
             _ => None,
         };
         if let Some(need) = destination {

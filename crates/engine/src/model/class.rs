@@ -38,6 +38,10 @@ pub(crate) struct Traits {
     pub(crate) node_class: ValueIx,
     /// The only cluster that can take the machines, or [`ValueIx::ABSENT`].
     pub(crate) only_cluster: ValueIx,
+    /// Whether the machines have [`keys::KEEPS_DISK`].
+    pub(crate) keeps_disk: bool,
+    /// The value of [`keys::USED_BY`].
+    pub(crate) used_by: Option<Arc<str>>,
     /// What a host takes of the policy's commitments, if any applies.
     pub(crate) consumption: Option<Consumption>,
     /// Whether an Idle machine is only a reservation.
@@ -59,6 +63,10 @@ impl Traits {
                 }
             })
             .collect();
+        let keeps_disk = shape.attribute(keys::KEEPS_DISK) == Some("true");
+        let used_by: Option<Arc<str>> = shape.attribute(keys::USED_BY).map(Arc::from);
+        symbols.has_kept_disks |= keeps_disk;
+        symbols.disk_users.extend(used_by.clone());
         Self {
             provider: symbols.value(shape.attribute(keys::PROVIDER).unwrap_or(provider::DEFAULT)),
             instance_type: symbols.value(&shape.instance_type),
@@ -72,6 +80,8 @@ impl Traits {
             only_cluster: shape
                 .attribute(keys::ONLY_CLUSTER)
                 .map_or(ValueIx::ABSENT, |id| symbols.dedicate(id)),
+            keeps_disk,
+            used_by,
             consumption: Consumption::of_shape(&symbols.commitments, shape),
             is_single_use: shape.attribute(keys::SINGLE_USE) == Some("true"),
             attributes,

@@ -89,6 +89,10 @@ pub(crate) struct Symbols {
     pub(crate) distinct_hosts: bool,
     /// The clusters that have had machines which no other cluster can join. A rebuild keeps them.
     pub(crate) dedicated: BTreeSet<String>,
+    /// Whether a class has had [`bigfleet_types::keys::KEEPS_DISK`].
+    pub(crate) has_kept_disks: bool,
+    /// The values that classes have had for [`bigfleet_types::keys::USED_BY`].
+    pub(crate) disk_users: BTreeSet<Arc<str>>,
     /// The commitments that the classes reflect. A change needs a rebuild.
     pub(crate) commitments: Arc<[Commitment]>,
     pub(crate) dimensions: Dimensions,
@@ -116,6 +120,8 @@ impl Default for Symbols {
             hosts: Set::default(),
             distinct_hosts: false,
             dedicated: BTreeSet::new(),
+            has_kept_disks: false,
+            disk_users: BTreeSet::new(),
             commitments: Arc::default(),
             dimensions: Dimensions::default(),
             classes_stale: false,
@@ -125,6 +131,11 @@ impl Default for Symbols {
 }
 
 impl Symbols {
+    /// Whether a disk may keep some machine from some cluster.
+    pub(crate) fn disks_restrict(&self) -> bool {
+        self.has_kept_disks || !self.disk_users.is_empty()
+    }
+
     pub(crate) fn owner(&mut self, name: &OwnerName<'_>) -> Owner {
         Owner { cluster: self.cluster(name.cluster), attribution: self.attribution(name.attribution.bytes()) }
     }

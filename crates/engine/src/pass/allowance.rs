@@ -24,6 +24,8 @@ struct Spending {
     profile: Fingerprint,
     /// Whether what the row lacks is derived from the machines that its cluster has.
     is_plain: bool,
+    /// Whether some free host may have a disk that its cluster must not get.
+    meets_foreign_disks: bool,
     own: Account,
     fleet: Rooms,
     /// Without the hosts in `replaced`, so that a successor can take over their part of a commitment.
@@ -101,6 +103,14 @@ impl Spending {
         (pass.budgets.is_fleet_uncounted() && is_purchase(pass, slot)).then_some(Refusal::Uncounted)
     }
 
+    /// Whether a host would come with the disk of a cluster that the row's cluster does not trust.
+    fn has_foreign_disk(&self, pass: &Pass<'_>, slot: Slot, class: &Class) -> bool {
+        let bound_to = pass.fleet.cluster(slot).filter(|_| class.traits.keeps_disk);
+        let user =
+            bound_to.map(|cluster| pass.symbols.name(cluster).as_str()).or(class.traits.used_by.as_deref());
+        user.is_some_and(|user| !pass.budgets.trusts(self.cluster, user))
+    }
+
     /// How many of `wanted` machines like this one are allowed. Records the rule that refuses the others.
     fn allowed(&mut self, pass: &Pass<'_>, slot: Slot, wanted: u64) -> u64 {
         let class = pass.fleet.classes.get(pass.fleet.class(slot));
@@ -123,6 +133,7 @@ impl Spending {
         let bounds = [
             self.provider_refusal(pass, slot, class).map(|refusal| (0, refusal)),
             (!self.own.rules.allows(class.traits.capacity_type)).then_some((0, Refusal::CapacityTypes)),
+            self.has_foreign_disk(pass, slot, class).then_some((0, Refusal::UsedDisks)),
             fitting(&self.own.limits, class, self.surges.0)
                 .map(|(most, at)| (most, Refusal::ClusterLimit(at))),
             (fitting(&self.fleet, class, self.surges.1).filter(|_| is_purchase(pass, slot)))
@@ -212,14 +223,17 @@ impl Allowance {
 
     /// Whether it may refuse a free machine.
     pub(crate) fn restricts_acquisition(&self) -> bool {
-        self.0.as_deref().is_some_and(|Spending { own, fleet, floors_only, pool, .. }| {
-            *floors_only
-                || pool.is_some()
-                || !own.limits.is_empty()
-                || !fleet.is_empty()
-                || own.rules.capacity_types.is_some()
-                || own.access.is_some()
-        })
+        self.0.as_deref().is_some_and(
+            |Spending { own, fleet, floors_only, pool, meets_foreign_disks, .. }| {
+                *floors_only
+                    || *meets_foreign_disks
+                    || pool.is_some()
+                    || !own.limits.is_empty()
+                    || !fleet.is_empty()
+                    || own.rules.capacity_types.is_some()
+                    || own.access.is_some()
+            },
+        )
     }
 
     /// Whether it will refuse every further machine, for a reason that is already recorded.
@@ -301,6 +315,11 @@ impl Pass<'_> {
             cluster: row.cluster,
             profile: row.need.profile.fingerprint(),
             is_plain: row.mode() == Mode::Plain,
+            meets_foreign_disks: self
+                .symbols
+                .disk_users
+                .iter()
+                .any(|user| !budgets.trusts(row.cluster, user)),
             surges: (may_surge && !own.holds_pods, may_surge && !budgets.fleet_holds_pods),
             own,
             fleet: budgets.fleet.clone(),

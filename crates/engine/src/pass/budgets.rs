@@ -152,6 +152,7 @@ pub(crate) enum Refusal {
     PreemptionRate,
     Floor,
     CapacityTypes,
+    UsedDisks,
     /// With its index among the cluster's exclusions.
     Provider(usize),
 }
@@ -247,6 +248,11 @@ impl<'a> Budgets<'a> {
     /// `None` without a policy.
     pub(crate) fn rules(&self, cluster: ClusterIx) -> Option<&'a ClusterRules> {
         Some(&self.input?.rules[cluster.at()])
+    }
+
+    /// Whether a cluster may get a disk that the cluster named `user` has used.
+    pub(super) fn trusts(&self, cluster: ClusterIx, user: &str) -> bool {
+        self.input.is_some_and(|input| input.policy.trusts(self.symbols.name(cluster).as_str(), user))
     }
 
     /// What a priority of a cluster counts as between clusters.
@@ -346,6 +352,7 @@ impl<'a> Budgets<'a> {
             Refusal::PreemptionRate => Restraint::PreemptionRate,
             Refusal::Floor => Restraint::Floor,
             Refusal::CapacityTypes => Restraint::CapacityTypes,
+            Refusal::UsedDisks => Restraint::UsedDisks,
             Refusal::Uncounted => Restraint::Uncounted,
             Refusal::Provider(at) => {
                 Restraint::Provider(self.account(cluster)?.access?.excluded[at].0.clone())

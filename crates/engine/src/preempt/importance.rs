@@ -1,11 +1,12 @@
 //! The importance of a bound machine: the priority and penalties that a preemption has to weigh.
 
-use bigfleet_types::StampedPenalty;
 use bigfleet_types::placement::NodeUse;
+use bigfleet_types::{Protections, StampedPenalty};
 
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::fleet::Importance;
+use crate::fleet::{Fleet, Importance};
+use crate::fleet_policy::ClusterRules;
 use crate::pass::Pass;
 
 /// Raises an importance to that of the row that claims the machine. Penalties are raised only on a reported
@@ -35,13 +36,25 @@ pub(crate) fn effective_importance(
 }
 
 /// Whether a machine serves pinned pods in a cluster whose policy spares those.
-pub(crate) fn is_spared(pass: &Pass<'_>, slot: Slot) -> bool {
+pub(super) fn is_spared(pass: &Pass<'_>, slot: Slot) -> bool {
     let rules = pass.fleet.cluster(slot).and_then(|cluster| pass.budgets.rules(cluster));
     let binding = pass.fleet.binding(slot).filter(|_| rules.is_some_and(|rules| rules.spare_pinned));
     binding.is_some_and(|binding| {
         let importance = raised(Importance::of(binding, pass.fleet.usage(slot)), true, pass.claimant(slot));
         importance.interruption == StampedPenalty::Infinite
     })
+}
+
+/// The reported protections of a machine's node, without those that its cluster's `rules` ignore.
+pub(super) fn protections(fleet: &Fleet, slot: Slot, rules: Option<&ClusterRules>) -> Protections {
+    let reported = fleet.usage(slot).map_or(Protections::NONE, |usage| usage.protections);
+    rules.map_or(reported, |rules| reported.without(rules.ignored_protections))
+}
+
+/// Whether no priority takes a machine.
+pub(crate) fn is_exempt(pass: &Pass<'_>, slot: Slot) -> bool {
+    let rules = pass.fleet.cluster(slot).and_then(|cluster| pass.budgets.rules(cluster));
+    is_spared(pass, slot) || !protections(pass.fleet, slot, rules).is_empty()
 }
 
 /// Whether pods are reported on a node.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_types::{PenaltyBucket, StampedPenalty};
 
-use super::importance::{occupancy, raised};
+use super::importance::{occupancy, protections, raised};
 use super::score::{grace, score};
 use crate::base::index::Slot;
 use crate::demand::Row;
@@ -35,7 +35,8 @@ pub(crate) struct Candidate {
     importance: Importance,
     occupancy: u8,
     in_gang: bool,
-    is_spared: bool,
+    /// Its node is protected, or the policy spares its pinned pods.
+    is_exempt: bool,
 }
 
 impl Candidate {
@@ -53,21 +54,22 @@ impl Candidate {
             importance,
             occupancy: occupancy(usage.map(|usage| usage.node_use)),
             in_gang: claiming.is_some_and(|row| row.need.profile.same().is_some()),
-            is_spared: importance.interruption == StampedPenalty::Infinite
-                && rules.is_some_and(|rules| rules.spare_pinned),
+            is_exempt: !protections(fleet, slot, rules).is_empty()
+                || (importance.interruption == StampedPenalty::Infinite
+                    && rules.is_some_and(|rules| rules.spare_pinned)),
         })
     }
 
     /// Whether it gives way to another shard's demand of a higher priority and this penalty. A machine of a gang does
     /// not, because the rest of the gang would be lost with it.
     pub(crate) fn may_be_lent(&self, interruption: PenaltyBucket) -> bool {
-        self.importance.interruption < StampedPenalty::from(interruption) && !self.in_gang
+        self.importance.interruption < StampedPenalty::from(interruption) && !self.in_gang && !self.is_exempt
     }
 
     /// Whether it gives way to a higher priority in this engine. The priority of a machine without attribution is unknown
     /// until its cluster has reported.
     pub(crate) fn may_be_preempted(&self, has_reported: bool) -> bool {
-        !self.is_spared && (self.importance.attributed || has_reported)
+        !self.is_exempt && (self.importance.attributed || has_reported)
     }
 
     /// `None` unless its priority is below the preemptor's.

@@ -48,6 +48,7 @@ pub(crate) fn run<'a>(
             preempt_for(pass, (row, outcome), deficit, (&mut victims, &mut taken), policy);
         }
         pass.count_examined(victims.examined);
+        taken.protected = victims.protected;
         if floors_only {
             taken.for_floors.extend(taken.victims.keys());
         }

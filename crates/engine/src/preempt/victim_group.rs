@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
-use bigfleet_types::StampedPenalty;
+use bigfleet_types::{Protections, StampedPenalty};
 
-use super::importance::{has_pods, is_spared, occupancy, raised};
+use super::importance::{has_pods, is_spared, occupancy, protections, raised};
 use super::score;
 use crate::base::index::{ClassIx, ClusterIx, Slot};
 use crate::fleet::Member;
@@ -23,11 +23,13 @@ pub(super) struct Kind {
     occupancy: u8,
     /// It is unclaimed, no pod is reported on it, and its cluster has reported.
     excess: bool,
+    /// Unless this is empty, the machines are no victims.
+    pub(super) protections: Protections,
 }
 
 impl Kind {
-    /// The kind of a machine; `None` if it may not be preempted. A machine without attribution is protected
-    /// until its cluster has reported.
+    /// The kind of a machine; `None` if it may not be preempted, whatever its node's protections. A machine without
+    /// attribution may not until its cluster has reported.
     pub(super) fn of(
         pass: &Pass<'_>,
         member: &Member,
@@ -49,6 +51,7 @@ impl Kind {
             reclamation: importance.reclamation,
             occupancy,
             excess: claiming.is_none() && has_reported && !has_pods(node_use),
+            protections: protections(pass.fleet, member.slot, pass.budgets.rules(cluster)),
         })
     }
 

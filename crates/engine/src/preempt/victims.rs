@@ -14,7 +14,7 @@ use crate::model::policy::Policy;
 use crate::model::resource_vector::{DimensionSet, ResourceVector};
 use crate::pack::VictimList;
 use crate::pass::{Allowance, Domain, Pass};
-use crate::state::PreemptionSet;
+use crate::state::{PreemptionSet, Protected};
 
 /// What rows that share a victim queue have in common: profile, minimum unit, missing dimensions, whether they
 /// are folds, and the priority with which they preempt.
@@ -41,6 +41,8 @@ pub(super) struct Victims {
     /// By key and, for gangs, by domain. Built on first use.
     queues: KeyedMap<QueueKey, Map<Option<ValueIx>, VictimQueue>>,
     pub(super) infeasible: InfeasibleGangs,
+    /// The machines that would be victims without their protections.
+    pub(super) protected: Map<ClassIx, Vec<Protected>>,
     /// The number of groups and machines examined.
     pub(super) examined: usize,
 }
@@ -62,6 +64,7 @@ impl Victims {
         }
         let preemptible = highest.iter().flat_map(|(class, priority)| below(pass, *class, *priority));
         let mut groups: Vec<VictimGroup> = Vec::new();
+        let mut protected: Map<ClassIx, Vec<Protected>> = Map::default();
         for cluster in preemptible.collect::<BTreeSet<_>>() {
             let (mut by_kind, mut by_info) = (KeyedMap::default(), Map::default());
             for member in fleet.membership.of(cluster) {
@@ -72,6 +75,15 @@ impl Victims {
                         let highest = *highest.get(&member.class)?;
                         let kind = Kind::of(pass, member, cluster, reported[cluster.at()])
                             .filter(|kind| kind.priority < highest)?;
+                        if !kind.protections.is_empty() {
+                            let Kind { protections, priority, .. } = kind;
+                            protected.entry(kind.class).or_default().push(Protected {
+                                protections,
+                                priority,
+                                cluster,
+                            });
+                            return None;
+                        }
                         Some(*by_kind.entry(kind).or_insert_with(|| {
                             groups.push(VictimGroup { kind, slots: Vec::new(), next: 0 });
                             groups.len() - 1
@@ -87,9 +99,13 @@ impl Victims {
         for (at, group) in groups.iter().enumerate() {
             of_class.entry(group.kind.class).or_default().push(at);
         }
+        for machines in protected.values_mut() {
+            machines.sort_unstable_by_key(|one| one.order(pass.symbols));
+        }
         Self {
             groups,
             of_class,
+            protected,
             queues: KeyedMap::default(),
             infeasible: InfeasibleGangs::default(),
             examined: 0,

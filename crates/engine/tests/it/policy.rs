@@ -3,13 +3,14 @@
 mod limits;
 mod preemption;
 mod properties;
+mod protections;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::fleet_policy::{ClusterRules, FleetPolicy, Measure, PreemptionRate};
 use bigfleet_types::placement::NodeUse;
-use bigfleet_types::{CapacityType, NanoDollars, Operator, ResourceName, keys};
+use bigfleet_types::{CapacityType, NanoDollars, Operator, Protection, ResourceName, keys};
 
 use crate::dsl::{M, N, cluster, count, need, reclaim_after};
 use crate::packing::scene::{Scene, pods, report, slot, used};
@@ -33,6 +34,10 @@ pub(crate) fn parse(text: &str) -> FleetPolicy {
                 "ceiling" => rules.max_priority = Some(value.parse().unwrap()),
                 "rate" => rules.preemption_rate = Some(rate(value.parse().unwrap())),
                 "spare-pinned" => rules.spare_pinned = true,
+                "ignore" => rules
+                    .ignored_protections
+                    .extend(Protection::ALL.into_iter().find(|kind| kind.name() == value)),
+                "trust" => rules.trust_group = Some(value.into()),
                 "on-demand" => rules.capacity_types = Some(vec![CapacityType::OnDemand]),
                 "no-surge" => rules.surge = false,
                 _ => panic!("{word}"),

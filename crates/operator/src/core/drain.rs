@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::chance::Rng;
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{MachineId, Protection, Protections, UnixNanos};
 
 use super::retry;
 use crate::io::{Pod, Uid, Write, WriteError, WriteId};
@@ -28,6 +28,8 @@ pub(super) enum Outcome {
     Drained,
     /// The deadline passed. The message lists the remaining pods.
     Failed(String),
+    /// The node of a preemption is protected, for this reason. It stays cordoned until the shard has taken the drain back.
+    Refused(String),
 }
 
 /// The progress of the cordon.
@@ -90,6 +92,8 @@ pub(super) struct Drain {
     pub(super) ordered_in: Option<u64>,
     pub(super) cordon: Cordon,
     pub(super) outcome: Option<Outcome>,
+    /// For a preemption that the operator may still refuse: the protections that do not count.
+    pub(super) refusable: Option<Protections>,
     /// The Event to emit once the node is cordoned.
     pub(super) notice: Option<Notice>,
     /// Whether volumes of the evicted pods are still attached. If the kubelet stopped now, their next pods would
@@ -148,6 +152,7 @@ impl Drain {
             ordered_in: None,
             cordon,
             outcome: None,
+            refusable: None,
             notice: None,
             has_volumes: false,
             stuck: BTreeSet::new(),
@@ -163,7 +168,16 @@ impl Drain {
         self.outcome.is_none()
     }
 
-    /// Whether the operator may still refuse the drain. A preemption ends that by setting a deadline.
+    pub(super) fn is_refused(&self) -> bool {
+        matches!(self.outcome, Some(Outcome::Refused(_)))
+    }
+
+    /// Ends a preemption whose node has become protected.
+    pub(super) fn refuse(&mut self, why: String) -> Vec<Step> {
+        self.end(Outcome::Refused(why), Vec::new())
+    }
+
+    /// Whether the drain has no deadline. A preemption sets one.
     pub(super) fn is_proposal(&self) -> bool {
         self.deadline == NO_DEADLINE
     }
@@ -307,6 +321,9 @@ impl Drain {
         }
         self.detaching_until = None;
         if now >= self.deadline {
+            if let Some(why) = self.unevicted() {
+                return self.end(Outcome::Refused(why), steps);
+            }
             if force && self.listed {
                 let left = self.pods.values().filter(|evictee| counts(&evictee.pod));
                 steps.extend(left.map(|evictee| Step::Delete(delete(&evictee.pod))));
@@ -319,6 +336,19 @@ impl Drain {
             self.evictions(now, &mut steps);
         }
         steps
+    }
+
+    /// Why the end of the host would break a disruption budget that a preemption must keep.
+    fn unevicted(&self) -> Option<String> {
+        self.refusable.filter(|ignored| !ignored.contains(Protection::Budgets))?;
+        if !self.listed {
+            return Some("its pods could not be listed".to_owned());
+        }
+        let is_left = |one: &&Evictee| {
+            counts(&one.pod) && !one.pod.deleting && one.refused_since.is_some() && one.ask != Ask::Accepted
+        };
+        let Evictee { pod, message, .. } = self.pods.values().find(is_left)?;
+        Some(format!("pod {}/{} could not be evicted: {message}", pod.namespace, pod.name))
     }
 
     /// Evictions wait for the cordon, or replacement pods could land on the same node. If the cordon keeps

@@ -196,7 +196,7 @@ impl Core {
         let current = self.upcoming(id);
         let drain = machine.node.as_ref().and_then(|node| self.drains.get(node));
         let result = drain.map(|drain| match &drain.outcome {
-            None => (Phase::Draining, String::new()),
+            None | Some(Outcome::Refused(_)) => (Phase::Draining, String::new()),
             Some(Outcome::Drained) => (Phase::Drained, String::new()),
             Some(Outcome::Failed(left)) => (Phase::Failed, left.clone()),
         });

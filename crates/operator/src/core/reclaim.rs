@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{OperatorMessage, ReclaimAck, ReclaimInstruction};
-use bigfleet_types::{MachineId, UnixNanos, keys};
+use bigfleet_types::{MachineId, Protections, UnixNanos, keys};
 
 use super::Core;
 use super::counters::bump;
@@ -38,6 +38,8 @@ struct Begin {
     ordered: bool,
     deadline: UnixNanos,
     notice: Notice,
+    /// See [`Drain::refusable`].
+    refusable: Option<Protections>,
 }
 
 /// An instruction that is not acknowledged yet.
@@ -50,11 +52,20 @@ pub(super) struct PendingAck {
     is_awaited: bool,
     /// Whether it is not sent before it is due.
     is_deferred: bool,
+    /// Whether the instruction was refused before any drain began.
+    is_refused: bool,
 }
 
 impl PendingAck {
     fn new(now: UnixNanos, instruction: String, nodes: Vec<String>, is_awaited: bool) -> Self {
-        Self { instruction, nodes, due: now.after(ACK_WITHIN), is_awaited, is_deferred: false }
+        Self {
+            instruction,
+            nodes,
+            due: now.after(ACK_WITHIN),
+            is_awaited,
+            is_deferred: false,
+            is_refused: false,
+        }
     }
 }
 
@@ -67,10 +78,20 @@ impl Core {
         };
         let entries =
             if instruction.machine_ids.is_empty() { instruction.nodes } else { instruction.machine_ids };
-        let mut nodes = Vec::new();
+        let refusable = instruction
+            .refusable
+            .then(|| bigfleet_proto::protection::ignored(&instruction.ignored_protections));
+        let (mut nodes, mut is_refused) = (Vec::new(), false);
         for entry in entries.iter().collect::<BTreeSet<_>>() {
             match self.target(entry) {
                 Ok((node, machine)) => {
+                    if let Some(why) =
+                        refusable.and_then(|ignored| self.preemption_refusal(now, &node, ignored))
+                    {
+                        self.report_refusal(now, &node, &why);
+                        is_refused = true;
+                        continue;
+                    }
                     let priority = instruction.preemptor_priority;
                     let message = format!(
                         "instruction {id}: draining the node within {}s (preemptor priority {priority})",
@@ -78,7 +99,7 @@ impl Core {
                     );
                     let notice = Notice { reason: "BigFleetReclaim", message };
                     let (order, deadline) = (id.clone(), now.after(grace));
-                    let begin = Begin { order, ordered: true, deadline, notice };
+                    let begin = Begin { order, ordered: true, deadline, notice, refusable };
                     self.begin_drain(now, &node, &machine, begin);
                     if !nodes.contains(&node) {
                         nodes.push(node);
@@ -95,7 +116,8 @@ impl Core {
                 }
             }
         }
-        self.pending_acks.push(PendingAck::new(now, id, nodes, instruction.awaits_evictions));
+        self.pending_acks
+            .push(PendingAck { is_refused, ..PendingAck::new(now, id, nodes, instruction.awaits_evictions) });
     }
 
     /// Cordons the accepted nodes of a proposal. Placement decides which of their pods are evicted, and when.
@@ -117,7 +139,7 @@ impl Core {
                 now,
                 node,
                 machine,
-                Begin { order, ordered: true, deadline: NO_DEADLINE, notice },
+                Begin { order, ordered: true, deadline: NO_DEADLINE, notice, refusable: None },
             );
         }
         let nodes = accepted.iter().map(|(node, ..)| node.to_string()).collect();
@@ -147,7 +169,12 @@ impl Core {
             format!("the provider has announced an interruption; evicting the node's pods within {seconds}s");
         let notice = || Notice { reason: "BigFleetInterruption", message: message.clone() };
         let order = node_annotations::INTERRUPTION.to_owned();
-        self.begin_drain(now, node, machine, Begin { order, ordered: false, deadline, notice: notice() });
+        self.begin_drain(
+            now,
+            node,
+            machine,
+            Begin { order, ordered: false, deadline, notice: notice(), refusable: None },
+        );
         // No shard has ordered it, so none can call it off.
         if let Some(drain) = self.drains.get_mut(node).filter(|drain| drain.deadline == deadline) {
             (drain.epoch, drain.ordered_in, drain.notice) = (0, None, Some(notice()));
@@ -199,13 +226,15 @@ impl Core {
 
     /// Starts a drain. If one is already running, the earlier deadline applies.
     fn begin_drain(&mut self, now: UnixNanos, node: &str, machine: &MachineId, begin: Begin) {
-        let Begin { order, ordered, deadline, notice } = begin;
+        let Begin { order, ordered, deadline, notice, refusable } = begin;
         self.keep_cordon(machine);
         let epoch = self.shard_epoch();
         let ordered_in = ordered.then_some(self.sessions);
         if let Some(drain) = self.drains.get_mut(node) {
             drain.epoch = epoch;
             drain.ordered_in = ordered_in.or(drain.ordered_in);
+            // An interruption cannot be refused, whichever of the two came first.
+            drain.refusable = refusable.filter(|_| drain.refusable.is_some() || drain.is_proposal());
         }
         match self.drains.get_mut(node).filter(|drain| drain.is_active()) {
             Some(drain) if drain.deadline <= deadline => return,
@@ -217,7 +246,7 @@ impl Core {
             }
             None => {
                 let mut drain = Drain::new(now, node.to_owned(), machine.clone(), order, deadline, false);
-                drain.notice = Some(notice);
+                (drain.notice, drain.refusable) = (Some(notice), refusable);
                 drain.epoch = epoch;
                 drain.ordered_in = ordered_in;
                 self.drains.insert(drain.node.clone(), drain);
@@ -269,7 +298,7 @@ impl Core {
                 );
                 let notice = Notice { reason: "BigFleetDrainUnasked", message };
                 let (order, deadline) = (node_annotations::unasked(id), now.after(DEFAULT_GRACE));
-                let begin = Begin { order, ordered: false, deadline, notice };
+                let begin = Begin { order, ordered: false, deadline, notice, refusable: None };
                 self.begin_drain(now, &node.name, id, begin);
             }
         }
@@ -316,11 +345,16 @@ impl Core {
             let force = self.config.force_delete_at_deadline;
             let has_volumes = self.has_volumes_to_detach(&name);
             let stuck = self.active_placement().map(|model| model.stuck_pods(&name).cloned().collect());
+            let protection = self.new_protection(now, &name);
             let Some(drain) = self.drains.get_mut(&name) else {
                 continue;
             };
             (drain.has_volumes, drain.stuck) = (has_volumes, stuck.unwrap_or_default());
-            for step in drain.step(now, evict, force) {
+            let steps = match protection {
+                Some(why) => drain.refuse(why),
+                None => drain.step(now, evict, force),
+            };
+            for step in steps {
                 self.drain_step(now, &name, step);
             }
         }
@@ -404,6 +438,7 @@ impl Core {
                         let message = "the node is drained".to_owned();
                         self.event(("Node", node), false, "BigFleetDrained", message);
                     }
+                    Outcome::Refused(why) => self.report_refusal(now, node, &why),
                     Outcome::Failed(left) => {
                         bump(&mut self.counters.drain_results, "failed");
                         tracing::warn!(node, error = left, "the node's drain failed");
@@ -435,6 +470,7 @@ impl Core {
                 instruction_id: ack.instruction.clone(),
                 nodes_started: i32::try_from(started).unwrap_or(i32::MAX),
                 evicting,
+                refused: ack.is_refused || any(&ack, &Drain::is_refused),
             }));
             self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));
             self.evicting_acks.extend(evicting.then_some(ack));

@@ -14,6 +14,7 @@ use super::disruption::context::DisruptionContext;
 use super::disruption::controller::Progress;
 use super::model::cluster::PodState;
 use super::model::outages::MassFailure;
+use super::model::reason::Reason;
 use super::{Effect, Placement, PodEvent, PoolMode, pools};
 
 /// Timers are checked and nodes are scanned this often, or more often when the configured timers are shorter.
@@ -80,6 +81,9 @@ impl Placement {
         let urgent = asks_anew
             | self.plan_pods(now, Progress { tick, pools_changed, settled: &settled, announced: &announced })
             | (!self.pending.is_filling_nodes() && std::mem::take(&mut self.awaits_rollup));
+        if tick || !settled.is_empty() {
+            self.report_protections(now);
+        }
         self.update_destinations(now);
         let (model, destinations) = (
             (&self.config, &self.cluster, &self.machines),
@@ -241,11 +245,18 @@ impl Placement {
         settled
     }
 
-    /// Chooses the nodes that make up each pool's minimum. Returns how many each pool lacks.
-    fn update_minimum(&mut self) -> BTreeMap<Arc<str>, usize> {
+    /// Chooses the nodes that make up each pool's minimum. Returns what the pools lack.
+    fn update_minimum(&mut self) -> BTreeMap<Arc<str>, pools::Lack> {
         let emptied = LazyCell::new(|| BTreeSet::from_iter(self.disruption.evacuating().map(|node| &**node)));
-        let rank = |node: &str| (!emptied.contains(node)).then(|| self.due.reason(node).is_some());
-        let (kept, lacking) = pools::minimum((&self.pools, &self.cluster, &self.machines), rank);
+        let tenure = |node: &str| {
+            (!emptied.contains(node)).then(|| match self.due.reason(node) {
+                None => pools::Tenure::Lasting,
+                Some(Reason::Unhealthy) => pools::Tenure::Broken,
+                Some(_) if self.disruption.is_ready_to_go(node) => pools::Tenure::Ending,
+                Some(_) => pools::Tenure::Due,
+            })
+        };
+        let (kept, lacking) = pools::minimum((&self.pools, &self.cluster, &self.machines), tenure);
         for node in kept.symmetric_difference(&self.pools.minimum) {
             self.machines.touch(node);
             self.disruption.invalidate();

@@ -121,7 +121,7 @@ mod tests {
     use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, ReclaimAck};
 
     fn frame(n: i32) -> OperatorMessage {
-        let ack = ReclaimAck { instruction_id: String::new(), nodes_started: n, evicting: false };
+        let ack = ReclaimAck { instruction_id: String::new(), nodes_started: n, ..ReclaimAck::default() };
         OperatorMessage { payload: Some(Payload::ReclaimAck(ack)) }
     }
 

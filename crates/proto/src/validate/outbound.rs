@@ -120,6 +120,7 @@ impl From<&Machine> for wire::Machine {
             last_error: machine.last_error.to_string(),
             allocatable: vector(&machine.allocatable),
             cluster: machine.cluster.as_ref().map(ToString::to_string).unwrap_or_default(),
+            last_cluster: machine.last_cluster.as_ref().map(ToString::to_string).unwrap_or_default(),
             shard_metadata: metadata::encode(&machine.attribution),
             ..Self::default()
         }

@@ -44,6 +44,8 @@ pub enum Broken {
 struct File {
     #[serde(default)]
     provider: String,
+    #[serde(default)]
+    wipes_disks: bool,
     hooks: BTreeMap<String, HookEntry>,
     machines: Vec<Entry>,
 }
@@ -93,6 +95,8 @@ const HOOKS: [(&str, bool); 5] =
 #[derive(Debug, Clone, Default)]
 pub struct Inventory {
     provider: String,
+    /// Whether the hook `release` or `boot` erases every disk of a host.
+    pub(super) wipes_disks: bool,
     hooks: BTreeMap<String, Hook>,
     machines: Vec<Instance>,
     powered: BTreeSet<String>,
@@ -133,7 +137,8 @@ impl Inventory {
     fn from_root(root: Node<'_>) -> Result<Self, Refused> {
         let file: File = root.deserialize()?;
         let hooks = hooks(file.hooks).map_err(|refused| refused.within("hooks"))?;
-        let mut inventory = Self { provider: file.provider, hooks, ..Self::default() };
+        let mut inventory =
+            Self { provider: file.provider, wipes_disks: file.wipes_disks, hooks, ..Self::default() };
         for (index, entry) in file.machines.into_iter().enumerate() {
             let is_repeated = inventory.addresses.contains_key(&entry.id);
             let instance = inventory.take(entry);

@@ -198,6 +198,10 @@ pub struct Described {
     /// Whether operations that a provider restart interrupted can be retried; otherwise their machines fail.
     #[serde(default)]
     pub resumes: bool,
+    /// Whether drain or configure erases every disk of a host; otherwise a used host reaches only the clusters that
+    /// trust its last one.
+    #[serde(default)]
+    pub wipes_disks: bool,
 }
 
 /// One machine or slot.

@@ -230,6 +230,11 @@ impl Backend for Cloud {
         lock(&self.knobs).can_delete
     }
 
+    /// Simulated hosts have no disks.
+    fn wipes_disks(&self) -> bool {
+        true
+    }
+
     fn releases_failed(&self) -> bool {
         lock(&self.knobs).public.is_none()
     }

@@ -17,7 +17,7 @@ use tonic::body::Body;
 use tonic::codegen::{Service, http};
 use tonic::server::NamedService;
 
-use crate::table::{Encoded, Page};
+use crate::table::Encoded;
 
 /// The target size of a body chunk, in bytes. A chunk ends with a whole machine, so it may be slightly larger.
 const PIECE: usize = 128 * 1024;
@@ -35,22 +35,17 @@ pub(super) struct Listed {
 }
 
 impl Listed {
+    /// `rest` has the other fields of the response.
+    ///
     /// # Errors
     /// `RESOURCE_EXHAUSTED` if the response exceeds the List size limit.
-    pub(super) fn new(
-        page: Page,
-        releases_failed: bool,
-        unavailable: Vec<pb::Unavailable>,
-    ) -> Result<Self, Status> {
-        let (revision, removed_ids) = (page.cursor.into(), page.removed);
-        let rest =
-            pb::MachineList { revision, removed_ids, releases_failed, unavailable, ..Default::default() };
+    pub(super) fn new(machines: Vec<Encoded>, rest: &pb::MachineList) -> Result<Self, Status> {
         let tail = Bytes::from(rest.encode_to_vec());
         let of = |machine: &Encoded| {
             let length = machine.bytes().len();
             key_len(MACHINES) + encoded_len_varint(u64::try_from(length).unwrap_or(u64::MAX)) + length
         };
-        let length = page.machines.iter().map(of).sum::<usize>() + tail.len();
+        let length = machines.iter().map(of).sum::<usize>() + tail.len();
         let length =
             u32::try_from(length).ok().filter(|_| length <= limits::LIST_BYTES).ok_or_else(|| {
                 let most = limits::LIST_BYTES;
@@ -58,7 +53,7 @@ impl Listed {
                     "the List response has {length} bytes and the limit is {most}; request pages with max_results"
                 ))
             })?;
-        Ok(Self { machines: page.machines, tail, length })
+        Ok(Self { machines, tail, length })
     }
 
     fn body(self) -> Body {

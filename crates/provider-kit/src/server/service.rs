@@ -203,25 +203,25 @@ impl CapacityProvider for Service {
             })
             .await?;
         let mut answer = Response::new(pb::MachineList::default());
-        let releases_failed = self.0.shared.backend.releases_failed();
         if let Some(driver) = &self.0.shared.driver {
             driver.recount(&self.0);
         }
-        let unavailable = self.0.shared.unavailable().into_iter().map(Unavailable::wire).collect();
+        let rest = pb::MachineList {
+            machines: Vec::new(),
+            revision: page.cursor.into(),
+            removed_ids: page.removed,
+            releases_failed: self.0.shared.backend.releases_failed(),
+            unavailable: self.0.shared.unavailable().into_iter().map(Unavailable::wire).collect(),
+            wipes_disks: self.0.shared.backend.wipes_disks(),
+        };
         let kind = if continues { "delta" } else { "full" };
         answer.metadata_mut().insert(LIST_KIND, MetadataValue::from_static(kind));
         if !self.0.shared.faults.alters() && self.0.shared.options.switch().on().is_none() {
-            answer.extensions_mut().insert(Listed::new(page, releases_failed, unavailable)?);
+            answer.extensions_mut().insert(Listed::new(page.machines, &rest)?);
             return Ok(answer);
         }
         let machines = page.machines.iter().map(|machine| self.shown(Arc::new(machine.decode())));
-        let list = pb::MachineList {
-            machines: machines.collect(),
-            revision: page.cursor.into(),
-            removed_ids: page.removed,
-            releases_failed,
-            unavailable,
-        };
+        let list = pb::MachineList { machines: machines.collect(), ..rest };
         *answer.get_mut() = self.0.shared.faults.list(list);
         Ok(answer)
     }

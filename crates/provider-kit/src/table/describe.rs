@@ -109,8 +109,17 @@ impl Table {
 
     /// Plans to reset a Failed machine to the back end's description. Returns `None` if it is not Failed.
     pub fn plan_repair(&mut self, instance: &Instance) -> Option<Change> {
-        self.records.get(instance.id.as_str()).filter(|record| record.state == MachineState::Failed)?;
-        Some(self.change(described(instance), None))
+        let mut failed = self
+            .records
+            .get(instance.id.as_str())
+            .filter(|record| record.state == MachineState::Failed)?
+            .clone();
+        failed.unbind();
+        let mut record = described(instance);
+        // A repair does not erase the disk.
+        record.edit().last_cluster.clone_from(&failed.machine().last_cluster);
+        record.enter(record.state);
+        Some(self.change(record, None))
     }
 
     /// Whether a machine is still in the failure that `earlier` recorded. Its price or labels may have changed.
@@ -125,6 +134,7 @@ impl Table {
         let machine = Arc::unwrap_or_clone(self.records.get(id)?.machine());
         let mut record = Record::new(pb::Machine { host, ..machine }, state);
         record.unbind();
+        record.enter(state);
         Some(self.change(record, None))
     }
 }

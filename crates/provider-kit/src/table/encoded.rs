@@ -58,7 +58,7 @@ impl Encoded {
                     pairs(part)?;
                     facts.host = true;
                 }
-                (4 | 5 | 102 | 103, Value::Bytes(part)) => drop(text(part)?),
+                (4 | 5 | 102 | 103 | 107, Value::Bytes(part)) => drop(text(part)?),
                 (6 | 100 | 101 | 105 | 106, Value::Number(_)) | (7 | 8, Value::Wide) => {}
                 (9 | 13, Value::Bytes(part)) => amounts(part)?,
                 (10, Value::Bytes(part)) => pairs(part)?,
@@ -69,7 +69,7 @@ impl Encoded {
                     facts.noted = true;
                 }
                 (104, Value::Bytes(part)) => drop(pb::MachineTaint::decode(part).map_err(|_| BROKEN)?),
-                (1..=10 | 12..=15 | 100..=106, _) => return Err("a field has the wrong protobuf wire type"),
+                (1..=10 | 12..=15 | 100..=107, _) => return Err("a field has the wrong protobuf wire type"),
                 _ => {}
             }
         }
@@ -189,6 +189,7 @@ mod tests {
             taints: vec![pb::MachineTaint { key: "k".into(), value: "v".into(), effect: "NoExecute".into() }],
             outdated: true,
             host_notice: 2,
+            last_cluster: "l".into(),
         }
     }
 

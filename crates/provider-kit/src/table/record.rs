@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::{MachineId, MachineState, provider};
+use bigfleet_types::{CapacityType, MachineId, MachineState, provider};
 
 use super::change::{StoredMachine, StoredOperation};
 use super::encoded::{Encoded, Facts};
@@ -104,13 +104,23 @@ impl Record {
 
     pub(super) fn enter(&mut self, state: MachineState) {
         self.state = state;
-        self.edit().state = wire_state(state);
+        let machine = self.edit();
+        machine.state = wire_state(state);
+        let is_erased = state == MachineState::Speculative
+            && CapacityType::from_number(machine.capacity_type)
+                .is_some_and(CapacityType::loses_disk_on_delete);
+        if is_erased || state.is_bound() {
+            machine.last_cluster.clear();
+        }
     }
 
-    /// Clears the cluster, the metadata and `last_error`. Every binding ends here.
+    /// Moves the cluster to `last_cluster`, and clears the metadata and `last_error`. Every binding ends here.
     pub(super) fn unbind(&mut self) {
         let machine = self.edit();
-        machine.cluster.clear();
+        let cluster = std::mem::take(&mut machine.cluster);
+        if !cluster.is_empty() && !machine.single_use {
+            machine.last_cluster = cluster;
+        }
         machine.shard_metadata.clear();
         machine.last_error.clear();
         (machine.refused, machine.outdated) = (false, false);

@@ -134,13 +134,23 @@ async fn hooks_learn_their_machine_and_boot_gets_the_blob() {
     client.drain("a", 9).await.unwrap();
     settled(&client, "a", Idle).await;
     client.delete("a").await.unwrap();
-    settled(&client, "a", Speculative).await;
+    assert_eq!(settled(&client, "a", Speculative).await.last_cluster, "c", "switching it off erases no disk");
     assert_eq!(
         std::fs::read_to_string(&log).unwrap(),
         "power_on a 10.0.0.1 r740 z none none\nboot a 10.0.0.1 r740 z c none blob\n\
          ready a 10.0.0.1 r740 z c none\nrelease a 10.0.0.1 r740 z c 9\npower_off a 10.0.0.1 r740 z none none\n"
     );
     handle.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn disks_count_as_wiped_only_if_the_inventory_says_so() {
+    for (line, wipes) in [("", false), ("wipes_disks: true\n", true)] {
+        let dir = tempfile::tempdir().unwrap();
+        let (handle, client) = start(&inventory(dir.path(), &[], &format!("{ONE}{line}"))).await;
+        assert_eq!(client.list(Default::default()).await.wipes_disks, wipes);
+        handle.shutdown().await.unwrap();
+    }
 }
 
 #[tokio::test]

@@ -33,12 +33,24 @@ async fn a_failed_machine_gets_its_slot_back_although_its_drain_fails() {
 }
 
 #[tokio::test]
+async fn a_host_names_its_last_cluster_until_it_is_deleted() {
+    let cloud = start(options()).await;
+    bind(&cloud, "spec-0").await;
+    cloud.client.drain("spec-0", 1).await.unwrap();
+    assert_eq!(cloud.settled("spec-0", Idle).await.last_cluster, "a");
+    cloud.client.delete("spec-0").await.unwrap();
+    assert_eq!(cloud.settled("spec-0", Speculative).await.last_cluster, "");
+    cloud.stop().await;
+}
+
+#[tokio::test]
 async fn a_host_that_cannot_be_deleted_is_drained_and_kept() {
     let cloud = start(Options { can_delete: false, ..options() }).await;
     bind(&cloud, "spec-0").await;
     cloud.control().fail_machine("spec-0", "the join timed out").await.unwrap();
     cloud.client.release("spec-0").await.unwrap();
-    assert!(cloud.settled("spec-0", Idle).await.host.is_some());
+    let kept = cloud.settled("spec-0", Idle).await;
+    assert_eq!((kept.host.is_some(), kept.last_cluster.as_str()), (true, "a"));
     assert_eq!(cloud.control().actions("spec-0").drain, 1);
     cloud.stop().await;
 }

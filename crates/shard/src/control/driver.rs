@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::Decisions;
-use bigfleet_proto::v1alpha1::{NodeEvidence, NodeObservation, ReclaimAck};
+use bigfleet_proto::v1alpha1::{NodeEvidence, NodeObservation, OperatorStatus, ReclaimAck};
 use bigfleet_proto::validate::rollup::{Heading, Ingest, Update};
 use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
@@ -159,7 +159,11 @@ impl Control {
             }
             Input::ReclaimAcked { session, instruction_id } => {
                 self.sessions.count_answer(session);
-                DrainHandler!(self).on_reclaim_acked(now, session, &instruction_id, false);
+                DrainHandler!(self).on_reclaim_acked(
+                    now,
+                    session,
+                    &ReclaimAck { instruction_id, ..Default::default() },
+                );
             }
             Input::DecisionAudited { cycle, result } => DecisionAuditor!(self).on_audit_result(cycle, result),
             Input::Paused(paused) => {
@@ -213,7 +217,7 @@ impl Control {
             .proposal_of(&self.sessions, session, &ack.instruction_id)
             .filter(|_| ack.nodes_started <= 0);
         let Some((cluster, id)) = refused else {
-            return DrainHandler!(self).on_reclaim_acked(now, session, &ack.instruction_id, ack.evicting);
+            return DrainHandler!(self).on_reclaim_acked(now, session, ack);
         };
         if let Some(proposal) =
             self.placement.proposals.get(&cluster, &id).filter(|proposal| proposal.accepted.is_none())
@@ -229,6 +233,11 @@ impl Control {
         if self.sessions.cluster_of(session).is_some() {
             self.reconcile.host_queries.insert(session, observation);
         }
+    }
+
+    /// Records what an operator waits for before it reports demand.
+    pub fn handle_operator_status(&mut self, session: SessionId, status: &OperatorStatus) {
+        self.sessions.set_waiting(session, &status.waiting_for);
     }
 
     /// Applies what an operator says about its nodes.

@@ -23,7 +23,11 @@ impl Control {
             let of_clusters = policy.clusters.values().chain([&policy.defaults]).map(|rules| &rules.limits);
             of_clusters.chain([&policy.fleet_limits]).any(|limits| limits.contains_key(&Measure::Dollars))
         });
+        let trusts_all = policy.as_deref().is_some_and(FleetPolicy::trusts_all);
         self.ctx.fleet_policy.in_force = policy;
+        if std::mem::replace(&mut self.ctx.fleet_policy.trusts_all, trusts_all) != trusts_all {
+            EngineSync!(self).refresh_where(now, Record::has_used_disk);
+        }
         if std::mem::replace(&mut self.ctx.fleet_policy.limits_dollars, limits_dollars) != limits_dollars {
             EngineSync!(self).refresh_where(now, Record::is_unpriced);
         }

@@ -69,6 +69,8 @@ pub(crate) struct Model {
     pub(crate) calls: Vec<(MachineId, Op)>,
     /// The drains among them, with the grace that each was given.
     pub(crate) drains: Vec<(MachineId, Duration)>,
+    /// Whether it does not claim to wipe disks.
+    pub(crate) keeps_disks: bool,
 }
 
 pub(crate) fn cluster(name: &str) -> ClusterId {

@@ -170,6 +170,7 @@ fn a_preempt_supersedes_a_proposal_and_keeps_its_deadline() {
     assert!(b.last_update(&world).rows[0].units[0].machines[0].preempted);
     let last = a.instructions(&world).pop().unwrap();
     assert_eq!((last.proposal, last.preemptor_priority), (false, 1000));
+    a.answer(&mut world, 1);
     world.seconds(11);
     assert_eq!((world.calls(Op::Drain), ended(&world, "preempted")), (1, 1.0));
     assert_eq!(world.core.machine(&id("m")).unwrap().cluster.as_ref().unwrap().as_str(), "b");

@@ -132,7 +132,7 @@ impl Reporter {
         world.core.handle_reclaim_ack(
             world.now,
             self.session,
-            &ReclaimAck { instruction_id, nodes_started, evicting: false },
+            &ReclaimAck { instruction_id, nodes_started, evicting: false, refused: false },
         );
         world.run(Duration::from_millis(300));
     }

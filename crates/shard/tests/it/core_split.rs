@@ -79,12 +79,13 @@ impl World {
             (Output::List { call, known }, Some(Down | Frozen)) => {
                 (120, Input::listed(call, known, Err(error)))
             }
-            (Output::List { call, known }, _) => {
+            (Output::List { call, mut known }, _) => {
                 let own = self
                     .model
                     .machines
                     .values()
                     .filter(|one| one.provider() == name && trouble != Some(Empty));
+                known.set_wipes_disks(!self.model.keeps_disks);
                 (0, Input::listed(call, known, Ok(own.cloned().map(reported).collect())))
             }
             (Output::Get { call, .. }, Some(Down | Frozen)) => (30, Input::Got { call, result: Err(error) }),

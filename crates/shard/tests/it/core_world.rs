@@ -274,6 +274,7 @@ impl World {
         let Some(output) = self.route(output) else { return };
         match output {
             Output::List { call, mut known } => {
+                known.set_wipes_disks(!self.model.keeps_disks);
                 let result = match &mut self.lists {
                     Lists::Deltas(delta) => {
                         let bytes = match known.since_revision() {

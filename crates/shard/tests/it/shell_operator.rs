@@ -206,7 +206,13 @@ impl Operator {
     }
 
     pub(crate) async fn ack_reclaim(&self, instruction_id: String) {
-        self.say(Said::ReclaimAck(ReclaimAck { instruction_id, nodes_started: 1, evicting: false })).await;
+        self.say(Said::ReclaimAck(ReclaimAck {
+            instruction_id,
+            nodes_started: 1,
+            evicting: false,
+            refused: false,
+        }))
+        .await;
     }
 }
 

@@ -64,7 +64,14 @@ async fn a_unit_gets_a_machine_which_leaves_by_a_proposal() {
 
     operator.say(rollup(Vec::new(), &[("m-00", Use::Movable)])).await;
     let instruction_id = proposal(&mut operator).await;
-    operator.say(Said::ReclaimAck(ReclaimAck { instruction_id, nodes_started: 0, evicting: false })).await;
+    operator
+        .say(Said::ReclaimAck(ReclaimAck {
+            instruction_id,
+            nodes_started: 0,
+            evicting: false,
+            refused: false,
+        }))
+        .await;
     operator.until_state(1, Wire::Configured).await;
     let instruction_id = proposal(&mut operator).await;
     assert_eq!(count(&cloud, MachineState::Configured).await, 1);

@@ -80,7 +80,9 @@ impl Shard {
 
     fn answer(&mut self, output: Output, provider: &mut Provider) -> Option<Input> {
         match output {
-            Output::List { call, known } => {
+            Output::List { call, mut known } => {
+                // Simulated hosts have no disks.
+                known.set_wipes_disks(true);
                 let mut records = provider.list();
                 shuffle(&mut records, &mut self.order);
                 Some(Input::listed(call, known, Ok(records)))

@@ -125,6 +125,8 @@ impl Core {
     pub(super) fn read_list(&mut self, bytes: &[u8]) -> Result<Answer> {
         let (call, mut known) = self.list.take().context("the core asked for no List")?;
         let listing = Listing::read(&mut known, bytes)?;
+        // Simulated hosts have no disks.
+        known.set_wipes_disks(true);
         ensure!(
             listing.changed.iter().all(|record| record.record.is_ok()),
             "validation refuses records of the benchmark"

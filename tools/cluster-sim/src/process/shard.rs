@@ -64,8 +64,8 @@ pub(crate) struct Shard {
     pub(crate) providers: Vec<String>,
     ignores_extensions: bool,
     trace: bool,
-    /// By cluster: the highest hourly cost that a replacement in its last roll-up may have.
-    pub(crate) replacement_limits: BTreeMap<usize, Option<f64>>,
+    /// By cluster: the replacements in its last roll-up, each with the highest hourly cost and the machines that it replaces.
+    pub(crate) replacements: BTreeMap<usize, Vec<(f64, Vec<String>)>>,
     /// By cluster: the machines that wait for their replacement, as of its last node report.
     pub(crate) awaiting_replacement: BTreeMap<usize, Vec<String>>,
     /// By cluster: whether its last node report offers a node whose cheaper replacement has joined.
@@ -115,7 +115,7 @@ impl Shard {
             providers: Vec::new(),
             ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,
             trace: settings.trace,
-            replacement_limits: BTreeMap::new(),
+            replacements: BTreeMap::new(),
             awaiting_replacement: BTreeMap::new(),
             offers_replaced_node: BTreeMap::new(),
             outbox: Vec::new(),
@@ -226,6 +226,9 @@ impl Shard {
                     None => self.control.handle_node_observation(session, observation),
                 }
             }
+            operator_message::Payload::Status(status) => {
+                self.control.handle_operator_status(session, &status)
+            }
             operator_message::Payload::NodeObservation(_) => {}
         }
     }
@@ -238,9 +241,10 @@ impl Shard {
         // The machines of an atomic row share their limits.
         let limits = rollup.needs.iter().filter(|need| !need.headroom).filter_map(|need| {
             let units = need.units.iter().map(|unit| unit.count).sum::<i64>();
-            Some(need.max_effective_cost? * if need.atomic { units as f64 } else { 1.0 })
+            let limit = need.max_effective_cost? * if need.atomic { units as f64 } else { 1.0 };
+            Some((limit, need.replaces.keys().cloned().collect()))
         });
-        self.replacement_limits.insert(session.cluster, limits.reduce(f64::max));
+        self.replacements.insert(session.cluster, limits.collect());
         if let Some(report) = &rollup.node_report {
             let reasons = ["its new machine has not joined yet", "a cheaper machine for its pods has been"];
             let nodes =
@@ -270,6 +274,7 @@ impl Shard {
         match output {
             Output::List { call, mut known } => {
                 known.set_releases_failed(provider.has_extensions && !self.ignores_extensions);
+                known.set_wipes_disks(provider.wipes_disks);
                 known.set_unavailable(Vec::from_iter(provider.launches.unavailable(now)));
                 let at = self.control.provider_of(call);
                 let listed = provider.lies.reach(at).map(|()| provider.list(at, &self.control.own_ids()));

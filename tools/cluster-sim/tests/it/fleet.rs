@@ -99,8 +99,9 @@ fn a_pod_is_told_that_a_silent_cluster_is_not_preempted() {
 }
 
 #[test]
-fn no_budget_or_protection_blocks_preemption() {
+fn no_budget_or_annotation_blocks_a_preemption_that_ignores_them() {
     let mut sim = two_clusters(1);
+    sim.set_policy("clusters: {c0: {preemption: {ignore: [budgets, annotations]}}}");
     let protected =
         Workload::deployment("low", 1, "7").budget(0).annotation("karpenter.sh/do-not-disrupt", "true");
     sim.run(&protected, 1);

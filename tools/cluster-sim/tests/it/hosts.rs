@@ -242,6 +242,7 @@ fn a_preempted_pod_gets_its_grace_period_from_a_provider_that_does_not_wait() {
 #[test]
 fn the_node_of_a_host_that_moved_is_deleted_although_a_budget_kept_its_pod() {
     let mut sim = real(Settings { clusters: 2, ..fleet(1, "bare-metal") }, |_| {});
+    sim.set_policy("defaults: {preemption: {ignore: [budgets]}}");
     sim.run(&Workload::stateful_set("db", 1, "7").budget(0), 1);
     sim.apply_in(1, &Workload::deployment("urgent", 1, "7").priority(1_000_000));
     sim.until(120, |world| world.running(1) == 1);

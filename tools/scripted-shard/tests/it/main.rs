@@ -76,7 +76,7 @@ async fn it_replays_machines_runs_the_script_and_prints_received_frames() {
         }
         other => panic!("expected the instruction, not {other:?}"),
     }
-    let ack = ReclaimAck { instruction_id: "i-1".to_owned(), nodes_started: 1, evicting: false };
+    let ack = ReclaimAck { instruction_id: "i-1".to_owned(), nodes_started: 1, ..ReclaimAck::default() };
     say(Said::ReclaimAck(ack)).await;
     assert_eq!(printed.next().unwrap(), r#"{"ack":{"id":"i-1","nodes":1}}"#);
 }

@@ -235,7 +235,7 @@ impl<'p, 'a> Fates<'p, 'a> {
                 .is_some_and(|footprint| footprint.classes.values().any(|helps| *helps));
         let is_unexplained = matches!(rule, Rule::Skew | Rule::GangIncomplete | Rule::NotNeeded);
         let is_forbidden =
-            || !self.pass.allowance(self.row).permits(self.pass, slot) || preempt::is_spared(self.pass, slot);
+            || !self.pass.allowance(self.row).permits(self.pass, slot) || preempt::is_exempt(self.pass, slot);
         if is_unmet && is_unexplained && is_forbidden() { Rule::Withheld } else { rule }
     }
 

@@ -80,6 +80,8 @@ pub(crate) struct DisruptionController {
     misannotated: BTreeSet<Arc<str>>,
     /// The node of each machine that is reported as empty.
     empty_machines: BTreeMap<MachineId, Arc<str>>,
+    /// The due nodes among those that nothing but their pool's minimum can keep.
+    empty_and_due: BTreeSet<Arc<str>>,
     /// The candidates that the current pass over all nodes has not reached.
     queue: VecDeque<Arc<str>>,
     /// When the next pass over all nodes is due.
@@ -171,6 +173,7 @@ impl DisruptionController {
     pub(crate) fn is_ready_to_go(&self, node: &str) -> bool {
         let offers = &self.lifecycle.offers;
         matches!(offers.obstacles.get(node), Some(Obstacle::Minimum(_)))
+            || self.empty_and_due.contains(node)
             || offers.disruptions.offered().contains(node)
             || !offers.disruptions.targets_of(node).is_empty()
     }

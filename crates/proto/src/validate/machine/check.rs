@@ -86,12 +86,17 @@ fn build(
     if cluster.is_some() && host.is_none() && !is_failed_launch {
         return Err(structural("host", Problem::Missing("although the machine has a cluster")));
     }
+    let last_cluster = (!wire.last_cluster.is_empty() && cluster.is_none())
+        .then(|| ClusterId::parse(wire.last_cluster))
+        .transpose()
+        .map_err(|error| structural("last_cluster", Problem::Id(error)))?;
 
     Ok(Machine {
         id,
         state,
         host,
         cluster,
+        last_cluster,
         instance_type: texts.text(wire.instance_type),
         zone: texts.text(wire.zone),
         capacity_type,

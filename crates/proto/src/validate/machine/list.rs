@@ -26,6 +26,7 @@ const REVISION: u64 = delimited(2);
 const REMOVED_IDS: u64 = delimited(100);
 const RELEASES_FAILED: u64 = varint(101);
 const UNAVAILABLE: u64 = delimited(102);
+const WIPES_DISKS: u64 = varint(103);
 /// Each entry is compared with each slot. The Creates that further ones would have saved are refused instead.
 const MAX_UNAVAILABLE: usize = 1024;
 
@@ -77,6 +78,7 @@ pub struct Known {
     /// The next List holds only the changes since `revision`.
     is_delta: bool,
     releases_failed: bool,
+    wipes_disks: bool,
     unavailable: Vec<Unavailable>,
 }
 
@@ -169,6 +171,17 @@ impl Known {
     /// Sets [`Self::releases_failed`] for an in-process provider.
     pub fn set_releases_failed(&mut self, releases: bool) {
         self.releases_failed = releases;
+    }
+
+    /// Whether the provider erases a host's disks between two clusters, according to its last List.
+    #[must_use]
+    pub fn wipes_disks(&self) -> bool {
+        self.wipes_disks
+    }
+
+    /// Sets [`Self::wipes_disks`] for an in-process provider.
+    pub fn set_wipes_disks(&mut self, wipes: bool) {
+        self.wipes_disks = wipes;
     }
 
     /// What the provider cannot launch, according to the first 1,024 entries in its last List.
@@ -308,7 +321,7 @@ impl Known {
         };
         let (mut cursor, mut at) = (Cursor::new(bytes), 0);
         let (mut revision, mut removed): (&[u8], _) = (&[], Vec::new());
-        let (mut releases_failed, mut unavailable) = (false, Vec::new());
+        let (mut releases_failed, mut wipes_disks, mut unavailable) = (false, false, Vec::new());
         loop {
             match cursor.key()? {
                 0 => break,
@@ -324,11 +337,12 @@ impl Known {
                     }
                 }
                 RELEASES_FAILED => releases_failed = cursor.int64()? != 0,
+                WIPES_DISKS => wipes_disks = cursor.int64()? != 0,
                 UNAVAILABLE => {
                     unavailable.push(Unavailable::decode(cursor.bytes()?).map_err(|_| Unusual)?);
                     unavailable.truncate(MAX_UNAVAILABLE);
                 }
-                key => cursor.skip_unless(key, &[1, 2, 100, 101, 102])?,
+                key => cursor.skip_unless(key, &[1, 2, 100, 101, 102, 103])?,
             }
         }
         let mut records = walk.end();
@@ -342,7 +356,8 @@ impl Known {
             }
         };
         (self.revision, self.is_delta) = (revision.clone(), false);
-        (self.releases_failed, self.unavailable) = (releases_failed, unavailable);
+        (self.releases_failed, self.wipes_disks, self.unavailable) =
+            (releases_failed, wipes_disks, unavailable);
         Ok(Listing { records, revision, removed })
     }
 

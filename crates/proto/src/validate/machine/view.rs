@@ -33,6 +33,7 @@ pub(super) struct View<'a> {
     pub(super) taints: Vec<wire::MachineTaint>,
     pub(super) outdated: bool,
     pub(super) host_notice: i32,
+    pub(super) last_cluster: &'a str,
 }
 
 impl<'a> View<'a> {
@@ -62,6 +63,7 @@ impl<'a> View<'a> {
             taints,
             outdated,
             host_notice,
+            last_cluster,
         } = machine;
         let mut vector = |vector: &Option<wire::Resources>| {
             let entries = vector.as_ref()?.resources.iter();
@@ -93,6 +95,7 @@ impl<'a> View<'a> {
             taints: taints.clone(),
             outdated: *outdated,
             host_notice: *host_notice,
+            last_cluster,
         }
     }
 }

@@ -37,11 +37,13 @@ const NODE_CLASS: u64 = delimited(103);
 const TAINTS: u64 = delimited(104);
 const OUTDATED: u64 = varint(105);
 const HOST_NOTICE: u64 = varint(106);
+const LAST_CLUSTER: u64 = delimited(107);
 /// Field 1: the map of a resource vector, the key of a map entry, or the provider of a host.
 const FIRST: u64 = delimited(1);
 const SECOND: u64 = delimited(2);
 /// The numbers of a machine's fields.
-const MACHINE: [u64; 21] = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15, 100, 101, 102, 103, 104, 105, 106];
+const MACHINE: [u64; 22] =
+    [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 13, 14, 15, 100, 101, 102, 103, 104, 105, 106, 107];
 
 /// Returns a record's digest and its unvalidated id.
 ///
@@ -140,6 +142,7 @@ impl<'a> Reader<'a> {
                 TAINTS => into.taints.push(MachineTaint::decode(cursor.bytes()?).map_err(|_| Unusual)?),
                 OUTDATED => into.outdated = cursor.int64()? != 0,
                 HOST_NOTICE => into.host_notice = cursor.int32()?,
+                LAST_CLUSTER => into.last_cluster = cursor.text()?,
                 _ => cursor.skip_unless(key, &MACHINE)?,
             }
         }

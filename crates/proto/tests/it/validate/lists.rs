@@ -86,6 +86,7 @@ fn lists() -> impl Strategy<Value = MachineList> {
         removed_ids,
         revision: Bytes::from_static(b"r"),
         releases_failed: false,
+        wipes_disks: false,
         unavailable: Vec::new(),
     })
 }

@@ -338,6 +338,7 @@ fn a_bad_record_does_not_affect_others_and_the_last_duplicate_wins() {
         revision: Bytes::from_static(b"7"),
         removed_ids: vec!["gone".to_owned(), String::new()],
         releases_failed: false,
+        wipes_disks: false,
         unavailable: Vec::new(),
     };
     let listing = list(&message);

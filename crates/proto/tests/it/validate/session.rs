@@ -109,14 +109,17 @@ fn frames_are_operator_messages_with_their_rollups_as_bytes() {
         ..Default::default()
     };
     let response = BootstrapBlobResponse { request_id: "r".to_owned(), ..BootstrapBlobResponse::default() };
-    let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: 2, evicting: false };
+    let ack =
+        ReclaimAck { instruction_id: "i".to_owned(), nodes_started: 2, evicting: false, refused: false };
     let seen = NodeObservation { machine_id: "m".to_owned(), ready: true, ..NodeObservation::default() };
+    let status = bigfleet_proto::v1alpha1::OperatorStatus { waiting_for: "a role".to_owned() };
     for (said, read) in [
         (Payload::Hello(hello.clone()), Frame::Hello(hello)),
         (Payload::Rollup(rollup.clone()), Frame::Rollup(rollup.encode_to_vec().into())),
         (Payload::BootstrapResponse(response.clone()), Frame::BootstrapResponse(response)),
         (Payload::ReclaimAck(ack.clone()), Frame::ReclaimAck(ack)),
         (Payload::NodeObservation(seen.clone()), Frame::NodeObservation(seen)),
+        (Payload::Status(status.clone()), Frame::Status(status)),
     ] {
         let bytes = OperatorMessage { payload: Some(said) }.encode_to_vec();
         let frame = OperatorFrame::decode(bytes.as_slice()).unwrap();

@@ -138,6 +138,8 @@ impl Admission<'_> {
 
     fn check_bootstrap(&self, now: UnixNanos, record: &Record, cluster: &ClusterId) -> Result<(), Denial> {
         deny_if(self.has_unseen_taints(cluster, &record.machine), UNSEEN_TAINTS)?;
+        let has_foreign_disk = self.restrictions.has_foreign_disk(self.ctx, record, cluster);
+        deny_if(has_foreign_disk, "the host has the disk of a cluster outside this one's trust group")?;
         deny_if(self.operators.bootstraps.is_paused(cluster, now), "the operator does not answer")?;
         let booted_at = record.booted_at(self.ctx.settings.configure_delay);
         deny_if(booted_at.is_some_and(|at| now < at), "the host is booting")

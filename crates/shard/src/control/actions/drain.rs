@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::{ActionKind, PreemptedFor, Purpose};
+use bigfleet_proto::v1alpha1::ReclaimAck;
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 use tracing::warn;
 
 use crate::control::actions::calls::CallSender;
-use crate::control::effects::messages::OperatorSender;
+use crate::control::effects::messages::{OperatorSender, Terms};
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::machines::proposals::ProposalHandler;
@@ -18,6 +19,7 @@ use crate::control::machines::update::{MachineUpdater, with_state};
 use crate::control::state::config::RECLAIM_ACK_WAIT;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
+use crate::control::state::inventory::record::Record;
 use crate::control::state::placement::proposals::{ProposalEnd, ReclaimStep};
 use crate::control::state::{
     BufferedEngine, Context, Dispatch, Effects, Inventory, Operators, Ownership, Placement, Providers,
@@ -111,8 +113,12 @@ impl DrainHandler<'_> {
     fn instruct(&mut self, now: UnixNanos, session: Option<SessionId>, work: Work) {
         let id = work.action.machine.clone();
         let cluster = work.action.cluster.clone();
+        let rules = cluster.as_ref().and_then(|cluster| self.ctx.fleet_policy.rules(cluster));
+        let ignored = rules.map(|rules| rules.ignored_protections).unwrap_or_default();
+        let terms =
+            if work.kind() == ActionKind::Preempt { Terms::Preemption(ignored) } else { Terms::Order };
         let instruction =
-            session.map(|session| OperatorSender!(self).send_instruction(session, &work.action, false));
+            session.map(|session| OperatorSender!(self).send_instruction(session, &work.action, terms));
         self.inventory.start_operation(now, &id, Operation::Drain, work);
         let Some((instruction, cluster)) = instruction.zip(cluster) else { return self.drain(now, &id) };
         let deadline = now.after(RECLAIM_ACK_WAIT);
@@ -125,13 +131,8 @@ impl DrainHandler<'_> {
     }
 
     /// Handles the operator's acknowledgement of a reclaim instruction. With `evicting`, a second one follows.
-    pub(crate) fn on_reclaim_acked(
-        &mut self,
-        now: UnixNanos,
-        session: SessionId,
-        instruction_id: &str,
-        evicting: bool,
-    ) {
+    pub(crate) fn on_reclaim_acked(&mut self, now: UnixNanos, session: SessionId, ack: &ReclaimAck) {
+        let (instruction_id, evicting) = (ack.instruction_id.as_str(), ack.evicting);
         self.placement.accept_proposal(self.sessions, session, instruction_id);
         let Some(cluster) = self.sessions.cluster_of(session) else { return };
         let requests = &self.operators.requests;
@@ -142,6 +143,11 @@ impl DrainHandler<'_> {
         };
         let id = record.machine.id.clone();
         match record.in_flight.as_deref().map(|in_flight| &in_flight.stage) {
+            Some(Stage::Instructed { .. } | Stage::Evicting { .. })
+                if ack.refused && is_preempted(record) =>
+            {
+                self.spare(now, &id, "refused", "the node is protected");
+            }
             Some(Stage::Instructed { instruction }) if instruction == instruction_id && evicting => {
                 self.await_evictions(now, &id, instruction_id)
             }
@@ -149,6 +155,32 @@ impl DrainHandler<'_> {
             Some(Stage::Evicting { .. }) if !evicting => self.on_evictions_ended(now, &id),
             _ => {}
         }
+    }
+
+    /// Goes on without the operator's answer, unless that would have said whether a victim is protected.
+    pub(crate) fn on_no_answer(&mut self, now: UnixNanos, id: &MachineId) {
+        let Some(record) = self.inventory.get(id) else { return };
+        let knows_pods =
+            record.machine.cluster.as_ref().is_some_and(|of| self.placement.reports.get(of).is_some());
+        match record.in_flight.as_deref().map(|in_flight| &in_flight.stage) {
+            _ if knows_pods && is_preempted(record) => {
+                self.spare(
+                    now,
+                    id,
+                    "transition_error",
+                    "the operator did not confirm that the node is unprotected",
+                );
+            }
+            Some(Stage::Evicting { .. }) => self.on_evictions_ended(now, id),
+            _ => self.drain(now, id),
+        }
+    }
+
+    /// Leaves a victim in its cluster. The pause lets a node report arrive, or the engine would choose it again at once.
+    fn spare(&mut self, now: UnixNanos, id: &MachineId, outcome: &'static str, detail: &str) {
+        RollbackHandler!(self).abandon(now, id, outcome, detail);
+        let failures = self.inventory.get(id).map_or(0, |record| record.extra().failures_in_a_row);
+        MachineUpdater!(self).cool_down(now, id, failures, now.after(self.ctx.config.cycle_interval));
     }
 
     /// Postpones the provider's Drain. Some providers stop the pods at once, and others fail on a pod that
@@ -163,7 +195,7 @@ impl DrainHandler<'_> {
     }
 
     /// Calls the provider's Drain with the rest of the grace period.
-    pub(crate) fn on_evictions_ended(&mut self, now: UnixNanos, id: &MachineId) {
+    fn on_evictions_ended(&mut self, now: UnixNanos, id: &MachineId) {
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         self.operators.requests.cancel(&in_flight.stage);
         let whole = self.ctx.drain_grace(Some(in_flight));
@@ -175,7 +207,7 @@ impl DrainHandler<'_> {
     }
 
     /// Calls the provider's Drain, after the operator has cordoned the node or the wait for it has timed out.
-    pub(crate) fn drain(&mut self, now: UnixNanos, id: &MachineId) {
+    fn drain(&mut self, now: UnixNanos, id: &MachineId) {
         if let Some(grace) = self.start_draining(now, id) {
             CallSender!(self).call(now, id, Mutation::Drain { grace }, Duration::MAX);
         }
@@ -244,4 +276,9 @@ impl DrainHandler<'_> {
         };
         warn!(machine = %machine.id, reason, "draining a machine whose node failed; {next}");
     }
+}
+
+fn is_preempted(record: &Record) -> bool {
+    let work = record.in_flight.as_ref().and_then(|in_flight| in_flight.work.as_ref());
+    work.is_some_and(|work| work.kind() == ActionKind::Preempt)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_engine::ActionKind;
+use bigfleet_engine::{ActionKind, PreemptedFor, Purpose};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 
 use crate::control::actions::admission::Admission;
@@ -15,7 +15,7 @@ use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::actions::release::ReleaseHandler;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
-use crate::control::machines::update::MachineUpdater;
+use crate::control::machines::update::{MachineUpdater, with_state};
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
@@ -149,15 +149,35 @@ impl Executor<'_> {
             ActionKind::Provision => self.start_create(now, work, &machine),
             ActionKind::Bootstrap => BootstrapHandler!(self).start_bootstrap(now, work, &machine),
             ActionKind::Reclaim | ActionKind::Preempt => DrainHandler!(self).start_drain(now, work, &machine),
-            ActionKind::Delete => {
-                if machine.state != MachineState::Idle {
-                    return ActionRecorder!(self).record_outcome(&work, "success", "", "");
-                }
-                self.inventory.start_operation(now, &id, Operation::Delete, work);
-                MachineUpdater!(self).set_state(now, &id, MachineState::Deleting);
-                CallSender!(self).call(now, &id, Mutation::Delete, Duration::MAX);
-            }
+            ActionKind::Delete => self.start_delete(now, work, &machine),
         }
+    }
+
+    fn start_delete(&mut self, now: UnixNanos, work: Work, machine: &Machine) {
+        let id = &machine.id;
+        if machine.state != MachineState::Idle {
+            return ActionRecorder!(self).record_outcome(&work, "success", "", "");
+        }
+        let is_used = self.inventory.get(id).is_some_and(|record| record.used_by().is_some());
+        // Until a used host is gone, demand waits for its slot and does not preempt.
+        let purpose = match work.action.need_key.clone().zip(work.action.need.as_ref()) {
+            Some((key, need)) => {
+                let own = need.profile.priority();
+                let priority =
+                    self.ctx.fleet_policy.rules(&key.cluster).map_or(own, |rules| rules.capped(own));
+                Purpose::Preemption(PreemptedFor { need: key, priority })
+            }
+            None if is_used && self.restrictions.guards_disk(self.ctx, machine) => Purpose::Unknown,
+            None => Purpose::None,
+        };
+        // The Need may find a free slot sooner than this one.
+        self.effects.needs_cycle |= work.action.need_key.is_some();
+        self.inventory.start_operation(now, id, Operation::Delete, work);
+        MachineUpdater!(self).change(now, id, |record| {
+            record.machine = with_state(&record.machine, MachineState::Deleting);
+            record.extra_mut().purpose = purpose;
+        });
+        CallSender!(self).call(now, id, Mutation::Delete, Duration::MAX);
     }
 
     /// Counts an action that will end in exactly one outcome.
@@ -201,8 +221,7 @@ impl Executor<'_> {
             Stage::Blob { .. } => {
                 BootstrapHandler!(self).on_blob_lost(now, id, "the operator did not answer in time")
             }
-            Stage::Instructed { .. } => DrainHandler!(self).drain(now, id),
-            Stage::Evicting { .. } => DrainHandler!(self).on_evictions_ended(now, id),
+            Stage::Instructed { .. } | Stage::Evicting { .. } => DrainHandler!(self).on_no_answer(now, id),
             Stage::Call { .. } | Stage::Poll(_) => {}
         }
     }

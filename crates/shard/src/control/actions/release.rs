@@ -6,7 +6,7 @@ use bigfleet_engine::ActionKind;
 use bigfleet_types::{MachineState, UnixNanos};
 
 use crate::control::actions::calls::CallSender;
-use crate::control::effects::messages::OperatorSender;
+use crate::control::effects::messages::{OperatorSender, Terms};
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::machines::unusable::UnusableMachines;
@@ -64,8 +64,9 @@ impl ReleaseHandler<'_> {
             return ActionRecorder!(self).record_outcome(&work, "transition_error", "stale_state", "");
         };
         // The node report shows the result of a proposal, so its acknowledgement is not awaited.
-        let is_proposal = self.placement.reports.get(cluster).is_some();
-        OperatorSender!(self).send_instruction(session, &work.action, is_proposal);
+        let terms =
+            if self.placement.reports.get(cluster).is_some() { Terms::Proposal } else { Terms::Order };
+        OperatorSender!(self).send_instruction(session, &work.action, terms);
         self.dispatch.reclaim_limiter.reclaimed(now, cluster);
         MachineUpdater!(self).change(now, &id, |record| record.extra_mut().release = Release::Draining(now));
         let detail = "the machine is Failed; asked the operator to empty its node";

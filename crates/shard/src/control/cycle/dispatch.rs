@@ -8,6 +8,7 @@ use tracing::info;
 
 use crate::control::actions::admission::Admission;
 use crate::control::actions::alternatives::AlternativeFinder;
+use crate::control::cycle::used_hosts::HostReplacer;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::inputs::lending::victim_rank;
@@ -52,6 +53,7 @@ impl Dispatcher<'_> {
     /// Queues the actions that pass admission, the reclaim cap and the limit on actions per cycle.
     pub(crate) fn dispatch(&mut self, now: UnixNanos, decisions: &Decisions) {
         let for_other_shards = self.drains_for_other_shards();
+        let for_disks = HostReplacer!(self).deletes(&decisions.actions);
         let of_released_clusters = UnusableMachines!(self).of_released_clusters();
         let releases = UnusableMachines!(self).actions(now);
         let mut actions: Vec<&Action> = Vec::with_capacity(decisions.actions.len());
@@ -70,9 +72,15 @@ impl Dispatcher<'_> {
                     .chain(&for_other_shards)
                     .all(|other| other.machine != action.machine)
         });
-        for action in decisions.actions.iter().chain(&for_other_shards).chain(for_room).filter(|action| {
-            !halted && self.reaches_provider(now, action) && Admission!(self).is_dispatchable(now, action)
-        }) {
+        for action in for_disks
+            .iter()
+            .chain(decisions.actions.iter())
+            .chain(&for_other_shards)
+            .chain(for_room)
+            .filter(|action| {
+                !halted && self.reaches_provider(now, action) && Admission!(self).is_dispatchable(now, action)
+            })
+        {
             if self.placement.proposals.continues(action) {
                 drains.push(action)
             } else {

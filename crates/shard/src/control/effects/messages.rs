@@ -5,12 +5,23 @@ use std::time::Duration;
 use bigfleet_engine::Action;
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{self as wire, ShardMessage};
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Protections};
 
 use crate::control::handler::handler;
 use crate::control::state::{Effects, Inventory, Sessions};
 use crate::frames::{node_key, node_update};
 use crate::io::{Lane, Output, SessionId};
+
+/// Whether the operator may refuse a reclaim instruction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Terms {
+    /// It may not.
+    Order,
+    /// It may for any reason, and there is no deadline.
+    Proposal,
+    /// It may if the node has other protections than these.
+    Preemption(Protections),
+}
 
 handler! {
     /// Sends messages about machines to the operator of their cluster.
@@ -44,7 +55,8 @@ impl OperatorSender<'_> {
     }
 
     /// Sends a reclaim instruction and returns its id.
-    pub(crate) fn send_instruction(&mut self, session: SessionId, action: &Action, proposal: bool) -> String {
+    pub(crate) fn send_instruction(&mut self, session: SessionId, action: &Action, terms: Terms) -> String {
+        let ignored = if let Terms::Preemption(ignored) = terms { Some(ignored) } else { None };
         let instruction = self.effects.new_request_id();
         let message = wire::ReclaimInstruction {
             instruction_id: instruction.clone(),
@@ -52,8 +64,10 @@ impl OperatorSender<'_> {
             grace_period_seconds: seconds(action.grace),
             preemptor_priority: action.preemptor_priority,
             machine_ids: vec![action.machine.to_string()],
-            proposal,
-            awaits_evictions: !proposal,
+            proposal: terms == Terms::Proposal,
+            awaits_evictions: terms != Terms::Proposal,
+            refusable: ignored.is_some(),
+            ignored_protections: bigfleet_proto::protection::encode(ignored.unwrap_or_default()),
         };
         // An earlier state update must not arrive later, because CONFIGURED after an instruction cancels the
         // drain.

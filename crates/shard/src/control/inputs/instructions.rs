@@ -11,7 +11,9 @@ use tracing::info;
 
 use crate::control::handler::handler;
 use crate::control::inputs::lending::{Lender, Source};
-use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Providers};
+use crate::control::state::{
+    BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Providers, Restrictions,
+};
 
 const MAX_REASON_BYTES: usize = 256;
 
@@ -21,7 +23,7 @@ type Rejection = (Outcome, String);
 handler! {
     /// Validates and executes coordinator instructions.
     struct InstructionHandler {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, providers: Providers }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, providers: Providers, restrictions: Restrictions }
         writes { ownership: Ownership }
     }
 }

@@ -10,7 +10,9 @@ use tracing::info;
 use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::{BufferedEngine, Context, Inventory, Operators, Ownership, Placement};
+use crate::control::state::{
+    BufferedEngine, Context, Inventory, Operators, Ownership, Placement, Restrictions,
+};
 use crate::ownership::{Lending, LentMachine, Stage};
 
 /// The most machines that a shard has lent at once. Every report lists them.
@@ -28,7 +30,7 @@ pub(crate) enum Source {
 handler! {
     /// Sets machines aside for a transfer.
     struct Lender {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, placement: Placement, operators: Operators, restrictions: Restrictions }
         writes { ownership: Ownership }
     }
 }
@@ -121,7 +123,13 @@ impl Lender<'_> {
         } else {
             standing.eligibility.acquirable && standing.claimed_by.is_none()
         };
-        is_ours && is_free && record.in_flight.is_none() && self.ownership.owns_unbound(machine)
+        // A request does not say which cluster it is for.
+        let keeps_data = record.has_used_disk() && self.restrictions.guards_disk(self.ctx, machine);
+        is_ours
+            && is_free
+            && !keeps_data
+            && record.in_flight.is_none()
+            && self.ownership.owns_unbound(machine)
     }
 }
 
@@ -129,8 +137,8 @@ fn selects(selector: &Selector, machine: &Machine) -> bool {
     (selector.capacity_types.is_empty() || selector.capacity_types.contains(&machine.capacity_type))
         && machine.capacity().covers(&selector.min_unit)
         && bigfleet_engine::matches(&selector.profile, machine)
-// A request does not say which cluster it is for.
-&& machine.can_join(None)
+        // A request does not say which cluster it is for.
+        && machine.can_join(None)
 }
 
 /// The machine's rank as a victim. `None` unless `stage` is a drain and the machine ranks below its

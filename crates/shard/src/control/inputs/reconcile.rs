@@ -89,6 +89,7 @@ impl ListHandler<'_> {
             known.releases_failed() && self.ctx.settings.release_failed_after.is_some(),
         );
         self.set_unavailable(now, at, &known);
+        self.set_wipes_disks(now, at, known.wipes_disks());
         self.ctx.count_violations(&violations);
         self.ctx
             .safety_metrics
@@ -146,10 +147,17 @@ impl ListHandler<'_> {
         let name = &self.providers.all[at].name;
         let changed = self.restrictions.unavailable.replace(now, name, known.unavailable());
         if !changed.is_empty() {
-            EngineSync!(self).refresh_where(now, |record| {
-                record.state() == MachineState::Speculative
-                    && changed.iter().any(|entry| covers(entry, &record.machine))
-            });
+            EngineSync!(self)
+                .refresh_stock(now, |machine| changed.iter().any(|entry| covers(entry, machine)));
+        }
+    }
+
+    fn set_wipes_disks(&mut self, now: UnixNanos, at: usize, wipes: bool) {
+        let (wiping, name) = (&mut self.restrictions.wiping_providers, &self.providers.all[at].name);
+        let has_changed = if wipes { wiping.insert(name.clone()) } else { wiping.remove(name) };
+        if has_changed {
+            EngineSync!(self)
+                .refresh_where(now, |record| record.has_used_disk() && record.machine.provider() == &**name);
         }
     }
 

@@ -169,7 +169,7 @@ impl SessionHandler<'_> {
                     self.ctx.metrics.reclaims_deferred_no_session.inc();
                     RollbackHandler!(self).abandon(now, &id, "no_session", detail);
                 }
-                (Stage::Instructed { .. }, _) => DrainHandler!(self).drain(now, &id),
+                (Stage::Instructed { .. }, _) => DrainHandler!(self).on_no_answer(now, &id),
                 _ => {}
             }
         }

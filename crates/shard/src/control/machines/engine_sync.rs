@@ -7,7 +7,7 @@ use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, UnixNanos};
 
 use crate::control::handler::handler;
 use crate::control::machines::facts::FactsView;
-use crate::control::state::inventory::record::{Offering, Record};
+use crate::control::state::inventory::record::{Offering, Record, offering_of};
 use crate::control::state::{BufferedEngine, Context, Effects, Inventory, Ownership, Restrictions};
 
 handler! {
@@ -23,9 +23,11 @@ impl EngineSync<'_> {
     pub(crate) fn sync_machine(&mut self, now: UnixNanos, id: &MachineId, before: Option<&Machine>) {
         let Some(record) = self.inventory.get(id) else { return };
         let avoidance = FactsView!(self).avoidance(record);
+        let has_disk_mark = self.restrictions.disk_mark(self.ctx, now, record).is_some();
         let is_same_kind = |before: &Machine| {
             before.is_same_kind(&record.machine)
                 && record.avoidance == avoidance
+                && !(record.has_disk_mark || has_disk_mark)
                 && !self.restrictions.shapes.is_reduced(before)
                 && !self.restrictions.shapes.is_reduced(&record.machine)
         };
@@ -36,7 +38,7 @@ impl EngineSync<'_> {
         let event = FactsView!(self).as_event(now, record);
         let engine = self.engine.flushed();
         engine.apply(event);
-        self.inventory.set_handle(id, engine.handle(id), avoidance);
+        self.inventory.set_handle(id, engine.handle(id), avoidance, has_disk_mark);
     }
 
     /// Recomputes the facts of every machine for which `concerned` holds. Scans the inventory.
@@ -60,12 +62,20 @@ impl EngineSync<'_> {
         }
     }
 
-    /// [`Self::refresh_where`] for the slots of one offering.
+    /// [`Self::refresh_where`] for the machines of one offering that depend on its stock.
     pub(crate) fn refresh_offering(&mut self, now: UnixNanos, offering: &Offering) {
-        self.refresh_where(now, |record| {
-            record.state() == MachineState::Speculative
-                && record.machine.instance_type == offering.0
-                && record.offering() == *offering
+        self.refresh_stock(now, |machine| {
+            machine.instance_type == offering.0 && offering_of(machine) == *offering
+        });
+    }
+
+    /// [`Self::refresh_where`] for the `concerned` slots, and the hosts that would be replaced after their preemption.
+    pub(crate) fn refresh_stock(&mut self, now: UnixNanos, concerned: impl Fn(&Machine) -> bool) {
+        let (ctx, restrictions) = (self.ctx, self.restrictions);
+        self.refresh_where(now, |Record { machine, .. }| match machine.state {
+            MachineState::Speculative => concerned(machine),
+            MachineState::Configured => concerned(machine) && restrictions.guards_disk(ctx, machine),
+            _ => false,
         });
     }
 }

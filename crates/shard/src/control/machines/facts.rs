@@ -9,6 +9,7 @@ use bigfleet_types::{MachineState, UnixNanos, keys};
 use crate::control::handler::handler;
 use crate::control::state::inventory::operation::Operation;
 use crate::control::state::inventory::record::Record;
+use crate::control::state::restrictions::disks::DiskMark;
 use crate::control::state::{Context, Ownership, Restrictions};
 
 handler! {
@@ -24,6 +25,14 @@ impl FactsView<'_> {
         let mut machine = self.restrictions.shapes.reduced(&record.machine);
         if let level @ 1.. = self.avoidance(record) {
             Arc::make_mut(&mut machine).labels.insert(keys::AVOIDED.into(), level.to_string().into());
+        }
+        if let Some(mark) = self.restrictions.disk_mark(self.ctx, now, record) {
+            let machine = Arc::make_mut(&mut machine);
+            match mark {
+                DiskMark::Kept => machine.labels.insert(keys::KEEPS_DISK.into(), "true".into()),
+                DiskMark::UsedBy(user) => machine.labels.insert(keys::USED_BY.into(), user.as_str().into()),
+                DiskMark::Replacing => machine.state = MachineState::Draining,
+            }
         }
         Event::Machine { machine, facts: self.facts(now, record) }
     }

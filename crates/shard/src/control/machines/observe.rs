@@ -360,6 +360,7 @@ pub(crate) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>,
         && ours.price == theirs.price
         && ours.interruption_probability == theirs.interruption_probability
         && ours.cluster.as_ref() == cluster
+        && ours.last_cluster == theirs.last_cluster
         && ours.host == theirs.host
         && ours.capacity_type == theirs.capacity_type
         && ours.instance_type == theirs.instance_type
@@ -379,6 +380,7 @@ pub(crate) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>,
         state: theirs.state,
         host: shared(&ours.host, &theirs.host),
         cluster: shared(&ours.cluster.as_ref(), &cluster).cloned(),
+        last_cluster: theirs.last_cluster.clone(),
         last_error: shared(&ours.last_error, &theirs.last_error),
         attribution: attribution.clone(),
         ..kind.clone()

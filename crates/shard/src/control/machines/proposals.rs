@@ -11,7 +11,7 @@ use bigfleet_engine::{Action, ActionKind};
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
-use crate::control::effects::messages::OperatorSender;
+use crate::control::effects::messages::{OperatorSender, Terms};
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::state::effects::timers::Timer;
@@ -34,7 +34,7 @@ handler! {
 impl ProposalHandler<'_> {
     /// Asks the operator to empty a node.
     pub(crate) fn propose(&mut self, now: UnixNanos, session: SessionId, cluster: ClusterId, work: Work) {
-        let instruction = OperatorSender!(self).send_instruction(session, &work.action, true);
+        let instruction = OperatorSender!(self).send_instruction(session, &work.action, Terms::Proposal);
         self.effects.timers.set(now.after(ANSWER_TIMEOUT), Timer::Wake);
         self.ctx.placement_metrics.reclaim_proposals_open.inc();
         let id = work.action.machine.clone();

@@ -33,6 +33,8 @@ pub(crate) struct Inventory {
     generation: u64,
     /// The providers that can release Failed machines, if the settings allow it.
     pub(crate) releases_failed: BTreeSet<Arc<str>>,
+    /// The last clusters of used hosts, as an earlier process saved them. An entry goes when its machine is added.
+    pub(crate) saved_users: BTreeMap<MachineId, ClusterId>,
 }
 
 /// Derived from the records. Every change subtracts the old record and adds the new one, so they are never
@@ -46,6 +48,7 @@ struct Indexes {
     may_have_joined: BTreeSet<MachineId>,
     unverified_hosts: BTreeSet<MachineId>,
     orphaned: BTreeSet<MachineId>,
+    used: BTreeSet<MachineId>,
     capacity_counts: CapacityCounts,
     gauges: InventoryGauges,
     /// Kept only while there is a fleet policy.
@@ -167,6 +170,11 @@ impl Inventory {
         &self.indexes.orphaned
     }
 
+    /// The machines that are leaving a cluster, or have left one and still have its disk, by id.
+    pub(crate) fn used(&self) -> impl Iterator<Item = &Record> {
+        self.indexes.used.iter().filter_map(|id| self.get(id))
+    }
+
     /// Records that the provider has begun to configure the machine, so that it may have pods whatever follows.
     pub(crate) fn mark_joining(&mut self, id: &MachineId) {
         if let Some(record) = self.records.get_mut(id).filter(|record| record.host == Host::Empty) {
@@ -213,7 +221,8 @@ impl Inventory {
     pub(crate) fn insert(&mut self, machine: Arc<Machine>, now: UnixNanos) {
         self.generation += 1;
         let id = machine.id.clone();
-        let record = Box::new(Record::new(machine, now, self.generation));
+        let mut record = Box::new(Record::new(machine, now, self.generation));
+        record.track_disk(self.saved_users.remove(&id));
         self.indexes.count(&id, &record, 1);
         self.unverified.insert(id.clone());
         self.records.insert(id, record);
@@ -225,10 +234,12 @@ impl Inventory {
         let Some(record) = self.records.get_mut(id) else { return };
         self.indexes.count(id, record, -1);
         let before = record.state();
+        let served = record.machine.cluster.clone().filter(|_| before != MachineState::Configuring);
         edit(record);
         if record.state() != before {
             record.entered(before, now);
         }
+        record.track_disk(served);
         record.compact();
         self.generation += 1;
         record.changed = self.generation;
@@ -248,10 +259,16 @@ impl Inventory {
         true
     }
 
-    /// Stores the engine's handle of a machine, and the level of avoidance that it has. The generation does not change.
-    pub(crate) fn set_handle(&mut self, id: &MachineId, handle: Option<Handle>, avoidance: u8) {
+    /// Stores the engine's handle of a machine, and how its copy differs. The generation does not change.
+    pub(crate) fn set_handle(
+        &mut self,
+        id: &MachineId,
+        handle: Option<Handle>,
+        avoidance: u8,
+        has_disk_mark: bool,
+    ) {
         if let Some(record) = self.records.get_mut(id) {
-            (record.handle, record.avoidance) = (handle, avoidance);
+            (record.handle, record.avoidance, record.has_disk_mark) = (handle, avoidance, has_disk_mark);
         }
     }
 
@@ -341,6 +358,7 @@ impl Indexes {
             (record.host.may_have_joined().is_some(), &mut self.may_have_joined),
             (matches!(record.host, Host::Unverified(_)), &mut self.unverified_hosts),
             (record.host == Host::Orphaned, &mut self.orphaned),
+            (record.used_by().is_some(), &mut self.used),
         ] {
             if is_member && sign > 0 {
                 set.insert(id.clone());

@@ -2,12 +2,16 @@
 
 pub(crate) mod avoidance;
 pub(crate) mod cooldowns;
+pub(crate) mod disks;
 pub(crate) mod failures;
 pub(crate) mod fleet_limit;
 pub(crate) mod interruptions;
 pub(crate) mod protection;
 pub(crate) mod shapes;
 pub(crate) mod unavailable;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bigfleet_types::{ClusterId, Machine, UnixNanos};
 
@@ -33,6 +37,8 @@ pub(crate) struct Restrictions {
     pub(crate) shapes: Shapes,
     pub(crate) protection: Protection,
     pub(crate) unavailable: Unavailability,
+    /// The providers that erase a host's disks between two clusters.
+    pub(crate) wiping_providers: BTreeSet<Arc<str>>,
 }
 
 impl Restrictions {

@@ -22,6 +22,8 @@ pub(crate) struct Record {
     pub(crate) handle: Option<Handle>,
     /// The level of avoidance that the engine has.
     pub(crate) avoidance: u8,
+    /// Whether the engine's copy has a mark for its disk.
+    pub(crate) has_disk_mark: bool,
     pub(crate) state_since: UnixNanos,
     /// The inventory generation of its last change.
     pub(crate) changed: u64,
@@ -52,7 +54,7 @@ pub(crate) struct Extra {
     pub(crate) reserved_for: Option<NeedKey>,
     /// Creating, or Idle since: it was bought for pending pods, which need it within seconds or not at all.
     pub(crate) is_for_pods: bool,
-    /// Draining machines: why.
+    /// Draining machines, and those that are deleted for their disk: why.
     pub(crate) purpose: Purpose,
     /// Failed machines: the previous state.
     pub(crate) failed_from: Option<MachineState>,
@@ -75,6 +77,8 @@ pub(crate) struct Extra {
     pub(crate) release: Release,
     /// The provider reports a price of 0, and the record has the last one before that.
     pub(crate) has_stale_price: bool,
+    /// The cluster that this shard saw it leave, until its disk is gone. Not every provider records that.
+    pub(crate) last_cluster: Option<ClusterId>,
 }
 
 /// How far the release of an unusable machine has come.
@@ -131,6 +135,7 @@ impl Record {
         Self {
             handle: None,
             avoidance: 0,
+            has_disk_mark: false,
             state_since: now,
             changed: generation,
             inserted: generation,
@@ -197,6 +202,35 @@ impl Record {
         extra.retired || (is_announced(&self.machine) && !is_new)
     }
 
+    /// The cluster whose data may be on the disk of a machine that is leaving it or has left.
+    pub(crate) fn used_by(&self) -> Option<&ClusterId> {
+        let machine = &self.machine;
+        match self.state() {
+            MachineState::Configuring | MachineState::Configured => None,
+            _ => machine
+                .cluster
+                .as_ref()
+                .or(machine.last_cluster.as_ref())
+                .or(self.extra().last_cluster.as_ref()),
+        }
+    }
+
+    /// Whether any cluster's data may be on its disk.
+    pub(crate) fn has_used_disk(&self) -> bool {
+        self.state() == MachineState::Configured || self.used_by().is_some()
+    }
+
+    /// Keeps [`Extra::last_cluster`] current after a change. `served` is the cluster whose pods it could run before that.
+    pub(crate) fn track_disk(&mut self, served: Option<ClusterId>) {
+        let is_erased =
+            self.state() == MachineState::Speculative && self.machine.capacity_type.loses_disk_on_delete();
+        if is_erased || self.state() == MachineState::Configured {
+            self.extra.iter_mut().for_each(|extra| extra.last_cluster = None);
+        } else if served.is_some() && self.machine.cluster.is_none() && !self.machine.is_single_use() {
+            self.extra_mut().last_cluster = served;
+        }
+    }
+
     /// The cluster whose operator receives this machine's state: the one that it is bound to or was created
     /// for.
     pub(crate) fn notified_cluster(&self) -> Option<&ClusterId> {
@@ -253,7 +287,10 @@ impl Record {
             extra.meant_for = key.map(|key| key.cluster).filter(|_| is_created);
             extra.is_for_pods &= extra.meant_for.is_some();
         }
-        if state != MachineState::Draining {
+        if !matches!(
+            (before, state),
+            (_, MachineState::Draining) | (MachineState::Idle, MachineState::Deleting)
+        ) {
             extra.purpose = Purpose::None;
         }
         // Deleting may be rolled back. Any other state means that the provider replaced, repaired or kept the

@@ -52,7 +52,8 @@ impl FailureScope {
 
     /// The scopes whose breakers must admit an action on `machine`.
     pub(crate) fn of(action: &Action, machine: &Machine) -> impl Iterator<Item = Self> + use<> {
-        let joins = action.need_key.as_ref().map(|key| Self::joins(&key.cluster, machine));
+        let for_need = action.need_key.as_ref().filter(|_| action.kind != ActionKind::Delete);
+        let joins = for_need.map(|key| Self::joins(&key.cluster, machine));
         let creates = (action.kind == ActionKind::Provision).then(|| Self::creates(machine));
         let drains = matches!(action.kind, ActionKind::Reclaim | ActionKind::Preempt);
         let drains = action

@@ -35,7 +35,14 @@ impl Lab {
         operator_flags: &[&str],
     ) -> Result<()> {
         self.start_provider(catalogue, &[])?;
-        self.launch(Invocation::shard("shard", SHARD)?.flag("provider-addr", PROVIDER))?;
+        let mut shard = Invocation::shard("shard", SHARD)?.flag("provider-addr", PROVIDER);
+        if clusters.len() > 1 {
+            // Otherwise a host would be replaced on its way to another cluster, and not cleaned by the template.
+            let policy = "format: bigfleet.policy/v1\ndefaults: {trustGroup: fleet}\n";
+            std::fs::write(self.folder.join("policy.yaml"), policy)?;
+            shard = shard.flag("policy-file", "policy.yaml");
+        }
+        self.launch(shard)?;
         for (index, id) in clusters.iter().enumerate() {
             self.add_cluster(id)?;
             self.start_in_cluster(index, operator_flags)?;
@@ -75,7 +82,9 @@ impl Lab {
             &kubectl.kubeconfig().to_string_lossy(),
         ])?;
         let chart = self.shared("deploy/helm/bigfleet-operator");
-        let values = format!("--set=clusterID={id},shardAddress={SHARD},bootstrap.distribution=kubeadm");
+        let values = format!(
+            "--set=clusterID={id},shardAddress={SHARD},bootstrap.distribution=kubeadm,steering=false"
+        );
         let only = "--show-only=templates/rbac.yaml --show-only=templates/token-policy.yaml";
         let path = chart.to_string_lossy();
         let args = Vec::from_iter(["template", OPERATOR, &path, &values].into_iter().chain(only.split(' ')));
