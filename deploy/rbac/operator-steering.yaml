@@ -1,4 +1,4 @@
-# Optional, with operator.yaml and --steering: lets the operator add tolerations to pending pods. RBAC cannot limit a
+# With operator.yaml: lets the operator add tolerations to pending pods, which turns steering on. RBAC cannot limit a
 # patch to some fields, and a pod's image can be patched too, so the admission policy refuses every other change.
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,4 +1,5 @@
-# What `bigfleet operator` may do, and nothing else. Flags that need more say so:
+# What `bigfleet operator` may do, and nothing else. Apply operator-steering.yaml with it, for the same
+# installation as the chart's. Flags that need more say so:
 # --force-delete-at-deadline needs delete on pods,
 # --mint-bootstrap-tokens create and delete on secrets in kube-system.
 ---
@@ -35,7 +36,8 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools]
-    verbs: [list, watch]
+    # create: the default pool of a new cluster.
+    verbs: [list, watch, create]
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools/status]
     verbs: [patch]

@@ -81,6 +81,14 @@ pub async fn config(kubeconfig: Option<&Path>) -> Result<Config, Error> {
     Ok(config)
 }
 
+/// Whether [`config`] uses the service account of a pod, because there is no kubeconfig.
+#[must_use]
+pub fn is_in_cluster(kubeconfig: Option<&Path>) -> bool {
+    kubeconfig.is_none()
+        && !files::inferred().iter().any(|path| path.exists())
+        && std::env::var_os("KUBERNETES_SERVICE_HOST").is_some()
+}
+
 /// As [`config`], for a named context of the kubeconfig instead of its current one.
 ///
 /// # Errors

@@ -6,6 +6,7 @@ pub mod client;
 pub mod connect;
 mod convert;
 pub mod crd;
+pub mod default_pool;
 pub mod disruption_file;
 mod events;
 pub mod lease;

@@ -3,6 +3,7 @@
 mod endpoint;
 mod metrics;
 mod statics;
+mod steering;
 mod tokens;
 
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::client::{self, Limits};
+use crate::default_pool::DefaultPool;
 use crate::disruption_file::DisruptionFile;
 use crate::lease::{self, Elector, Leadership};
 use crate::pods::direct::PodDemand;
@@ -77,6 +79,10 @@ pub struct Features {
     pub capacity_buffers: bool,
     /// Whether `placement` serves ProvisioningRequests.
     pub provisioning_requests: bool,
+    /// The pool that `placement` gives a new cluster.
+    pub default_pool: Option<DefaultPool>,
+    /// Whether `placement` steers only if the operator may patch pods when it becomes the leader.
+    pub steers_if_permitted: bool,
 }
 
 /// The reason that the operator exited without being asked to stop.
@@ -303,12 +309,13 @@ impl Leader {
             if let Some(token) = &mut token {
                 let _ = timeout(FIRST_TOKEN_WITHIN, token.wait_for(tokens::Current::is_known)).await;
             }
+            !self.features.steers_if_permitted || steering::is_permitted(&self.client).await
         };
-        tokio::select! {
-            () = prepare => {}
+        let may_steer = tokio::select! {
+            may_steer = prepare => may_steer,
             () = self.stop.cancelled() => return Ok(()),
             () = lost.cancelled() => return Err(End::Lost),
-        }
+        };
         let render = Arc::new(VersionedRender {
             bootstrap,
             version: self.shell.version(),
@@ -319,6 +326,8 @@ impl Leader {
         let (shell, clock, stop) = (Arc::clone(&self.shell), self.clock.clone(), CancellationToken::new());
         let handle = match self.features.placement.clone() {
             Some(mut config) => {
+                config.steering &= may_steer;
+                shell.use_pools(config.pools, self.features.default_pool.clone());
                 if let Some(demand) = &self.features.pod_demand {
                     demand.configure(&mut config);
                     shell.take_demand_from_pods(demand.clone());

@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use bigfleet_net::admin::Readiness;
 use bigfleet_operator::io::{Input, Write, WriteError};
-use bigfleet_operator::placement::Observation;
+use bigfleet_operator::placement::{Observation, PoolMode};
 use bigfleet_operator::service::{ClusterShell, Note};
 use bigfleet_types::Clock;
 use futures::future::BoxFuture;
@@ -40,6 +40,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::crd::OPERATOR;
+use crate::default_pool::DefaultPool;
 use crate::disruption_file::DisruptionFile;
 use crate::events::Reporter;
 use crate::pods::direct::PodDemand;
@@ -77,7 +78,7 @@ pub struct KubernetesShell {
     /// The nodes among `first`, with the fields that only placement reads.
     primed_nodes: Mutex<Vec<Observation>>,
     writers: OnceLock<placement::Writers>,
-    reservations: Mutex<placement::optional::Reservations>,
+    wanted: Mutex<placement::optional::Wanted>,
     pub(crate) disruption_file: OnceLock<DisruptionFile>,
     tasks: Mutex<Vec<AbortOnDropHandle<()>>>,
     pods: Mutex<BTreeMap<String, AbortOnDropHandle<()>>>,
@@ -187,7 +188,7 @@ impl KubernetesShell {
             cluster_uid: Mutex::default(),
             primed_nodes: Mutex::default(),
             writers: OnceLock::new(),
-            reservations: Mutex::default(),
+            wanted: Mutex::default(),
             disruption_file: OnceLock::new(),
             tasks: Mutex::default(),
             pods: Mutex::default(),
@@ -196,7 +197,14 @@ impl KubernetesShell {
 
     /// Makes placement serve CapacityBuffers, ProvisioningRequests or both. Call it before the operator starts.
     pub fn serve_reservations(&self, buffers: bool, requests: bool) {
-        *lock(&self.reservations) = placement::optional::Reservations { buffers, requests };
+        let mut wanted = lock(&self.wanted);
+        (wanted.buffers, wanted.requests) = (buffers, requests);
+    }
+
+    /// Sets whether placement needs the pools, and the pool that a new cluster gets. Call it before the operator starts.
+    pub fn use_pools(&self, mode: PoolMode, default_pool: Option<DefaultPool>) {
+        let mut wanted = lock(&self.wanted);
+        (wanted.ignores_pools, wanted.default_pool) = (mode == PoolMode::Off, default_pool);
     }
 
     /// Adds their demand to the observations of pods. Call it before the operator starts, with placement's settings

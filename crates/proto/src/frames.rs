@@ -7,13 +7,15 @@ use bytes::Bytes;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-use crate::v1alpha1::{BootstrapBlobResponse, Hello, NodeObservation, ReclaimAck, ShardMessage};
+use crate::v1alpha1::{
+    BootstrapBlobResponse, Hello, NodeObservation, OperatorStatus, ReclaimAck, ShardMessage,
+};
 
 /// An `OperatorMessage` whose roll-up is not decoded.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct OperatorFrame {
     /// The frame's content; `None` if it is absent or of an unknown kind.
-    #[prost(oneof = "Payload", tags = "1, 2, 3, 4, 100")]
+    #[prost(oneof = "Payload", tags = "1, 2, 3, 4, 100, 101")]
     pub payload: Option<Payload>,
 }
 
@@ -35,6 +37,9 @@ pub enum Payload {
     /// The cluster's observation of a node.
     #[prost(message, tag = "100")]
     NodeObservation(NodeObservation),
+    /// What the operator waits for.
+    #[prost(message, tag = "101")]
+    Status(OperatorStatus),
 }
 
 /// The standard protobuf codec with small buffers. A stream keeps its buffers until it closes, and a shard

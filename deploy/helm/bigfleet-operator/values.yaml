@@ -12,11 +12,8 @@ image:
   # Such as sha256:1f2e...; it takes precedence over the tag.
   digest: ""
   pullPolicy: IfNotPresent
-# Takes demand from the pods directly, without the pod controller. Set it in every new installation. It is off by default
-# so that an upgrade changes nothing; docs/install.md says how to switch.
-podDemand: false
 # Keeps each new node for the pods that it was bought for, which lowers the bill and their wait. It lets the operator add
-# tolerations to pods. "auto" is true if rbac.create is, except in aggregate mode. See docs/steering.md.
+# tolerations to pods. "auto" is true, except in aggregate mode and if a role of your own lacks that. See docs/steering.md.
 steering: auto
 # What new machines boot with. See docs/joining.md.
 bootstrap:
@@ -46,6 +43,9 @@ bootstrap:
 
 # Requires the certificate of shard/ID.
 shardID: ""
+# Takes demand from the pods directly, except in aggregate mode. With false, install the pod controller's chart too; see
+# docs/reference/pod-controller.md.
+podDemand: true
 # The next five values apply with podDemand, and are the same as in the pod controller's chart.
 # Penalties by PriorityClass, such as {critical: {interruptionPenalty: "100", reclamationPenalty: "10"}}. A change needs
 # no restart.
@@ -65,16 +65,15 @@ capacityBuffers: false
 provisioningRequests: false
 
 # Whether CapacityPools choose the machines: auto once the cluster has had one, required even before that, or "off". By
-# default required if the chart has created the default pool, and otherwise auto. See docs/pools.md.
+# default required with defaultPool.create=true or the distribution karpenter, and otherwise auto. See docs/pools.md.
 pools: ""
 # The pool of a new installation. An upgrade neither adds nor changes it, so use kubectl afterwards.
 defaultPool:
-  # auto: only in a cluster that has no pool and has had no operator. `helm template` and Argo CD cannot see that, so they
-  # need true, and then manage the pool like any other object.
+  # auto: the operator creates it in a new cluster, however this chart is applied, unless the distribution is karpenter.
+  # true: `helm install` creates it in any cluster without a pool, and Argo CD manages it like any other object.
   create: auto
   name: default
-  # Its limits, unless `spec` has limits or replicas. `helm template` and Argo CD leave them out, because they would also
-  # limit an existing pool; set spec.limits there.
+  # Its limits, unless `spec` has limits or replicas. A pool of an earlier installation does not get them.
   initialLimits: {nodes: "100", cpu: "1000"}
   spec:
     accelerators: OnRequest

@@ -46,7 +46,6 @@ certs:
 # The values of the chart bigfleet-operator. This chart sets clusterID, shardAddress, shardID and tls.enabled.
 operator:
   enabled: true
-  podDemand: true
   bootstrap:
     # kubeadm, k3s, eks, cluster-api or karpenter. A real provider's machines need this or bootstrapTemplate to join. See docs/joining.md.
     distribution: ""

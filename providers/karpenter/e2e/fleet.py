@@ -64,7 +64,7 @@ def add_context(prod: Cluster, dev: Cluster) -> Link:
 
 def start_operator(cluster: Cluster) -> subprocess.Popen[bytes]:
     cluster.kubectl("apply", "--server-side", "--force-conflicts", "-f", "deploy/helm/bigfleet-operator/files/crds")
-    flags = ["--shard-addr=127.0.0.1:7780", "--pod-demand", "--pools=required", "--metrics-addr=0"]
+    flags = ["--shard-addr=127.0.0.1:7780", "--steering=false", "--pools=required", "--metrics-addr=0"]
     flags += [f"--cluster-id={cluster.id}", f"--kubeconfig={cluster.kubeconfig}", "--leader-elect=false"]
     return start(f"operator-{cluster.id}", "bigfleet", "operator", *flags)
 

@@ -213,7 +213,11 @@ impl Session {
                 let nodes = u32::try_from(instruction.nodes.len())?;
                 lock(&self.status).reclaims += nodes;
                 let (instruction_id, nodes_started) = (instruction.instruction_id, nodes.try_into()?);
-                self.send(Request::ReclaimAck(ReclaimAck { instruction_id, nodes_started, evicting: false }));
+                self.send(Request::ReclaimAck(ReclaimAck {
+                    instruction_id,
+                    nodes_started,
+                    ..ReclaimAck::default()
+                }));
                 if instruction.proposal {
                     instruction.nodes.iter().for_each(|id| self.cluster.drain(id));
                     self.send_change();

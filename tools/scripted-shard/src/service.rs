@@ -93,6 +93,7 @@ impl Script {
                     print(&json!({"ack": {"id": ack.instruction_id, "nodes": ack.nodes_started}}));
                 }
                 Said::BootstrapResponse(response) => print(&json!({"bootstrap": {"error": response.error}})),
+                Said::Status(status) => print(&json!({"waiting_for": status.waiting_for})),
                 Said::NodeObservation(seen) => {
                     print(&json!({"node": {"machine": seen.machine_id, "ready": seen.ready}}));
                 }

@@ -6,6 +6,7 @@ mod renewal;
 use std::time::Duration;
 
 use bigfleet_kubernetes::client::Limits;
+use bigfleet_kubernetes::default_pool::DefaultPool;
 use bigfleet_kubernetes::disruption_file::DisruptionFile;
 use bigfleet_kubernetes::operator::{self, Features, Options};
 use bigfleet_kubernetes::pods::direct::PodDemand;
@@ -19,7 +20,8 @@ use tokio_util::sync::CancellationToken;
 use super::pod_controller::DemandFlags;
 use super::{Failure, Outcome, block_on, ready};
 use crate::config::kind::{
-    AnyDuration, Choice, Count, FilePath, Line, ListenOrOff, OneOf, Optional, PositiveDuration, Switch,
+    AnyDuration, AutoSwitch, Choice, Count, FilePath, Line, ListenOrOff, OneOf, Optional, PositiveDuration,
+    Switch,
 };
 use crate::config::{Program, settings};
 use crate::logging::LogFlags;
@@ -91,13 +93,18 @@ settings! {
         /// sums of resources
         "rollup-mode" => rollup_mode: OneOf<RollupMode> = "pods",
         /// Take demand from pods directly, so that no pod controller is needed. CapacityRequests that pods own are
-        /// ignored; all others still count
-        "pod-demand" => pod_demand: Switch = "false",
+        /// ignored; all others still count. auto is true except in aggregate mode
+        "pod-demand" => pod_demand: AutoSwitch = "auto",
         /// Whether CapacityPools choose the machines: auto once the cluster has had one, required even before that, or off
         "pools" => pools: OneOf<PoolMode> = "auto",
-        /// Keep each new node for the pods that it was bought for, with a taint and tolerations. Needs the right to
-        /// patch pods
-        "steering" => steering: Switch = "false",
+        /// Give a new cluster the default pool, of up to 100 nodes and 1,000 CPUs. auto is true in a pod with
+        /// --pools=auto, and with --default-pool-file
+        "default-pool" => default_pool: AutoSwitch = "auto",
+        /// Manifest of a CapacityPool that replaces the built-in default pool
+        "default-pool-file" => default_pool_file: Optional<FilePath> = "",
+        /// Keep each new node for the pods that it was bought for, with a taint and tolerations. auto is true if the
+        /// operator may patch pods, except in aggregate mode
+        "steering" => steering: AutoSwitch = "auto",
         /// Keep the spare room that CapacityBuffers ask for
         "capacity-buffers" => capacity_buffers: Switch = "false",
         /// Serve ProvisioningRequests, such as those of Kueue
@@ -152,7 +159,6 @@ pub(super) const PROGRAM: Program<Flags> = Program {
     common: &[
         "cluster-id",
         "shard-addr",
-        "pod-demand",
         "bootstrap-template-file",
         "steering",
         "kubeconfig",
@@ -216,7 +222,9 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
     config.drain_stall_timeout = flags.drain_stall_timeout;
     config.replace_after = flags.replace_after;
     config.report_names = flags.report_names;
-    (config.steering, config.pools) = (flags.steering, flags.pools);
+    (config.steering, config.pools) = (flags.steering != Some(false), flags.pools);
+    features.steers_if_permitted = flags.steering.is_none() && flags.rollup_mode == RollupMode::Pods;
+    features.default_pool = default_pool(flags)?;
     config.excluded_namespaces = flags.demand.exclude_namespaces.iter().cloned().collect();
     config.set_bootstrap(joining.template_source(), &flags.joining.node_taints);
     config.bootstrap_revision = flags.bootstrap_revision.clone().unwrap_or_default();
@@ -232,7 +240,7 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
     let switches = [
         ("--capacity-buffers", flags.capacity_buffers),
         ("--provisioning-requests", flags.provisioning_requests),
-        ("--steering", flags.steering),
+        ("--steering", flags.steering == Some(true)),
         ("--pools", flags.pools == PoolMode::Required),
     ];
     if let Some((flag, _)) =
@@ -246,20 +254,39 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
 
 /// The settings of `--pod-demand`; `None` if it is off.
 fn pod_demand(flags: &Flags) -> Result<Option<PodDemand>, Failure> {
-    if flags.pod_demand && flags.rollup_mode == RollupMode::Aggregate {
+    let is_on = flags.pod_demand.unwrap_or(flags.rollup_mode == RollupMode::Pods);
+    if is_on && flags.rollup_mode == RollupMode::Aggregate {
         let message =
             "--pod-demand: needs --rollup-mode=pods; in aggregate mode, run the pod controller instead";
         return Err(Failure::Usage(message.to_owned()));
     }
     let demand = &flags.demand;
-    if !flags.pod_demand && (demand.priority_class_defaults.is_some() || !demand.default_requests.is_empty())
-    {
+    if !is_on && (demand.priority_class_defaults.is_some() || !demand.default_requests.is_empty()) {
         tracing::warn!(
             "--priority-class-defaults and --default-requests have no effect without --pod-demand; give them to \
              the pod controller"
         );
     }
-    flags.pod_demand.then(|| demand.pod_demand()).transpose()
+    is_on.then(|| demand.pod_demand()).transpose()
+}
+
+/// The pool that a new cluster gets, if any.
+fn default_pool(flags: &Flags) -> Result<Option<DefaultPool>, Failure> {
+    let has_pools = flags.rollup_mode == RollupMode::Pods && flags.pools != PoolMode::Off;
+    let file = flags.default_pool_file.as_deref();
+    // A run with someone's kubeconfig is no installation, and should leave no pool behind unasked. With
+    // `--pools=required`, the pools come from elsewhere.
+    let is_installed = connect::is_in_cluster(flags.kubeconfig.as_deref());
+    let is_on = match flags.default_pool {
+        Some(true) if !has_pools => {
+            return Err(Failure::Usage(
+                "--default-pool: needs --rollup-mode=pods, and pools that are not off".to_owned(),
+            ));
+        }
+        Some(is_on) => is_on,
+        None => has_pools && (file.is_some() || (is_installed && flags.pools == PoolMode::Auto)),
+    };
+    is_on.then(|| DefaultPool::read(file)).transpose().map_err(|error| Failure::Usage(error.to_string()))
 }
 
 /// The options of leader election; `None` if it is disabled.
@@ -315,7 +342,7 @@ fn run(flags: &Flags) -> Outcome {
             bootstrap = Box::pin(prepare) => bootstrap?,
             _ = signals.next() => return Ok(()),
         };
-        transport::warn_of_plaintext(service.session.channel.tls.as_ref());
+        transport::warn_of_plaintext(service.session.channel.tls.as_ref(), &[]);
         let stop = CancellationToken::new();
         let stopping = stop.clone();
         tokio::spawn(async move {

@@ -7,8 +7,8 @@ use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, NamespaceUsage, NodeLoad, NodeReport, NodeSelectorRequirement,
-    NodeUsage, OperatorMessage, PendingPods, PendingState, PoolUsage, Unit, WorkloadReport, WorkloadUsage,
-    operator_message, pool_usage,
+    NodeUsage, OperatorMessage, OperatorStatus, PendingPods, PendingState, PoolUsage, Unit, WorkloadReport,
+    WorkloadUsage, operator_message, pool_usage,
 };
 use serde_json::Value;
 
@@ -318,6 +318,26 @@ async fn doctor_fails_for_unreported_pods_and_for_a_provider_that_has_died() {
     let table = doctor(1, "halted: the provider does not answer");
     let check = table.lines().find(|line| line.contains("  provider  ")).unwrap();
     assert!(check.starts_with("FAIL") && check.contains(&address), "{table}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_names_what_an_operator_waits_for_until_it_has_that() {
+    let folder = tempfile::tempdir().unwrap();
+    let (_provider, address) = start_provider(folder.path());
+    let (_program, addr) = start_shard(folder.path(), &address, &["--cycle-interval=200ms"]);
+    let frames = RawOperator::connect(addr, "prod").await.spawn();
+    for (waiting_for, status) in [("may not list pods\u{1b}", 1), ("", 0)] {
+        let payload =
+            Some(operator_message::Payload::Status(OperatorStatus { waiting_for: waiting_for.into() }));
+        frames.send(OperatorMessage { payload }).await.unwrap();
+        let table = eventually("the verdict", || {
+            let output = run(&["ctl", "--shard", &addr.to_string(), "doctor"]);
+            (output.status.code() == Some(status)).then(|| crate::process::stdout(&output))
+        });
+        let is_named =
+            table.contains("cluster prod reports no demand") && table.contains("may not list pods");
+        assert!(is_named == (status == 1) && !table.contains('\u{1b}'), "{table}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

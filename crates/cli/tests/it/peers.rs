@@ -110,7 +110,7 @@ impl RawOperator {
                 let ack = bigfleet_proto::v1alpha1::ReclaimAck {
                     instruction_id,
                     nodes_started: 1,
-                    evicting: false,
+                    ..Default::default()
                 };
                 send(&self.frames, operator_message::Payload::ReclaimAck(ack)).await;
             }

@@ -289,6 +289,22 @@ fn incomplete_and_unsupported_flags_are_refused_with_the_reason() {
     ]);
 }
 
+#[test]
+fn aggregate_mode_refuses_only_the_features_that_are_asked_for() {
+    let operator = ["operator", "--cluster-id=c", "--shard-addr=127.0.0.1:1", "--rollup-mode=aggregate"];
+    for flag in ["--pod-demand", "--steering", "--default-pool"] {
+        let output = run(&[&operator[..], &[flag]].concat());
+        assert!(
+            stderr(&output).contains(&format!("{flag}: needs --rollup-mode=pods")),
+            "{}",
+            stderr(&output)
+        );
+    }
+    // The kubeconfig is read after all flags have been accepted.
+    let output = run(&[&operator[..], &["--default-pool-file=unread", "--kubeconfig=missing"]].concat());
+    assert!(stderr(&output).contains("--kubeconfig missing"), "{}", stderr(&output));
+}
+
 /// The template is checked before any connection is opened.
 #[test]
 fn a_bootstrap_template_that_does_not_parse_ends_the_operator_at_its_start() {

@@ -27,6 +27,9 @@ pub(crate) const STATE_CONFIG_MAP: &str = "bigfleet-operator-state";
 pub const SUPERSEDES_KEY: &str = "bigfleet.lucy.sh/supersedes-key";
 /// The label on objects that the operator manages.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+/// CapacityPool annotation: the chart has rendered the default pool without its initial limits, which the operator adds in
+/// a new cluster.
+pub(crate) const DEFAULT_POOL: &str = "bigfleet.lucy.sh/default-pool";
 
 /// The maximum number of characters of a pod's name that appear in its request's name.
 const KEPT: usize = 200;

@@ -1,11 +1,11 @@
 //! The shell's side of placement: watches of everything that affects scheduling, and placement's writes.
 //!
-//! None of these watches starts until all of them have their RBAC permissions. An operator that lacks one
-//! therefore puts no more load on the API server than one with plain roll-ups, and cannot flap between the
-//! two modes.
+//! None of these watches starts until all of them have their RBAC permissions, so an operator that waits for one
+//! lists nothing in vain.
 
 mod kinds;
 mod lean_pod;
+mod new_cluster;
 mod node_patch;
 pub(super) mod optional;
 mod pod_events;
@@ -66,14 +66,16 @@ impl PlacementShell for KubernetesShell {
             follow::<StorageClass>(inner, &progress, &sink),
             follow::<Namespace>(inner, &progress, &sink),
         ]);
-        watches.extend(optional::watches(inner, &progress, &sink, *lock(&self.reservations)));
+        let (nodes, mut wanted) =
+            (std::mem::take(&mut *lock(&self.primed_nodes)), lock(&self.wanted).clone());
+        wanted.default_pool = wanted.default_pool.filter(|_| !new_cluster::has_machines(inner, &nodes));
+        watches.extend(optional::watches(inner, &progress, &sink, wanted));
         watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
         watches.push(reload_pod_demand(Arc::clone(inner)).boxed());
         let file = self.disruption_file.get().cloned();
         watches.extend(file.map(|file| reload_disruption_file(file, sink.clone()).boxed()));
 
         // Send the primed nodes first, so that their updates and `Synced` arrive after them.
-        let nodes = std::mem::take(&mut *lock(&self.primed_nodes));
         let replay = async move {
             for node in nodes {
                 if sink.send(node).await.is_err() {

@@ -6,6 +6,7 @@ mod clean_up;
 mod client_faults;
 mod crd_manifest;
 mod crd_objects;
+mod default_pool;
 mod fake_api;
 mod kubeconfig;
 mod leader;

@@ -6,7 +6,7 @@ use bigfleet_kubernetes::operator;
 use bigfleet_kubernetes::pods::core::Rules;
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::io::Input;
-use bigfleet_operator::placement::{Config, Observation};
+use bigfleet_operator::placement::{Config, Observation, PoolMode};
 use bigfleet_operator::service::{ClusterShell as _, PlacementShell as _};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
@@ -16,7 +16,7 @@ use crate::fake_api::{Answer, Fake, status};
 use crate::leader;
 use crate::shell_watch::{Shell, limited_shell, metrics, put_node, request};
 
-const STATE: &str = "namespaces/default/configmaps/bigfleet-operator-state";
+pub(crate) const STATE: &str = "namespaces/default/configmaps/bigfleet-operator-state";
 const APPLY: &str = "; grant that with `kubectl apply -f deploy/rbac/operator.yaml`";
 
 fn word(observation: &Observation) -> String {
@@ -50,7 +50,7 @@ async fn next(observations: &mut Receiver<Observation>) -> String {
 }
 
 /// Everything up to and including the next `Synced` or `Forbidden`.
-async fn until_verdict(observations: &mut Receiver<Observation>) -> Vec<String> {
+pub(crate) async fn until_verdict(observations: &mut Receiver<Observation>) -> Vec<String> {
     let mut all = Vec::new();
     while !all.last().is_some_and(|last: &String| last == "synced" || last.starts_with("forbidden")) {
         all.push(next(observations).await);
@@ -102,7 +102,7 @@ fn put_one_of_each(fake: &Fake) -> Vec<(&'static str, &'static str)> {
     all.into_iter().map(put_one).collect()
 }
 
-fn forbid(fake: &Fake, verb: &str, resource: &str, times: usize) {
+pub(crate) fn forbid(fake: &Fake, verb: &str, resource: &str, times: usize) {
     fake.answer(verb, resource, 403, status(403, "Forbidden", "forbidden"), times);
 }
 
@@ -190,17 +190,17 @@ async fn missing_rights_are_named_and_placement_starts_once_they_are_granted() {
     let missing = "watch daemonsets.apps, list and watch persistentvolumes";
     let forbidden = format!("forbidden: the operator's service account may not {missing}{APPLY}");
     assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", &forbidden]);
-    shell.readiness.wait_ready().await;
     assert!(timeout(Duration::from_secs(600), observations.recv()).await.is_err(), "it is said once");
+    assert!(shell.readiness.reason().unwrap().contains(missing));
     assert_eq!(fake.calls("list", "pods").len(), 1, "pods are checked, but not listed in vain");
 
     fake.forget_answers();
     assert_eq!(until_verdict(&mut observations).await, ["pod p", "synced"]);
-    assert!(shell.readiness.is_ready());
+    shell.readiness.wait_ready().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_refusal_at_start_up_does_not_select_plain_roll_ups() {
+async fn one_refusal_at_start_up_is_not_reported() {
     let fake = Fake::default();
     forbid(&fake, "list", "storageclasses", 1);
     let (_shell, mut observations) = start(&fake).await;
@@ -253,18 +253,41 @@ async fn a_saved_state_that_stays_unreadable_does_not_stop_placement_and_is_read
 }
 
 #[tokio::test(start_paused = true)]
-async fn pools_that_cannot_be_listed_do_not_count_as_deleted() {
-    let failing = |code| {
-        let fake = Fake::default();
-        fake.answer("list", "capacitypools", code, status(code, "Failure", "no"), usize::MAX);
-        fake
-    };
-    for (code, are_unread) in [(403, true), (404, false)] {
-        let (_shell, mut observations) = start(&failing(code)).await;
-        let seen = until_verdict(&mut observations).await;
-        assert_eq!(seen.iter().any(|word| word == "PoolsWatched(false)"), are_unread, "{seen:?}");
+async fn objects_that_keep_nodes_or_limit_purchases_are_waited_for_unless_their_kind_does_not_exist() {
+    for resource in ["capacitypools", "capacitybuffers", "provisioningrequests"] {
+        for code in [403, 404] {
+            let fake = Fake::default();
+            fake.answer("list", resource, code, status(code, "Failure", "no"), usize::MAX);
+            let shell = limited_shell(&fake);
+            shell.shell.serve_reservations(true, true);
+            shell.shell.prime().await;
+            let mut observations = shell.shell.observations();
+            let mut verdict = until_verdict(&mut observations).await.pop().unwrap();
+            if code == 403 {
+                assert!(verdict.contains(&format!("cannot list {resource}.")), "{verdict}");
+                assert!(!shell.readiness.is_ready());
+                fake.forget_answers();
+                verdict = until_verdict(&mut observations).await.pop().unwrap();
+            }
+            assert_eq!(verdict, "synced");
+        }
     }
-    let fake = failing(500);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pools_that_are_off_need_no_permission() {
+    let fake = Fake::default();
+    forbid(&fake, "list", "capacitypools", usize::MAX);
+    let shell = limited_shell(&fake);
+    shell.shell.use_pools(PoolMode::Off, None);
+    shell.shell.prime().await;
+    assert_eq!(until_verdict(&mut shell.shell.observations()).await.last().unwrap(), "synced");
+}
+
+#[tokio::test(start_paused = true)]
+async fn pools_whose_list_fails_do_not_count_as_deleted() {
+    let fake = Fake::default();
+    fake.answer("list", "capacitypools", 500, status(500, "Failure", "no"), usize::MAX);
     let (shell, mut observations) = start(&fake).await;
     tokio::time::sleep(Duration::from_secs(600)).await;
     assert_eq!(shell.readiness.reason().unwrap(), "not read yet for placement: CapacityPools");

@@ -2,25 +2,26 @@
 
 use std::collections::BTreeSet;
 
-use bigfleet_proto::v1alpha1::{PlacementUpdate, PriceAdjustments, ReclaimInstruction};
+use bigfleet_proto::v1alpha1::operator_message::Payload;
+use bigfleet_proto::v1alpha1::{
+    OperatorMessage, OperatorStatus, PlacementUpdate, PriceAdjustments, ReclaimInstruction,
+};
 use bigfleet_types::{MachineId, MachineState, UnixNanos};
 
 use super::Core;
 use super::counters::bump;
 use super::drain::Drain;
 use super::phase::Verdict;
-use crate::io::{Input, Phase, Uid};
+use crate::io::{Input, Output, Phase, Uid};
 use crate::placement::{Binding, Command, Config, Effect, MachineView, Observation, Placement, Stats};
 
 /// The state of the watches that placement needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 enum Watches {
     Listing,
     Synced,
-    /// The objects were never readable, so roll-ups are plain.
-    Forbidden,
-    /// Access was lost after a sync, or pods are the demand and cannot be read. No roll-up is sent.
-    Lost,
+    /// The text says what is missing. No roll-up is sent, because it would lack demand or protections.
+    Blocked(String),
 }
 
 /// Placement, and whether it is in use.
@@ -30,6 +31,8 @@ pub(super) struct State {
     watches: Watches,
     /// Whether the last shard that answered does not support placement.
     plain_shard: bool,
+    /// Whether a CapacityRequest has been ignored because its pod counts itself.
+    has_ignored_request: bool,
     /// The machines that the model must read again.
     changed_machines: BTreeSet<MachineId>,
     /// Machines whose proposal was cancelled before the shard could have called Drain: safe to uncordon without it.
@@ -45,13 +48,14 @@ impl State {
 
 impl Core {
     /// Makes the core send units and node reports to shards that understand them. Call it before the first input; from
-    /// then on, no roll-up is sent before [`Observation::Synced`] or [`Observation::Forbidden`].
+    /// then on, no roll-up is sent before [`Observation::Synced`].
     pub fn enable_placement(&mut self, config: Config) {
         let config = Config { deletes_at_deadline: self.config.force_delete_at_deadline, ..config };
         self.placement = Some(State {
             model: Placement::new(config),
             watches: Watches::Listing,
             plain_shard: false,
+            has_ignored_request: false,
             changed_machines: BTreeSet::new(),
             cancelled: BTreeSet::new(),
         });
@@ -70,14 +74,15 @@ impl Core {
         match &observation {
             // The pod itself is the demand, so a pod controller that still runs must not add to it.
             Observation::Request(request, Some(_)) if self.has_pod_demand() => {
+                self.warn_of_pod_controller();
                 return self.on_request_gone(&request.uid);
             }
             Observation::Request(request, pod) => {
                 self.on_request(now, request, pod.is_some() && self.placement.is_some())
             }
             Observation::Node(node, _) => self.handle(now, Input::Node(node.clone())),
-            Observation::Synced => self.on_watches(now, None),
-            Observation::Forbidden(missing) => self.on_watches(now, Some(missing)),
+            Observation::Synced => self.on_watches(now, Watches::Synced),
+            Observation::Forbidden(missing) => self.on_watches(now, Watches::Blocked(missing.clone())),
             _ => {}
         }
         if let Some(placement) = &mut self.placement {
@@ -89,6 +94,19 @@ impl Core {
     /// Whether pods count as demand without CapacityRequests.
     pub(super) fn has_pod_demand(&self) -> bool {
         self.placement.as_ref().is_some_and(|placement| placement.model.has_pod_demand())
+    }
+
+    fn warn_of_pod_controller(&mut self) {
+        if self
+            .placement
+            .as_mut()
+            .is_some_and(|state| !std::mem::replace(&mut state.has_ignored_request, true))
+        {
+            tracing::warn!(
+                "the operator reads pods itself, so a pod controller's CapacityRequests and settings have no effect; \
+                 give its settings to the operator and uninstall it, or set --pod-demand=false"
+            );
+        }
     }
 
     pub(super) fn replaces_drifted(&self) -> bool {
@@ -129,32 +147,31 @@ impl Core {
         Stats { active: self.active_placement().is_some(), ..stats }
     }
 
-    fn on_watches(&mut self, now: UnixNanos, missing: Option<&str>) {
-        let Some(placement) = &mut self.placement else { return };
-        let before = placement.watches;
-        placement.watches = match (before, missing) {
-            (_, None) => Watches::Synced,
-            // Without pods, the demand would seem to be zero.
-            (_, Some(_)) if placement.model.has_pod_demand() => Watches::Lost,
-            (Watches::Listing | Watches::Forbidden, Some(_)) => Watches::Forbidden,
-            (Watches::Synced | Watches::Lost, Some(_)) => Watches::Lost,
+    fn on_watches(&mut self, now: UnixNanos, watches: Watches) {
+        let Some(placement) = self.placement.as_mut().filter(|placement| placement.watches != watches) else {
+            return;
         };
-        match placement.watches {
-            unchanged if unchanged == before => {}
-            Watches::Forbidden => tracing::warn!(
+        let before = std::mem::replace(&mut placement.watches, watches);
+        if let Watches::Blocked(missing) = &placement.watches {
+            tracing::error!(
                 missing,
-                "RBAC permissions are missing, so roll-ups are aggregates: pods may stay Pending, \
-                 and scale-down ignores pods"
-            ),
-            Watches::Lost => {
-                tracing::error!(
-                    missing,
-                    "RBAC permissions are missing or were revoked; no roll-up is sent until they are granted, and \
-                     the shard keeps the previous demand"
-                );
-                self.end_proposals();
-            }
-            Watches::Listing | Watches::Synced => self.grew(now),
+                "no roll-up is sent until this is provided; the shard keeps the previous demand"
+            );
+            let missing = missing.clone();
+            self.end_proposals();
+            return self.send_status(missing);
+        }
+        if before != Watches::Listing {
+            self.send_status(String::new());
+        }
+        self.grew(now);
+    }
+
+    /// Lets `ctl doctor` say why there are no roll-ups.
+    fn send_status(&mut self, waiting_for: String) {
+        if self.session.as_ref().is_some_and(|session| session.placement) {
+            let payload = Some(Payload::Status(OperatorStatus { waiting_for }));
+            self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));
         }
     }
 
@@ -163,7 +180,7 @@ impl Core {
         let Some(placement) = &mut self.placement else { return };
         placement.model.set_shard_has_pools(has_pools);
         placement.model.adjust_prices(PriceAdjustments::default());
-        if !understood && !placement.plain_shard {
+        if !understood && !placement.plain_shard && !placement.model.uses_pools() {
             tracing::warn!(
                 "the shard does not support placement, so roll-ups are aggregates: pods may stay \
                  Pending, and scale-down ignores pods; upgrade the shard"
@@ -172,8 +189,13 @@ impl Core {
         placement.plain_shard = !understood;
         if !has_pools && placement.model.uses_pools() {
             tracing::error!(
-                "the shard does not support CapacityPools, so no machine is requested; upgrade the shard"
+                "the shard does not support CapacityPools, so no machine is requested; upgrade the shard, or \
+                 set --pools=off"
             );
+        }
+        if let Watches::Blocked(missing) = &placement.watches {
+            let missing = missing.clone();
+            self.send_status(missing);
         }
     }
 
@@ -185,18 +207,10 @@ impl Core {
 
     /// Whether placement lets a roll-up be sent.
     pub(super) fn placement_is_known(&self) -> bool {
-        self.placement.as_ref().is_none_or(|placement| match placement.watches {
+        self.placement.as_ref().is_none_or(|State { model, watches, plain_shard, .. }| {
             // An aggregate would buy machines that no pool allows.
-            watches
-                if (placement.plain_shard || watches != Watches::Synced) && placement.model.uses_pools() =>
-            {
-                false
-            }
-            Watches::Synced if placement.plain_shard => true,
-            _ if placement.plain_shard => !placement.model.has_pod_demand(),
-            Watches::Forbidden => true,
-            Watches::Synced => placement.model.has_planned(),
-            Watches::Listing | Watches::Lost => false,
+            *watches == Watches::Synced
+                && if *plain_shard { !model.uses_pools() } else { model.has_planned() }
         })
     }
 

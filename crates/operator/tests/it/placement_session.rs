@@ -3,6 +3,7 @@
 use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{CapacityPool, Config, DisruptionPolicy, Observation};
 use bigfleet_proto::v1alpha1::node_usage::Use;
+use bigfleet_proto::v1alpha1::operator_message::Payload;
 
 use crate::core_kit::{Rig, cpu};
 use crate::placement_kit::spec;
@@ -42,13 +43,24 @@ fn a_shard_without_the_extension_gets_the_plain_aggregate() {
     assert_eq!((need.by_units, &*need.aggregate_resources["cpu"], &*need.group), (false, "3", ""));
 }
 
+/// What the operator has told the shard that it waits for.
+fn waits(rig: &Rig) -> Vec<&str> {
+    let statuses = rig.sent.iter().filter_map(|(_, payload)| match payload {
+        Payload::Status(status) => Some(&*status.waiting_for),
+        _ => None,
+    });
+    statuses.collect()
+}
+
 #[test]
-fn a_right_that_was_never_granted_gives_plain_rollups_and_a_lost_one_gives_none() {
+fn a_missing_permission_is_reported_and_waited_for_instead_of_sending_aggregates() {
     let mut rig = Rig::with_placement();
+    rig.input(cpu("of-a-pod-controller", "2"));
     rig.input(Input::Synced);
-    rig.observe(Observation::Forbidden("list pods".to_owned()));
+    rig.observe(Observation::Forbidden("list poddisruptionbudgets".to_owned()));
     rig.connect_placing();
-    assert!(!rig.rollup().placement);
+    rig.seconds(120);
+    assert!(rig.rollups.is_empty(), "after an aggregate, the shard would reclaim protected nodes");
     rig.observe(Observation::Synced);
     rig.seconds(1);
     assert!(rig.rollup().placement);
@@ -57,6 +69,17 @@ fn a_right_that_was_never_granted_gives_plain_rollups_and_a_lost_one_gives_none(
     rig.rollups.clear();
     rig.seconds(60);
     assert!(rig.rollups.is_empty());
+    assert_eq!(waits(&rig), ["list poddisruptionbudgets", "", "list pods"]);
+}
+
+#[test]
+fn a_shard_without_the_extension_gets_nothing_while_a_permission_is_missing() {
+    let mut rig = Rig::with_placement();
+    rig.input(Input::Synced);
+    rig.observe(Observation::Forbidden("list pods".to_owned()));
+    rig.connect();
+    rig.seconds(120);
+    assert!(rig.rollups.is_empty() && waits(&rig).is_empty());
 }
 
 #[test]

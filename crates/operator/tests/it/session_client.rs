@@ -67,7 +67,7 @@ fn rollup(at: i64) -> ClusterCapacityNeeds {
 }
 
 fn ack(n: i32) -> OperatorMessage {
-    let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: n, evicting: false };
+    let ack = ReclaimAck { instruction_id: "i".to_owned(), nodes_started: n, ..ReclaimAck::default() };
     OperatorMessage { payload: Some(Payload::ReclaimAck(ack)) }
 }
 

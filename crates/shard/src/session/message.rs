@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bigfleet_decide::policy::PolicyFile;
-use bigfleet_proto::v1alpha1::{Hello, NodeObservation, ReclaimAck, ReportAck, ShardReport};
+use bigfleet_proto::v1alpha1::{Hello, NodeObservation, OperatorStatus, ReclaimAck, ReportAck, ShardReport};
 use bigfleet_proto::validate::rollup::Update;
 use bigfleet_types::{ClusterId, UnixNanos};
 use tokio::sync::{mpsc, oneshot};
@@ -41,6 +41,7 @@ pub(crate) enum Message {
     Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
     ReclaimAck { session: SessionId, ack: ReclaimAck },
     NodeObservation { session: SessionId, observation: NodeObservation },
+    OperatorStatus { session: SessionId, status: OperatorStatus },
     Inspect(Query),
     Report(oneshot::Sender<ShardReport>),
     CoordinatorAnswer { cycle: i64, answer: Box<ReportAck> },
@@ -73,6 +74,7 @@ impl Message {
             Self::NodeObservation { session, observation } => {
                 core.handle_node_observation(session, observation)
             }
+            Self::OperatorStatus { session, status } => core.handle_operator_status(session, &status),
             Self::Inspect(Query(run)) => run(core, now),
             // The reporter may have gone.
             Self::Report(reply) => drop(reply.send(core.coordinator_report(now))),

@@ -11,8 +11,11 @@ spec:
       {{- include "bigfleet.selector" $it | nindent 6 }}
   template:
     metadata:
-      {{- /* The template is read at start. */}}
+      {{- /* The template and the default pool are read at start. */}}
       {{- $checksum := dict "checksum/bootstrap" (include "bigfleet.bootstrapTemplate" . | sha256sum) }}
+      {{- if include "bigfleet.passesPool" . }}
+        {{- $_ := set $checksum "checksum/default-pool" (toJson .Values.defaultPool | sha256sum) }}
+      {{- end }}
       {{- include "bigfleet.podMetadata" (append $it $checksum) | nindent 6 }}
     spec:
       {{- include "bigfleet.pod" $it | nindent 6 }}
@@ -25,7 +28,7 @@ spec:
             - {{ print "--shard-addr=" .Values.shardAddress | quote }}
             - --pod-name=$(POD_NAME)
             - --force-delete-at-deadline={{ .Values.forceDeleteAtDeadline }}
-            {{- if .Values.podDemand }}
+            {{- if include "bigfleet.readsPods" . }}
             - --pod-demand
             {{- include "bigfleet.demandArgs" . | nindent 12 }}
             {{- end }}
@@ -34,6 +37,12 @@ spec:
             {{- end }}
             {{- with include "bigfleet.poolMode" . }}
             - --pools={{ . }}
+            {{- end }}
+            {{- if include "bigfleet.passesPool" . }}
+            - --default-pool-file=/etc/bigfleet/default-pool/pool.json
+            {{- end }}
+            {{- range include "bigfleet.featuresOff" . | fromJsonArray }}
+            - {{ . }}
             {{- end }}
             {{- if include "bigfleet.steers" . }}
             - --steering=true
@@ -87,8 +96,11 @@ spec:
             {{- if .Values.disruption }}
             - {name: disruption, mountPath: /etc/bigfleet/disruption, readOnly: true}
             {{- end }}
-            {{- if .Values.podDemand }}
+            {{- if include "bigfleet.readsPods" . }}
             - {name: defaults, mountPath: /etc/bigfleet/defaults, readOnly: true}
+            {{- end }}
+            {{- if include "bigfleet.passesPool" . }}
+            - {name: default-pool, mountPath: /etc/bigfleet/default-pool, readOnly: true}
             {{- end }}
             {{- if include "bigfleet.bootstrapTemplate" . }}
             - {name: bootstrap, mountPath: /etc/bigfleet/bootstrap, readOnly: true}
@@ -105,10 +117,15 @@ spec:
           configMap:
             name: {{ include "bigfleet.name" $it }}-disruption
         {{- end }}
-        {{- if .Values.podDemand }}
+        {{- if include "bigfleet.readsPods" . }}
         - name: defaults
           configMap:
             name: {{ include "bigfleet.name" $it }}-defaults
+        {{- end }}
+        {{- if include "bigfleet.passesPool" . }}
+        - name: default-pool
+          configMap:
+            name: {{ include "bigfleet.name" $it }}-default-pool
         {{- end }}
         {{- if include "bigfleet.bootstrapTemplate" . }}
         - name: bootstrap
@@ -138,7 +155,7 @@ metadata:
 data:
   bootstrap.tmpl: {{ toJson . }}
 {{- end }}
-{{- if .Values.podDemand }}
+{{- if include "bigfleet.readsPods" . }}
 {{- include "bigfleet.demandDefaults" (list $ "bigfleet-operator-defaults") }}
 {{- end }}
 {{- with .Values.disruption }}

@@ -29,6 +29,19 @@ rules:
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools]
     verbs: [list, watch]
+  {{- if include "bigfleet.passesPool" . }}
+  # The default pool of a new cluster.
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [capacitypools]
+    verbs: [create]
+  {{- end }}
+  {{- if eq (include "bigfleet.renderedPool" .) "object" }}
+  # Its initial limits.
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [capacitypools]
+    resourceNames: [{{ quote .Values.defaultPool.name }}]
+    verbs: [patch]
+  {{- end }}
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools/status]
     verbs: [patch]

@@ -1,4 +1,4 @@
-//! Without placement, either side falls back to aggregate roll-ups.
+//! Roll-ups are aggregates if either side runs without placement, and never for a missing permission.
 
 use bigfleet_cluster_sim::{Event, Mode, Settings, Workload};
 
@@ -24,8 +24,11 @@ fn aggregate_mode_follows_the_sum_of_requests() {
 }
 
 #[test]
-fn an_operator_without_its_new_rights_follows_the_sum_of_requests() {
-    follows_the_sum_of_requests(Mode::Forbidden);
+fn an_operator_that_lacks_a_permission_waits_instead_of_following_the_sum_of_requests() {
+    let mut sim = Sim::with(Settings { mode: Mode::Forbidden, ..Settings::default() });
+    sim.apply(&Workload::deployment("big", 10, "5"));
+    sim.wait(300);
+    sim.expect("pending==10 machines==0");
 }
 
 #[test]

@@ -131,7 +131,9 @@ impl Fleet {
         self.started += 1;
         let name = format!("operator-{}", self.started);
         let operator = Invocation::operator(&name, CLUSTER, shard, &self.operator_config)?;
-        let operator = operator.flag("bootstrap-template-file", "bootstrap.tmpl").with(flags);
+        // This suite's steps are about the pod controller's CapacityRequests.
+        let operator =
+            operator.flag("pod-demand", false).flag("bootstrap-template-file", "bootstrap.tmpl").with(flags);
         self.programs.0.push(if ready {
             self.launcher.run(operator)
         } else {

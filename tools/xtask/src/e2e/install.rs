@@ -2,14 +2,17 @@
 //!
 //! Everything runs in a network namespace of its own, so the pods listen on the ports that the charts give them.
 
+mod access;
 pub(super) mod charts;
 mod clean_up;
 mod coordinators;
+mod defaults;
 pub(super) mod guide;
 mod host;
 pub(super) mod leaks;
 mod monitoring;
 pub(super) mod pods;
+mod policies;
 mod rendering;
 mod shard_options;
 mod stack;

@@ -1,4 +1,5 @@
-//! The watches of the features that placement can do without. A missing API or permission turns off only its feature.
+//! The watches of the features that placement can do without. A missing API turns off only its feature. So does a missing
+//! permission, unless the feature's objects keep nodes or limit purchases: placement then waits.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -11,21 +12,25 @@ use kube::api::ObjectMeta;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::follow;
 use super::kinds::Watched;
 use super::progress::{Progress, Stage};
+use super::{follow, new_cluster, rights};
+use crate::default_pool::DefaultPool;
 use crate::observe;
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
 
-/// How long the first roll-up waits for an API that neither answers nor refuses, unless its objects keep nodes.
+/// How long the first roll-up waits for an API that neither answers nor refuses, unless placement needs it.
 const LONGEST_WAIT: Duration = Duration::from_secs(120);
 
-/// The features that are off unless asked for, because another autoscaler may serve their objects.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Reservations {
+/// The features that the operator's flags decide.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Wanted {
+    /// Off unless asked for, like `requests`, because another autoscaler may serve their objects.
     pub(crate) buffers: bool,
     pub(crate) requests: bool,
+    pub(crate) ignores_pools: bool,
+    pub(crate) default_pool: Option<DefaultPool>,
 }
 
 /// Declares kinds whose objects are converted as they are read.
@@ -202,23 +207,31 @@ const BUFFERS: Feature = Feature {
 };
 
 /// `required` does not become synced until each feature is listed or off, so that a restart releases no reserved room.
-pub(super) fn watches(
-    inner: &Arc<Inner>,
-    required: &Progress,
-    sink: &Sink,
-    wanted: Reservations,
-) -> Vec<Task> {
+pub(super) fn watches(inner: &Arc<Inner>, required: &Progress, sink: &Sink, wanted: Wanted) -> Vec<Task> {
     let features =
         [ATTACH_LIMITS, DEVICES, DEVICE_TAINTS, LOAD_BALANCERS, POOLS, KARPENTER, GANGS, LIMIT_RANGES]
             .into_iter()
             .chain(wanted.requests.then_some(REQUESTS))
             .chain([BUFFERS, QUOTAS].into_iter().filter(|_| wanted.buffers));
-    let mut tasks = Vec::new();
+    let (mut tasks, mut default_pool) = (Vec::new(), wanted.default_pool);
     for feature in features {
-        let own = Progress::optional();
+        let is_pools = feature.name == POOLS.name;
+        // Planning without these objects would release the nodes that they keep, or buy past their limits.
+        let is_needed =
+            (is_pools && !wanted.ignores_pools) || [BUFFERS.name, REQUESTS.name].contains(&feature.name);
+        let own = Progress::optional(if is_needed { rights::RETRY } else { rights::OPTIONAL_RETRY });
         required.await_feature(feature.name, Stage::Listing);
-        tasks.extend(feature.kinds.iter().map(|follow| follow(inner, &own, sink)));
-        tasks.push(feature.report(own, required.clone(), sink.clone()).map(drop).boxed());
+        for follow in feature.kinds {
+            let watch = follow(inner, &own, sink);
+            tasks.push(match default_pool.take_if(|_| is_pools) {
+                // The first list must have the default pool.
+                Some(pool) => {
+                    new_cluster::bound(Arc::clone(inner), required.clone(), pool).then(|()| watch).boxed()
+                }
+                None => watch,
+            });
+        }
+        tasks.push(feature.report(is_needed, own, required.clone(), sink.clone()).map(drop).boxed());
     }
     let when_granted = |task: Task| {
         let required = required.clone();
@@ -228,40 +241,35 @@ pub(super) fn watches(
 }
 
 impl Feature {
-    async fn report(self, own: Progress, required: Progress, sink: Sink) -> Result<Infallible, Closed> {
-        // Planning without these objects would release the nodes that they keep.
-        let keeps_nodes = [POOLS.name, BUFFERS.name, REQUESTS.name].contains(&self.name);
-        let wait = if keeps_nodes { Duration::MAX } else { LONGEST_WAIT };
-        let first = tokio::time::timeout(wait, own.missing(|_| true)).await;
+    async fn report(
+        self,
+        is_needed: bool,
+        own: Progress,
+        required: Progress,
+        sink: Sink,
+    ) -> Result<Infallible, Closed> {
+        let wait = if is_needed { Duration::MAX } else { LONGEST_WAIT };
+        let first = tokio::time::timeout(wait, own.missing(None)).await;
         let mut missing = first.unwrap_or_else(|_| vec!["get an answer for their objects".to_owned()]);
         loop {
             let is_on = missing.is_empty();
-            let off = || {
-                format!(
-                    "{} are off, because the operator cannot {}; {}",
-                    self.name,
-                    missing.join(", "),
-                    self.remedy
-                )
-            };
-            match is_on {
-                true => tracing::info!("{} are on", self.name),
-                false if [KARPENTER.name, GANGS.name].contains(&self.name) => tracing::info!("{}", off()),
-                false => tracing::warn!("{}", off()),
+            let why = format!("the operator cannot {}; {}", missing.join(", "), self.remedy);
+            // Without their definition there are no such objects, whereas refused ones may exist.
+            let is_blocked = is_needed && !is_on && !own.is_absent();
+            if is_on {
+                tracing::info!("{} are on", self.name);
+            } else if [KARPENTER.name, GANGS.name].contains(&self.name) {
+                tracing::info!("{} are off, because {why}", self.name);
+            } else if !is_blocked {
+                tracing::warn!("{} are off, because {why}", self.name);
             }
             if let Some(is_watched) = self.is_watched {
                 sink.send(is_watched(is_on)).await?;
             }
-            let (is_pools, is_absent) = (self.name == POOLS.name, own.is_absent());
-            if is_pools {
-                // Without their definition there are no pools, whereas refused ones may exist.
-                sink.send(Observation::PoolsWatched(is_on || is_absent)).await?;
-            }
-            required.await_feature(self.name, Stage::Listed);
-            missing = tokio::select! {
-                missing = own.missing(|is_listed| is_listed != is_on) => missing,
-                missing = own.absence(), if is_pools && !is_absent => missing,
-            };
+            let stage =
+                if is_blocked { Stage::Blocked(format!("for {}, {why}", self.name)) } else { Stage::Listed };
+            required.await_feature(self.name, stage);
+            missing = own.missing(Some(&missing)).await;
         }
     }
 }

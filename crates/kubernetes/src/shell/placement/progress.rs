@@ -9,7 +9,7 @@ use bigfleet_operator::placement::Observation;
 use k8s_openapi::api::core::v1::Node;
 use tokio::sync::watch;
 
-use super::saved_state;
+use super::{rights, saved_state};
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
 
@@ -25,6 +25,8 @@ pub(super) enum Stage {
     Forbidden(String),
     /// The API server does not have the kind of an optional feature, as this text says.
     Absent(String),
+    /// A feature that placement must not do without lacks something. The text says what, and how to provide it.
+    Blocked(String),
     /// The permissions are granted, and the list is not complete.
     Listing,
     /// Every object has been queued for the operator.
@@ -37,6 +39,8 @@ pub(super) struct Progress {
     stages: watch::Sender<BTreeMap<&'static str, Stage>>,
     /// Whether the kinds belong to a feature that may be off.
     pub(super) is_optional: bool,
+    /// The delay between the checks of a missing permission.
+    pub(super) retry: Duration,
 }
 
 /// The last state that was reported to the operator.
@@ -51,11 +55,11 @@ impl Progress {
     /// Keeps the operator unready until [`Self::report`] runs.
     pub(super) fn new(inner: &Inner) -> Self {
         inner.synced.set_placement(Some("the watches for placement have not started".to_owned()));
-        Self { stages: watch::Sender::default(), is_optional: false }
+        Self { stages: watch::Sender::default(), is_optional: false, retry: rights::RETRY }
     }
 
-    pub(super) fn optional() -> Self {
-        Self { stages: watch::Sender::default(), is_optional: true }
+    pub(super) fn optional(retry: Duration) -> Self {
+        Self { stages: watch::Sender::default(), is_optional: true, retry }
     }
 
     /// Sets the stage of an optional feature as a whole, which has no gauge.
@@ -63,12 +67,11 @@ impl Progress {
         self.stages.send_modify(|stages| drop(stages.insert(name, stage)));
     }
 
-    /// Waits until all kinds are listed or one is refused, and `is_wanted` accepts whether all are listed. Returns what is
-    /// refused.
-    pub(super) async fn missing(&self, is_wanted: impl Fn(bool) -> bool) -> Vec<String> {
+    /// Waits until all kinds are listed or one is refused, and that differs from `known`. Returns what is refused.
+    pub(super) async fn missing(&self, known: Option<&[String]>) -> Vec<String> {
         let is_decided = |stages: &BTreeMap<_, _>| {
             let (missing, unlisted) = summarize(stages);
-            (unlisted.is_empty() || !missing.is_empty()) && is_wanted(missing.is_empty())
+            (unlisted.is_empty() || !missing.is_empty()) && known != Some(&missing[..])
         };
         self.stages
             .subscribe()
@@ -91,18 +94,12 @@ impl Progress {
 
     /// Whether the API server lacks one of the kinds.
     pub(super) fn is_absent(&self) -> bool {
-        has_absent_kind(&self.stages.borrow())
-    }
-
-    /// Waits until [`Self::is_absent`], and returns what is missing.
-    pub(super) async fn absence(&self) -> Vec<String> {
-        let mut stages = self.stages.subscribe();
-        stages.wait_for(has_absent_kind).await.map(|stages| summarize(&stages).0).unwrap_or_default()
+        self.stages.borrow().values().any(|stage| matches!(stage, Stage::Absent(_)))
     }
 
     /// Waits until every kind has its permissions.
     pub(super) async fn all_granted(&self) {
-        let granted = |stage: &Stage| matches!(stage, Stage::Listing | Stage::Listed);
+        let granted = |stage: &Stage| matches!(stage, Stage::Listing | Stage::Listed | Stage::Blocked(_));
         // `self` is a sender, so the channel cannot close.
         let _ = self.stages.subscribe().wait_for(|stages| stages.values().all(granted)).await;
     }
@@ -120,33 +117,24 @@ impl Progress {
                 let required = required.borrow_and_update();
                 (required.is_listed("Node"), required.is_listed("CapacityRequest"))
             };
-            let (mut missing, unlisted) = summarize(&stages.borrow_and_update());
+            let current = stages.borrow_and_update().clone();
+            let (mut missing, unlisted) = summarize(&current);
             if has_synced && !nodes {
                 missing.push(describe_rights::<Node>(&["list", "watch"]));
             }
-            if !missing.is_empty() {
-                let text = forbidden_text(&missing);
+            if let Some(text) = obstacles(&missing, &current) {
                 if !matches!(&reported, Reported::Forbidden(earlier) if *earlier == text) {
                     // When a role is applied, the checks pass one after the other: report only the result.
-                    if matches!(reported, Reported::Forbidden(_)) {
-                        if !std::mem::replace(&mut settled, true) {
-                            tokio::time::sleep(SETTLE).await;
-                            continue;
-                        }
-                        // The core logs only the first report.
-                        tracing::warn!(
-                            missing = text,
-                            "the operator's missing RBAC permissions have changed"
-                        );
+                    if matches!(reported, Reported::Forbidden(_)) && !std::mem::replace(&mut settled, true) {
+                        tokio::time::sleep(SETTLE).await;
+                        continue;
                     }
                     sink.send(Observation::Forbidden(text.clone())).await?;
                     reported = Reported::Forbidden(text);
                 }
             } else if unlisted.is_empty() && nodes && requests && reported != Reported::Synced {
                 if !std::mem::replace(&mut state_is_read, true) {
-                    inner.synced.set_placement(
-                        (reported == Reported::Nothing).then(|| saved_state::waiting_reason(&inner)),
-                    );
+                    inner.synced.set_placement(Some(saved_state::waiting_reason(&inner)));
                     _state_reader = saved_state::load(&inner, &sink).await?;
                     // A permission may have been revoked during the read.
                     continue;
@@ -160,11 +148,8 @@ impl Progress {
                     Some("placement needs Nodes and CapacityRequests".to_owned())
                 }
                 Reported::Nothing => Some(format!("not read yet for placement: {}", unlisted.join(", "))),
-                Reported::Forbidden(text) if has_synced || inner.pod_demand.borrow().is_some() => {
-                    Some(text.clone())
-                }
-                // Plain roll-ups are working.
-                Reported::Forbidden(_) | Reported::Synced => None,
+                Reported::Forbidden(text) => Some(text.clone()),
+                Reported::Synced => None,
             });
             settled = false;
             // This task holds both senders, so neither channel closes.
@@ -189,15 +174,19 @@ fn summarize(stages: &BTreeMap<&'static str, Stage>) -> (Vec<String>, Vec<&'stat
     (missing.collect(), stages.iter().filter(|(_, stage)| waits(stage)).map(|(kind, _)| *kind).collect())
 }
 
-fn has_absent_kind(stages: &BTreeMap<&'static str, Stage>) -> bool {
-    stages.values().any(|stage| matches!(stage, Stage::Absent(_)))
-}
-
-fn forbidden_text(missing: &[String]) -> String {
-    format!(
-        "the operator's service account may not {}; grant that with `kubectl apply -f deploy/rbac/operator.yaml`",
-        missing.join(", ")
-    )
+/// What keeps placement from starting: `missing` permissions of the required kinds, and the blocked features.
+fn obstacles(missing: &[String], stages: &BTreeMap<&'static str, Stage>) -> Option<String> {
+    let forbidden = (!missing.is_empty()).then(|| {
+        format!(
+            "the operator's service account may not {}; grant that with `kubectl apply -f deploy/rbac/operator.yaml`",
+            missing.join(", ")
+        )
+    });
+    let blocked = stages.values().filter_map(|stage| match stage {
+        Stage::Blocked(text) => Some(text.clone()),
+        _ => None,
+    });
+    forbidden.into_iter().chain(blocked).reduce(|first, second| format!("{first}; {second}"))
 }
 
 /// Formats permissions as `kubectl auth can-i` spells them, such as `list and watch daemonsets.apps`.

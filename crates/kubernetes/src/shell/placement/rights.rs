@@ -16,7 +16,7 @@ const FIRST_RETRY: Duration = Duration::from_secs(1);
 pub(super) const RETRY: Duration = Duration::from_secs(10);
 
 /// A feature may stay off for the life of its cluster.
-const OPTIONAL_RETRY: Duration = Duration::from_secs(60);
+pub(super) const OPTIONAL_RETRY: Duration = Duration::from_secs(60);
 
 /// Waits until both permissions are granted. Until then, `progress` names the missing ones.
 pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Progress) {
@@ -27,10 +27,10 @@ pub(super) async fn wait_until_granted<K: Watched>(inner: &Inner, progress: &Pro
             Ok(verbs) if verbs.is_empty() => return progress.set(inner, K::KIND, Stage::Listing),
             Ok(verbs) if refused_before => {
                 progress.set(inner, K::KIND, Stage::Forbidden(describe_rights::<K>(&verbs)));
-                pause = if progress.is_optional { OPTIONAL_RETRY } else { RETRY };
+                pause = progress.retry;
             }
             // An API server that has just started refuses requests until it has loaded its roles. One refusal is
-            // therefore no reason to fall back to plain roll-ups, which can evict pods.
+            // therefore not reported.
             Ok(_) => (refused_before, pause) = (true, FIRST_RETRY),
             Err(kube::Error::Api(status)) if status.code == 404 && progress.is_optional => {
                 progress.set(

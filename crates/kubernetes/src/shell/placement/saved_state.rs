@@ -66,6 +66,13 @@ async fn read(inner: &Inner) -> Result<Option<String>, Unread> {
     }
 }
 
+/// Whether an operator has saved a state in this cluster.
+pub(super) async fn exists(inner: &Inner) -> Result<bool, String> {
+    let state =
+        read(inner).await.map_err(|unread| format!("ConfigMap {}: {}", full_name(inner), unread.error))?;
+    Ok(state.is_some())
+}
+
 async fn send(sink: &Sink, state: Option<String>) -> Result<(), Closed> {
     match state {
         Some(text) => sink.send(Observation::SavedState(text)).await,

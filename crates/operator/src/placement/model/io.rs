@@ -47,13 +47,10 @@ pub enum Observation {
     /// The text of the last [`Effect::SaveState`] of a previous process. Sent before the first
     /// [`Self::Synced`].
     SavedState(String),
-    /// Every kind above has been listed. No roll-up is sent before this or [`Self::Forbidden`].
+    /// Every kind above has been listed. No roll-up is sent before this.
     Synced,
-    /// A kind cannot be read. The text names the missing permission.
-    ///
-    /// Before the first [`Self::Synced`], the operator falls back to plain roll-ups. After it, the operator
-    /// sends none until the next sync, because plain roll-ups could evict pods. With [`Config::pod_demand`] it
-    /// never falls back.
+    /// A permission, or something else that placement needs, is missing. The text names it, and how to provide it. No
+    /// roll-up is sent until the next [`Self::Synced`].
     Forbidden(String),
     /// A ReplicaSet or StatefulSet by uid: its size. [`Self::Controller`] with `None` removes it, so send this
     /// after that.
@@ -97,8 +94,6 @@ pub enum Observation {
     ResourceQuota((String, String), Option<BTreeMap<String, i64>>),
     /// A PodGroup with the gang policy, by namespace and name: how many of its pods must start together.
     PodGroup((String, String), Option<u32>),
-    /// Whether the observed CapacityPools are all that exist. After `false`, no pool counts as deleted.
-    PoolsWatched(bool),
     /// `false` if the saved state cannot be read, so that none may be saved. `true` follows once it has been read, after its
     /// [`Self::SavedState`] if there is one.
     SavedStateRead(bool),
@@ -272,8 +267,7 @@ pub struct Config {
     /// Identifies the bootstrap template and taints. When it differs from that of the saved state, what was learned
     /// about new nodes is discarded.
     pub bootstrap_fingerprint: String,
-    /// Whether pods count as demand by their [`PodSpec::demand`]. CapacityRequests that pods own are then ignored, and
-    /// no roll-up is sent while pods cannot be read.
+    /// Whether pods count as demand by their [`PodSpec::demand`]. CapacityRequests that pods own are then ignored.
     pub pod_demand: bool,
     /// With `pod_demand`, pods on these nodes do not count. `None` selects no node.
     pub unmanaged_nodes: Option<LabelSelector>,

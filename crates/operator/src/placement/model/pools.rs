@@ -199,8 +199,6 @@ fn for_row(one: &NodeCondition, catalogue: &Prices) -> NodeCondition {
 #[derive(Debug, Default)]
 pub(crate) struct Pools {
     pub(crate) objects: BTreeMap<String, CapacityPool>,
-    /// Whether the API server refuses to list the pools, so that one which is not in `objects` may still exist.
-    pub(crate) are_unread: bool,
     /// The last valid spec of each pool in JSON, which is the one in force. It is stored.
     pub(crate) valid_specs: BTreeMap<String, String>,
     /// The pools that have just been created, and when each is no longer taken for a renamed one.
@@ -271,7 +269,7 @@ impl Pools {
     /// Parses each pool's spec, or its last valid one, and records what is wrong. The highest weight comes first.
     fn specs_in_force(&mut self, base: &DisruptionPolicy) -> Vec<Pool> {
         self.invalid.clear();
-        self.valid_specs.retain(|name, _| self.are_unread || self.objects.contains_key(name));
+        self.valid_specs.retain(|name, _| self.objects.contains_key(name));
         let mut in_force = Vec::new();
         for (name, object) in self.objects.iter().filter(|_| self.were_used) {
             if in_force.len() >= MAX_POOLS {
@@ -319,9 +317,9 @@ impl Pools {
         }
     }
 
-    /// Whether a pool is known not to exist.
+    /// Whether a pool does not exist.
     pub(crate) fn is_deleted(&self, name: &str) -> bool {
-        !self.are_unread && !self.objects.contains_key(name)
+        !self.objects.contains_key(name)
     }
 
     /// Whether pods get machines only through pools, and no pool can grow without bound.

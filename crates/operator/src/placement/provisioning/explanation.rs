@@ -167,7 +167,8 @@ impl<'a> Wait<'a> {
                 {
                     let remedy = match verdict.note_kind {
                         NoteKind::PoolLimit => {
-                            "Raise that limit in the CapacityPool, or let the pod use another pool"
+                            "Raise that limit in the CapacityPool (spec.limits, with `kubectl edit capacitypool`), or \
+                             let the pod use another pool"
                         }
                         _ => "Change that rule of the fleet policy, or lower the demand",
                     };

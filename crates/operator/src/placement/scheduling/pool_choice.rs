@@ -13,8 +13,8 @@ use crate::placement::model::pool::Accelerators;
 use crate::placement::model::pools::PoolState;
 use crate::placement::model::prices::Prices;
 
-const NO_POOL: &str = "the cluster uses CapacityPools, and the operator sees none; create one, check that the CRD and the \
-                       operator's permissions are installed, or run the operator with --pools=off";
+const NO_POOL: &str = "the cluster uses CapacityPools, and the operator sees none; create one, check that their CRD is \
+                       installed, or run the operator with --pools=off";
 
 /// The pods that a pool is chosen for.
 #[derive(Debug, Clone, Copy)]

@@ -32,6 +32,9 @@ pub(crate) const ABSENT_AFTER: Duration = Duration::from_secs(60);
 /// How long actions wait for the first roll-up of an operator that has reconnected. Then its previous demand applies.
 pub(crate) const FIRST_ROLLUP_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// An operator's text is cut to this many characters.
+const MAX_WAITING_CHARS: usize = 2000;
+
 static ONLY_UNNAMED: LazyLock<NameSet> =
     LazyLock::new(|| NameSet::new([provider::DEFAULT.to_owned()].into()));
 
@@ -46,6 +49,8 @@ pub(crate) struct Sessions {
     pub(crate) gone: BTreeMap<ClusterId, (UnixNanos, bool)>,
     /// Why a session was refused, until the shell takes it.
     pub(crate) refusals: BTreeMap<SessionId, Refusal>,
+    /// What each connected operator that sends no roll-up waits for.
+    pub(crate) waiting: BTreeMap<ClusterId, String>,
     /// The providers in each cluster's last Hello. They outlast the session, as its demand does.
     pub(crate) providers: BTreeMap<ClusterId, NameSet>,
     /// The clusters that no machine has been able to join for [`ABSENT_AFTER`], as of the last cycle.
@@ -59,6 +64,17 @@ impl Sessions {
         let names =
             if names.is_empty() { ONLY_UNNAMED.clone() } else { NameSet::new(names.into_iter().collect()) };
         self.providers_changed |= self.providers.insert(cluster.clone(), names.clone()) != Some(names);
+    }
+
+    /// An empty text ends the wait. Control characters are dropped, because the text is shown in terminals.
+    pub(crate) fn set_waiting(&mut self, session: SessionId, text: &str) {
+        let Some(cluster) = self.cluster_of(session).cloned() else { return };
+        let text = String::from_iter(text.chars().filter(|one| !one.is_control()).take(MAX_WAITING_CHARS));
+        if text.is_empty() {
+            self.waiting.remove(&cluster);
+        } else {
+            self.waiting.insert(cluster, text);
+        }
     }
 
     pub(crate) fn review_absent(&mut self, ctx: &Context, now: UnixNanos) {
@@ -133,6 +149,7 @@ impl Sessions {
         cluster: &ClusterId,
     ) -> Option<(SessionId, UnixNanos)> {
         self.gone.remove(cluster);
+        self.waiting.remove(cluster);
         let before = self.by_cluster.insert(cluster.clone(), (session, now));
         if let Some((before, _)) = before {
             self.by_session.remove(&before);
@@ -144,6 +161,7 @@ impl Sessions {
     pub(crate) fn uninstall(&mut self, now: UnixNanos, session: SessionId) -> Option<(ClusterId, UnixNanos)> {
         let (cluster, _) = self.by_session.remove(&session)?;
         let (_, opened) = self.by_cluster.remove(&cluster)?;
+        self.waiting.remove(&cluster);
         self.gone.insert(cluster.clone(), (now, false));
         Some((cluster, opened))
     }

@@ -11,14 +11,14 @@ use super::super::suite::deployment;
 use super::super::world::ensure;
 use super::fields::node_of;
 use super::setup::Setup;
-use super::testbed::{OPERATOR_RIGHTS, Testbed};
+use super::testbed::Testbed;
 
 /// With the price of a machine.
 const PROVIDERS: [(&str, f64); 3] = [("racks", 0.0), ("cheap", 0.3), ("dear", 0.4)];
 
 pub(super) fn run(setup: &Setup<'_>) -> Result<String> {
     let class = Class::new(&json!({}))?;
-    Testbed::new(setup, &["e2e"], std::slice::from_ref(&class), OPERATOR_RIGHTS)?.run(|bed| {
+    Testbed::new(setup, &["e2e"], std::slice::from_ref(&class))?.run(|bed| {
         start(bed, setup, &class)?;
         scale(bed, "batch", 4, "the racks to fill", [4, 0, 0])?;
         scale(bed, "web", 2, "the cheaper cloud to take the peak", [4, 2, 0])?;

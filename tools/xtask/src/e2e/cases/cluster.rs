@@ -38,13 +38,8 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a control plane in a subfolder. `operator_rights` is a manifest, relative to the repository.
-    pub(super) fn start(
-        id: &'static str,
-        setup: &Setup<'_>,
-        launcher: &Launcher,
-        operator_rights: &str,
-    ) -> Result<Self> {
+    /// Starts a control plane in a subfolder.
+    pub(super) fn start(id: &'static str, setup: &Setup<'_>, launcher: &Launcher) -> Result<Self> {
         // Starting a control plane uses more than one core. Start one at a time, so that running cases are
         // not starved.
         static STARTING: Mutex<()> = Mutex::new(());
@@ -54,7 +49,7 @@ impl Cluster {
         let plane = Plane::start(setup.kubebox, &folder, Timing::Shortened)?;
         let kubectl = plane.admin();
         launcher.output(&["crds", "install", "--kubeconfig", &kubectl.kubeconfig().to_string_lossy()])?;
-        for manifest in [operator_rights, "deploy/rbac/pod-controller.yaml"] {
+        for manifest in ["deploy/rbac/operator.yaml", "deploy/rbac/pod-controller.yaml"] {
             kubectl.apply(&std::fs::read_to_string(workspace::root().join(manifest))?)?;
         }
         Ok(Self {

@@ -9,14 +9,14 @@ use super::super::world::name;
 use super::cluster::Cluster;
 use super::file::Case;
 use super::setup::Setup;
-use super::testbed::{OPERATOR_RIGHTS, Testbed};
+use super::testbed::Testbed;
 use crate::workspace;
 
 const NOTICES: &str = "spot-notices";
 
 /// Runs the case, and returns its final figures if all expectations hold.
 pub(super) fn run(case: &Case, setup: &Setup<'_>) -> Result<String> {
-    Testbed::new(setup, &["e2e"], &case.header.fleet, OPERATOR_RIGHTS)?.run(|bed| {
+    Testbed::new(setup, &["e2e"], &case.header.fleet)?.run(|bed| {
         if case.header.real_time {
             bed.use_real_time();
         }

@@ -12,7 +12,7 @@ use super::super::kubectl::list;
 use super::super::suite::deployment;
 use super::super::world::ensure;
 use super::setup::Setup;
-use super::testbed::{OPERATOR_RIGHTS, Testbed};
+use super::testbed::Testbed;
 
 /// Three families of EC2: the name, and the GiB and dollars an hour for each CPU.
 const FAMILIES: [(&str, u32, f64); 3] = [("c6a", 2, 0.03825), ("m6a", 4, 0.0432), ("r6a", 8, 0.0567)];
@@ -40,7 +40,7 @@ fn run(setup: &Setup<'_>, old_type: &str) -> Result<String> {
     let (classes, prices) = catalogue()?;
     std::fs::write(setup.folder.join("prices.csv"), prices)?;
     let pods: usize = WORKLOADS.iter().map(|(replicas, ..)| replicas).sum();
-    Testbed::new(setup, &["e2e"], &classes, OPERATOR_RIGHTS)?.run(|bed| {
+    Testbed::new(setup, &["e2e"], &classes)?.run(|bed| {
         apply_pool(bed, &json!([{"key": keys::INSTANCE_TYPE, "operator": "In", "values": [old_type]}]))?;
         bed.start(&[])?;
         bed.clusters[0].kubectl().apply(&list(&workloads()))?;

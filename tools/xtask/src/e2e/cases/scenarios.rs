@@ -1,5 +1,5 @@
 //! Scenarios that a case file cannot describe: two clusters on one shard, an operator that lacks
-//! permissions, the switch to `--pod-demand`, and the estimate of `savings`. They start with a pod controller.
+//! a permission, the switch to `--pod-demand`, and the estimate of `savings`. They start with a pod controller.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use super::super::world::{ensure, name};
 use super::cluster::Cluster;
 use super::fields::{node_of, uid};
 use super::setup::Setup;
-use super::testbed::{OPERATOR_RIGHTS, Testbed};
+use super::testbed::Testbed;
+use crate::workspace;
 
 /// A run with checks of its own.
 #[derive(Debug, Clone, Copy)]
@@ -27,7 +28,7 @@ pub(super) const ALL: [Scenario; 6] = [
     Scenario { name: "savings-another-family", run: super::savings::from_another_family },
     Scenario { name: "savings-small-nodes", run: super::savings::from_small_nodes },
     Scenario { name: "two-clusters", run: two_clusters },
-    Scenario { name: "old-rights", run: old_rights },
+    Scenario { name: "missing-permission", run: missing_permission },
     Scenario { name: "switch-to-pod-demand", run: super::switch::run },
     Scenario { name: "burst", run: super::burst::run },
 ];
@@ -38,7 +39,7 @@ const B: usize = 1;
 
 fn two_clusters(setup: &Setup<'_>) -> Result<String> {
     let fleet = [Class::new(&json!({"count": 3}))?];
-    Testbed::new(setup, &["a", "b"], &fleet, OPERATOR_RIGHTS)?.run(|bed| {
+    Testbed::new(setup, &["a", "b"], &fleet)?.run(|bed| {
         bed.start(&[])?;
         let shared = freed_machine_serves_the_other_cluster(bed).context("sharing a machine")?;
         let preempted = least_harmful_node_is_preempted(bed).context("preemption")?;
@@ -108,22 +109,29 @@ fn returning_machine_is_schedulable(bed: &mut Testbed, node: &str) -> Result<()>
     })
 }
 
-fn old_rights(setup: &Setup<'_>) -> Result<String> {
-    let fleet = [Class::new(&json!({}))?];
-    Testbed::new(setup, &["e2e"], &fleet, "e2e/rbac/operator-0.1.0.yaml")?.run(|bed| {
+/// An operator that cannot read disruption budgets leaves the cluster as it is, although the pod controller's requests alone
+/// would let it report aggregates.
+fn missing_permission(setup: &Setup<'_>) -> Result<String> {
+    Testbed::new(setup, &["e2e"], &[Class::new(&json!({}))?])?.run(|bed| {
         bed.start(&[])?;
         deploy(bed, A, "web", "1", 0)?;
-        let forbidden = bed.clusters[A].forbidden()?;
-        let log = std::fs::read_to_string(setup.folder.join("operator-e2e.log"))?;
-        let named = |(verb, resource): &&(String, String)| {
-            log.lines().any(|line| [verb, resource, "deploy/rbac"].iter().all(|word| line.contains(word)))
-        };
-        let (verb, resource) = forbidden.iter().find(named).with_context(|| {
-            format!("no line of the operator's log names one of {forbidden:?} and deploy/rbac")
+        let rights = std::fs::read_to_string(workspace::root().join("deploy/rbac/operator.yaml"))?;
+        bed.clusters[A].kubectl().apply(&rights.replace("[poddisruptionbudgets]", "[nothing]"))?;
+        bed.restart_unready("operator")?;
+        bed.until("`ctl doctor` to name the permission", |bed| {
+            let failure = bed.ctl(&["doctor"]).err().map(|error| format!("{error:#}"));
+            Ok(failure.is_some_and(|text| text.contains("poddisruptionbudgets.policy")))
         })?;
         bed.clusters[A].kubectl().run(&["delete", "deployment", "web"])?;
+        bed.wait(Duration::from_secs(40))?;
+        let figure = bed.figure(A)?;
+        ensure((figure[Count::Machines], figure[Count::Cordoned]) == (1, 0), || {
+            format!("expected the node to stay as it is: {figure}")
+        })?;
+        bed.clusters[A].kubectl().apply(&rights)?;
         bed.until("the machine to be released", |bed| Ok(bed.figure(A)?[Count::Machines] == 0))?;
-        Ok(format!("a machine came and went; the log names `{verb} {resource}`"))
+        bed.until("`ctl doctor` to pass", |bed| Ok(bed.ctl(&["doctor"]).is_ok()))?;
+        Ok("the permission was named and waited for".to_owned())
     })
 }
 

@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use super::super::suite::deployment;
 use super::super::world::{ensure, name};
 use super::setup::Setup;
-use super::testbed::{OPERATOR_RIGHTS, Testbed};
+use super::testbed::Testbed;
 
 const REQUESTS: &str = "/apis/bigfleet.lucy.sh/v1alpha1/capacityrequests";
 
 pub(super) fn run(setup: &Setup<'_>) -> Result<String> {
-    Testbed::new(setup, &["e2e"], &[Class::new(&json!({}))?], OPERATOR_RIGHTS)?.run(|bed| {
+    Testbed::new(setup, &["e2e"], &[Class::new(&json!({}))?])?.run(|bed| {
         bed.start(&[])?;
         bed.without("pod-controller-e2e", |bed| {
             let container = json!({"name": "c", "image": "app:1", "resources": {"requests": {"cpu": "7"}}});

@@ -16,8 +16,6 @@ use super::cluster::Cluster;
 use super::hosts::{BOOT_SCRIPT, Hosts, TEMPLATE};
 use super::setup::Setup;
 
-/// The operator's RBAC manifest as shipped.
-pub(super) const OPERATOR_RIGHTS: &str = "deploy/rbac/operator.yaml";
 const ZONE: &str = "topology.kubernetes.io/zone";
 /// The polling interval.
 const TICK: Duration = Duration::from_millis(500);
@@ -68,22 +66,14 @@ pub(super) struct Testbed {
 
 impl Testbed {
     /// Starts a control plane for each of `ids`, without BigFleet's programs.
-    pub(super) fn new(
-        setup: &Setup<'_>,
-        ids: &[&'static str],
-        classes: &[Class],
-        operator_rights: &str,
-    ) -> Result<Self> {
+    pub(super) fn new(setup: &Setup<'_>, ids: &[&'static str], classes: &[Class]) -> Result<Self> {
         let folder = setup.folder;
         let declared: Vec<&Value> = classes.iter().map(|class| &class.declared).collect();
         std::fs::write(folder.join("machines.json"), serde_json::to_string_pretty(&declared)?)?;
         std::fs::write(folder.join("boot.sh"), BOOT_SCRIPT)?;
         std::fs::write(folder.join("bootstrap.tmpl"), TEMPLATE)?;
         let launcher = Launcher::new(setup.executable, folder);
-        let clusters = ids
-            .iter()
-            .map(|id| Cluster::start(id, setup, &launcher, operator_rights))
-            .collect::<Result<_>>()?;
+        let clusters = ids.iter().map(|id| Cluster::start(id, setup, &launcher)).collect::<Result<_>>()?;
         let [provider, shard] = free_ports()?.map(|port: u16| format!("127.0.0.1:{port}"));
         Ok(Self {
             programs: Programs::default(),
@@ -130,9 +120,9 @@ impl Testbed {
                     .flag("bootstrap-template-file", "bootstrap.tmpl")
                     .with(&self.operator_args);
             if self.pod_demand {
-                operator =
-                    operator.with(more_flags("pod-controller", flags, self.speed)).with(["--pod-demand"]);
+                operator = operator.with(more_flags("pod-controller", flags, self.speed));
             } else {
+                operator = operator.flag("pod-demand", false);
                 let controller =
                     Invocation::pod_controller(&format!("pod-controller-{id}"), controller_config)?;
                 self.launch(controller.without_leader_election(), flags)?;
@@ -161,6 +151,13 @@ impl Testbed {
         let invocation = self.programs.take(name)?.stop()?;
         steps(self)?;
         self.programs.0.push(self.launcher.run(invocation)?);
+        Ok(())
+    }
+
+    /// Like [`Self::restart`], for a program that will not become ready.
+    pub(super) fn restart_unready(&mut self, name: &str) -> Result<()> {
+        let invocation = self.programs.take(name)?.stop()?;
+        self.programs.0.push(self.launcher.spawn(invocation)?);
         Ok(())
     }
 

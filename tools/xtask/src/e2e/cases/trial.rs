@@ -16,7 +16,7 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use super::super::kubebox::Kubebox;
 use super::super::{built, executable, working_folder};
 use super::setup::Setup;
-use super::testbed::{OPERATOR_RIGHTS, Testbed};
+use super::testbed::Testbed;
 use crate::console_blocks;
 use crate::workspace::{self, cargo};
 
@@ -99,10 +99,10 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 /// Starts everything, and keeps the simulated hosts going. All processes have ended when it returns.
 fn serve(setup: &Setup<'_>, is_check: bool, stopping: &AtomicBool) -> Result<()> {
     println!("Starting the control plane and BigFleet ...");
-    let mut bed = Testbed::new(setup, &["trial"], &catalogue()?, OPERATOR_RIGHTS)?;
+    let mut bed = Testbed::new(setup, &["trial"], &catalogue()?)?;
     let rights = workspace::root().join("deploy/rbac/operator-steering.yaml");
     bed.clusters[0].kubectl().run(&["apply", "-f", &rights.to_string_lossy()])?;
-    let flags = [["shard", "--reclaim-cap-fraction=0.5"], ["operator", "--steering=true"]];
+    let flags = [["shard", "--reclaim-cap-fraction=0.5"], ["operator", "--default-pool"]];
     bed.start(&flags.map(|line| line.map(str::to_owned).to_vec()))?;
     let ([port], shard) = (free_ports()?, bed.shard.clone());
     let dashboard = format!("127.0.0.1:{port}");
@@ -171,6 +171,8 @@ fn check(
     ensure!(succeeded, "{DOCUMENT}: a command failed:\n{}", tail(&printed, 5));
     ensure!(most_pods >= 12 && most_nodes > 0, "only {most_pods} pods ran, on {most_nodes} nodes");
     ensure!(bed.figure(0)?[Count::Killed] == 0, "a host was shut down while it ran pods");
+    let pool = bed.clusters[0].kubectl().get(&["capacitypool", "default"])?;
+    ensure!(pool["spec"]["limits"]["cpu"] == "1000", "the default pool is {pool}");
     let clusters = http::get(dashboard, "/api/v1/clusters")?;
     ensure!(clusters.contains("\"trial\""), "the dashboard does not list the cluster: {clusters}");
     bed.check_rights()?;

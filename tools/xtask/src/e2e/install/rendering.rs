@@ -13,11 +13,7 @@ use crate::workspace;
 /// Each chart, the values that make it render all its workloads, and their number.
 const CHARTS: [(&str, &str, usize); 5] = [
     (SERVERS, "fakecloud.enabled=true,podMonitor.enabled=true,tls.certManager.enabled=true", 3),
-    (
-        OPERATOR,
-        "clusterID=a,shardAddress=s:1,podDemand=true,bootstrapTemplate=t,bootstrap.mintTokens=true",
-        1,
-    ),
+    (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrapTemplate=t,bootstrap.mintTokens=true", 1),
     (POD_CONTROLLER, "replicas=2", 1),
     (DASHBOARD, "ingress.enabled=true,ingress.host=h", 1),
     (STACK, "coordinator.enabled=true,operator.bootstrap.distribution=kubeadm", 6),
@@ -101,29 +97,6 @@ pub(super) fn check_common_values(it: &mut Installation) -> Result<()> {
     Ok(())
 }
 
-/// `helm template` cannot tell a new installation from an old one, so it adds a pool only on request.
-pub(super) fn check_default_pool(it: &mut Installation) -> Result<()> {
-    let asked = "--set=defaultPool.create=true";
-    let cases: [(&[&str], bool); 5] = [
-        (&[], false),
-        (&[asked], true),
-        (&[asked, "--is-upgrade"], false),
-        (&[asked, "--set=pools=off"], false),
-        (&[asked, "--set=extraArgs={--rollup-mode=aggregate}"], false),
-    ];
-    for (args, expected) in cases {
-        let objects = render(it, &[&[OPERATOR, "--set=clusterID=a,shardAddress=s:1"], args].concat())?;
-        let has_pool = objects.iter().any(|object| object["kind"] == "CapacityPool");
-        let is_limited = objects.iter().any(|object| object["spec"]["limits"].is_object());
-        ensure(!is_limited, || format!("with {args:?}, a pool that may exist already gets limits"))?;
-        let is_required = objects.iter().any(|object| object.to_string().contains("--pools=required"));
-        ensure(has_pool == expected && is_required == expected, || {
-            format!("with {args:?}, a pool is rendered: {has_pool}, and required: {is_required}")
-        })?;
-    }
-    Ok(())
-}
-
 /// With the present defaults, and with the released ones in their place, as under `--reuse-values`.
 pub(super) fn check_upgrade(it: &mut Installation) -> Result<()> {
     let text = std::fs::read_to_string(workspace::root().join("e2e/charts/released.yaml"))?;
@@ -135,9 +108,13 @@ pub(super) fn check_upgrade(it: &mut Installation) -> Result<()> {
         workspace::output(Command::new("cp").arg("-rL").arg(directory().join(&chart)).arg(&copy))?;
         std::fs::write(copy.join("values.yaml"), released["defaults"].to_string())?;
         let values = released["set"].as_str().unwrap_or_default();
-        // Steering is the one default that an upgrade changes, as the changelog says.
-        let unsteered = if chart == OPERATOR { "steering=false" } else { values };
-        let objects = render(it, &[&chart, "--is-upgrade", "--set", values, "--set", unsteered])?;
+        // These are the defaults that an upgrade changes, as the changelog says.
+        let kept = if chart == OPERATOR {
+            "steering=false,podDemand=false,defaultPool.create=false"
+        } else {
+            values
+        };
+        let objects = render(it, &[&chart, "--is-upgrade", "--set", values, "--set", kept])?;
         let reused = render(it, &[&copy.to_string_lossy(), "--is-upgrade", "--set", values])?;
         ensure(objects == reused, || format!("{chart} renders something else with --reuse-values"))?;
         for (key, expected) in released["objects"].as_object().context("there are no objects")? {
@@ -200,7 +177,6 @@ mod tests {
         for (key, value) in &servers {
             assert_eq!(stack.get(key), Some(value), "{key} of {STACK}");
         }
-        assert_eq!(whole_schema(STACK)["definitions"], whole_schema(SERVERS)["definitions"]);
         let is_own =
             |key: &str| ["tls", "rbac", "networkPolicy", "serviceAccount", "prometheusRule"].contains(&key);
         let is_program =

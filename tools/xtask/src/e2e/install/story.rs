@@ -10,8 +10,9 @@ use super::super::world::{ensure, name};
 use super::charts::{self, DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS};
 use super::pods::BOOTED;
 use super::{
-    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, clean_up,
-    coordinators, host, leaks, monitoring, read_dashboard, rendering, shard_options, stack,
+    ADMIN, DASHBOARD_PORT, DASHBOARD_TOKEN, IMAGE, Installation, NAMESPACE, SHARD_METRICS, access, clean_up,
+    coordinators, defaults, host, leaks, monitoring, policies, read_dashboard, rendering, shard_options,
+    stack,
 };
 
 type Step = (&'static str, fn(&mut Installation) -> Result<()>);
@@ -21,7 +22,10 @@ pub(super) const STEPS: &[Step] = &[
     ("the trial values install, run and uninstall", trial),
     ("three coordinators form a group, and restart together", coordinators::restart),
     ("each pod of a shard with a standby can take the Lease", shard_options::take_over),
+    ("a rendered manifest gives a new cluster the limited default pool", defaults::apply_rendered),
     ("one command installs everything in a dry run, and one value ends that", stack::install),
+    ("a viewer can run explain and doctor, and read no other key", access::viewer),
+    ("a public provider would accept only shards", access::provider_accepts_only_shards),
     ("a certificate is renewed, and one command on each side adds a cluster", stack::add_cluster),
     ("the three charts install with TLS, in dry-run mode", install),
     ("after an upgrade a host joins, its pod runs, and the dashboards have data", first_node),
@@ -33,7 +37,8 @@ pub(super) const STEPS: &[Step] = &[
     ("wrong values are refused, and all options render", charts::check_values),
     ("every workload of every chart has the common values", rendering::check_common_values),
     ("an upgrade from the last release keeps names, selectors and arguments", rendering::check_upgrade),
-    ("a rendering without a cluster has a pool only on request", rendering::check_default_pool),
+    ("the operator's chart and the stack have the same defaults", defaults::check_flags),
+    ("every policy of the manual renders unchanged", policies::check),
     ("the policy's values become the shards' policy file", shard_options::check_policy),
     ("named providers become flags", shard_options::check_providers),
     ("a shard and its standby share an id and a Service", shard_options::check_standby),
@@ -106,6 +111,7 @@ fn install(it: &mut Installation) -> Result<()> {
         "shardAddress": format!("bigfleet-shard-0.{NAMESPACE}.svc:7780"),
         "shardID": "bigfleet-shard-0",
         "bootstrapTemplate": template,
+        "podDemand": false,
         // A killed pod keeps its Lease, which would delay each switch. The operator of the stack has used one.
         "extraArgs": [VERBOSE, "--leader-elect=false"],
         "bootstrap": {"mintTokens": true, "ttl": "30s", "nodeTaints": ["fleet=true:NoSchedule"]},

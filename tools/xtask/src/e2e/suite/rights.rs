@@ -20,13 +20,15 @@ const ACCOUNTS: [(&str, &str); 3] = [
 /// A Node that is not BigFleet's.
 pub(super) const FOREIGN: &str = "foreign";
 /// Permissions that this suite does not exercise, each with the reason.
-const IDLE: [(&str, &str, &str); 8] = [
+const IDLE: [(&str, &str, &str); 9] = [
     // Only for the Node of a released machine on which pods are stuck.
     ("bigfleet-operator", "nodes", "delete"),
     // Only when a capacity hint has not been refreshed for 15 minutes.
     ("bigfleet-operator", "availablecapacities", "delete"),
     // Only in a cluster with pools. `e2e-install` checks it.
     ("bigfleet-operator", "capacitypools/status", "patch"),
+    // Only for the default pool. `e2e-install` and the trial check it.
+    ("bigfleet-operator", "capacitypools", "create"),
     // Only when an Event repeats.
     ("bigfleet-operator", "events", "patch"),
     ("bigfleet-unschedulable-pod-controller", "events", "patch"),
