@@ -105,7 +105,7 @@ shard:
   emptyRollupGuard: true
   # A file in dataDir. Rotation keeps up to 2.3 GiB, so raise storage.size too.
   auditLog: ""
-  # The fleet policy, without its `format` line. Empty means no limits. See docs/policy.md. Adding or removing the policy
+  # The fleet policy; its `format` line is optional. Empty means no limits. See docs/policy.md. Adding or removing the policy
   # restarts the shards; other changes do not. With the coordinator, fleet limits without fleet.shares are divided
   # equally between this release's shards.
   policy: {}

@@ -1,29 +1,43 @@
-//! Generates the pages in `docs/reference` from the code, and fails when a committed page is stale.
+//! Generates the pages in `docs/reference` and the charts' policy schema from the code, and fails when one is stale.
 
 mod file_keys;
 mod flags;
 mod markdown;
 mod metric_sources;
 mod metrics;
+mod policy_schema;
 mod protocol;
 mod repository;
 mod schemas;
 
 const REGENERATE: &str = "UPDATE_REFERENCE=1 cargo test -p bigfleet --test it reference::";
 
-/// Compares `docs/reference/{name}` with `content`, or rewrites it if `UPDATE_REFERENCE` is set.
 fn assert_current(name: &str, content: &str) {
-    let path = repository::path(&format!("docs/reference/{name}"));
     let page = format!("<!-- Generated; do not edit. Run: {REGENERATE} -->\n\n{}\n", content.trim_end());
+    assert_file_is(&format!("docs/reference/{name}"), &page);
+}
+
+/// Compares a file of the repository with `generated`, or rewrites it if `UPDATE_REFERENCE` is set.
+fn assert_file_is(file: &str, generated: &str) {
+    let path = repository::path(file);
     if std::env::var_os("UPDATE_REFERENCE").is_some() {
-        std::fs::write(&path, &page).unwrap();
+        std::fs::write(&path, generated).unwrap();
     }
     let committed = std::fs::read_to_string(&path).unwrap_or_default();
-    let (old, new) = committed.lines().zip(page.lines()).find(|(old, new)| old != new).unwrap_or_default();
+    let (old, new) =
+        committed.lines().zip(generated.lines()).find(|(old, new)| old != new).unwrap_or_default();
     assert!(
-        committed == page,
-        "docs/reference/{name} is stale; run `{REGENERATE}`\ncommitted: {old}\ngenerated: {new}"
+        committed == generated,
+        "{file} is stale; run `{REGENERATE}`\ncommitted: {old}\ngenerated: {new}"
     );
+}
+
+#[test]
+fn the_charts_take_every_key_of_the_policy() {
+    for chart in ["bigfleet", "bigfleet-stack"] {
+        let file = format!("deploy/helm/{chart}/values.schema.json");
+        assert_file_is(&file, &policy_schema::put_into(&repository::read(&file)));
+    }
 }
 
 #[test]

@@ -44,7 +44,6 @@
       {{- include "bigfleet.checkQuantities" (list (print $path ".limits.resources") (.limits).resources) }}
       {{- include "bigfleet.checkQuantities" (list (print $path ".floor.resources") (.floor).resources) }}
       {{- include "bigfleet.checkPositiveDuration" (list (print $path ".preemption.per") (.preemption).per) }}
-      {{- include "bigfleet.checkWords" (list (print $path ".capacityTypes") .capacityTypes (list "bare-metal" "reserved" "on-demand" "spot")) }}
     {{- end }}
   {{- end }}
 {{- end }}
