@@ -11,6 +11,7 @@ use bigfleet_types::{Group, ResourceName, Resources, keys};
 pub(super) use self::membership::{Membership, complete_bootstrap};
 pub(super) use self::status::Statuses;
 use super::model::cluster::Cluster;
+use super::model::listing::ANY_COST;
 use super::model::machines::{Binding, Health, Machines};
 use super::model::matching;
 use super::model::objects::PodSpec;
@@ -22,37 +23,63 @@ use super::provisioning::explanation::Wait;
 use super::scheduling::requirements::RequirementBuilder;
 use super::scheduling::target::Purpose;
 
-/// The nodes that make up each pool's minimum, and by pool the number that it lacks. The shard counts those that are
-/// joining. `rank` is `None` for a node that is being emptied, and `true` for one that should go soon.
+/// How long a node will stay. Those that stay longest make up their pool's minimum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Tenure {
+    Lasting,
+    Due,
+    /// It is due, and nothing but the minimum can keep it.
+    Ending,
+    Broken,
+}
+
+/// What a pool must buy for its minimum.
+#[derive(Debug)]
+pub(super) enum Lack {
+    Nodes(usize),
+    /// It has its minimum, and this node goes once it has one more.
+    SuccessorOf(Arc<str>),
+}
+
+/// The nodes that make up each pool's minimum, and what the pools lack. The shard counts the machines that are joining.
+/// `tenure` is `None` for a node that is being emptied.
 pub(super) fn minimum(
     (pools, cluster, machines): (&Pools, &Cluster, &Machines),
-    rank: impl Fn(&str) -> Option<bool>,
-) -> (BTreeSet<Arc<str>>, BTreeMap<Arc<str>, usize>) {
+    tenure: impl Fn(&str) -> Option<Tenure>,
+) -> (BTreeSet<Arc<str>>, BTreeMap<Arc<str>, Lack>) {
     let (mut kept, mut lacking) = (BTreeSet::new(), BTreeMap::new());
     for pool in pools.valid.iter().map(|pool| &pool.spec).filter(|pool| pool.min_nodes > 0) {
         let own = machines.all.values().filter(|one| one.pool.as_ref() == Some(&pool.name));
         let own = own.filter(|one| one.health != Health::Joining && one.binding != Binding::Draining);
         let mut members = Vec::from_iter(own.filter_map(|one| {
             let node = one.node.as_ref().and_then(|name| cluster.nodes.get(name));
-            let is_leaving =
-                node.map_or(Some(true), |node| rank(&node.name))? || one.health != Health::Healthy;
-            Some((is_leaving, !node.is_some_and(|node| cluster.has_workload(node)), one.price(), &one.node))
+            let tenure = node.map_or(Some(Tenure::Broken), |node| tenure(&node.name))?;
+            let tenure = if one.health == Health::Healthy { tenure } else { Tenure::Broken };
+            Some((tenure, !node.is_some_and(|node| cluster.has_workload(node)), one.price(), &one.node))
         }));
         members.sort_unstable();
-        lacking.insert(pool.name.clone(), pool.min_nodes.saturating_sub(members.len()));
-        kept.extend(members.into_iter().take(pool.min_nodes).filter_map(|(.., node)| node.clone()));
+        members.truncate(pool.min_nodes);
+        // One successor at a time, so that a bad image costs one machine.
+        let ending = members.iter().find(|(tenure, ..)| *tenure == Tenure::Ending);
+        let lack = match pool.min_nodes - members.len() {
+            0 => ending.and_then(|(.., node)| Option::clone(node)).map(Lack::SuccessorOf),
+            count => Some(Lack::Nodes(count)),
+        };
+        lacking.extend(lack.map(|lack| (pool.name.clone(), lack)));
+        kept.extend(members.into_iter().filter_map(|(.., node)| node.clone()));
     }
     (kept, lacking)
 }
 
-/// Lists one unit for each node that a pool lacks. Returns what those pools wait for.
+/// Lists one unit for each node that a pool lacks. Returns what the pools below their minimum wait for.
 pub(super) fn list_minimum(
     builder: RequirementBuilder<'_>,
-    lacking: &BTreeMap<Arc<str>, usize>,
+    lacking: &BTreeMap<Arc<str>, Lack>,
     orders: &mut Orders,
 ) -> BTreeMap<Arc<str>, String> {
     let mut waits = BTreeMap::new();
-    for (name, count) in lacking.iter().filter(|(_, count)| **count > 0) {
+    for (name, lack) in lacking {
+        let count = if let Lack::Nodes(count) = lack { *count } else { 1 };
         let is_known = builder.ask(&PodSpec::default(), &mut orders.label_keys);
         let Some(pool) = builder.pools.get(Some(name)).filter(|pool| is_known && pool.problem.is_none())
         else {
@@ -66,13 +93,22 @@ pub(super) fn list_minimum(
         {
             Ok((mut row, _)) => {
                 row.never_preempts = true;
+                if let Lack::SuccessorOf(node) = lack {
+                    // As a replacement it may pass a limit by one machine.
+                    (row.max_effective_cost, row.grows_pool) =
+                        (Some(ANY_COST), builder.supply.holds_pods(name));
+                    row.purpose = Some(format!("replaces {node}, which its pool's minimum needs").into());
+                }
                 // The shard compares the DaemonSets' CPU with a machine's only for a unit that requests some.
                 let key = Arc::new(row.unit(&Resources::from_amounts([(ResourceName::new("cpu"), 1)]), 1));
-                let row = (0..*count).fold(0, |_, _| orders.order(Buyer::Minimum, &row, &key, 0));
+                let row = (0..count).fold(0, |_, _| orders.order(Buyer::Minimum, &row, &key, 0));
                 Outcome::Listed { key, row, position: 0, short: true }
             }
             Err(why) => Outcome::Blocked(why.into()),
         };
+        if matches!(lack, Lack::SuccessorOf(_)) {
+            continue;
+        }
         let why = match Wait::of(&orders.listing, builder.supply, &outcome) {
             Wait::CannotHelp(why) => why.to_owned(),
             Wait::NoMachine(.., verdict) | Wait::Delayed(_, verdict) if !verdict.note.is_empty() => {

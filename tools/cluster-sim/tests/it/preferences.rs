@@ -1,10 +1,13 @@
 //! Scale-up meets preferences where it can, and scale-down keeps those that are met.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bigfleet_cluster_sim::{MachineClass, Settings, Workload};
+use k8s_openapi::api::core::v1::Node;
 use serde_json::json;
 
+use crate::disruption_kit::{are_replaced, node_uids, publish};
 use crate::harness::{HOSTNAME, Sim, ZONE};
 
 const ZONES: [&str; 3] = ["zone-a", "zone-b", "zone-c"];
@@ -86,13 +89,49 @@ fn one_setting_makes_scale_down_ignore_preferences() {
     shrink("ignorePreferences: true", 0, &[spread(3, ZONE)]).expect("running==3 machines==1");
 }
 
+/// The number of zones that have a node with a pod.
+fn zones_in_use(sim: &Sim) -> usize {
+    let is_used = |node: &&Node| node.metadata.name.as_ref().is_some_and(|name| sim.world.has_pods(0, name));
+    let zones =
+        sim.world.node_objects(0).filter(is_used).filter_map(|node| node.metadata.labels.as_ref()?.get(ZONE));
+    BTreeSet::from_iter(zones).len()
+}
+
 #[test]
-fn a_due_node_is_emptied_in_spite_of_preferences() {
+fn a_rollout_keeps_replicas_in_their_zones() {
+    for workload in [spread(3, ZONE), spread(6, ZONE), apart(3, ZONE)] {
+        let mut sim = shrink("drift: true", 0, &[workload]);
+        let old = node_uids(&sim.world);
+        publish(&mut sim, "good");
+        sim.until(3600, |world| are_replaced(world, &old));
+        assert_eq!(zones_in_use(&sim), 3);
+        sim.expect("machines==3 joins==6 pending==0");
+    }
+}
+
+#[test]
+fn a_requested_replacement_keeps_replicas_on_separate_nodes() {
     let mut sim = shrink("{}", 0, &[apart(3, HOSTNAME)]);
     let node = sim.world.nodes(0).remove(0);
     sim.kubectl(&format!("annotate node {node} bigfleet.lucy.sh/replace=true"));
     sim.until(600, |world| !world.nodes(0).contains(&node));
-    sim.expect("running==3");
+    sim.wait(900);
+    sim.expect("running==3 machines==3 evictions==1");
+}
+
+#[test]
+fn a_due_node_is_emptied_in_spite_of_preferences_that_no_machine_keeps() {
+    for is_limit in [false, true] {
+        let mut sim = shrink("{}", 0, &[spread(3, ZONE)]);
+        match is_limit {
+            true => sim.set_policy("defaults: {limits: {machines: 1}}"),
+            false => sim.world.set_flags("provider", "--async-stock-out=m").unwrap(),
+        }
+        let node = sim.world.nodes(0).remove(0);
+        sim.kubectl(&format!("annotate node {node} bigfleet.lucy.sh/replace=true"));
+        sim.until(1200, |world| !world.nodes(0).contains(&node));
+        sim.expect("running==3 joins==3");
+    }
 }
 
 #[test]

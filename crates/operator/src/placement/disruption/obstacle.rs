@@ -33,6 +33,8 @@ pub(super) enum Obstacle {
     NoRoom(String),
     /// The named pod fits elsewhere, but only against a preference that is met now.
     Preference(String),
+    /// It is due, and this pool would fall below its minimum without it.
+    Minimum(Arc<str>),
     /// Its evacuation has just been cancelled, for this reason.
     Cancelled(String),
     /// A hold on it or on one of its workloads: the cause, and the end if that is a time.
@@ -59,7 +61,7 @@ impl Obstacle {
     /// Its label in metrics.
     pub(super) fn label(&self) -> &'static str {
         match self {
-            Self::NoRoom(_) | Self::FleetLimit(_) => "capacity",
+            Self::NoRoom(_) | Self::FleetLimit(_) | Self::Minimum(_) => "capacity",
             Self::MassFailure => "mass_failure",
             Self::Budget(..) | Self::Unproven | Self::TooManyRequests | Self::OthersStarting => "budget",
             Self::Backoff(..) | Self::NoSuccessor(_) => "backoff",
@@ -118,6 +120,11 @@ impl fmt::Display for Obstacle {
             Self::Preference(pod) => {
                 write!(f, "moving pod {pod} would break a preferred spread or anti-affinity that is met")
             }
+            Self::Minimum(pool) => write!(
+                f,
+                "its pool {pool} needs it for its minimum of nodes until another machine has joined; lower minNodes or \
+                 replicas to let it go first"
+            ),
             Self::Cancelled(why) => write!(f, "its scale-down was cancelled: {why}"),
             Self::Held(why, Some(end)) => write!(f, "{why}, until {}", time(*end)),
             Self::OthersStarting => {

@@ -17,7 +17,6 @@ use crate::placement::model::io::CANDIDATE_TAINT;
 use crate::placement::model::matching;
 use crate::placement::model::objects::PodSpec;
 use crate::placement::provisioning::assign::by_size;
-use crate::placement::scheduling::preferences;
 use crate::placement::scheduling::search::Search;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::is_follower;
@@ -115,7 +114,7 @@ pub(super) fn move_pods<'a>(
             };
             let rules = |simulation: &Simulation<'a>| {
                 if context.keeps_preferences(node) && !simulation.indifferent.contains(&**first.workload()) {
-                    preferences::rules(simulation, &first.pod.spec, node)
+                    context.preference_rules(simulation, first, node)
                 } else {
                     Vec::new()
                 }

@@ -77,6 +77,8 @@ pub(super) struct Load<'a> {
     pods: Vec<(&'a PodState, &'a NodeState)>,
     penalties: Penalties,
     keeps_preferences: bool,
+    /// Whether it has given up its preferences, because no machine keeps them.
+    pub(super) is_relaxed: bool,
     /// The pool of the nodes.
     pub(super) pool: Option<&'a str>,
     wants_accelerator: bool,
@@ -167,6 +169,7 @@ impl<'a> Load<'a> {
             pods,
             penalties,
             keeps_preferences,
+            is_relaxed: false,
             demand: Demand { size, machines: parts.len(), limit },
             parts,
         }
@@ -291,7 +294,9 @@ fn pod_conditions<'a>(
     }
     // A cheaper machine must keep the preferred node affinity that is met, or it would undo the purchase.
     let is_kept = |term: &&NodeTerm| {
-        load.keeps_preferences && term.labels.iter().all(|one| holds(one, node.label(&one.key)))
+        load.keeps_preferences
+            && !load.purpose.reason().is_due()
+            && term.labels.iter().all(|one| holds(one, node.label(&one.key)))
     };
     let preferred =
         Vec::from_iter(spec.preferred_nodes.iter().filter(is_kept).flat_map(|term| term.labels.clone()));
@@ -344,8 +349,11 @@ fn pod_conditions<'a>(
             conditions.push(condition(key, "In", [node.label(key)?]));
         }
     }
-    let rules = if load.keeps_preferences { preferences::rules(simulation, spec, node) } else { Vec::new() };
-    for rule in rules {
+    let keeps_preferences = load.keeps_preferences && !load.is_relaxed;
+    for mut rule in if keeps_preferences { preferences::rules(simulation, spec, node) } else { Vec::new() } {
+        if load.purpose.reason().is_due() {
+            rule.open_domain_of(node);
+        }
         let pods = neighbours().filter(|other| rule.counts(simulation.cluster, &other.pod.spec)).count();
         conditions.extend(preference_condition(&rule, u32::try_from(pods).ok()?)?);
     }

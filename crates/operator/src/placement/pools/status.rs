@@ -44,6 +44,9 @@ impl Totals {
 #[derive(Debug, Default)]
 pub(crate) struct Statuses {
     totals: BTreeMap<Arc<str>, Totals>,
+    /// The machines whose pool nobody knows: their provider has lost its record, and their Node is gone. They count against
+    /// the limits of every pool.
+    unknown: Totals,
     /// When the status of each pool was last written.
     written: BTreeMap<String, UnixNanos>,
     /// Whether some pool's status is not what it should be.
@@ -61,16 +64,19 @@ fn problem(pools: &Pools, name: &str) -> Option<Problem> {
 impl Statuses {
     /// Counts the machines that are in the node report.
     pub(crate) fn count(&mut self, pools: &Pools, cluster: &Cluster, machines: &Machines) {
-        self.totals.clear();
+        (self.totals, self.unknown) = Default::default();
         let joined = |one: &&Machine| one.health != Health::Joining;
         for machine in machines.all.values().take_while(|_| pools.were_used).filter(joined) {
-            let Some(name) = &machine.pool else { continue };
-            let totals = self.totals.entry(name.clone()).or_default();
             let node = machine.node.as_deref().and_then(|name| cluster.node(name));
+            let totals = match &machine.pool {
+                Some(name) => self.totals.entry(name.clone()).or_default(),
+                None if node.is_none() => &mut self.unknown,
+                None => continue,
+            };
             totals.nodes += 1;
             totals.drifted += usize::from(
                 pools
-                    .get(Some(name))
+                    .get(machine.pool.as_deref())
                     .zip(node)
                     .is_some_and(|(pool, (_, node))| pool.is_drifted(&machine.labels, node)),
             );
@@ -101,10 +107,12 @@ impl Statuses {
         let usage = |name: &str| {
             let none = Totals::default();
             let limits = self.totals.get(name).unwrap_or(&none).limits(pools.get(Some(name)));
-            let limits = limits.map(|one| pool_usage::Limit {
-                name: one.name.to_string(),
-                limit: one.limit,
-                used: one.used,
+            let limits = limits.zip(self.unknown.limits(pools.get(Some(name)))).map(|(one, unknown)| {
+                pool_usage::Limit {
+                    name: one.name.to_string(),
+                    limit: one.limit,
+                    used: one.used.saturating_add(unknown.used),
+                }
             });
             let problem = problem(pools, name).or_else(|| unknown_resource(pools.get(Some(name))?, supply));
             let (_, mut problem) = problem.filter(|_| !pools.await_catalogue(supply)).unwrap_or_default();

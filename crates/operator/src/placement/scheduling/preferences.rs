@@ -44,6 +44,12 @@ impl Rule<'_> {
         self.home.is_none()
     }
 
+    /// Lets the pod stay in the domain of a node that has to go. Its terminating predecessor makes that domain no better than a
+    /// taken one for the scheduler, but no move has a better chance to keep the preference.
+    pub(crate) fn open_domain_of(&mut self, source: &NodeState) {
+        self.closed.retain(|domain| Some(domain.as_str()) != source.label(self.key));
+    }
+
     pub(crate) fn allows(&self, node: &NodeState) -> bool {
         node.label(self.key).map_or(self.home.is_none(), |domain| !self.closed.contains(domain))
     }

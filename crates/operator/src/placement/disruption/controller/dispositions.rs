@@ -52,6 +52,7 @@ impl DisruptionController {
     pub(crate) fn classify(&mut self, context: DisruptionContext<'_>, id: &MachineId) -> Option<Classified> {
         if let Some(node) = self.empty_machines.remove(id) {
             self.lifecycle.offers.empty.remove(&node);
+            self.empty_and_due.remove(&node);
         }
         let machine = context.machines.all.get(id)?;
         let mut disposition = self.disposition(context, machine)?;
@@ -72,9 +73,11 @@ impl DisruptionController {
                     disposition = Disposition::Keep(obstacle.to_string());
                 } else if self.lifecycle.offers.budgets.forbids(context, name, Reason::Empty) {
                     disposition = Disposition::Keep("the disruption budget for empty nodes is 0".to_owned());
-                } else if let Some((obstacle, reason)) = context.check_minimum(name).err().zip(due) {
-                    disposition = Disposition::Keep(describe_wait(reason, &obstacle.to_string()));
-                    self.lifecycle.offers.obstacles.insert(name.clone(), obstacle);
+                } else if let Some(reason) = due {
+                    self.empty_and_due.insert(name.clone());
+                    if let Err(obstacle) = context.check_minimum(name) {
+                        disposition = Disposition::Keep(describe_wait(reason, &obstacle.to_string()));
+                    }
                 }
             }
             (Disposition::Keep(why) | Disposition::Kept(_, why) | Disposition::Spare(why), Some(reason)) => {

@@ -1,6 +1,7 @@
-//! Offers due nodes, and first asks for machines if their pods fit nowhere else.
+//! Offers due nodes, and first asks for machines if their pods fit nowhere else, or only against their preferences.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner, Requested};
 use crate::placement::disruption::obstacle::Obstacle;
@@ -10,7 +11,17 @@ use crate::placement::model::listing::ANY_COST;
 use crate::placement::model::pools::PoolState;
 use crate::placement::model::reason::Reason;
 
+/// How long preferences wait for a limit. It ends by itself if the machine of the previous replacement has used it up.
+const WAIT_FOR_LIMIT: Duration = Duration::from_secs(600);
+
 pub(super) struct Renewal;
+
+/// Why a due node stays for now.
+struct Wait {
+    obstacle: Obstacle,
+    /// Whether no machine is to be had for it.
+    is_refused: bool,
+}
 
 impl Method for Renewal {
     fn selects(&self, candidate: &NodeCandidate<'_>) -> bool {
@@ -20,38 +31,68 @@ impl Method for Renewal {
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
         let context = planner.context;
         // Further requests would wait for the same limit.
-        let limit =
-            planner.lifecycle.offers.disruptions.purchases().find_map(|purchase| purchase.limit.clone());
+        let limit = planner.lifecycle.offers.disruptions.purchases().find_map(|purchase| {
+            Some((purchase.limit.clone()?, context.now.since(purchase.since) >= WAIT_FOR_LIMIT))
+        });
         for NodeCandidate { node, due, blocked } in candidates {
-            *blocked = planner.lifecycle.offer(planner.simulation, context, node).err();
-            let (Some(Obstacle::NoRoom(_)), Some(reason)) = (&*blocked, *due) else { continue };
-            // Its last machine has not been judged yet.
-            if !planner.lifecycle.offers.disruptions.targets_of(&node.name).is_empty() {
-                continue;
+            let Some(reason) = *due else { continue };
+            let mut wait = renew(planner, node, reason, limit.as_ref());
+            let has_preferences = |wait: &Wait| {
+                matches!(wait.obstacle, Obstacle::Preference(_))
+                    || context.cluster.workload_pods(node).any(|pod| pod.pod.spec.has_preferences())
+            };
+            if wait.as_ref().is_some_and(|wait| wait.is_refused && has_preferences(wait))
+                && planner.lifecycle.offers.relaxed.insert(node.name.clone())
+            {
+                wait = renew(planner, node, reason, limit.as_ref());
             }
-            if let Some(limit) = &limit {
-                *blocked = Some(Obstacle::FleetLimit(limit.clone()));
-            } else if planner.free_number().is_none() {
-                *blocked = Some(Obstacle::TooManyRequests);
-            } else if request(planner, node, reason) {
-                *blocked = Some(Obstacle::AwaitsMachine(Purpose::Due(reason).cause()));
-            }
+            // Other pools are asked once its own has a successor, which need not hold the pods.
+            *blocked = wait.map(|Wait { obstacle, is_refused }| {
+                context.check_minimum(&node.name).err().filter(|_| is_refused).unwrap_or(obstacle)
+            });
         }
     }
 }
 
-/// Asks the pools in the order in which a pending pod would. The node's own comes first among equals, and first of all if
-/// it needs the node for its minimum. In each, asks for one machine, or for twice as many as the shard has refused.
-fn request<'a>(planner: &mut Planner<'a, '_>, node: &'a NodeState, reason: Reason) -> bool {
+/// Offers a node, or asks for its machines. `limit` is the one that requests wait for, with whether they have done so for long.
+fn renew<'a>(
+    planner: &mut Planner<'a, '_>,
+    node: &'a NodeState,
+    reason: Reason,
+    limit: Option<&(String, bool)>,
+) -> Option<Wait> {
+    let obstacle = planner.lifecycle.offer(planner.simulation, planner.context, node).err()?;
+    // Its last machine may not have been judged yet.
+    let has_targets = !planner.lifecycle.offers.disruptions.targets_of(&node.name).is_empty();
+    let (obstacle, is_refused) = match limit {
+        _ if has_targets || !obstacle.is_lack_of_room() => (obstacle, false),
+        Some((limit, is_lasting)) => (Obstacle::FleetLimit(limit.clone()), *is_lasting),
+        None if planner.free_number().is_none() => (Obstacle::TooManyRequests, false),
+        None => match request(planner, node, reason) {
+            Requested::Yes => (Obstacle::AwaitsMachine(Purpose::Due(reason).cause()), false),
+            Requested::NotYet => (obstacle, false),
+            Requested::Refused | Requested::Impossible => (obstacle, true),
+        },
+    };
+    Some(Wait { obstacle, is_refused })
+}
+
+/// Asks the pools in the order in which a pending pod would. The node's own comes first among equals, and is the only one
+/// if it needs the node for its minimum. In each, asks for one machine, or for twice as many as the shard has refused.
+fn request<'a>(planner: &mut Planner<'a, '_>, node: &'a NodeState, reason: Reason) -> Requested {
     let context = planner.context;
     let is_own = |pool: &PoolState| context.pool(&node.name) == Some(&pool.spec.name);
-    let mut builders = planner.builders(|pool| is_own(pool) || !pool.spec.is_static);
-    let rank = |pool: &PoolState| {
-        let is_needed = is_own(pool) && (pool.spec.is_static || context.pools.minimum.contains(&node.name));
-        Reverse((is_needed, pool.spec.weight, is_own(pool)))
-    };
+    let is_needed = context.check_minimum(&node.name).is_err();
+    let mut builders = planner.builders(|pool| is_own(pool) || !(pool.spec.is_static || is_needed));
+    let rank =
+        |pool: &PoolState| Reverse((is_own(pool) && pool.spec.is_static, pool.spec.weight, is_own(pool)));
     builders.sort_by_key(|builder| builder.pool.map(rank));
-    let load = |machines| Load::of(context, node, Purpose::Due(reason), ANY_COST, machines);
+    let is_relaxed = planner.lifecycle.offers.relaxed.contains(&node.name);
+    let load = |machines| {
+        let mut load = Load::of(context, node, Purpose::Due(reason), ANY_COST, machines);
+        load.is_relaxed = is_relaxed;
+        load
+    };
     let whole = load(1);
     for builder in builders {
         let (mut result, mut machines) = (planner.request(builder, &whole), 1);
@@ -63,8 +104,8 @@ fn request<'a>(planner: &mut Planner<'a, '_>, node: &'a NodeState, reason: Reaso
             result = planner.request(builder, &divided);
         }
         if matches!(result, Requested::Yes | Requested::NotYet) {
-            return result == Requested::Yes;
+            return result;
         }
     }
-    false
+    Requested::Refused
 }

@@ -58,8 +58,12 @@ impl Offers {
                 .or_else(|_| move_pods(simulation, context, node, Emptiest, |_| true))
         };
         let preferring = context.cluster.workload_pods(node).filter(|pod| pod.pod.spec.has_preferences());
-        let of_pod =
-            |pod| evacuation.map_or(Preferences::Required, |one| one.preferences(context.cluster, pod));
+        let most = match is_due {
+            true if self.relaxed.contains(&node.name) => Preferences::Ignored,
+            true => Preferences::IfPossible,
+            false => Preferences::Required,
+        };
+        let of_pod = |pod| evacuation.map_or(most, |one| one.preferences(context.cluster, pod).min(most));
         let preferences = Vec::from_iter(preferring.map(|pod| (&**pod.workload(), of_pod(pod))));
         let is_any_kept = preferences.iter().any(|(_, kind)| *kind != Preferences::Ignored);
         let first = match is_any_kept {
@@ -85,6 +89,24 @@ impl Offers {
     /// Places a node's pods on nodes that stay, or else also on its targets or unused nodes. With `as_due` that may cost anything,
     /// but no destination may be due itself.
     pub(in crate::placement::disruption) fn place<'a>(
+        &self,
+        simulation: &mut Simulation<'a>,
+        context: DisruptionContext<'a>,
+        node: &'a NodeState,
+        strategy: PlacementStrategy,
+        as_due: bool,
+    ) -> Result<Moves<'a>, Obstacle> {
+        if !as_due || !self.relaxed.contains(&node.name) {
+            return self.choose_destinations(simulation, context, node, strategy, as_due);
+        }
+        let workloads = context.cluster.workload_pods(node).map(|pod| &**pod.workload()).collect();
+        let before = std::mem::replace(&mut simulation.indifferent, workloads);
+        let result = self.choose_destinations(simulation, context, node, strategy, as_due);
+        simulation.indifferent = before;
+        result
+    }
+
+    fn choose_destinations<'a>(
         &self,
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
