@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
+use bigfleet_decide::policy::PolicyFile;
 use bigfleet_operator::placement::{DisruptionPolicy, PoolMode};
 use bigfleet_shard::io::Input;
 use bigfleet_types::keys;
@@ -50,6 +51,20 @@ impl World {
             operator.reload(self.now, policy.as_ref().ok().cloned());
         }
         self.flags.operator.disruption = policy?;
+        Ok(())
+    }
+
+    /// Gives every shard that runs a fleet policy with these rules, until it restarts.
+    ///
+    /// # Errors
+    /// The rules are invalid.
+    pub fn set_policy(&mut self, rules: &str) -> Result<()> {
+        let text = format!("format: bigfleet.policy/v1\n{rules}");
+        let file = PolicyFile::parse("policy", text.as_bytes()).map_err(|error| anyhow!("{error}"))?;
+        for shard in self.shards.iter_mut().flatten() {
+            let policy = file.for_saved_fleet(None).map_err(|error| anyhow!("{error}"))?;
+            shard.control.set_fleet_policy(self.now, Some(policy));
+        }
         Ok(())
     }
 

@@ -5,6 +5,7 @@ mod awkward;
 mod draws;
 mod excuses;
 mod incidents;
+mod installation;
 mod monitor;
 mod offer;
 mod pool_edits;
@@ -25,6 +26,7 @@ use std::time::Duration;
 
 use self::draws::Pools;
 pub use self::excuses::check_excused_cost;
+pub use self::installation::{default_pool, has_default_installation};
 use self::run::Run;
 use self::scenario::Scenario;
 use crate::coverage::{self, Coverage, Excuse};

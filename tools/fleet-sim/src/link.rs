@@ -61,6 +61,8 @@ pub(crate) struct Status {
     pub(crate) is_frozen: bool,
     /// How many machines it has lent.
     pub(crate) lent: usize,
+    /// The machines that it has borrowed.
+    pub(crate) borrowed: Vec<String>,
     /// The clusters of whose moves it has a record.
     pub(crate) moved_clusters: Vec<usize>,
 }
@@ -321,6 +323,8 @@ impl Link {
             self.status.is_recovering = report.recovering;
             let lent = report.open_transfers.iter().filter(|transfer| transfer.role() == Role::Donor);
             self.status.lent = lent.map(|transfer| transfer.machine_ids.len()).sum();
+            let borrowed = report.open_transfers.iter().filter(|transfer| transfer.role() == Role::Recipient);
+            self.status.borrowed = borrowed.flat_map(|transfer| transfer.machine_ids.clone()).collect();
             self.status.moved_clusters =
                 report.moved_clusters.iter().map(|one| index_of(&one.cluster_id)).collect();
             self.latest = (report.shard_epoch, report.cycle);

@@ -262,7 +262,7 @@ impl<'a> Run<'a> {
             (0..self.drill.clusters).map(|at| self.settled_shard(at)).collect::<Result<_, _>>()?;
         self.checks.at_rest(
             &mut self.world,
-            &self.admin,
+            (&self.admin, self.coordinator.state()),
             &self.links,
             &shards,
             slices.is_empty() || spare > 0,

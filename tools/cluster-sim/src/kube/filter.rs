@@ -43,7 +43,7 @@ impl<'a> NodeView<'a> {
 /// A snapshot of a cluster for trial placements.
 #[derive(Debug, Clone)]
 pub(crate) struct View<'a> {
-    pub(super) cluster: &'a Cluster,
+    pub(crate) cluster: &'a Cluster,
     pub(crate) nodes: Vec<NodeView<'a>>,
 }
 

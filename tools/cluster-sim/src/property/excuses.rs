@@ -9,25 +9,20 @@ use crate::coverage::Coverage;
 const MAX_EXCUSED_PERCENT: usize = 2;
 /// The share of its check, in percent, that an excuse may have, if that is more than [`MAX_EXCUSED_PERCENT`]. Most of these
 /// measure how often the scenarios contain something that BigFleet must respect.
-const EXCUSED_PERCENT: [(&str, u64); 19] = [
+const EXCUSED_PERCENT: [(&str, u64); 14] = [
     ("a pod is protected", 33),
     ("a pod has a preference", 8),
-    ("a replica has just left a due node", 25),
     ("the fit is not certain", 6),
     ("the node is kept after a failure", 3),
-    ("no node in the failed zone", 45),
-    ("a machine never joins", 10),
+    ("its machine never joins", 10),
     ("one for each Pending pod", 12),
     ("the cluster's first tainted machines", 12),
-    ("the user or a fault changed the cluster meanwhile", 75),
-    ("a new pod took its room", 40),
+    ("a pod that was created since took its room", 40),
     ("the buffer needs it", 3),
     ("its pool was deleted", 12),
     ("the user made it due", 5),
     ("a workload is unhealthy", 3),
     ("it is part of its pool's minimum", 12),
-    ("the successor of a drifted node is bought after it", 30),
-    ("the user asked for the node's replacement", 5),
     ("the first machines of a type that is smaller than declared", 12),
 ];
 

@@ -1,5 +1,6 @@
 //! Checks each of BigFleet's actions when it happens.
 
+mod displaced;
 mod evictions;
 mod purchases;
 mod removals;
@@ -10,7 +11,9 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
+use self::purchases::Replacement;
 use super::awkward::PERIODIC;
+use super::offer::seems_to_hold;
 use super::pools::Pool;
 use super::preferences;
 use super::renewals::Renewals;
@@ -20,7 +23,6 @@ use super::scenario::HOPELESS;
 use super::{Rule, Violation, violated};
 use crate::coverage;
 use crate::history::{Call, Event};
-use crate::kube::filter::View;
 use crate::kube::objects::{Pod, annotation};
 use crate::provider::Slot;
 use crate::time::{START, seconds};
@@ -35,7 +37,7 @@ const EMPTY_LIMIT: Duration = seconds(180);
 /// How long a node stays after its first cancelled scale-down. Each further one doubles that.
 pub(super) const HOLD: Duration = seconds(3660);
 
-const DISPLACED: &str = "an Unschedulable successor of an evicted pod needs no new node";
+const ANNOTATED: &str = "an annotation protects it";
 const NO_HOLD: &str = "a removal needs no second attempt";
 const PROCESS_WAS_DOWN: &str = "a process was down";
 
@@ -57,6 +59,9 @@ struct Memory {
     merged: BTreeSet<String>,
     /// When the drain of such a node was last cancelled.
     merge_cancelled: Option<UnixNanos>,
+    /// By node: when scale-down last evicted a pod with a controller from it, and one without.
+    last_eviction: BTreeMap<String, UnixNanos>,
+    ownerless_evicted: BTreeMap<String, UnixNanos>,
     /// The times of recent evictions, each with the hourly price of its node, or infinity if that was due.
     evicted_from: Vec<(UnixNanos, f64)>,
     /// By pod: when it was bound.
@@ -72,18 +77,22 @@ struct Memory {
     met_at_cordon: BTreeMap<String, Option<UnixNanos>>,
     /// By [`successor_key`]: the same for the last such pod that was evicted.
     was_met: BTreeMap<String, Option<UnixNanos>>,
-    /// By controller uid: when one of its pods was last evicted from a due node.
-    left_due_node: BTreeMap<String, UnixNanos>,
+    /// By controller uid: when one of its pods was last evicted from a due node although nothing could keep its preference.
+    lacked_machine: BTreeMap<String, UnixNanos>,
+    /// By [`successor_key`] of the pods of cordoned nodes, and by node: until when it had room for such a pod.
+    destinations: BTreeMap<String, BTreeMap<String, UnixNanos>>,
+    /// Those pairs as of the last observation.
+    last_destinations: Vec<(String, String)>,
     /// The pods that were bound without replacing an evicted one.
     newcomers: BTreeSet<String>,
     /// The highest hourly cost of a replacement that was asked for, and when a roll-up last had one as high.
     asked: Vec<(f64, UnixNanos)>,
-    /// When the user last acted.
-    changed: UnixNanos,
+    /// By machine: the highest hourly cost that its replacement may have, and when a roll-up last asked for that.
+    asked_for: BTreeMap<String, (f64, UnixNanos)>,
+    /// By name: when the user last changed a workload or a pool.
+    changed: BTreeMap<String, UnixNanos>,
     /// When a machine was last configured while a rollout stopped a pod on a node that was to be replaced.
     rolled_out: UnixNanos,
-    /// When a pod without a controller was last evicted.
-    ownerless_evicted: UnixNanos,
     pools_changed: UnixNanos,
     /// By machine: the pool that it was bought for.
     pools: BTreeMap<String, String>,
@@ -98,20 +107,29 @@ struct Memory {
     past_phases: Vec<(UnixNanos, usize)>,
     /// By pool: when the first machine with a taint was released. The cluster cannot know the taint before it has had one.
     learned_taint: BTreeMap<String, UnixNanos>,
-    /// The same for each instance type that is smaller than declared.
+    /// By pool: that machine.
+    first_tainted: BTreeMap<String, String>,
+    /// Like `learned_taint`, for each instance type that is smaller than declared.
     learned_sizes: BTreeMap<String, UnixNanos>,
     /// The pods that were told to wait until one machine has shown its devices.
     awaited_trial: BTreeSet<String>,
-    /// When a node was last kept after a failure.
-    kept: UnixNanos,
+    /// By node: when it was last kept after a failure.
+    kept: BTreeMap<String, UnixNanos>,
     /// By node: how often it was kept.
     holds: BTreeMap<String, u32>,
     /// The machines that were bought for a replacement.
-    replacements: BTreeSet<String>,
+    replacements: BTreeMap<String, Replacement>,
     /// The most pods that reservations have asked for, and nodes that minimums have, in this phase.
     reserved_pods: usize,
     /// The reserved pods at the last observation, and when there last were any.
     reserved: (usize, Option<UnixNanos>),
+}
+
+impl Memory {
+    /// When the user last changed a pod's workload.
+    fn change_of(&self, pod: &Pod) -> UnixNanos {
+        pod.labels().get("app").and_then(|name| self.changed.get(name)).copied().unwrap_or_default()
+    }
 }
 
 #[derive(Debug)]
@@ -125,6 +143,8 @@ pub(super) struct Monitor {
     pub(super) busy_until: UnixNanos,
     /// When the last process that was killed started again.
     pub(super) down_until: UnixNanos,
+    /// Since when one process after another has been down.
+    down_since: UnixNanos,
     pub(super) paused_since: Option<UnixNanos>,
     /// When a machine was last bought for a replacement.
     pub(super) last_replacement: UnixNanos,
@@ -140,6 +160,7 @@ impl Monitor {
             preempted: BTreeMap::new(),
             busy_until: START,
             down_until: START,
+            down_since: START,
             paused_since: None,
             last_replacement: START,
             cordoned_by_user: BTreeSet::new(),
@@ -151,7 +172,10 @@ impl Monitor {
         self.clusters[cluster].joined.get(node).map(|(at, _)| *at)
     }
 
-    pub(super) fn process_is_down(&mut self, until: UnixNanos) {
+    pub(super) fn process_is_down(&mut self, now: UnixNanos, until: UnixNanos) {
+        if now > self.down_until.after(STALENESS) {
+            self.down_since = now;
+        }
         self.down_until = until;
     }
 
@@ -167,9 +191,14 @@ impl Monitor {
         self.clusters[cluster].unschedulable += world.sites[cluster].cluster.pods_on(node).count();
     }
 
-    /// The number of pools that released their first machine with an undeclared taint after this time.
-    pub(super) fn taints_learned(&self, cluster: usize, since: UnixNanos) -> u32 {
-        self.clusters[cluster].learned_taint.values().map(|at| u32::from(*at > since)).sum()
+    /// The number of pools whose first machine with an undeclared taint seemed to hold a pod, and was released after this time.
+    pub(super) fn taints_learned(&self, world: &World, at: usize, pod: &Pod, since: UnixNanos) -> u32 {
+        let memory = &self.clusters[at];
+        let was_tried = |(pool, learned): (&String, &UnixNanos)| {
+            let slot = memory.first_tainted.get(pool).and_then(|id| world.provider.slots.get(id.as_str()));
+            *learned > since && slot.is_some_and(|slot| seems_to_hold(world, at, (slot, Some(pool)), pod))
+        };
+        memory.learned_taint.iter().map(was_tried).map(u32::from).sum()
     }
 
     /// Whether a pod had to wait until one machine had shown which devices its type has.
@@ -179,16 +208,12 @@ impl Monitor {
 
     /// Records a fault that may leave pods of every cluster without room.
     pub(super) fn disturb_all(&mut self, now: UnixNanos) {
-        self.clusters.iter_mut().for_each(|memory| (memory.disturbed, memory.changed) = (now, now));
+        self.clusters.iter_mut().for_each(|memory| memory.disturbed = now);
     }
 
     /// Checks the events since the last call.
     pub(super) fn observe(&mut self, world: &World) -> Result<(), Violation> {
-        for (at, limit) in world.shards.iter().flatten().flat_map(|shard| &shard.replacement_limits) {
-            let asked = &mut self.clusters[*at].asked;
-            asked.retain(|(before, seen)| Some(*before) > *limit && world.now.since(*seen) <= STALENESS);
-            asked.extend(limit.map(|limit| (limit, world.now)));
-        }
+        self.read_requests(world);
         let entries = &world.history()[std::mem::replace(&mut self.seen, world.history().len())..];
         // Traces are skipped so that enabling them cannot change the result.
         let mut entries = entries.iter().filter(|entry| !matches!(entry.event, Event::Trace(_))).peekable();
@@ -280,39 +305,7 @@ impl Monitor {
                 memory.empty_since.insert(name.clone(), now);
             }
         }
-
-        let Memory { displaced, newcomers, bound, changed, .. } = memory;
-        // Whether the pod would fit without those that were bound since the operator last looked.
-        let has_lost_room = |pod: &Pod, evicted: UnixNanos| {
-            let is_new =
-                |other: &&Pod| newcomers.contains(other.name()) && bound[other.name()].after(RACE) >= evicted;
-            let mut view = View::of(cluster);
-            let had_room = !view.feasible(pod).is_empty();
-            for node in &mut view.nodes {
-                node.pods.clone().into_iter().filter(is_new).for_each(|other| node.remove(other));
-            }
-            !had_room && !view.feasible(pod).is_empty()
-        };
-        displaced.retain(|name, evicted| {
-            let pod = cluster.pods.get(name);
-            let excuses = [
-                (pod.is_none(), "the pod was deleted"),
-                (changed.after(RACE) >= *evicted, "the user or a fault changed the cluster meanwhile"),
-                (pod.is_some_and(|pod| has_lost_room(pod, *evicted)), "a new pod took its room"),
-            ];
-            !excuses.iter().any(|(applies, _)| *applies)
-                || coverage::judges(Rule::ScaleDownIsHarmless, DISPLACED, &excuses)
-        });
-        for pod in memory.displaced.keys().filter_map(|name| cluster.pods.get(name)) {
-            // A replacement may have to wait until its predecessor has terminated.
-            if pod.unschedulable_since.is_some_and(|since| now.since(since) > pod.grace() + STALENESS) {
-                return violated(
-                    Rule::ScaleDownIsHarmless,
-                    format!("an eviction left {} Pending", pod.name()),
-                );
-            }
-        }
-        Ok(())
+        self.check_displaced(world, at)
     }
 
     fn remember(&mut self, world: &World, at: usize, event: &Event) -> Result<(), Violation> {
@@ -331,7 +324,11 @@ impl Monitor {
         };
         match event {
             Event::User(_) | Event::Instructed { proposal: false, .. } => {
-                (memory.disturbed, memory.changed, memory.evictions) = (now, now, Evictions::default());
+                (memory.disturbed, memory.evictions) = (now, Evictions::default());
+                // One word of each command is the name of its object.
+                if let Event::User(command) = event {
+                    memory.changed.extend(command.split(' ').map(|word| (word.replace('"', ""), now)));
+                }
             }
             Event::Joined { node } => {
                 memory.joined.insert(node.clone(), (now, cluster.pods_on(node).any(Pod::is_workload)));
@@ -347,7 +344,7 @@ impl Monitor {
             Event::Told { object, message, .. } if message.contains("tries one machine first") => {
                 memory.awaited_trial.insert(object.clone());
             }
-            Event::Annotated { .. } => memory.kept = now,
+            Event::Annotated { node, .. } => drop(memory.kept.insert(node.clone(), now)),
             Event::Cordoned { node } => {
                 memory.cordoned.insert(node.clone(), now);
                 let is_met = |pod: &Pod| {
@@ -366,21 +363,16 @@ impl Monitor {
             }
             Event::Bound { pod, node } => {
                 memory.bound.insert(pod.clone(), now);
+                memory.joined.entry(node.clone()).or_default().1 = true;
                 let evicted = eviction_behind(memory, pod).or(memory.displaced.get(pod).copied());
                 match evicted.zip(cluster.pods.get(pod)) {
-                    Some((evicted, pod)) => evictions::judge_preference(cluster, memory, pod, evicted)?,
+                    Some((evicted, pod)) => self.judge_preference(world, at, pod, evicted)?,
                     None => {
                         memory.disturbed = now;
                         memory.newcomers.insert(pod.clone());
                     }
                 }
-                let (joined, used) = memory.joined.entry(node.clone()).or_default();
-                *used = true;
-                if let Some(evicted) = memory.displaced.remove(pod) {
-                    Rule::ScaleDownIsHarmless.require(DISPLACED, *joined <= evicted, &[], || {
-                        format!("after an eviction, {pod} was Pending until the new node {node} came")
-                    })?;
-                }
+                self.judge_late_binding(at, pod, node)?;
             }
             Event::Called { call: Call::Drain, machine } => self.judge_release(world, at, machine),
             Event::Called { call: Call::Configure, machine } => {
@@ -426,10 +418,14 @@ impl Monitor {
                     _ => violated(Rule::ScaleDownIsHarmless, event.to_string()),
                 }
             }
-            Event::Evicted { pod, .. } => {
+            Event::Told { object, reason: "BigFleetPreemptionRefused", .. } => {
+                self.preempted.retain(|_, node| node != object.trim_start_matches("Node/"));
+                Ok(())
+            }
+            Event::Evicted { pod, node } => {
                 let key = world.sites[at].cluster.pods.get(pod).and_then(successor_key);
                 self.clusters[at].forced_out.extend(key.map(|key| (key.to_owned(), world.now)));
-                Ok(())
+                self.judge_forced_eviction(world, at, pod, node)
             }
             _ => Ok(()),
         }
@@ -443,6 +439,11 @@ impl Monitor {
     /// While a process is down, the others act on its last messages.
     fn knowledge_may_be_old(&self, world: &World) -> bool {
         world.now <= self.down_until.after(STALENESS)
+    }
+
+    /// Whether BigFleet may still act on something that was true until this time.
+    fn may_believe(&self, world: &World, until: UnixNanos) -> bool {
+        until.after(STALENESS) >= if self.knowledge_may_be_old(world) { self.down_since } else { world.now }
     }
 }
 
@@ -460,7 +461,7 @@ pub(super) fn protection(pod: &Pod) -> Option<&'static str> {
     let says = |key: &str, value: &str| annotation(pod.meta(), key) == Some(value);
     let safe_to_evict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
     if says("karpenter.sh/do-not-disrupt", "true") || says(safe_to_evict, "false") {
-        Some("an annotation protects it")
+        Some(ANNOTATED)
     } else if says("bigfleet.lucy.sh/reclamation-penalty", "10000000") {
         Some("it is pinned")
     } else if says(safe_to_evict, "true") {

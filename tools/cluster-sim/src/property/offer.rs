@@ -3,9 +3,10 @@
 use bigfleet_types::keys;
 
 use super::pools::Pool;
+use crate::class::MachineClass;
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
-use crate::kube::objects::{Labels, Node, Pod};
+use crate::kube::objects::{GPU, Labels, Node, Pod};
 use crate::provider::Slot;
 use crate::world::World;
 
@@ -17,21 +18,31 @@ pub(super) struct Offer<'a> {
     pub(super) count: usize,
     pub(super) node: Node,
     daemons: Vec<Pod>,
+    /// Whether its pool buys it only for pods that request a device.
+    needs_device_pod: bool,
 }
 
 impl<'a> Offer<'a> {
     fn new(slot: &'a Slot, cluster: &Cluster, pool: Option<Pool<'a>>, count: usize) -> Self {
-        let keys = [keys::ZONE, keys::INSTANCE_TYPE, keys::CAPACITY_TYPE];
-        let mut labels: Labels = slot.class.labels.clone();
-        labels.extend(
-            keys.iter().filter_map(|key| Some(((*key).to_owned(), slot.machine.attribute(key)?.to_owned()))),
-        );
-        labels.extend(pool.into_iter().flat_map(Pool::labels));
-        let mut object = slot.class.node("i-new", &slot.machine.zone, &labels);
-        let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
-        taints.extend(pool.into_iter().flat_map(Pool::taints));
-        let node = Node::new(object);
-        Self { slot, pool: pool.map(|pool| pool.name), count, daemons: cluster.daemon_pods_for(&node), node }
+        let node = node_of(slot, &slot.class, pool);
+        let has_device = slot.class.resources.keys().any(|name| name.contains('/'));
+        Self {
+            slot,
+            pool: pool.map(|pool| pool.name),
+            count,
+            daemons: cluster.daemon_pods_for(&node),
+            node,
+            needs_device_pod: has_device && pool.is_some_and(Pool::saves_accelerators),
+        }
+    }
+
+    /// Whether its pool may buy it for a pod.
+    pub(super) fn is_for(&self, pod: &Pod) -> bool {
+        let mut requests =
+            pod.spec().containers.iter().filter_map(|one| one.resources.as_ref()?.requests.as_ref());
+        !self.needs_device_pod
+            || pod.spec().resource_claims.is_some()
+            || requests.any(|requests| requests.keys().any(|name| name.contains('/')))
     }
 
     /// Whether all of its DaemonSet pods fit. A node on which one stays Pending is of no use.
@@ -52,6 +63,38 @@ impl<'a> Offer<'a> {
         view.nodes.push(new);
         (view, at)
     }
+}
+
+fn node_of(slot: &Slot, class: &MachineClass, pool: Option<Pool<'_>>) -> Node {
+    let keys = [keys::ZONE, keys::INSTANCE_TYPE, keys::CAPACITY_TYPE];
+    let mut labels: Labels = class.labels.clone();
+    labels.extend(
+        keys.iter().filter_map(|key| Some(((*key).to_owned(), slot.machine.attribute(key)?.to_owned()))),
+    );
+    labels.extend(pool.into_iter().flat_map(Pool::labels));
+    let mut object = class.node("i-new", &slot.machine.zone, &labels);
+    let taints = object.spec.get_or_insert_default().taints.get_or_insert_default();
+    taints.extend(pool.into_iter().flat_map(Pool::taints));
+    Node::new(object)
+}
+
+/// Whether a machine may have been bought in a pool for a pod: the pod fits on it as its provider declares it.
+pub(super) fn seems_to_hold(
+    world: &World,
+    at: usize,
+    (slot, pool): (&Slot, Option<&str>),
+    pod: &Pod,
+) -> bool {
+    // Only a node shows which model its devices are.
+    if pod.spec().resource_claims.is_some() {
+        return slot.class.resources.contains_key(GPU);
+    }
+    let cluster = &world.sites[at].cluster;
+    let pool = Pool::all(cluster).into_iter().flatten().find(|one| Some(one.name) == pool);
+    let declared = MachineClass { node_taints: Vec::new(), reserved: Labels::new(), ..(*slot.class).clone() };
+    let (node, mut view) = (node_of(slot, &declared, pool), View::of(cluster));
+    view.nodes.push(NodeView::empty(&node));
+    view.has_room(pod, view.nodes.len() - 1)
 }
 
 /// One for each pool and each kind of the available machines.

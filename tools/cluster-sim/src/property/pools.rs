@@ -7,6 +7,7 @@ use bigfleet_types::{MachineState, keys};
 use k8s_openapi::api::core::v1::Taint;
 use serde_json::Value;
 
+use super::offer::seems_to_hold;
 use super::scenario::Step;
 use super::{Rule, Violation};
 use crate::coverage::Excuse;
@@ -18,13 +19,17 @@ use crate::provider::Slot;
 use crate::world::World;
 
 pub(super) const KIND: &str = "CapacityPool";
+pub(super) const ARCH: &str = "kubernetes.io/arch";
+pub(super) const BURSTABLE: &str = "bigfleet.lucy.sh/instance-burstable";
 
-/// Why a node may be due.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Renewal {
-    None,
-    Requested,
-    Drifted,
+/// What a machine's provider declares for a key, or else what its type implies.
+fn attribute<'a>(slot: &'a Slot, key: &str) -> Option<&'a str> {
+    let is_burstable = matches!(slot.class.name.as_bytes(), [b't', b'0'..=b'9', ..]);
+    slot.machine.attribute(key).or(match key {
+        ARCH => Some("amd64"),
+        BURSTABLE if is_burstable => Some("true"),
+        _ => None,
+    })
 }
 
 /// The cluster whose pools a step changes.
@@ -65,6 +70,11 @@ impl<'a> Pool<'a> {
         self.spec["weight"].as_i64().unwrap_or(0)
     }
 
+    /// Whether only pods that request a device may get a machine that has one.
+    pub(super) fn saves_accelerators(self) -> bool {
+        self.spec["accelerators"] == "OnRequest"
+    }
+
     pub(super) fn is_limited(self) -> bool {
         self.spec["limits"].is_object()
     }
@@ -78,10 +88,11 @@ impl<'a> Pool<'a> {
             .ok()
     }
 
-    /// Its machines, except those that are leaving or whose node someone has cordoned.
-    fn staying_machines(self, world: &World, at: usize) -> usize {
+    /// Its machines, except those that are leaving or whose node is cordoned, unless that was `by_user`.
+    fn staying_machines(self, world: &World, at: usize, by_user: &BTreeSet<String>) -> usize {
         let is_cordoned = |slot: &Slot| {
             slot.joined_node()
+                .filter(|node| !by_user.contains(*node))
                 .and_then(|node| world.sites[at].cluster.nodes.get(node))
                 .is_some_and(Node::is_cordoned)
         };
@@ -136,7 +147,7 @@ impl<'a> Pool<'a> {
 
     pub(super) fn allows(self, slot: &Slot) -> bool {
         self.spec["template"]["spec"]["requirements"].as_array().into_iter().flatten().all(|one| {
-            let value = one["key"].as_str().and_then(|key| slot.machine.attribute(key));
+            let value = one["key"].as_str().and_then(|key| attribute(slot, key));
             let is_listed =
                 one["values"].as_array().into_iter().flatten().any(|listed| listed.as_str() == value);
             is_listed == (one["operator"] == "In")
@@ -147,14 +158,7 @@ impl<'a> Pool<'a> {
     /// was deleted may still count.
     pub(super) fn certain_room(self, world: &World, at: usize, slot: &Slot) -> i64 {
         let is_deleted = |name: String| !world.sites[at].cluster.nodes.contains_key(&name);
-        self.room(
-            world,
-            (at, slot),
-            |_| true,
-            |other| {
-                other.node().is_some_and(is_deleted) && (self.allows(other) || is_orphan(world, at, other))
-            },
-        )
+        self.room(world, (at, slot), |_| true, |other| other.node().is_some_and(is_deleted))
     }
 
     /// How many machines like `slot` the limits leave room for. It is negative if they are exceeded. `is_adopted` selects the
@@ -188,22 +192,22 @@ pub(super) fn name_of<'a>(world: &'a World, slot: &'a Slot) -> Option<&'a str> {
     if slot.joined_node().is_some() { labelled.or(bought_for) } else { bought_for.or(labelled) }
 }
 
-/// Whether a cluster has a pool with limits, while another cluster drains a node on an order of the last `within`.
-pub(super) fn may_await_preemption(world: &World, at: usize, within: Duration) -> bool {
+/// Whether another cluster drains a machine on an order of the last `within`, and it would hold the pod in a pool with limits.
+pub(super) fn may_await_preemption(world: &World, at: usize, pod: &Pod, within: Duration) -> bool {
+    let limited = Pool::all(&world.sites[at].cluster).into_iter().flatten().filter(|pool| pool.is_limited());
+    let limited = Vec::from_iter(limited);
+    let holds = |slot: &Slot| {
+        limited.iter().any(|pool| pool.allows(slot) && seems_to_hold(world, at, (slot, Some(pool.name)), pod))
+    };
     let is_ordered = |entry: &Entry| match &entry.event {
         Event::Instructed { machine, proposal: false } => {
             let slot = world.provider.slots.get(machine.as_str());
-            entry.cluster != Some(at) && slot.is_some_and(|slot| slot.cluster() == entry.cluster)
+            entry.cluster != Some(at)
+                && slot.is_some_and(|slot| slot.cluster() == entry.cluster && holds(slot))
         }
         _ => false,
     };
-    Pool::all(&world.sites[at].cluster).into_iter().flatten().any(Pool::is_limited)
-        && world
-            .history()
-            .iter()
-            .rev()
-            .take_while(|entry| entry.at + within > world.elapsed())
-            .any(is_ordered)
+    world.history().iter().rev().take_while(|entry| entry.at + within > world.elapsed()).any(is_ordered)
 }
 
 /// Whether a machine's pool has been deleted.
@@ -217,7 +221,7 @@ pub(super) fn judge_purchase(
     at: usize,
     slot: &Slot,
     (is_replacement, is_replacing): (bool, bool),
-    old: [Excuse; 2],
+    old: Excuse,
 ) -> Result<(), Violation> {
     let (id, pools) = (&slot.machine.id, Pool::all(&world.sites[at].cluster));
     if matches!(pools[..], [None]) {
@@ -226,7 +230,7 @@ pub(super) fn judge_purchase(
     let name = slot.labels.get(keys::POOL);
     let pool = pools.into_iter().flatten().find(|pool| name.is_some_and(|name| name == pool.name));
     let rule = Rule::PurchasesAreBounded;
-    rule.require("a pool allows the machine", pool.is_some_and(|pool| pool.allows(slot)), &old, || {
+    rule.require("a pool allows the machine", pool.is_some_and(|pool| pool.allows(slot)), &[old], || {
         format!("{id} joins c{at} for the pool {name:?}, which does not allow it")
     })?;
     // The successor of a machine may be bought while its host is being terminated.
@@ -243,32 +247,28 @@ pub(super) fn judge_purchase(
         && pool.is_some_and(|pool| {
             world.provider.bound_to(at).any(|other| is_beside(other) && without(pool, other) >= 0)
         });
-    let excuses = [old[0], old[1], (is_shared, "a replacement is joining too")];
+    let excuses = [old, (is_shared, "a replacement is joining too")];
     rule.require("only a replacement exceeds a pool's limits", is_within, &excuses, || {
         format!("{id} takes the pool {name:?} of c{at} over its limits")
     })
 }
 
-/// Checks that a node that the operator has just cordoned is not needed for its pool's minimum. `by_user` is the number
-/// of nodes that the user has cordoned, which may count too.
+/// Checks that a node that the operator has just cordoned is not needed for its pool's minimum. `by_user` are the
+/// nodes that the user has cordoned, which may count too.
 pub(super) fn judge_minimum(
     world: &World,
     slot: &Slot,
-    by_user: usize,
-    renewal: Renewal,
-    old: [Excuse; 2],
+    by_user: &BTreeSet<String>,
+    is_requested: bool,
+    old: Excuse,
 ) -> Result<(), Violation> {
     let Some((pool, at)) = Pool::of(world, slot).filter(|pool| pool.minimum() > 0).zip(slot.cluster()) else {
         return Ok(());
     };
-    let left = pool.staying_machines(world, at) + by_user;
+    let left = pool.staying_machines(world, at, by_user);
     let can_buy = world.provider.slots.values().any(|other| pool.allows(other));
-    let excuses = [
-        (renewal == Renewal::Requested, "the user asked for the node's replacement"),
-        (renewal == Renewal::Drifted && can_buy, "the successor of a drifted node is bought after it"),
-        old[0],
-        old[1],
-    ];
+    let excuses =
+        [(is_requested && !can_buy, "the user asked to replace it, and its pool allows no machine"), old];
     Rule::ScaleDownIsHarmless.require("a pool keeps its minimum", left >= pool.minimum(), &excuses, || {
         format!(
             "{} is removed, which leaves {left} of the {} nodes of {}",
@@ -280,13 +280,13 @@ pub(super) fn judge_minimum(
 }
 
 /// Checks a node that is not due, and that the operator has just cordoned.
-pub(super) fn judge_orphan(world: &World, at: usize, slot: &Slot, old: [Excuse; 2]) -> Result<(), Violation> {
+pub(super) fn judge_orphan(world: &World, at: usize, slot: &Slot, old: Excuse) -> Result<(), Violation> {
     let (cluster, name) = (&world.sites[at].cluster, slot.node().unwrap_or_default());
     if !is_orphan(world, at, slot) {
         return Ok(());
     }
     let has_pods = cluster.pods_on(&name).filter(|pod| pod.deletion.is_none()).any(Pod::is_workload);
-    Rule::ScaleDownIsHarmless.require("a deleted pool's node goes only when empty", !has_pods, &old, || {
+    Rule::ScaleDownIsHarmless.require("a deleted pool's node goes only when empty", !has_pods, &[old], || {
         format!("{name} has pods and is cordoned, although its pool was deleted")
     })
 }

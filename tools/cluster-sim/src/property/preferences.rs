@@ -3,13 +3,18 @@
 
 use std::collections::BTreeMap;
 
+use bigfleet_types::MachineState;
 use serde_json::json;
 
+use super::offer::offers;
+use super::settled;
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{preferred_anti_affinity, soft_spread};
 use crate::kube::objects::{HOSTNAME, Pod, ZONE};
+use crate::provider::Slot;
 use crate::workload::Workload;
+use crate::world::World;
 
 /// Adds one of the two preferences, unless the workload has constraints of that kind already.
 pub(super) fn add(workload: Workload, spreads: bool) -> Workload {
@@ -46,15 +51,37 @@ pub(super) fn awaits_replica(cluster: &Cluster, pod: &Pod) -> bool {
 }
 
 /// Whether a bound pod breaks its soft spread, although it fits on an untainted node where it would not.
-pub(super) fn could_be_met(cluster: &Cluster, pod: &Pod) -> bool {
-    if soft_spread(pod).next().is_none() || is_met(cluster, pod) {
-        return false;
-    }
-    let view = View::of(cluster);
+pub(super) fn is_misplaced(cluster: &Cluster, pod: &Pod) -> bool {
+    soft_spread(pod).next().is_some() && !is_met(cluster, pod) && could_be_met(&View::of(cluster), pod)
+}
+
+/// Whether a pod fits on an untainted node where its preference would be met.
+pub(super) fn could_be_met<'a>(view: &View<'a>, pod: &'a Pod) -> bool {
     let keeps = |(at, one): (usize, &NodeView<'_>)| {
-        one.node.taints().is_empty() && view.fits(pod, at) && is_met_on(cluster, pod, Some(one.node.name()))
+        one.node.taints().is_empty()
+            && view.fits(pod, at)
+            && is_met_on(view.cluster, pod, Some(one.node.name()))
     };
     view.nodes.iter().enumerate().any(keeps)
+}
+
+/// Whether an available machine would hold the pods of a pod's node, and keep that pod's preference.
+pub(super) fn can_be_bought(world: &World, at: usize, pod: &Pod) -> bool {
+    let cluster = &world.sites[at].cluster;
+    let Some(node) = pod.node().and_then(|name| cluster.nodes.get(name)) else { return false };
+    let slots = world.provider.slots.values().filter(|slot| slot.machine.state == MachineState::Speculative);
+    let is_near =
+        |slot: &&Slot| soft_spread(pod).next().is_none() || Some(&*slot.machine.zone) == node.label(ZONE);
+    let slots = Vec::from_iter(slots.filter(is_near).filter(|slot| !settled::is_avoided(world, slot)));
+    let (view, offers) = (View::of(cluster), offers(world, at, &slots));
+    offers.iter().filter(|offer| offer.is_for(pod)).any(|offer| {
+        let (mut view, new) = offer.added_to(&view);
+        cluster.pods_on(node.name()).filter(|other| other.is_workload()).all(|other| {
+            let fits = view.has_room(other, new);
+            view.nodes[new].add(other);
+            fits
+        })
+    })
 }
 
 fn is_met_on(cluster: &Cluster, pod: &Pod, node: Option<&str>) -> bool {

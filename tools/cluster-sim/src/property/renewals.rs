@@ -22,16 +22,26 @@ pub(super) fn disruption_file() -> String {
 
 impl Scenario {
     pub(super) fn add_renewals(&mut self, rng: &mut Rng) {
+        self.make_nodes_due(rng, 50);
+        self.enable_renewals();
+    }
+
+    /// A request needs no setting.
+    pub(super) fn request_replacements(&mut self, rng: &mut Rng) {
+        self.make_nodes_due(rng, 0);
+    }
+
+    fn make_nodes_due(&mut self, rng: &mut Rng, drift_percent: u32) {
         let clusters = self.settings.clusters;
         for _ in 0..rng.range(1..=2) {
             let cluster = rng.index(clusters);
-            let cause = if rng.percent(50) { Step::Drift } else { Step::Request(cluster, rng.index(16)) };
+            let cause =
+                if rng.percent(drift_percent) { Step::Drift } else { Step::Request(cluster, rng.index(16)) };
             let process = rng.pick(&[Process::Shard, Process::Operator(cluster)]);
             let restart = [Step::Wait(rng.range(1..=150)), Step::Restart(process, rng.pick(&[1, 5, 40]))];
             let at = self.steps.len() - rng.index(self.steps.len() / 2 + 1);
             self.steps.splice(at..at, [cause].into_iter().chain(restart));
         }
-        self.enable_renewals();
     }
 
     pub(super) fn enable_renewals(&mut self) {

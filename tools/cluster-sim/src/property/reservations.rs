@@ -19,6 +19,16 @@ const BUFFER: &str = "spare";
 
 impl Scenario {
     pub(super) fn add_reservations(&mut self, rng: &mut Rng) {
+        self.add_claims(rng, 3);
+    }
+
+    /// Only devices and attach limits, which need no setting.
+    pub(super) fn add_devices(&mut self, rng: &mut Rng) {
+        self.add_claims(rng, 1);
+    }
+
+    /// Adds the first `features` of a workload with devices, a ProvisioningRequest and a buffer.
+    fn add_claims(&mut self, rng: &mut Rng, features: u32) {
         let fleet = &mut self.settings.fleet;
         for (model, gpus, price) in [("a100", 2, 4.0), ("h100", 4, 9.0)] {
             let (zones, reserved) = (fleet[0].zones.clone(), fleet[0].reserved.clone());
@@ -30,7 +40,7 @@ impl Scenario {
         }
         let limit = rng.range(2..=4);
         *fleet = fleet.drain(..).map(|class| class.with_attach_limit(limit)).collect();
-        for feature in 0..3 {
+        for feature in 0..features {
             let cluster = rng.index(self.settings.clusters);
             let apply = |objects: Vec<Value>| {
                 Vec::from_iter(objects.into_iter().map(|one| Step::Manifest(cluster, one)))

@@ -1,10 +1,13 @@
 //! Plays the steps of a scenario, and applies the checks meanwhile.
 
+mod waits;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
+use self::waits::Stall;
 use super::monitor::Monitor;
 use super::scenario::{Fault, Scenario, Step};
 use super::settled::{self, Costs};
@@ -23,13 +26,6 @@ const AFTER_RESTARTS: Duration = seconds(200);
 /// node moves a StatefulSet pod by pod, each with a grace period of up to 15 minutes.
 const SETTLE_LIMIT: Duration = seconds(12 * 3600);
 
-/// How long a pod may wait although a machine for it can be bought: two rounds of the slowest machines, and a margin.
-const WAIT_LIMIT: Duration = seconds(270);
-/// The default `--node-failure-timeout`.
-const FAILURE_TIMEOUT: Duration = seconds(600);
-/// The longest drain of a preempted machine.
-const PREEMPTION_GRACE: Duration = seconds(600);
-const CHECK_WAITS_EVERY: Duration = seconds(45);
 /// From the announcement of an interruption until the host vanishes.
 const NOTICE: Duration = seconds(120);
 
@@ -44,6 +40,8 @@ pub(super) struct Run {
     outage_ends: UnixNanos,
     /// How often machines were made not to join.
     failed_joins: u32,
+    /// The times for which machines have had no working node.
+    stalls: Vec<Stall>,
     has_deleted_node: bool,
 }
 
@@ -64,6 +62,7 @@ impl Run {
             next_wait_check,
             outage_ends,
             failed_joins,
+            stalls: Vec::new(),
             has_deleted_node: false,
         })
     }
@@ -139,7 +138,7 @@ impl Run {
                     self.has_deleted_node && has_lost_node && matches!(process, Process::Operator(_)),
                 );
                 self.world.kill(*process);
-                self.monitor.process_is_down(self.world.now.after(seconds((*down).into())));
+                self.monitor.process_is_down(self.world.now, self.world.now.after(seconds((*down).into())));
                 self.wait(seconds((*down).into()))?;
                 self.world.start(*process);
             }
@@ -154,6 +153,7 @@ impl Run {
                 self.monitor.renewals.is_enabled = true;
                 self.world.set_disruption_file(&renewals::disruption_file())?;
             }
+            Step::Policy(rules) => self.world.set_policy(rules)?,
             Step::Drift => self.drift()?,
             Step::RollBack => self.roll_back()?,
             Step::Image(name) => {
@@ -164,7 +164,7 @@ impl Run {
             Step::Pause(is_paused) => {
                 self.world.pause_shards(*is_paused);
                 self.monitor.paused_since = is_paused.then_some(self.world.now);
-                self.monitor.process_is_down(self.world.now);
+                self.monitor.process_is_down(self.world.now, self.world.now);
             }
             Step::Interrupt(cluster) => self.interrupt(*cluster)?,
             Step::Consume(cluster, job) if self.world.figure(*cluster).expect("provisioned==1").is_ok() => {
@@ -188,54 +188,6 @@ impl Run {
             }
             Step::Settle => self.settle()?,
         }
-        Ok(())
-    }
-
-    fn fail_zone(&mut self, zone: &str, time: Duration) -> Result<(), Violation> {
-        self.monitor.disturb_all(self.world.now);
-        // To a cluster without a node there, or whose machine never joins, a failed zone looks like a slow boot.
-        // Buying again before the failure timeout would double every purchase of slow machines.
-        let provider = &self.world.provider;
-        let limit = |at: usize| {
-            let has_node = provider.bound_to(at).any(|slot| &*slot.machine.zone == zone);
-            let is_joining_in_vain =
-                self.failed_joins > 0 && provider.bound_to(at).any(|slot| slot.joined_node().is_none());
-            let excuses = [
-                (!has_node, "no node in the failed zone"),
-                (provider.failing_joins > 0 || is_joining_in_vain, "a machine never joins"),
-            ];
-            let can_tell = coverage::judges(Rule::PodsRun, "pods leave a failed zone at once", &excuses);
-            if can_tell { WAIT_LIMIT } else { WAIT_LIMIT + FAILURE_TIMEOUT }
-        };
-        let limits: Vec<_> = (0..self.world.sites.len()).map(limit).collect();
-        self.world.fail_zone(zone);
-        self.failed_joins += 1;
-        self.outage_ends = self.world.now.after(time);
-        self.wait(time)?;
-        for (at, limit) in limits.into_iter().enumerate() {
-            let mut waits = settled::needless_waits(&self.world, at, Some(zone), limit);
-            // A machine may have become available a moment ago.
-            waits.retain(|(pod, _)| self.waits.contains_key(&(at, pod.clone())));
-            // The first machine of each GPU type may be bought in that zone, one after the other.
-            let workload =
-                |pod: &str| self.world.sites[at].cluster.pods.get(pod).and_then(|pod| pod.owner_uid());
-            let tried = waits.iter().filter(|(pod, _)| self.monitor.has_awaited_trial(at, pod));
-            let tried = Vec::from_iter(tried.map(|(pod, _)| workload(pod)));
-            let is_trial = |(pod, _): &(String, _)| tried.contains(&workload(pod));
-            // Until then its pools were full, for example with the machines that never joined.
-            let is_recent =
-                |(pod, _): &(String, _)| self.world.now.since(self.waits[&(at, pod.clone())]) <= WAIT_LIMIT;
-            waits.sort_by_key(|wait| !is_trial(wait) && !is_recent(wait));
-            let excuses = [
-                (waits.last().is_some_and(is_trial), "two GPU types were tried there"),
-                (waits.last().is_some_and(is_recent), "no machine was available until late in the outage"),
-            ];
-            Rule::PodsRun.require("no pod waits for a failed zone", waits.is_empty(), &excuses, || {
-                waits.pop().map(|(_, wait)| wait.message).unwrap_or_default()
-            })?;
-        }
-        self.world.recover_zone(zone);
-        self.monitor.disturb_all(self.world.now);
         Ok(())
     }
 
@@ -350,52 +302,6 @@ impl Run {
                 return Ok(());
             }
         }
-    }
-
-    /// Gives every Pending pod a deadline.
-    fn check_waits(&mut self) -> Result<(), Violation> {
-        let (world, now) = (&self.world, self.world.now);
-        // The deadlines begin again when a pause ends.
-        if now < self.next_wait_check || self.monitor.paused_since.is_some() {
-            return Ok(());
-        }
-        self.next_wait_check = now.after(CHECK_WAITS_EVERY);
-        let mut before = std::mem::take(&mut self.waits);
-        for at in 0..world.sites.len() {
-            for (pod, wait) in settled::needless_waits(world, at, None, Duration::ZERO) {
-                let first = before.remove(&(at, pod.clone())).unwrap_or(now);
-                let since = first.max(self.monitor.down_until).max(self.outage_ends);
-                let has_awaited_trial = self.monitor.has_awaited_trial(at, &pod);
-                self.waits.insert((at, pod), first);
-                let waited = now.since(since);
-                // Only its timeout tells a machine that never joins from a slow one, and a back-off follows the second.
-                let excuses = [
-                    (
-                        waited <= WAIT_LIMIT + (FAILURE_TIMEOUT + WAIT_LIMIT) * self.failed_joins,
-                        "a machine never joins",
-                    ),
-                    // The bootstrap data may differ by pool, so each pool learns a type's taints from its own node.
-                    (
-                        waited <= WAIT_LIMIT + WAIT_LIMIT / 2 * self.monitor.taints_learned(at, since),
-                        "a round showed a taint",
-                    ),
-                    // Each of the fleet's two GPU types may be tried before the other machines are bought.
-                    (waited <= WAIT_LIMIT * 3 / 2 && has_awaited_trial, "a round showed the devices"),
-                    (
-                        waited <= WAIT_LIMIT + PREEMPTION_GRACE
-                            && pools::may_await_preemption(world, at, WAIT_LIMIT + PREEMPTION_GRACE),
-                        "a pool's last room is for a machine that is leaving another cluster",
-                    ),
-                ];
-                Rule::PodsRun.require(
-                    "a Pending pod gets its machine in time",
-                    waited <= WAIT_LIMIT,
-                    &excuses,
-                    || format!("after {} s, {}", waited.as_secs(), wait.message),
-                )?;
-            }
-        }
-        Ok(())
     }
 
     /// Waits until nothing has happened for [`QUIET`], then checks the state.

@@ -53,6 +53,8 @@ pub(super) enum Step {
     BreakNewPods(usize, String),
     /// A zone fails, and recovers after this long.
     Outage(String, u32),
+    /// Gives the shard the rules of a fleet policy, until it restarts.
+    Policy(String),
     /// Writes a disruption file with drift and a budget.
     EnableRenewals,
     /// All operators restart with a new bootstrap revision.

@@ -138,7 +138,7 @@ pub(super) fn check(
 }
 
 /// Whether the shard may still avoid a slot's offering, because a host of it did not boot.
-fn is_avoided(world: &World, slot: &Slot) -> bool {
+pub(super) fn is_avoided(world: &World, slot: &Slot) -> bool {
     let offering = world.provider.slots.values().filter(|other| other.class.name == slot.class.name);
     let failures =
         offering.filter(|other| other.machine.zone == slot.machine.zone).filter_map(|one| one.boot_failed);
@@ -169,7 +169,9 @@ fn check_merges<'a>(
         let limit = 0.75 * (price + other_price) - 0.02 * all.len() as f64;
         let holds_all = |offer: &&Offer<'a>| {
             let (view, new) = offer.added_to(view);
-            !gathers && certainly_fit(&view, *one, &all, |at| at == new)
+            !gathers
+                && all.iter().any(|pod| offer.is_for(pod))
+                && certainly_fit(&view, *one, &all, |at| at == new)
         };
         let cheaper = offers
             .iter()
@@ -272,7 +274,7 @@ fn check_cannot_run<'a>(
     offers: &'a [Offer<'a>],
     machines_needed: usize,
 ) -> Result<(), Violation> {
-    for offer in offers {
+    for offer in offers.iter().filter(|offer| offer.is_for(pod)) {
         let (view, new) = offer.added_to(view);
         if view.fits(pod, new) && offer.count >= machines_needed {
             let (machine, zone) = (&offer.slot.machine.id, offer.node.label(ZONE).unwrap_or_default());
@@ -330,13 +332,16 @@ fn check_needed<'a>(
         room.surplus(cluster).max(0)
             < room.on(cluster, &view.nodes[at]) + i64::from(!cluster.cron_jobs.is_empty())
     });
+    let has_successor = renewals.due.contains(name)
+        && offers.iter().any(|offer| offer.pool == pool && !is_avoided(world, offer.slot));
     let is_protected = |pod: &&Pod| protection(pod).is_some() || cluster.disruptions_allowed(pod) == Some(0);
     let excuses = [
         (!cluster.cron_jobs.is_empty() && !(0..view.nodes.len()).any(is_open), "the periodic Job needs it"),
         (!pods.is_empty() && pools::is_orphan(world, site, slot), "its pool was deleted"),
         (
-            Pool::of(world, slot)
-                .is_some_and(|pool| pool.may_keep(world, site, slot, |node| renewals.may_be_due(node))),
+            !has_successor
+                && Pool::of(world, slot)
+                    .is_some_and(|pool| pool.may_keep(world, site, slot, |node| renewals.may_be_due(node))),
             "it is part of its pool's minimum",
         ),
         (may_hold_buffer, "the buffer needs it"),
@@ -384,9 +389,9 @@ fn check_needed<'a>(
         let NodeView { node, pods, .. } = &view.nodes[other];
         let name = node.name();
         // Pods would be evicted from a due node again. They go there only if it is in use and their pool's weight allows.
-        let is_avoided = renewals.may_be_due(name) && (lower.contains(name) || !pods.iter().any(counts));
+        let is_shunned = renewals.may_be_due(name) && (lower.contains(name) || !pods.iter().any(counts));
         is_allowed(other)
-            && !is_avoided
+            && !is_shunned
             && takes_pods(&view.nodes[other])
             && !cluster.awaits_daemon(name)
             && !renewals.requested.contains(name)
@@ -398,7 +403,7 @@ fn check_needed<'a>(
     })?;
     costs.excused += if fits { slot.cents() } else { 0 };
     let is_half = |offer: &Offer<'_>| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour;
-    let own = offers.iter().filter(|offer| offer.pool == pool);
+    let own = offers.iter().filter(|offer| offer.pool == pool && pods.iter().any(|pod| offer.is_for(pod)));
     let mut is_excused = false;
     for offer in own.filter(|offer| renewals.due.contains(name) || is_half(offer)) {
         let (mut view, new) = offer.added_to(view);

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bigfleet_cluster_sim::{Event, MachineClass, Process, Settings, Workload, World};
-use bigfleet_decide::policy::PolicyFile;
 
 pub(crate) const HOSTNAME: &str = "kubernetes.io/hostname";
 pub(crate) const ZONE: &str = "topology.kubernetes.io/zone";
@@ -83,10 +82,7 @@ impl Sim {
 
     /// Sets the fleet policy, until the shard restarts.
     pub(crate) fn set_policy(&mut self, rules: &str) {
-        let file =
-            PolicyFile::parse("policy", format!("format: bigfleet.policy/v1\n{rules}").as_bytes()).unwrap();
-        let now = self.world.now();
-        self.world.shard(0).unwrap().set_fleet_policy(now, Some(file.for_saved_fleet(None).unwrap()));
+        self.world.set_policy(rules).unwrap();
     }
 
     /// The kinds of problem that the shard's health rules find.

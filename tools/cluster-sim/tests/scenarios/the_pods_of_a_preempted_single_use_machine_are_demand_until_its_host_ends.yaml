@@ -12,6 +12,7 @@ fleet:
   - {name: dedicated, count: 3, labels: {bigfleet.lucy.sh/single-use: "true"}, node_taints: [{effect: NoSchedule, key: dedicated, value: batch}], price_per_hour: 0.3, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
 steps:
   - enable_renewals
+  - policy: "defaults: {preemption: {ignore: [budgets]}}"
   - manifest: [0, {kind: Service, metadata: {name: web}, spec: {type: LoadBalancer}}]
   - manifest: [1, {kind: LimitRange, apiVersion: v1, metadata: {name: defaults}, spec: {limits: [{defaultRequest: {cpu: "1500m"}, type: Container}]}}]
   - apply: [1, {kind: DaemonSet, name: late-agent, replicas: 0, container: {resources: {}}, spec: {priorityClassName: priority-1000000, tolerations: []}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000000}, value: 1000000}]}]
@@ -32,4 +33,5 @@ steps:
   - wait: 18
   - lose_metadata
   - restart: [shard, 1]
+  - policy: "defaults: {preemption: {ignore: [budgets]}}"
   - wait: 55

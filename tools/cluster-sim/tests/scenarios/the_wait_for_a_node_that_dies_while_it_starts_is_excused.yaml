@@ -1,5 +1,5 @@
 expect:
-  reaches: ["kubelet-off=yes", "a machine never joins"]
+  reaches: ["kubelet-off=yes", "its machine never joins"]
 seed: 1798818194
 clusters: 2
 boot_seconds: 10

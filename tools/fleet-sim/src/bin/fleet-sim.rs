@@ -15,8 +15,8 @@ const MAX_EXCUSED_PERCENT: u64 = 2;
 /// These measure how often the scenarios contain a situation in which the check is not made.
 const EXCUSED_PERCENT: [(&str, u64); 3] = [
     ("its shard was silent, or data was lost", 7),
-    ("a move may have left a machine without a loan", 55),
-    ("lost records may have left a machine without a loan", 8),
+    ("a move has left each victim outside its shard's domains", 55),
+    ("the records of each victim's loan were lost", 8),
 ];
 
 /// Checks the guarantees of a fleet of several shards on random scenarios, on all cores.

@@ -1,8 +1,8 @@
 //! Checks the decision to remove a node.
 
-use super::{Monitor, PROCESS_WAS_DOWN, STALENESS};
+use super::{ANNOTATED, Monitor, STALENESS, protection};
 use crate::kube::objects::Pod;
-use crate::property::pools::{self, Renewal};
+use crate::property::pools;
 use crate::property::{Rule, Violation};
 use crate::provider::Slot;
 use crate::world::World;
@@ -21,15 +21,37 @@ impl Monitor {
         Rule::ScaleDownIsHarmless.require("a pause stops removals", !is_paused, &[], || {
             format!("{node} is cordoned while the shard is paused")
         })?;
-        let old = self.pools_may_be_old(world, at);
-        let by_user = self.cordoned_by_user.iter().filter(|node| cluster.nodes.contains_key(*node)).count();
-        let renewal = match self.renewals.may_be_due(node) {
-            true if self.renewals.requested.contains(node) => Renewal::Requested,
-            true => Renewal::Drifted,
-            false => Renewal::None,
+        let old = self.pool_may_be_old(world, at, slot);
+        pools::judge_minimum(
+            world,
+            slot,
+            &self.cordoned_by_user,
+            self.renewals.requested.contains(node),
+            old,
+        )?;
+        if self.renewals.may_be_due(node) { Ok(()) } else { pools::judge_orphan(world, at, slot, old) }
+    }
+
+    /// Only the end of its host overrides a pod's annotation.
+    pub(super) fn judge_forced_eviction(
+        &self,
+        world: &World,
+        at: usize,
+        name: &str,
+        node: &str,
+    ) -> Result<(), Violation> {
+        let cluster = &world.sites[at].cluster;
+        let works = cluster.nodes.get(node).is_some_and(|node| node.kubelet_runs && node.is_ready());
+        let Some(pod) = cluster.pods.get(name).filter(|_| works && !self.renewals.interrupted.contains(node))
+        else {
+            return Ok(());
         };
-        pools::judge_minimum(world, slot, by_user, renewal, old)?;
-        if renewal == Renewal::None { pools::judge_orphan(world, at, slot, old) } else { Ok(()) }
+        Rule::ScaleDownIsHarmless.require(
+            "a preemption spares protected pods",
+            protection(pod) != Some(ANNOTATED),
+            &[],
+            || format!("{name} is preempted although {ANNOTATED}"),
+        )
     }
 
     /// A forced drain is acceptable only for a broken or empty node, or if a higher-priority pod is waiting.
@@ -45,11 +67,12 @@ impl Monitor {
         let victims =
             cluster.pods_on(&node).filter(|pod| pod.is_workload() && pod.is_active()).filter(is_known);
         let Some(highest) = victims.map(Pod::priority).max() else { return Ok(()) };
-        let mut waiting = self.clusters.iter().flat_map(|memory| &memory.pending);
-        let is_right = waiting
-            .any(|(priority, seen)| *priority > highest && world.now.since(*seen) <= STALENESS)
+        let waiting = self.clusters.iter().flat_map(|memory| &memory.pending);
+        let seen = waiting.filter(|(priority, _)| **priority > highest).map(|(_, seen)| *seen).max();
+        let is_right = seen.is_some_and(|seen| world.now.since(seen) <= STALENESS)
             || !cluster.nodes.get(&node).is_some_and(|node| node.kubelet_runs);
-        let excuses = [(self.knowledge_may_be_old(world), PROCESS_WAS_DOWN)];
+        let was_waiting = seen.is_some_and(|seen| self.may_believe(world, seen));
+        let excuses = [(was_waiting, "a higher priority waited when a process went down")];
         Rule::ScaleDownIsHarmless.require("a forced drain has a reason", is_right, &excuses, || {
             format!("{machine} is preempted, but no pod above priority {highest} waits")
         })

@@ -27,8 +27,6 @@ pub(super) fn judge_saving(
     memory: &Memory,
     pod: &Pod,
 ) -> Result<(), Violation> {
-    let is_recent =
-        |evicted: UnixNanos| evicted > memory.changed && cluster.now.since(evicted) > CREATION_TIME;
     let recent = world.history().iter().rev().take_while(|entry| entry.at == world.elapsed());
     let evicted_now = recent.filter_map(|entry| match &entry.event {
         Event::Evicted { pod, .. } => Some(pod.as_str()),
@@ -41,7 +39,11 @@ pub(super) fn judge_saving(
         // The pods that are being evicted have had no time to get a successor.
         let counts = |other: &&Pod| other.is_active() || evicted_now.contains(other.name());
         let pods = cluster.pods.values().filter(|other| other.owner_uid() == uid).filter(counts).count();
-        if is_recent(*evicted) && pods < usize::try_from(set.spec.replicas.unwrap_or(0)).unwrap_or(0) {
+        let changed = set.spec.template.as_ref().and_then(|template| {
+            memory.changed.get(template.metadata.as_ref()?.labels.as_ref()?.get("app")?)
+        });
+        let is_overdue = Some(evicted) > changed && cluster.now.since(*evicted) > CREATION_TIME;
+        if is_overdue && pods < usize::try_from(set.spec.replicas.unwrap_or(0)).unwrap_or(0) {
             down.insert(name);
         }
     }
@@ -64,7 +66,7 @@ pub(super) fn judge_rollout(
     let was_moved = |other: &&Pod| {
         other.owner_uid() == pod.owner_uid()
             && other.is_active()
-            && other.created > memory.changed.max(revised)
+            && other.created > memory.change_of(pod).max(revised)
             && !memory.newcomers.contains(other.name())
     };
     // A pod that has never been Ready may only be slow.
@@ -118,7 +120,7 @@ impl Monitor {
         let room: i64 = coming.filter_map(|slot| slot.class.resources.get("cpu")).map(|cpu| milli(cpu)).sum();
         let has_room = homeless.map(|pod| pod.requests.cpu).sum::<i64>() <= room;
         for pod in cluster.pods_on(node).filter(|pod| pod.is_workload() && pod.is_active()) {
-            let has_offer = offers.iter().any(|offer| {
+            let has_offer = offers.iter().filter(|offer| offer.is_for(pod)).any(|offer| {
                 let (view, new) = offer.added_to(&view);
                 view.fits(pod, new)
             });
