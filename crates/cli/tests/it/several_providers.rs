@@ -183,32 +183,35 @@ fn a_missing_or_implausible_price_of_a_commitment_is_in_no_total() {
 
 #[test]
 fn the_idle_hosts_of_a_removed_provider_are_reported_until_someone_confirms_that_they_are_gone() {
-    const FINDING: &str = "Provider cloud is no longer configured, and had 2 hosts for $2.00 an hour";
+    const FINDING: &str = "Provider default is no longer configured, and had 2 hosts for $4.00 an hour";
     let (lab, both) = (Lab::start(), "--provider-addr=ONE --provider=cloud=TWO --reclaim-cap-fraction=0");
     let shard = lab.shard(None, both);
-    lab.serve(&shard, &["cloud"], [0, 2]);
-    lab.serve(&shard, &["default"], [1, 0]);
+    lab.serve(&shard, &["default"], [2, 0]);
+    lab.serve(&shard, &["default", "cloud"], [2, 1]);
+    lab.serve(&shard, &["cloud"], [0, 1]);
     shard.program.terminate();
-    // Each finding is shown by `doctor`, whose other checks do not matter here.
+    // The other checks of `doctor`, and so its status, do not matter here.
     let findings = |shard: &Shard| {
-        lab.serve(shard, &["default"], [1, 0]);
+        lab.serve(shard, &["cloud"], [0, 1]);
         crate::process::stdout(&run(&["ctl", "--shard", &shard.address.to_string(), "doctor"]))
     };
-    for (flags, is_reported) in [("--provider-addr=ONE", true), ("--provider-addr=ONE", true), (both, false)]
-    {
+    let without = "--provider=cloud=TWO";
+    for (flags, is_reported) in [(without, true), (without, true), (both, false)] {
         let shard = lab.shard(None, flags);
-        assert_eq!(findings(&shard).contains(FINDING), is_reported, "{flags}");
+        let found = findings(&shard);
+        assert_eq!(found.contains(FINDING), is_reported, "{flags}: {found}");
         shard.program.terminate();
     }
 
-    let shard = lab.shard(None, "--provider-addr=ONE");
-    crate::ctl::assert_has(&findings(&shard), &[FINDING, "cloud.m-", "forget-provider --name cloud"]);
-    assert!(shard.ctl(1, "forget-provider --name=default --yes").contains("no hosts of a removed provider"));
-    assert!(shard.ctl(1, "forget-provider --name=cloud").contains("add --yes"));
-    assert!(shard.ctl(0, "forget-provider --name=cloud --yes").contains("2 hosts for $2.00"));
+    let shard = lab.shard(None, without);
+    crate::ctl::assert_has(&findings(&shard), &[FINDING, "include m-", "forget-provider --name default"]);
+    assert!(shard.ctl(1, "forget-provider --name=cloud --yes").contains("no hosts of a removed provider"));
+    let preview = run(&["ctl", "--shard", &shard.address.to_string(), "forget-provider", "--name=default"]);
+    assert!(!preview.status.success() && stderr(&preview).contains("add --yes"));
+    assert!(shard.ctl(0, "forget-provider --name=default --yes").contains("2 hosts for $4.00"));
     assert!(!findings(&shard).contains(FINDING));
     shard.program.terminate();
-    assert!(!findings(&lab.shard(None, "--provider-addr=ONE")).contains(FINDING));
+    assert!(!findings(&lab.shard(None, without)).contains(FINDING));
 }
 
 /// `OLDER_BIGFLEET` names a release for the first shard.

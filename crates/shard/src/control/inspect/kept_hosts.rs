@@ -48,12 +48,12 @@ impl KeptHostView<'_> {
                  bigfleet.lucy.sh/disposable=true",
             ),
             KeptFor::Pod => (
-                "whose nodes are not Ready, for protected pods",
+                "for protected pods on unready nodes",
                 "repair the node; or, to end its pods and delete the host, run `kubectl annotate node NODE \
                  bigfleet.lucy.sh/replace=true`",
             ),
             KeptFor::Node | KeptFor::Unspecified => (
-                "whose nodes are not Ready, and are annotated or cordoned",
+                "for unready nodes that are annotated or cordoned",
                 "repair the node; or, to delete the host, remove the annotation or the cordon",
             ),
         };
