@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::super::suite::deployment;
 use super::super::world::ensure;
-use super::{DASHBOARD_PORT, Installation, NAMESPACE, guide, read_dashboard};
+use super::{DASHBOARD_PORT, Installation, NAMESPACE, access, guide, read_dashboard};
 
 /// The certificates' pod, a shard, fakecloud, the operator and the dashboard.
 const PODS: usize = 5;
@@ -98,6 +98,7 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
     it.shell(&guide::installing("--kube-context")?.replace("--kube-context east", ""))?;
     wait_for_east(it)?;
     outlast_first_certificate(it)?;
+    access::replace_key(it)?;
 
     it.kubectl.run(&["delete", "deployment", "first"])?;
     it.helm.run(&["uninstall", "bigfleet-operator"])?;
