@@ -15,7 +15,7 @@ const MAX_EXCUSED_PERCENT: u64 = 2;
 /// These measure how often the scenarios contain a situation in which the check is not made.
 const EXCUSED_PERCENT: [(&str, u64); 3] = [
     ("its shard was silent, or data was lost", 7),
-    ("a move has left each victim outside its shard's domains", 55),
+    ("a move has left each victim outside its shard's domains", 10),
     ("the records of each victim's loan were lost", 8),
 ];
 
