@@ -18,7 +18,7 @@ const KIND: &str = "CapacityPool";
 #[error("{0}")]
 pub struct Error(String);
 
-/// The manifest of the default pool.
+/// The manifest of the default pool. It gets no labels: they would conflict with a copy that someone applies later.
 #[derive(Debug, Clone)]
 pub struct DefaultPool(Box<DynamicObject>);
 
@@ -39,10 +39,7 @@ impl DefaultPool {
             bigfleet_input::manifests(text, Limits::SETTINGS).map_err(|error| error.to_string())?;
         match <[_; 1]>::try_from(manifests) {
             Ok([manifest]) if manifest["kind"] == KIND && manifest["metadata"]["name"].is_string() => {
-                let mut pool: DynamicObject =
-                    serde_json::from_value(manifest).map_err(|error| error.to_string())?;
-                pool.labels_mut().insert(names::MANAGED_BY.to_owned(), OPERATOR.to_owned());
-                Ok(Self(Box::new(pool)))
+                serde_json::from_value(manifest).map(Self).map_err(|error| error.to_string())
             }
             _ => Err(format!("must hold exactly one {KIND}, with metadata.name")),
         }

@@ -44,8 +44,7 @@ async fn a_new_cluster_has_a_limited_pool_before_the_first_plan() {
     assert!(sync(&fake).await.contains("Pool(\"default\", Some"));
     assert_eq!(limits(&fake), json!({"nodes": "100", "cpu": "1000"}));
     // Argo CD prunes the objects that have its application's label.
-    let labels = fake.get(POOL).unwrap()["metadata"]["labels"].take();
-    assert_eq!(labels, json!({"app.kubernetes.io/managed-by": "bigfleet-operator"}));
+    assert_eq!(fake.get(POOL).unwrap()["metadata"]["labels"], Value::Null);
 }
 
 #[tokio::test(start_paused = true)]

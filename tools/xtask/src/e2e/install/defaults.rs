@@ -69,7 +69,7 @@ pub(super) fn apply_rendered(it: &mut Installation) -> Result<()> {
         it.until("the default pool to have its limits", is_limited)?;
         apply(it)?;
         is_limited(it)?;
-        it.kubectl.call(&["delete", "-f", "-"], &manifests)?;
+        it.kubectl.call(&["delete", "--ignore-not-found", "-f", "-"], &manifests)?;
         it.until("the operator to end", |it| it.pods.ready(0))?;
         it.kubectl.run(&[
             "delete",
