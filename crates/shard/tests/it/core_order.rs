@@ -75,9 +75,10 @@ fn decided(seed: u64) -> (String, Vec<bigfleet_shard::control::WorkKey>) {
         Control::new(config(), Box::new(Seeded::new(7)), Metrics::register(&mut Registry::default()));
     let now = start();
     core.poll(now);
-    let Some(Output::List { call, known }) = core.drain_outputs().next() else {
+    let Some(Output::List { call, mut known }) = core.drain_outputs().next() else {
         panic!("no List is asked for")
     };
+    known.set_wipes_disks(true);
     let mut names = CLUSTERS.to_vec();
     let mut listed = machines();
     if seed > 0 {
