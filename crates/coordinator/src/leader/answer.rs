@@ -93,6 +93,7 @@ impl Leader {
             }
             self.assist_recovery(&mut ack, state, now, &id);
         }
+        ack.has_unconfirmed_loans = acknowledged && self.has_unconfirmed_loans(state, &id);
         Ok(Answer { ack, commands, freshness })
     }
 

@@ -16,7 +16,7 @@ use super::demand::digest;
 use super::event::{Event, Tier};
 use super::memory::{Leader, Offer};
 use super::retry::MAX_FAILURES;
-use super::transfer::{Abort, Step, next_step};
+use super::transfer::{Abort, Side, Step, next_step};
 use crate::state::{State, shown};
 
 const MAX_INSTRUCTIONS: usize = 256;
@@ -132,6 +132,16 @@ impl Leader {
         let offers =
             peer.offers.iter().map(|(id, offer)| (format!("{id}.offer"), offer_payload(own, id, offer)));
         steps.chain(offers).collect()
+    }
+
+    /// Whether `shard` lists borrowed machines that their lender does not list as lent, as far as this leader knows.
+    pub(super) fn has_unconfirmed_loans(&self, state: &State, shard: &ShardId) -> bool {
+        let borrowed = self.peers.get(shard).into_iter().flat_map(|peer| peer.listed(Role::Recipient));
+        borrowed.filter(|loan| !loan.machine_ids.is_empty()).any(|loan| {
+            let lender =
+                self.side(state, &loan.peer_shard_id, Role::Donor, shard.as_str(), &loan.transfer_id);
+            !matches!(lender, Side::Lists(_))
+        })
     }
 
     fn step(&self, state: &State, from: &str, to: &str, id: &str) -> Option<Step> {

@@ -104,7 +104,8 @@ impl CoordinatorHandler<'_> {
             self.sessions.clusters().any(|(cluster, _)| !self.ownership.evidence.doubts(cluster));
         state.extension.provisional_until.take_if(|until| has_operator || now.0 >= *until);
         // Only the answer to a report with this leader's epoch has instructions about loans.
-        state.extension.was_refused &= sent.coordinator_term != answer.coordinator_term;
+        state.extension.was_refused &=
+            sent.coordinator_term != answer.coordinator_term || answer.has_unconfirmed_loans;
         record_moves(state, &answer.cluster_owners);
         match &answer.assignment {
             Some(_) if state.extension.recovering => {
