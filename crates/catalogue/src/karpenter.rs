@@ -30,7 +30,6 @@ pub struct NodePool<'a>(&'a Value);
 
 /// The node class that a NodePool names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ClassRef<'a> {
     /// Its API group; empty in `v1beta1`.
     pub group: &'a str,

@@ -28,7 +28,6 @@ const MAX_NAMED: usize = 50;
 
 /// Machines of one type, capacity type and price.
 #[derive(Debug, Clone, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Entry {
     /// The instance type.
     pub instance_type: String,

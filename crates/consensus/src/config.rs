@@ -11,7 +11,6 @@ pub const MAX_COMMAND_BYTES: usize = 1024 * 1024;
 
 /// A replica's settings. Error messages name the flags of `bigfleet coordinator`.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Config {
     /// The replica's name (`--id`). With `join`, it ends in `-<ordinal>`, as a StatefulSet's pod names do.
     pub id: String,

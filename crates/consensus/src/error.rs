@@ -10,7 +10,6 @@ const REPLACE: &str = "if the other replicas have a quorum, move the data direct
 
 /// Why a replica did not start, or a restore did not happen.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum StartError {
     /// The settings are invalid or contradict each other.
     #[error("{0}")]
@@ -74,7 +73,6 @@ pub enum StartError {
 
 /// Why a running replica stopped by itself. The process should exit with this message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Fatal {
     /// A write or an fsync failed.
     #[error(

@@ -100,7 +100,6 @@ pub struct Timing {
 
 /// A replica's view of its group, with figures for metrics. An index is 0 when there is none.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Status {
     /// This replica's `--id`.
     pub name: String,

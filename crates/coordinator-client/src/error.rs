@@ -8,7 +8,6 @@ use tonic::Status;
 
 /// A call that the leader refused or that no leader answered.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CallError {
     /// A replica gave a final answer, so asking another would not help.
     #[error("coordinator {address} refused: {}", describe::status(status))]

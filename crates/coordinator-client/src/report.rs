@@ -34,7 +34,6 @@ pub trait ReportingShard: Sync {
 
 /// The report loop's metrics. Clones share their values.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct ReportMetrics {
     /// Reports that the leader accepted.
     pub accepted: Counter,

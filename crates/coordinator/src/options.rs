@@ -13,7 +13,6 @@ const ANY_LOOPBACK_PORT: &str = "127.0.0.1:0";
 
 /// A replica's settings. Each field is the flag of `bigfleet coordinator` with the same name.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Options {
     /// The replica's name. With `join`, it ends in `-<ordinal>`.
     pub id: String,

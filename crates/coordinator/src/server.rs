@@ -26,7 +26,6 @@ const METRICS_BOUND_WITHIN: Duration = Duration::from_secs(1);
 
 /// Why a replica did not start. Nothing is left running.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum StartError {
     /// The settings are invalid or contradict each other.
     #[error("{0}")]
@@ -57,7 +56,6 @@ impl From<bigfleet_consensus::StartError> for StartError {
 
 /// Why a replica ended although nobody asked it to.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Failure {
     /// Raft stopped, for example on a full disk.
     #[error(transparent)]

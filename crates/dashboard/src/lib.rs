@@ -31,7 +31,6 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// How viewers prove who they are.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub enum Auth {
     /// Not at all. The listener must be on loopback, and requests must name a loopback host.
     #[default]
@@ -66,7 +65,6 @@ impl Auth {
 
 /// What a dashboard shows, and to whom.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Options {
     /// Shards as `host:port`, besides those that the coordinator lists.
     pub shards: Vec<String>,
@@ -115,7 +113,6 @@ impl Default for Options {
 
 /// Why a dashboard did not start.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// A setting cannot be used. The message begins with its flag.
     #[error("{0}")]

@@ -29,7 +29,6 @@ pub struct Input {
 
 /// The units, node reports and fleet policy of a file. Empty for a file with plain rows only and no fleet policy.
 #[derive(Debug, Clone, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Placement {
     /// The units of each row that has them.
     pub units: BTreeMap<NeedKey, Arc<UnitDemand>>,

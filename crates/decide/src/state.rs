@@ -9,7 +9,6 @@ use crate::{Beside, NotThere, Refused, Report, explain, input, run};
 
 /// Everything in a `bigfleet.decide/v1` file.
 #[derive(Debug, Clone, Default, PartialEq)]
-#[non_exhaustive]
 pub struct State {
     /// Fleet, rows and policy.
     pub input: Input,

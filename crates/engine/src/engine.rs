@@ -2,7 +2,6 @@
 
 mod audit;
 mod decide;
-mod deprecated;
 mod policy;
 mod query;
 mod snapshot;
@@ -11,6 +10,3 @@ mod snapshot_builder;
 pub use self::decide::Engine;
 pub use self::query::Standing;
 pub use self::snapshot::Snapshot;
-
-#[allow(deprecated, reason = "the former names stay public")]
-pub use self::deprecated::{Content, Effort};

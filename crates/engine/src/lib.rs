@@ -59,6 +59,3 @@ pub use report::{
     ActionExplanation, Alternative, ClassExplanation, Explanation, Fate, NeedExplanation, Question, Rival,
     Rule, Shape, Victim, Why,
 };
-
-#[allow(deprecated, reason = "the former names stay public")]
-pub use engine::{Content, Effort};

@@ -61,7 +61,6 @@ pub fn shown(text: &str) -> String {
 
 /// A place in a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Position {
     /// The line, from 1.
     pub line: usize,
@@ -78,7 +77,6 @@ impl Position {
 /// Why a text is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", Refused::from(self.clone()))]
-#[non_exhaustive]
 pub struct ParseError {
     /// The key path and the reason.
     pub refused: Refused,
@@ -104,7 +102,6 @@ impl From<ParseError> for Refused {
 
 /// Why a file is refused. The message names the file.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum FileError {
     /// The file is missing, too large or not text.
     #[error("{}: cannot be read: {error}", path.display())]

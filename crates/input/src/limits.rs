@@ -12,7 +12,6 @@ pub const MAX_KEYS: usize = 1_000_000;
 
 /// The size limits of one kind of file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Limits {
     /// The largest file, in bytes.
     pub file_bytes: usize,

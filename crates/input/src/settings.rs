@@ -12,7 +12,6 @@ use crate::text::read_text;
 
 /// One entry of a configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Setting {
     /// The key.
     pub key: String,

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// What costs are grouped by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Dimension {
     /// The cluster that a machine is bound to.
     Cluster,
@@ -51,7 +50,6 @@ impl Dimension {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "CostLine")]
-#[non_exhaustive]
 pub struct Line {
     /// The value, or words in parentheses for machines that have none or are not listed singly.
     pub label: String,

@@ -34,22 +34,14 @@ pub fn is_reservation(kind: &str) -> bool {
     matches!(kind, "CapacityBuffer" | "ProvisioningRequest")
 }
 
-/// As [`remedy`], for a workload of this kind.
+/// The next step for the user of a workload of this kind.
 #[must_use]
-pub fn remedy_for(kind: &str, state: PendingState) -> &'static str {
+pub fn remedy(kind: &str, state: PendingState) -> &'static str {
     match state {
         PendingState::MachineComing if is_reservation(kind) => "wait for the nodes to join",
         PendingState::CannotHelp if is_reservation(kind) => {
             "remove the cause in the cluster; see the object's conditions and Events"
         }
-        _ => remedy(state),
-    }
-}
-
-/// The next step for the user.
-#[must_use]
-pub fn remedy(state: PendingState) -> &'static str {
-    match state {
         PendingState::Unspecified => "ask again in a few seconds; if this lasts, run `bigfleet ctl doctor`",
         PendingState::Scheduler => {
             "wait; if this lasts, see the scheduler's Events with `kubectl describe pod`"

@@ -13,12 +13,11 @@ pub const SET_A_LIMIT: &str = "set `fleet.limits` or `defaults.limits`";
 
 /// The rule of the fleet policy that holds the Need back, in words.
 pub(crate) fn holding_rule(view: &NeedView) -> Option<&str> {
-    view.note_kind().or_of_text(&view.note).is_policy_rule().then_some(&view.note)
+    view.note_kind().is_policy_rule().then_some(&view.note)
 }
 
 /// Something that an administrator should correct.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Finding {
     /// The shard cannot work as configured. Otherwise the finding is a warning.
     pub is_failure: bool,

@@ -4,7 +4,6 @@ use std::io;
 
 /// One cell.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub enum Cell {
     /// Text, prefixed with an apostrophe if a spreadsheet would evaluate it or take it for a number.
     Text(String),

@@ -34,7 +34,7 @@ pub(crate) fn problems(view: &NeedView) -> Vec<String> {
     let unserved = view.unit_verdicts.iter().filter(|verdict| verdict.unserved > 0);
     let unserved = unserved.map(|verdict| {
         let pods = pods(verdict.unserved, &verdict.unit.clone().unwrap_or_default());
-        format!("{pods}: {}", reason_in(view, verdict))
+        format!("{pods}: {}", reason(view, verdict))
     });
     let blocked = view.need.iter().filter(|need| need.blocked_pods > 0).map(|need| {
         let plural = if need.blocked_pods == 1 { "" } else { "s" };
@@ -48,10 +48,10 @@ pub(crate) fn problems(view: &NeedView) -> Vec<String> {
     unserved.chain(blocked).collect()
 }
 
-/// As [`reason`], for a unit of `view`. The verdict for machines that the fleet policy withholds is "out of
+/// Explains why some pods of a unit of `view` get no machine; empty if all are served. The verdict for machines that the fleet policy withholds is "out of
 /// capacity", so the policy's rule replaces that.
 #[must_use]
-pub fn reason_in(view: &NeedView, verdict: &UnitVerdict) -> String {
+pub fn reason(view: &NeedView, verdict: &UnitVerdict) -> String {
     let may_be_withheld = matches!(verdict.reason(), Reason::OutOfCapacity | Reason::Unspecified);
     let rule = crate::policy::holding_rule(view).filter(|_| verdict.unserved > 0 && may_be_withheld);
     let is_atomic =
@@ -59,12 +59,10 @@ pub fn reason_in(view: &NeedView, verdict: &UnitVerdict) -> String {
     let rule = rule.or(is_atomic.then_some(
         "too few machines are available for its whole ProvisioningRequest or gang, so it gets none",
     ));
-    rule.map_or_else(|| reason(verdict), str::to_owned)
+    rule.map_or_else(|| verdict_text(verdict), str::to_owned)
 }
 
-/// Explains why some pods of a unit get no machine. Returns an empty string if all are served.
-#[must_use]
-pub fn reason(verdict: &UnitVerdict) -> String {
+fn verdict_text(verdict: &UnitVerdict) -> String {
     match verdict.reason() {
         _ if verdict.unserved == 0 => "",
         Reason::NoMatchingMachine => "no machine matches the pods' node selector and affinity",

@@ -29,7 +29,6 @@ const PAGE: u32 = 500;
 
 /// Why marks may be left.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The operator's Lease, in this namespace, is still being renewed.
     #[error("an operator still holds the Lease {0}/{OPERATOR}, so nothing was changed; uninstall it first")]
@@ -41,7 +40,6 @@ pub enum Error {
 
 /// What [`run`] has done.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Summary {
     /// The Nodes that it has changed.
     pub cleaned: BTreeSet<String>,

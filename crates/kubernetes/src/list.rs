@@ -12,7 +12,6 @@ const PAGE: u32 = 500;
 
 /// Why a list was not read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The user may not list the kind.
     #[error("{0}")]

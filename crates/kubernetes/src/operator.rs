@@ -65,7 +65,6 @@ pub struct Options {
 
 /// Optional features for [`run_with`]. [`Features::default`] enables none, which is equivalent to [`run`].
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Features {
     /// As in [`run_with_placement`].
     pub placement: Option<placement::Config>,

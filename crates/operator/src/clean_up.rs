@@ -10,7 +10,6 @@ use crate::placement::{CANDIDATE_TAINT, SHUTDOWN_TAINT, STEERING_TAINT};
 
 /// The operator's marks on one Node. Those of users and of pools are not among them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Marks {
     /// Whether the operator has cordoned it.
     pub cordon: bool,

@@ -17,12 +17,6 @@ pub mod protection;
 pub mod schema;
 pub mod validate;
 
-/// The former name of [`validate`].
-#[deprecated(note = "renamed to `validate`")]
-pub mod gate {
-    pub use crate::validate::*;
-}
-
 /// Generated messages, enums, clients and servers of package `bigfleet.v1alpha1`.
 #[allow(
     missing_docs,

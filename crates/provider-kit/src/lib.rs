@@ -46,8 +46,6 @@ pub mod program;
 pub mod scrub;
 pub mod seeds;
 pub mod server;
-#[deprecated(note = "renamed to `validate`")]
-pub mod shape;
 pub mod single_use;
 pub mod standard;
 pub mod store;

@@ -4,8 +4,6 @@
 mod admin_server;
 pub mod admin_socket;
 pub mod cleanup;
-#[deprecated(note = "renamed to `admin_socket`")]
-pub mod desk;
 mod driver;
 mod handle;
 mod journal;

@@ -40,7 +40,6 @@ pub(crate) const POLICY_KIND: &str = "Policy";
 
 /// Settings of the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Settings {
     /// The size in bytes at which the file is rotated; 0 never rotates. 256 MiB by default.
     pub max_bytes: u64,

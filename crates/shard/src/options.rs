@@ -34,7 +34,6 @@ pub struct Options {
 
 /// More settings of a shard, for [`crate::service::Shard::start_with`]. Start from [`Settings::default`].
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Settings {
     /// Settings of the control core.
     pub control: control::Settings,
@@ -68,7 +67,6 @@ pub struct Settings {
 
 /// Settings of operator sessions.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SessionSettings {
     /// How long frames may wait without one being read before the session is closed. Default 60 s.
     pub unread_timeout: Duration,

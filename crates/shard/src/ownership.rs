@@ -22,7 +22,6 @@ pub(crate) use transfers::{Lending, LentMachine, Stage};
 
 /// A shard's identity and its settings for sharing a provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Settings {
     /// The shard's id. [`crate::service::Shard`] takes it from its options.
     pub id: ShardId,

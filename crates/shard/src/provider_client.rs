@@ -148,7 +148,7 @@ impl ProviderClient {
             let answer = answer.into_inner();
             // Parsing 500,000 records takes about a second, which would block an async worker.
             let read = tokio::task::spawn_blocking(move || {
-                let listing = Listing::read_for(&mut known, &answer, &own_ids);
+                let listing = Listing::read(&mut known, &answer, &own_ids);
                 (known, listing)
             });
             let (known, listing) = read.await.map_err(|error| {
@@ -172,7 +172,7 @@ impl ProviderClient {
         let answer = self
             .call("Get", CALL_DEADLINE, |left| async move { client.get(within(left, request)).await })
             .await?;
-        Ok(machine::record_for(&answer, &self.own_ids).into())
+        Ok(machine::record(&answer, &self.own_ids).into())
     }
 
     /// Makes one lifecycle call with a new token. The caller must have at most one call outstanding per
@@ -270,7 +270,7 @@ impl ProviderClient {
                 self.call("Delete", CALL_DEADLINE, send).await
             }
         };
-        let machine::Acknowledged { operation_id, record } = machine::acknowledged_for(&ack?, &self.own_ids);
+        let machine::Acknowledged { operation_id, record } = machine::acknowledged(&ack?, &self.own_ids);
         Ok(Acknowledged { operation_id, machine: record.into() })
     }
 

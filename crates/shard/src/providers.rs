@@ -8,7 +8,6 @@ use bigfleet_types::provider::{self, DEFAULT};
 
 /// One provider of a shard: a `--provider` flag and its options.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct ProviderEntry {
     /// Its name; [`DEFAULT`] for the unnamed provider.
     pub name: String,

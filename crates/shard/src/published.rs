@@ -54,7 +54,6 @@ pub(crate) struct CostTerms {
 
 /// Units, pending pods and deliveries as of the last cycle.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct PlacementView {
     /// The rows that have units or pending pods.
     pub pending: Arc<BTreeMap<NeedKey, Arc<Extension>>>,

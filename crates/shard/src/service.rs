@@ -140,10 +140,6 @@ pub struct Handle {
     _transport: AbortOnDropHandle<()>,
 }
 
-// Released with these auto traits. Its shared state is only ever replaced whole.
-impl std::panic::UnwindSafe for Handle {}
-impl std::panic::RefUnwindSafe for Handle {}
-
 impl Shard {
     /// Validates the options, locks the data directory, takes an epoch and starts the shard. Returns once
     /// sessions are accepted, possibly before the first List. Must run on a tokio runtime, preferably

@@ -75,7 +75,6 @@ pub fn canonical(key: &str) -> Cow<'_, str> {
 
 /// What the attributes are derived from.
 #[derive(Debug, Clone, Copy)]
-#[non_exhaustive]
 pub struct Hardware<'a> {
     /// Without the name of a provider.
     pub instance_type: &'a str,

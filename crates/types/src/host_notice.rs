@@ -4,7 +4,6 @@ use crate::{Machine, keys};
 
 /// What a platform does with a host by itself. A machine has it as the label [`keys::HOST_NOTICE`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum HostNotice {
     /// The platform will soon end the host because of its age.
     Expiring,

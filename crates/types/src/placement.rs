@@ -21,7 +21,6 @@ pub const ATTACHABLE_VOLUMES: &str = "attachable-volumes-csi-";
 
 /// Pods of one shape that need another machine.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct Unit {
     /// The requests of one pod. A pod takes one `pods` slot unless this names `pods`.
     pub resources: Resources,
@@ -42,7 +41,6 @@ impl Unit {
 /// Extends a [`crate::Need`] with whole pods. Such a Need acquires machines only for its units, never for its
 /// aggregate.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct UnitDemand {
     /// At most [`MAX_UNITS`]; two may have the same resources. Empty when every pod has a node.
     pub units: Vec<Unit>,
@@ -73,7 +71,6 @@ pub struct UnitDemand {
 
 /// The requests of DaemonSets that select some machines only.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct ConditionalOverhead {
     /// It applies to a machine that meets all requirements of one term.
     pub terms: Vec<Vec<Requirement>>,
@@ -83,7 +80,6 @@ pub struct ConditionalOverhead {
 
 /// How a machine's node is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum NodeUse {
     /// No pod apart from DaemonSet and mirror pods.
     Empty,
@@ -113,7 +109,6 @@ impl NodeUse {
 
 /// An operator's report on one machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub struct NodeUsage {
     /// How its node is used.
     pub node_use: NodeUse,
@@ -146,7 +141,6 @@ impl NodeUsage {
 
 /// The actual capacity of a node of one instance type in one cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct TypeAllocatable {
     /// The Node's `status.allocatable`.
     pub allocatable: Resources,
@@ -158,7 +152,6 @@ pub struct TypeAllocatable {
 
 /// A cluster's report on all its machines.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct NodeReport {
     /// Every machine that has finished joining.
     pub nodes: BTreeMap<MachineId, NodeUsage>,

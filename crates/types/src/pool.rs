@@ -45,7 +45,6 @@ pub fn labels(group: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// One limit of a pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Limit {
     /// [`NODES`], [`DOLLARS`], or a resource in the units of [`crate::Resources`].
     pub name: Arc<str>,

@@ -19,7 +19,6 @@ const MAX_NAME_BYTES: usize = 24;
 #[error(
     "is not a provider name; use 1 to {MAX_NAME_BYTES} lower-case letters and digits, with `-` between them"
 )]
-#[non_exhaustive]
 pub struct InvalidName;
 
 /// Checks a name, which may be [`DEFAULT`].
@@ -61,7 +60,7 @@ pub fn type_in_class<'a>(qualified_type: &'a str, node_class: &str) -> Cow<'a, s
     }
 }
 
-/// Finds a machine's entry among the types of a node report. Older operators name no node class.
+/// Finds a machine's entry among the types of a node report. An entry without a node class stands for all of them.
 #[must_use]
 pub fn reported_type<'t, T>(
     types: &'t BTreeMap<Arc<str>, T>,

@@ -19,7 +19,6 @@ const OFFERED: usize = 10;
 /// One change to a fleet or its demand.
 #[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub enum Change {
     /// The workloads of a Kubernetes manifest are added to a cluster.
     AddManifest {

@@ -31,7 +31,6 @@ pub const MAX_CHANGES: usize = 20;
 
 /// Why there is no prediction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// A change cannot be applied.
     #[error("{problem}")]

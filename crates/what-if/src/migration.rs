@@ -39,7 +39,6 @@ pub struct Input {
 
 /// A NodePool that has become a valid CapacityPool.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Converted {
     /// The name of both.
     pub name: String,
@@ -53,7 +52,6 @@ pub struct Converted {
 
 /// A workload whose pods fit no pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Misfit {
     /// Such as `Deployment shop/web`.
     pub workload: String,
@@ -65,7 +63,6 @@ pub struct Misfit {
 
 /// The result of a conversion.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Migration {
     /// By name.
     pub pools: Vec<Converted>,

@@ -212,7 +212,6 @@ fn reason(reason: UnmetReason, of_pods: Option<Unserved>) -> &'static str {
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "WhatIfTotals")]
-#[non_exhaustive]
 pub struct Totals {
     /// At declared prices, with the commitments and node costs of the fleet policy.
     pub dollars_per_hour: f64,
@@ -230,7 +229,6 @@ pub struct Totals {
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "WhatIfMachines")]
-#[non_exhaustive]
 pub struct Machines {
     /// Null for machines that serve no cluster.
     pub cluster: Option<String>,
@@ -253,7 +251,6 @@ pub struct Machines {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "WhatIfPreemption")]
-#[non_exhaustive]
 pub struct Preemption {
     /// The cluster that loses them.
     pub cluster: String,
@@ -271,7 +268,6 @@ pub struct Preemption {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "WhatIfDemand")]
-#[non_exhaustive]
 pub struct Demand {
     /// Its cluster.
     pub cluster: String,
@@ -288,7 +284,6 @@ pub struct Demand {
 /// The difference that the changes make, once the fleet has come to rest.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Prediction {
     /// Without the changes. It differs from the present if the shard still has work to do.
     pub without: Totals,

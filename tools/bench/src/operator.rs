@@ -33,7 +33,6 @@ const LARGE_PODS: u32 = 20;
 
 /// The operator's resource usage in one cluster. Times are milliseconds of CPU time.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Usage {
     /// By how much the process's peak resident memory grew during start-up.
     pub memory_mb: f64,
@@ -45,14 +44,11 @@ pub struct Usage {
     pub pod_ms: f64,
     /// For a pod that is listed as a unit and then bound to a new node, without periodic work.
     pub machine_ms: f64,
-    /// For a minute in which 20 such nodes join, with all periodic work. Zero in the output of release 0.1.0.
-    #[serde(default)]
+    /// For a minute in which 20 such nodes join, with all periodic work.
     pub growing_ms: f64,
-    /// For a minute in which 60 pods arrive that have room, with all periodic work. Zero until release 0.3.0.
-    #[serde(default)]
+    /// For a minute in which 60 pods arrive that have room, with all periodic work.
     pub changing_ms: f64,
-    /// The longest poll after start-up, with its plan. Zero until release 0.3.0.
-    #[serde(default)]
+    /// The longest poll after start-up, with its plan.
     pub longest_plan_ms: f64,
 }
 

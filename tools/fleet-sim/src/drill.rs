@@ -9,7 +9,6 @@ use crate::scenario::{Action, EVENTFUL_SECONDS, Scenario};
 /// Something that happens to the fleet, besides the [`Action`]s of its scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "the variants describe their fields")]
 pub enum Incident {
     /// A shard is killed, and starts with a blank disk after `seconds`.
@@ -44,7 +43,6 @@ pub enum Incident {
 
 /// Like [`crate::Bug`], for the code that a [`Drill`] exercises.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-#[non_exhaustive]
 pub enum Defect {
     /// The coordinator lets a shard adopt a cluster that the old shard has not released.
     AdoptBeforeRelease,
@@ -58,7 +56,6 @@ pub enum Defect {
 
 /// A scenario with more kinds of events.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Drill {
     /// The fleet and its other events.
     pub scenario: Scenario,

@@ -19,7 +19,6 @@ const RENAMED: [(&str, &str); 5] = [
 
 /// A condition on one label.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Requirement {
     /// The label's key.
     pub key: String,

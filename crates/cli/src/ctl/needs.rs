@@ -237,7 +237,7 @@ fn brief(row: &Row<'_>) -> (String, String) {
     let shape = units::shape(&CapacityNeed { units: pods.collect(), ..CapacityNeed::default() });
     // The note comes first, because the other reasons often follow from it.
     let note = (!row.note.is_empty()).then(|| row.note.to_owned());
-    let reasons = unserved.into_iter().map(|verdict| units::reason_in(row.view, verdict));
+    let reasons = unserved.into_iter().map(|verdict| units::reason(row.view, verdict));
     let mut reasons = Vec::from_iter(note.into_iter().chain(reasons.filter(|reason| reason != row.note)));
     reasons.dedup();
     (cut(&shape, REQUESTS_WIDTH), reasons.join("; "))
@@ -293,7 +293,7 @@ pub(super) fn row(answer: &NeedRow, now: i64) -> Row<'_> {
             max_per_machine: unit.max_per_machine,
             unserved: verdict.unserved,
             reason: verdict.reason().as_str_name(),
-            explanation: units::reason_in(view, verdict),
+            explanation: units::reason(view, verdict),
             machines: verdict.machines.iter().map(|machine| machine.machine_id.as_str()).collect(),
         })
     });

@@ -67,7 +67,7 @@ impl Pending {
             pods: group.count,
             summary: pending::summary(state),
             message: group.message,
-            remedy: pending::remedy_for(kind, state),
+            remedy: pending::remedy(kind, state),
             machines: group.machine_ids,
         }
     }

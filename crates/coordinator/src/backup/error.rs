@@ -7,7 +7,6 @@ use bigfleet_consensus::StartError;
 
 /// Why a backup cannot be read, written or restored. The message names the remedy.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// There is no backup at the path.
     #[error(

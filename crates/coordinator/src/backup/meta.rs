@@ -9,7 +9,6 @@ pub(super) const FORMAT_VERSION: u32 = 1;
 
 /// Describes the `state` file of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Meta {
     /// The version of the backup format; 0 for a backup of the Go implementation.
     pub format_version: u32,

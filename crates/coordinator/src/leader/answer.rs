@@ -37,7 +37,6 @@ pub enum Freshness {
 
 /// The result of a report.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Answer {
     /// For the shard.
     pub ack: ReportAck,
@@ -70,7 +69,7 @@ impl Leader {
                 self.acknowledge(&id, instruction, now);
             }
         } else {
-            // It tells the process that this refusal ends once the other is silent, which older leaders did not do.
+            // It tells the process that this refusal ends once the other is silent.
             ack.want_full = true;
             ack.raise_epoch_above = self.epoch_to_pass(state, now, &report.wire);
         }

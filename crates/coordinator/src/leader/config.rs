@@ -4,7 +4,6 @@ use std::time::Duration;
 
 /// The timers of the rebalancer and of shard liveness. The defaults suit a report every 10 s.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Config {
     /// Time between two passes of the rebalancer; zero turns it off.
     pub rebalance_interval: Duration,

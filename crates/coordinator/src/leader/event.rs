@@ -54,7 +54,6 @@ pub enum Severity {
 
 /// Something that happened. Its text is safe to log, and its `&'static str` fields are fit for metric labels.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 #[allow(missing_docs, reason = "each variant describes its fields")]
 pub enum Event {
     /// A report came from a process of `shard` that a later one has replaced.

@@ -22,7 +22,6 @@ use crate::state::{Refusal, RefusalKind, State, check_id, provider_list};
 
 /// The gauges that only the leader knows.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Figures {
     /// Registered shards by liveness: `live`, `suspect`, `dead` and `unknown`.
     pub shards: BTreeMap<&'static str, usize>,

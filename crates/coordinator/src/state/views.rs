@@ -17,7 +17,6 @@ use super::store::{Ownership, Shard, State};
 
 /// The size of the state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counts {
     /// Registered shards.
     pub shards: usize,

@@ -78,7 +78,7 @@ impl Workload {
         let group = |group: wire::PendingGroup| PendingPods {
             state: pending::name(group.state()),
             remedy: (!matches!(group.state(), PendingState::NoMachine | PendingState::Unreported))
-                .then(|| pending::remedy_for(&row.kind, group.state())),
+                .then(|| pending::remedy(&row.kind, group.state())),
             count: group.count,
             message: group.message,
             machines: group.machine_ids,

@@ -20,7 +20,6 @@ use crate::model::Placement;
 
 /// A parsed `ClusterCapacityNeeds` message.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Rollup {
     /// The cluster that sent it.
     pub cluster: ClusterId,

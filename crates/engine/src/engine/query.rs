@@ -16,7 +16,6 @@ use crate::report::Alternative;
 
 /// The state of one machine after the last decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Standing {
     /// The Need that claims it; for folded gangs, the fold.
     pub claimed_by: Option<(NeedKey, Arc<Need>)>,
@@ -89,17 +88,8 @@ impl Engine {
     ///
     /// Takes time in proportion to the matching machine classes. Empty when no row has the Need's profile.
     #[must_use]
-    pub fn cheapest_unclaimed(&self, need: &Need, most: usize) -> Vec<Alternative> {
-        self.cheapest_in(ValueIx::ABSENT, need, most)
-    }
-
-    /// [`Self::cheapest_unclaimed`] for a row of `cluster`, which may have machines that no other cluster can join.
-    #[must_use]
-    pub fn cheapest_unclaimed_for(&self, cluster: &ClusterId, need: &Need, most: usize) -> Vec<Alternative> {
-        self.cheapest_in(self.symbols.scope(cluster), need, most)
-    }
-
-    fn cheapest_in(&self, scope: ValueIx, need: &Need, most: usize) -> Vec<Alternative> {
+    pub fn cheapest_unclaimed(&self, cluster: &ClusterId, need: &Need, most: usize) -> Vec<Alternative> {
+        let scope = self.symbols.scope(cluster);
         let Some(profile) = self.matching.find(need.profile.fingerprint(), scope) else { return Vec::new() };
         let dimension = |(name, amount)| Some((self.symbols.dimensions.find(name)?, amount));
         let wanted = need.min_unit.iter().filter(|(_, amount)| *amount > 0).map(dimension);

@@ -7,7 +7,6 @@ use bigfleet_types::{ClusterId, Fingerprint};
 
 /// The restrictions of one cluster. The default restricts nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ClusterAccess {
     /// The providers whose machines it neither acquires nor preempts, for one profile or for all. An unmet Need is
     /// told of the first one that has a machine for it.
@@ -19,7 +18,6 @@ pub struct ClusterAccess {
 
 /// The restrictions of a shard with several providers. The default restricts nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ProviderAccess {
     /// A cluster without an entry may use every provider.
     pub clusters: BTreeMap<ClusterId, Arc<ClusterAccess>>,

@@ -9,7 +9,6 @@ use crate::model::commitments::Coverage;
 
 /// The prices of a host to which a commitment applies. Its node cost is not included.
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct HostPrice {
     /// The machine.
     pub machine: MachineId,
@@ -23,7 +22,6 @@ pub struct HostPrice {
 
 /// The result of [`crate::Engine::pricing`].
 #[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
 pub struct Pricing {
     /// Of all hosts, including those that are being created, Idle or draining.
     pub coverage: Coverage,

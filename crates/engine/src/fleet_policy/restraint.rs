@@ -9,7 +9,6 @@ use crate::model::measure::Measure;
 
 /// The rule that keeps machines from a Need. Its text is for users, and names no other cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Restraint {
     /// A limit of the Need's cluster.
     ClusterLimit {

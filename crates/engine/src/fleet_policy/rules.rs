@@ -15,7 +15,6 @@ pub type Bounds = BTreeMap<Measure, i64>;
 /// A token bucket of the machines with pods that a cluster may lose to preemption. Its state is the time at which it
 /// was, or would have been, empty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PreemptionRate {
     /// The size of the bucket.
     pub machines: u32,
@@ -47,7 +46,6 @@ impl PreemptionRate {
 
 /// The rules of one cluster. The default has the effect of no policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ClusterRules {
     /// No acquisition takes the cluster above these.
     pub limits: Bounds,
@@ -104,7 +102,6 @@ impl ClusterRules {
 
 /// The policy of one shard. The default has the effect of none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FleetPolicy {
     /// No purchase takes the shard's on-demand and spot hosts above these.
     pub fleet_limits: Bounds,

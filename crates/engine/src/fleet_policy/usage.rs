@@ -53,7 +53,6 @@ impl Tally {
 
 /// The machines of one cluster.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct ClusterUsage {
     /// All that are bound to it in any state, or on their way to it. Limits count these.
     pub all: Tally,

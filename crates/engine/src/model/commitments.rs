@@ -16,7 +16,6 @@ use super::shape::MachineShape;
 
 /// Capacity that is paid for whether it is used or not, such as Reserved Instances or a Savings Plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Commitment {
     /// Unique in a policy.
     pub name: Arc<str>,
@@ -129,7 +128,6 @@ pub struct Coverage {
 
 /// The use of one commitment.
 #[derive(Debug, Clone, Copy, PartialEq)]
-#[non_exhaustive]
 pub struct CommitmentUse<'c> {
     /// The commitment.
     pub commitment: &'c Commitment,

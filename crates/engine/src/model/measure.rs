@@ -4,7 +4,6 @@ use bigfleet_types::{Machine, NanoDollars, ResourceName, Resources};
 
 /// What a limit, a floor or a commitment counts.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Measure {
     /// Machines.
     Machines,

@@ -9,7 +9,6 @@ mod against_oracle;
 mod bad_input;
 mod cost_and_order;
 mod demand_table;
-mod deprecated;
 mod dsl;
 mod explained;
 mod incremental;

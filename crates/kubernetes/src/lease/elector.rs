@@ -34,10 +34,6 @@ pub struct Leadership {
     renewal: AbortOnDropHandle<()>,
 }
 
-// Released with these auto traits. Its shared state is only ever replaced whole.
-impl std::panic::UnwindSafe for Leadership {}
-impl std::panic::RefUnwindSafe for Leadership {}
-
 impl Elector {
     /// Creates an elector that measures time with `clock`.
     #[must_use]

@@ -30,7 +30,6 @@ pub type Files = BTreeMap<String, Vec<u8>>;
 
 /// Why the state was not read or written.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// A call failed. Another attempt may succeed.
     #[error("cannot update the Lease {lease}: {reason}")]

@@ -15,7 +15,6 @@ use super::{Leaf, Summary, Tls};
 
 /// The requirements on a server's certificate, in addition to being signed by a trusted CA.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum Expect {
     /// The certificate names the dialled host. Third-party providers have no BigFleet identity.
     #[default]

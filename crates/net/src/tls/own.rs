@@ -18,7 +18,6 @@ const WARN_EVERY: Duration = Duration::from_secs(60 * 60);
 
 /// The identity and validity period of a certificate.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct Summary {
     /// The owner's identity.
     pub peer: Peer,

@@ -139,26 +139,14 @@ pub struct Acknowledged {
 
 /// Checks one record.
 #[must_use]
-pub fn record(machine: &wire::Machine) -> Record {
-    record_for(machine, &OwnIds::default())
-}
-
-/// [`record`] for a shard: a machine that another shard bound is marked for [`other_owner`].
-#[must_use]
-pub fn record_for(machine: &wire::Machine, own: &OwnIds) -> Record {
+pub fn record(machine: &wire::Machine, own: &OwnIds) -> Record {
     let mut texts = Texts::default();
     check(&View::of(machine, &mut texts), "", own, &mut texts)
 }
 
 /// Checks an acknowledgement. Field paths begin with `machine`.
 #[must_use]
-pub fn acknowledged(ack: &wire::TransitionAck) -> Acknowledged {
-    acknowledged_for(ack, &OwnIds::default())
-}
-
-/// [`acknowledged`] for a shard: a machine that another shard bound is marked for [`other_owner`].
-#[must_use]
-pub fn acknowledged_for(ack: &wire::TransitionAck, own: &OwnIds) -> Acknowledged {
+pub fn acknowledged(ack: &wire::TransitionAck, own: &OwnIds) -> Acknowledged {
     let record = match &ack.machine {
         Some(machine) => {
             let mut texts = Texts::default();

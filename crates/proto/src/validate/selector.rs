@@ -7,7 +7,6 @@ use crate::v1alpha1::{MachineSelector, NodeSelectorRequirement};
 
 /// A `MachineSelector` after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Selector {
     /// The requirements and the interruption penalty of the demand, with priority 0.
     pub profile: Profile,

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 /// of earlier versions.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Line {
     /// When it was recorded, in RFC 3339.
     pub time: String,
@@ -99,7 +98,6 @@ pub struct Line {
 /// A machine that could have been acquired instead.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Alternative {
     /// Its id.
     pub machine: String,

@@ -151,13 +151,6 @@ impl Control {
         self.inventory.machine(id)
     }
 
-    /// The former name of [`Self::pending_requests`].
-    #[deprecated(note = "use `pending_requests`")]
-    #[must_use]
-    pub fn questions(&self) -> usize {
-        self.pending_requests()
-    }
-
     /// How many cycles have run.
     #[must_use]
     pub fn cycle(&self) -> u64 {
@@ -401,13 +394,6 @@ impl Control {
     /// ignored from now on.
     pub fn coordinator_report(&mut self, now: UnixNanos) -> ShardReport {
         CoordinatorReporter!(self).coordinator_report(now)
-    }
-
-    /// The former name of [`Self::engine_events`].
-    #[deprecated(note = "use `engine_events`")]
-    #[must_use]
-    pub fn told(&self, now: UnixNanos) -> Vec<Event> {
-        self.engine_events(now)
     }
 
     /// Takes a sample for the history. Returns `None` before the first cycle.

@@ -20,7 +20,6 @@ const NAMED_MACHINES: usize = 100;
 
 /// Why a cluster or a provider is not given up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReleaseError {
     /// The shard has not had a List.
     #[error("the shard has not listed its machines yet; try again when it is ready")]

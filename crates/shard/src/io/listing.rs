@@ -26,16 +26,8 @@ impl Listing {
     ///
     /// # Errors
     /// The bytes are not a valid List response.
-    pub fn read(known: &mut Known, bytes: &[u8]) -> Result<Self, Unreadable> {
-        Self::read_for(known, bytes, &OwnIds::default())
-    }
-
-    /// [`Self::read`] with the machines of other shards marked, and the ids of a named provider qualified.
-    ///
-    /// # Errors
-    /// As [`Self::read`].
-    pub fn read_for(known: &mut Known, bytes: &[u8], own: &OwnIds) -> Result<Self, Unreadable> {
-        let Difference { whole, changed, gone, violations } = known.read_for(bytes, own)?.records;
+    pub fn read(known: &mut Known, bytes: &[u8], own: &OwnIds) -> Result<Self, Unreadable> {
+        let Difference { whole, changed, gone, violations } = known.read(bytes, own)?.records;
         let changed = changed.into_iter().map(Reported::from).collect();
         Ok(Self::of(Difference { whole, changed, gone, violations }))
     }

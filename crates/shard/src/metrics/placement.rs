@@ -16,7 +16,6 @@ pub(crate) const UNSERVED_REASONS: [&str; 4] =
 
 /// The handles; clones share them. Names in the registry are `bigfleet_shard_` and the field's name.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct PlacementMetrics {
     /// Pods for which no machine is coming, by `reason`.
     pub unserved_pods: Gauges<1>,

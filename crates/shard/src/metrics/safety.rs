@@ -10,7 +10,6 @@ use crate::cause::Cause;
 
 /// The handles; clones share them. Names in the registry are `bigfleet_shard_` and the field's name.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub struct SafetyMetrics {
     /// Open breakers for repeated failures, by `operation`.
     pub failure_breakers_open: Gauges<1>,

@@ -12,7 +12,6 @@ const FORMAT_VERSION: u32 = 1;
 
 /// Why the stored assignments cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// They cannot be parsed.
     #[error("it is corrupt ({0})")]

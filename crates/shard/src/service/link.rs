@@ -15,10 +15,6 @@ pub struct CoordinatorLink {
     pub(super) group: PinnedGroup,
 }
 
-// Released with these auto traits. Its shared state is only ever replaced whole.
-impl std::panic::UnwindSafe for CoordinatorLink {}
-impl std::panic::RefUnwindSafe for CoordinatorLink {}
-
 impl CoordinatorLink {
     /// The next report; `None` once the shard has stopped.
     pub async fn report(&self) -> Option<ShardReport> {

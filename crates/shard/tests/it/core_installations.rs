@@ -109,28 +109,6 @@ fn a_shard_that_has_lost_its_disk_recognises_its_hosts_by_their_identity_or_by_a
 }
 
 #[test]
-fn an_operator_of_release_0_3_0_is_served_by_a_shard_without_its_disk_once_it_reports_pods_on_a_host() {
-    for (launched_for, node_use, configures) in
-        [("", Use::Busy, 1), ("", Use::Failed, 0), (SECOND, Use::Busy, 0)]
-    {
-        let free = Machine { resources: node("free", "prod").resources, ..gpu("free", Idle) };
-        let mut shard = Coordinated::new([host("a", launched_for), free]);
-        connect(&mut shard, FIRST, &[], 0);
-        let rollup = ClusterCapacityNeeds {
-            cluster_id: "prod".to_owned(),
-            needs: vec![listed(0, &[(1, 1)])],
-            placement: true,
-            node_report: Some(NodeReport { nodes: vec![usage("a", node_use)], ..NodeReport::default() }),
-            ..ClusterCapacityNeeds::default()
-        };
-        let (now, session) = (shard.now, shard.sessions[&cluster("prod")]);
-        shard.core.handle_rollup_bytes(now, session, &mut Ingest::default(), rollup.encode_to_vec().into());
-        shard.wait(30);
-        assert_eq!(shard.calls(Op::Configure), configures, "{launched_for:?} {node_use:?}");
-    }
-}
-
-#[test]
 fn the_hosts_of_release_0_3_0_stay_ours_after_an_upgrade_although_their_nodes_are_gone() {
     let mut shard = Coordinated::new([host("a", "")]);
     connect(&mut shard, FIRST, &["a"], 1);

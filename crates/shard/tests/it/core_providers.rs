@@ -267,7 +267,7 @@ fn records_get_the_name_of_their_provider_whatever_they_claim() {
     forged.labels.insert(keys::PROVIDER.into(), "dear".into());
     for (name, expected) in [("cheap", "cheap.dear.m0"), ("default", "dear.m0")] {
         let (mut known, own) = (Known::default(), OwnIds::default().at_provider(name));
-        known.read_for(&crate::core_deltas::encode([&forged]), &own).unwrap();
+        known.read(&crate::core_deltas::encode([&forged]), &own).unwrap();
         assert_eq!(known.get(&id(expected)).unwrap().provider(), name);
         let removal = bigfleet_proto::v1alpha1::MachineList {
             removed_ids: vec!["dear.m0".into()],
@@ -275,7 +275,7 @@ fn records_get_the_name_of_their_provider_whatever_they_claim() {
         };
         known.expect_delta(true);
         assert_eq!(
-            known.read_for(&prost::Message::encode_to_vec(&removal), &own).unwrap().records.gone,
+            known.read(&prost::Message::encode_to_vec(&removal), &own).unwrap().records.gone,
             [id(expected)]
         );
     }

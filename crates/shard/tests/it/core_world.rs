@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{NodeStateUpdate, shard_message::Payload};
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::control::{Config, Control, Settings};
 use bigfleet_shard::decision_audit::Divergence;
 use bigfleet_shard::io::{
@@ -281,7 +282,7 @@ impl World {
                             Some(_) => crate::core_deltas::encode(&std::mem::take(delta)),
                             None => crate::core_deltas::encode(self.model.machines.values()),
                         };
-                        let result = Ok(Listing::read(&mut known, &bytes).unwrap());
+                        let result = Ok(Listing::read(&mut known, &bytes, &OwnIds::default()).unwrap());
                         return self.answer(Input::Listed { call, known, result });
                     }
                     Lists::Truth => Ok(self.model.records()),

@@ -2,7 +2,6 @@
 
 /// Why there is no report.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Error {
     /// The input lacks nodes, pods or prices. The text says what to add.
     #[error("{0}")]

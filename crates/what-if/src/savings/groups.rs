@@ -19,7 +19,6 @@ use crate::objects;
 
 /// A node that counts on neither side, together with its pods.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct LeftOut {
     /// Its name.
     pub node: String,
@@ -29,7 +28,6 @@ pub struct LeftOut {
 
 /// A node that BigFleet would keep or cannot manage, or whose pool is unknown. It counts on both sides at today's price, with its pods.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Protected {
     /// Its name.
     pub node: String,

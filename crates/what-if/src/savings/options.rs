@@ -2,7 +2,6 @@
 
 /// What BigFleet may change. The default keeps every pod on its capacity type.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Options {
     /// Whether the pods of on-demand nodes may move to spot machines.
     pub spot: bool,

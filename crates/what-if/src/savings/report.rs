@@ -19,7 +19,6 @@ const HOURS_PER_MONTH: i128 = 730;
 /// Nodes and their price.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Side {
     /// How many.
     pub nodes: i64,
@@ -32,7 +31,6 @@ pub struct Side {
 /// The nodes of one instance type and capacity type.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Row {
     /// Their type.
     pub instance_type: String,
@@ -46,7 +44,6 @@ pub struct Row {
 
 /// Pods that no machine of the catalogue holds. Their nodes stay, at today's price.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Unplaced {
     /// Such as `Deployment shop/web`.
     pub workload: String,
@@ -59,7 +56,6 @@ pub struct Unplaced {
 /// Today's cost of a cluster's pods, and BigFleet's.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Report {
     /// The pods that both sides run, without DaemonSet and static pods.
     pub pods: usize,
@@ -98,7 +94,6 @@ pub struct Report {
 /// What clusters cost together with the commitments and node costs of a fleet policy. Unused commitments count.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PolicyBill {
     /// Today's nodes.
     pub today: Side,
@@ -116,7 +111,6 @@ pub struct PolicyBill {
 
 /// A commitment that is left out of the bill.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct NotCounted {
     /// Its name in the policy.
     pub name: String,
@@ -126,7 +120,6 @@ pub struct NotCounted {
 
 /// The reports of several clusters, and their sums. Each cluster is planned alone.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Fleet {
     /// Today's nodes.
     pub today: Side,

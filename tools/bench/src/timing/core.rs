@@ -10,6 +10,7 @@ use bigfleet_engine::{Event, Policy};
 use bigfleet_proto::frames::{self, OperatorFrame};
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, Machine, MachineList, OperatorMessage, shard_message};
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::control::{Config, Control};
 use bigfleet_shard::io::{CallId, Change, Ingest, Input, Known, Listing, Output, Published, SessionId};
 use bigfleet_shard::metrics::Metrics;
@@ -124,7 +125,7 @@ impl Core {
     /// Parses and validates the response to the pending List call.
     pub(super) fn read_list(&mut self, bytes: &[u8]) -> Result<Answer> {
         let (call, mut known) = self.list.take().context("the core asked for no List")?;
-        let listing = Listing::read(&mut known, bytes)?;
+        let listing = Listing::read(&mut known, bytes, &OwnIds::default())?;
         // Simulated hosts have no disks.
         known.set_wipes_disks(true);
         ensure!(

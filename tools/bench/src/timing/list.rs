@@ -1,6 +1,7 @@
 //! Measures parsing and validating a List of 500,000 machines, and comparing it with the known records.
 
 use anyhow::{Result, ensure};
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::io::{Known, Listing};
 
 use super::core::{Core, Wire};
@@ -43,7 +44,7 @@ fn made(wire: &Wire) -> Made {
 pub(super) fn decode() -> Result<Run> {
     let wire = half_a_million()?;
     let mut laps = Laps::begin();
-    let listing = Listing::read(&mut Known::default(), &wire.list)?;
+    let listing = Listing::read(&mut Known::default(), &wire.list, &OwnIds::default())?;
     let read = laps.end();
     let fine = listing.changed.iter().filter(|record| record.record.is_ok()).count() as u64;
     ensure!(fine == wire.made.records(), "{fine} machines came through");

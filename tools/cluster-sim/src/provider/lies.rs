@@ -11,7 +11,6 @@ use super::{Provider, Slot};
 
 /// A fault of the provider that lasts for a while.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Lie {
     /// Lists have no machines.
     EmptyList,

@@ -106,13 +106,7 @@ impl Renewal {
         };
         let answer =
             timeout(TIMEOUT, shard.renew_certificate(request)).await.context("it does not answer")?;
-        let answer = answer.map_err(|status| match status.code() {
-            // An earlier release has no rule for the method, and so denies it.
-            tonic::Code::PermissionDenied | tonic::Code::Unimplemented => {
-                anyhow!("{}; a shard renews certificates from release 0.4.0", describe::status(&status))
-            }
-            _ => anyhow!(describe::status(&status)),
-        })?;
+        let answer = answer.map_err(|status| anyhow!(describe::status(&status)))?;
         Ok(answer.into_inner().certificate.into())
     }
 

@@ -5,7 +5,6 @@ use bigfleet_types::{MachineId, NeedKey, Resources};
 
 /// The packing of one row.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Packing {
     /// The row.
     pub key: NeedKey,
@@ -15,7 +14,6 @@ pub struct Packing {
 
 /// The packing of the pods of one unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct UnitPacking {
     /// The unit as it was applied.
     pub unit: Unit,
@@ -32,7 +30,6 @@ pub struct UnitPacking {
 
 /// A machine that is joining, being acquired or being preempted for a unit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Placed {
     /// The machine.
     pub machine: MachineId,
@@ -44,7 +41,6 @@ pub struct Placed {
 
 /// Why no machine is coming for some pods.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Unserved {
     /// No machine of the fleet meets the row's requirements.
     NoMatchingMachine,

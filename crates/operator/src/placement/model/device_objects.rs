@@ -11,7 +11,6 @@ use crate::io::{NodeTerm, Toleration, Uid};
 
 /// An entry of a pod's `spec.resourceClaims`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum ClaimSource {
     /// The name of a ResourceClaimTemplate, from which each pod gets a claim of its own.
     Template(String),
@@ -22,7 +21,6 @@ pub enum ClaimSource {
 /// What a selector can read of a device.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Device {
     /// The name of its driver.
     pub driver: String,
@@ -38,7 +36,6 @@ pub struct Device {
 /// The value of a device attribute.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum Attribute {
     /// A truth value.
     Bool(bool),
@@ -52,7 +49,6 @@ pub enum Attribute {
 
 /// A device in a ResourceSlice.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct SliceDevice {
     /// `driver/pool/name`.
     pub id: String,
@@ -66,7 +62,6 @@ pub struct SliceDevice {
 
 /// A ResourceSlice.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct ResourceSlice {
     /// `spec.nodeName`; empty if its devices are not local to one node.
     pub node: String,
@@ -82,7 +77,6 @@ pub struct ResourceSlice {
 
 /// A DeviceClass.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct DeviceClass {
     /// CEL expressions that must all hold.
     pub selectors: Vec<String>,
@@ -94,7 +88,6 @@ pub struct DeviceClass {
 
 /// A request for devices of one class.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct DeviceRequest {
     /// The name of the DeviceClass.
     pub class: String,
@@ -108,7 +101,6 @@ pub struct DeviceRequest {
 
 /// A ResourceClaim, or the claim of a ResourceClaimTemplate.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct DeviceClaim {
     /// Each request with its alternatives, best first.
     pub requests: Vec<Vec<DeviceRequest>>,
@@ -126,7 +118,6 @@ pub struct DeviceClaim {
 
 /// A DeviceTaintRule.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct DeviceTaintRule {
     /// The driver of the devices that it taints; `None` for any.
     pub driver: Option<String>,

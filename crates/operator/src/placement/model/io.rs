@@ -18,7 +18,6 @@ use crate::node_taints::NodeTaints;
 
 /// A change in the cluster. A `None` value means that the object is gone.
 #[derive(Debug, Clone)]
-#[non_exhaustive]
 pub enum Observation {
     /// An ordinary input. It travels in the same queue so that its order among observations is kept.
     Input(Input),
@@ -111,7 +110,6 @@ impl From<Input> for Observation {
 /// A write whose result the core does not need. Placement repeats a node patch until the watch shows it, and
 /// the I/O layer retries the others.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Effect {
     /// Record an Event on a pod.
     PodEvent(PodEvent),
@@ -138,7 +136,6 @@ pub enum Effect {
 
 /// A pod to evict.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct PodEviction {
     /// The pod's uid.
     pub uid: Uid,
@@ -157,7 +154,6 @@ pub const STEERING_TAINT: &str = "bigfleet.lucy.sh/planned-pods";
 
 /// A toleration of [`STEERING_TAINT`] for one pod.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct PodToleration {
     /// The pod's uid.
     pub uid: Uid,
@@ -171,7 +167,6 @@ pub struct PodToleration {
 
 /// A Deployment with one replica, which is to move to another node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct DeploymentRestart {
     /// Its uid.
     pub uid: Uid,
@@ -185,7 +180,6 @@ pub struct DeploymentRestart {
 
 /// An Event on a pod.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct PodEvent {
     /// The pod's uid.
     pub uid: Uid,
@@ -206,7 +200,6 @@ pub const CANDIDATE_TAINT: &str = "bigfleet.lucy.sh/scale-down-candidate";
 
 /// A patch for one node. Fields that it does not set are unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct NodePatch {
     /// The node's name.
     pub node: String,
@@ -251,7 +244,6 @@ impl NodePatch {
 
 /// Placement's settings. [`Config::default`] gives the defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Config {
     /// How long pods may stay Unschedulable although they seem to fit on a node, before a machine is
     /// requested.
@@ -294,7 +286,6 @@ pub struct Config {
 
 /// Whether machines are chosen by CapacityPools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum PoolMode {
     /// Once the cluster has had a pool.
     #[default]
@@ -346,7 +337,6 @@ impl Default for Config {
 
 /// Placement's gauges and counters, which the I/O layer exports as metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Stats {
     /// Gauge: whether roll-ups carry units and node reports.
     pub active: bool,

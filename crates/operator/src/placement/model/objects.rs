@@ -16,7 +16,6 @@ pub type Labels = BTreeMap<String, String>;
 
 /// A pod that has not finished.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Pod {
     /// Its uid.
     pub uid: Uid,
@@ -50,7 +49,6 @@ pub struct Pod {
 
 /// Whether a pod serves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum Readiness {
     /// Its Ready condition is true.
     #[default]
@@ -63,7 +61,6 @@ pub enum Readiness {
 
 /// The scheduling constraints of a pod. Replicas have equal ones.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-#[non_exhaustive]
 pub struct PodSpec {
     /// Its namespace.
     pub namespace: String,
@@ -154,7 +151,6 @@ impl PodSpec {
 
 /// How many pods a ReplicaSet or StatefulSet should have.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Scale {
     /// `spec.replicas`.
     pub replicas: u32,
@@ -170,7 +166,6 @@ pub struct Scale {
 
 /// The controller of a pod.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-#[non_exhaustive]
 pub struct Owner {
     /// Its uid.
     pub uid: Uid,
@@ -184,7 +179,6 @@ pub struct Owner {
 
 /// A port that a pod opens on its node.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-#[non_exhaustive]
 pub struct HostPort {
     /// The port number.
     pub port: i32,
@@ -196,7 +190,6 @@ pub struct HostPort {
 
 /// A pod affinity or anti-affinity term.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-#[non_exhaustive]
 pub struct PodTerm {
     /// The node label that defines the domains.
     pub topology_key: String,
@@ -210,7 +203,6 @@ pub struct PodTerm {
 
 /// A topology spread constraint.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
-#[non_exhaustive]
 pub struct Spread {
     /// The node label that defines the domains.
     pub topology_key: String,
@@ -228,7 +220,6 @@ pub struct Spread {
 
 /// The node fields that placement needs in addition to [`crate::io::Node`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct NodeStatus {
     /// All of `status.allocatable`.
     pub allocatable: Resources,
@@ -250,7 +241,6 @@ pub struct NodeStatus {
 
 /// A PodDisruptionBudget.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Budget {
     /// Which pods of its namespace it covers; `None` covers none.
     pub selector: Option<LabelSelector>,
@@ -262,7 +252,6 @@ pub struct Budget {
 
 /// A PersistentVolumeClaim.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Claim {
     /// `spec.volumeName`, once set.
     pub volume: Option<String>,
@@ -280,7 +269,6 @@ pub struct Claim {
 
 /// A PersistentVolume.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Volume {
     /// Its required node affinity, or its zone label as a term; `None` when every node can mount it.
     pub node_terms: Option<Vec<NodeTerm>>,
@@ -292,7 +280,6 @@ pub struct Volume {
 
 /// A StorageClass.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct StorageClass {
     /// `volumeBindingMode: WaitForFirstConsumer`.
     pub waits_for_consumer: bool,

@@ -27,7 +27,6 @@ type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A CapacityPool as it is stored.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct CapacityPool {
     /// Its name.
     pub name: String,

@@ -12,7 +12,6 @@ use crate::io::Uid;
 
 /// A CapacityBuffer or a ProvisioningRequest.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Reservation {
     /// Its namespace.
     pub namespace: String,
@@ -44,7 +43,6 @@ impl Reservation {
 
 /// The size of a CapacityBuffer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Buffer {
     /// The kind and name of each of `podTemplateRef` and `scalableRef` that is set.
     pub sources: Vec<(String, String)>,
@@ -58,7 +56,6 @@ pub struct Buffer {
 
 /// The status of a [`Reservation`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct ReservationStatus {
     /// Its conditions.
     pub conditions: Vec<Condition>,
@@ -82,7 +79,6 @@ impl ReservationStatus {
 
 /// A condition in a status.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Condition {
     /// Its type.
     pub kind: String,
@@ -98,7 +94,6 @@ pub struct Condition {
 
 /// A PodTemplate, or the template and size of a workload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct PodTemplate {
     /// Its pods, before admission.
     pub spec: Arc<PodSpec>,
@@ -112,7 +107,6 @@ pub struct PodTemplate {
 
 /// A PriorityClass.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct PriorityClass {
     /// The priority.
     pub value: i32,
@@ -124,7 +118,6 @@ pub struct PriorityClass {
 
 /// The pods of a [`Reservation`] that lack room.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Shortage {
     /// The reservation's uid.
     pub uid: Uid,

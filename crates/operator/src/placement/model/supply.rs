@@ -84,7 +84,7 @@ impl Supply {
         for row in update.rows {
             let Some(fingerprint) = Fingerprint::parse(&row.profile_fingerprint) else { continue };
             let group = Group::new(without_part(&row.group));
-            let note_kind = row.note_kind().or_of_text(&row.note);
+            let note_kind = row.note_kind();
             for answer in row.units {
                 let reason = answer.reason();
                 let Some(unit) = answer.unit else { continue };

@@ -115,20 +115,11 @@ struct Walk<'k, 'a> {
 
 impl Known {
     /// Validates the provider's next List, an encoded [`MachineList`], record by record. Field paths begin
-    /// with `machines[i]`.
+    /// with `machines[i]`. Give the same `own` every time.
     ///
     /// # Errors
     /// The bytes cannot be decoded. The next List is then a full one.
-    pub fn read(&mut self, bytes: &[u8]) -> Result<Listing, Unreadable> {
-        self.read_for(bytes, &OwnIds::default())
-    }
-
-    /// [`Self::read`] for a shard: machines that other shards bound are marked for [`super::other_owner`]. Give the same
-    /// `own` every time.
-    ///
-    /// # Errors
-    /// As [`Self::read`].
-    pub fn read_for(&mut self, bytes: &[u8], own: &OwnIds) -> Result<Listing, Unreadable> {
+    pub fn read(&mut self, bytes: &[u8], own: &OwnIds) -> Result<Listing, Unreadable> {
         let plain = || MachineList::decode(bytes).map(|list| list.encode_to_vec());
         // A delta cannot be retried from an empty cache, so it is always re-encoded canonically first.
         if !self.is_delta {

@@ -17,7 +17,6 @@ pub const MAX_REASON_BYTES: usize = 4 << 10;
 
 /// One row of a roll-up, with its extension.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Row {
     /// The fields of the public protocol.
     pub need: Arc<Need>,
@@ -27,7 +26,6 @@ pub struct Row {
 
 /// The fields of a row that extend the public protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Extension {
     /// Set when machines are acquired for units only.
     pub demand: Option<Arc<UnitDemand>>,

@@ -28,7 +28,6 @@ pub const MAX_POOL_SPEC_BYTES: usize = 65_536;
 
 /// A validated node report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Report {
     /// The part that decisions depend on.
     pub usage: Arc<NodeReport>,

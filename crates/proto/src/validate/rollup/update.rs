@@ -37,7 +37,6 @@ pub fn row_key(need: &Need) -> RowKey {
 
 /// A [`Change`] with units and the node report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Update {
     /// The sequence number among the session's accepted roll-ups, starting at one.
     pub number: u64,

@@ -7,6 +7,7 @@ use bigfleet_proto::v1alpha1::{
     BootstrapBlobResponse, CapacityNeed, ClusterCapacityNeeds, Hello, HostRef, InspectNeedsRequest, Machine,
     NodeSelectorRequirement, Resources, TopologySpread, TransitionAck,
 };
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_proto::validate::machine::{Violation, acknowledged, record};
 use bigfleet_proto::validate::rollup::{Heading, Ingest};
 use bigfleet_proto::validate::shardread::Inspect;
@@ -155,7 +156,7 @@ fn try_rollup_bytes(session: &str, bytes: &[u8]) {
 
 /// Validates a record. If accepted, it must be consistent and survive a round trip.
 fn try_machine(wire: &Machine) {
-    let passed = record(wire);
+    let passed = record(wire, &OwnIds::default());
     let Ok(machine) = passed.machine else {
         assert_eq!(passed.violations, []);
         return;
@@ -169,7 +170,7 @@ fn try_machine(wire: &Machine) {
     }
     assert!(machine.state != MachineState::Failed || !machine.last_error.is_empty());
     if !homeless {
-        let again = record(&Machine::from(&*machine));
+        let again = record(&Machine::from(&*machine), &OwnIds::default());
         assert_eq!((again.machine.unwrap(), again.violations), (machine, vec![]));
     }
 }
@@ -185,7 +186,7 @@ proptest! {
     #[test]
     fn machines(machine in machine()) {
         try_machine(&machine);
-        let _ = acknowledged(&TransitionAck { operation_id: String::new(), machine: Some(machine) });
+        let _ = acknowledged(&TransitionAck { operation_id: String::new(), machine: Some(machine) }, &OwnIds::default());
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::{HostRef, Machine, MachineList, Resources};
 use bigfleet_proto::validate::Unreadable;
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_proto::validate::machine::{Difference, Known, Listing, Record, Violation, record};
 use bigfleet_types::MachineId;
 use bytes::Bytes;
@@ -26,7 +27,7 @@ fn slowly(bytes: &[u8]) -> Result<Listing, String> {
         }
     }
     let at = |(i, machine): (usize, &Machine)| {
-        let mut passed = record(machine);
+        let mut passed = record(machine, &OwnIds::default());
         if let Err(refused) = &mut passed.machine {
             refused.error.field = format!("machines[{i}].{}", refused.error.field);
         }
@@ -57,7 +58,7 @@ fn sorted(listing: Result<Listing, Unreadable>) -> Result<Listing, String> {
 
 /// Reads bytes as the first List.
 fn first(bytes: &[u8]) -> Result<Listing, String> {
-    sorted(Known::default().read(bytes))
+    sorted(Known::default().read(bytes, &OwnIds::default()))
 }
 
 /// The state of a consumer that receives only differences.
@@ -150,7 +151,7 @@ proptest! {
                 fleet.reverse();
             }
             let bytes = MachineList { machines: fleet.clone(), ..MachineList::default() }.encode_to_vec();
-            let listing = known.read(&bytes).unwrap();
+            let listing = known.read(&bytes, &OwnIds::default()).unwrap();
             let always = |record: &Record| record.machine.is_err() || !record.violations.is_empty();
             let mut whole = slowly(&bytes).unwrap().records.changed;
             let must_be_told = whole.iter().filter(|record| always(record)).count();
@@ -165,7 +166,7 @@ proptest! {
                 prop_assert!(known.contains(id));
                 prop_assert_eq!(known.get(id), record.machine.as_ref().ok());
             }
-            let again = known.read(&bytes).unwrap().records;
+            let again = known.read(&bytes, &OwnIds::default()).unwrap().records;
             // The records of a duplicated id may differ from each other.
             let twice = |id: &MachineId| fleet.iter().filter(|machine| machine.id == id.as_str()).count() > 1;
             let told_again = |record: &Record| always(record) || record.id.as_ref().is_some_and(twice);
@@ -209,16 +210,22 @@ fn reordered_map_entries_are_not_a_change() {
         plain.iter().copied().chain(labels).collect()
     };
     let mut known = Known::default();
-    assert_eq!(known.read(&list_of(&[&with(["a", "b", "c"])])).unwrap().records.changed.len(), 1);
+    assert_eq!(
+        known.read(&list_of(&[&with(["a", "b", "c"])]), &OwnIds::default()).unwrap().records.changed.len(),
+        1
+    );
     let before = Arc::clone(known.get(&MachineId::trusted("m")).unwrap());
     for order in [["c", "b", "a"], ["b", "a", "c"]] {
-        let records = known.read(&list_of(&[&with(order)])).unwrap().records;
+        let records = known.read(&list_of(&[&with(order)]), &OwnIds::default()).unwrap().records;
         assert_eq!((records.changed.len(), records.gone.len(), records.whole), (0, 0, false));
     }
     assert!(Arc::ptr_eq(&before, known.get(&MachineId::trusted("m")).unwrap()));
     // The same strings in other positions are a change.
     let swapped = Machine { labels: map(&[("a", "2"), ("b", "1"), ("c", "2")]), ..idle("m") };
-    assert_eq!(known.read(&list_of(&[&swapped.encode_to_vec()])).unwrap().records.changed.len(), 1);
+    assert_eq!(
+        known.read(&list_of(&[&swapped.encode_to_vec()]), &OwnIds::default()).unwrap().records.changed.len(),
+        1
+    );
 }
 
 /// Encodings that BigFleet never writes but a decoder must accept: unknown fields, groups, split messages and
@@ -244,11 +251,11 @@ fn unusual_encodings_agree_with_the_generated_decoder() {
         let bytes = list_of(&[&record, &idle("n").encode_to_vec()]);
         let slow = slowly(&bytes).unwrap();
         let mut known = Known::default();
-        assert_eq!(known.read(&bytes).unwrap(), slow);
+        assert_eq!(known.read(&bytes, &OwnIds::default()).unwrap(), slow);
         // A second read loses nothing and does not skip an invalid record as unchanged.
         let mut told = Told::default();
         told.hear(slow.records.clone());
-        told.hear(known.read(&bytes).unwrap().records);
+        told.hear(known.read(&bytes, &OwnIds::default()).unwrap().records);
         let said = slow.records.changed.into_iter().filter_map(|record| Some((record.id.clone()?, record)));
         assert_eq!(told.0, said.collect());
     }
@@ -260,24 +267,24 @@ fn unusual_encodings_agree_with_the_generated_decoder() {
 fn after_an_unreadable_list_the_next_is_whole() {
     let mut known = Known::default();
     let good = MachineList { machines: vec![idle("a"), idle("b")], ..MachineList::default() }.encode_to_vec();
-    assert_eq!(known.read(&good).unwrap().records.changed.len(), 2);
+    assert_eq!(known.read(&good, &OwnIds::default()).unwrap().records.changed.len(), 2);
     let mut moved = idle("a");
     moved.zone = "z2".to_owned();
     let torn = list_of(&[&moved.encode_to_vec(), &[0x0a, 0x7f]]);
-    let error = known.read(&torn).unwrap_err();
+    let error = known.read(&torn, &OwnIds::default()).unwrap_err();
     assert_eq!(error.to_string(), MachineList::decode(torn.as_slice()).unwrap_err().to_string());
-    let next = known.read(&good).unwrap().records;
+    let next = known.read(&good, &OwnIds::default()).unwrap().records;
     assert!(next.whole && next.changed.len() == 2 && next.gone.is_empty());
-    assert!(!known.read(&good).unwrap().records.whole);
+    assert!(!known.read(&good, &OwnIds::default()).unwrap().records.whole);
 }
 
 #[test]
 fn an_unreadable_delta_is_followed_by_a_full_list() {
     let mut known = Known::default();
     let list = MachineList { revision: b"7".to_vec().into(), ..Default::default() };
-    known.read(&list.encode_to_vec()).unwrap();
+    known.read(&list.encode_to_vec(), &OwnIds::default()).unwrap();
     assert!(known.expect_delta(true));
-    known.read(&[0xff]).unwrap_err();
+    known.read(&[0xff], &OwnIds::default()).unwrap_err();
     assert!(!known.expect_delta(true));
 }
 

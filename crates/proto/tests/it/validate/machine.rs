@@ -1,6 +1,7 @@
 use bigfleet_proto::v1alpha1::{
     CapacityType, HostRef, Machine, MachineList, MachineState, MachineTaint, Resources, TransitionAck,
 };
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_proto::validate::machine::{
     Known, Listing, MAX_LAST_ERROR_BYTES, Reason, Record, Violation, acknowledged, record,
 };
@@ -25,7 +26,7 @@ const STATES: [MachineState; 8] = [
 
 /// Ingests `message` as a provider's first List.
 fn list(message: &MachineList) -> Listing {
-    let listing = Known::default().read(&message.encode_to_vec()).unwrap();
+    let listing = Known::default().read(&message.encode_to_vec(), &OwnIds::default()).unwrap();
     assert!(listing.records.whole && listing.records.gone.is_empty());
     listing
 }
@@ -57,14 +58,14 @@ fn machine(state: MachineState) -> Machine {
 fn edited(state: MachineState, edit: impl FnOnce(&mut Machine)) -> Record {
     let mut wire = machine(state);
     edit(&mut wire);
-    record(&wire)
+    record(&wire, &OwnIds::default())
 }
 
 #[test]
 fn valid_records_round_trip_in_every_state() {
     for state in STATES {
         let wire = machine(state);
-        let passed = record(&wire);
+        let passed = record(&wire, &OwnIds::default());
         assert_eq!(passed.violations, [], "{state:?}");
         assert_eq!(passed.id, Some(MachineId::trusted("m-1")));
         let domain = passed.machine.unwrap();
@@ -363,17 +364,17 @@ fn a_bad_record_does_not_affect_others_and_the_last_duplicate_wins() {
 fn acknowledgements_need_a_machine() {
     let ack =
         TransitionAck { operation_id: "op-1".to_owned(), machine: Some(machine(MachineState::Creating)) };
-    let passed = acknowledged(&ack);
+    let passed = acknowledged(&ack, &OwnIds::default());
     assert_eq!(passed.operation_id, "op-1");
     assert!(passed.record.machine.is_ok());
 
-    let without = acknowledged(&TransitionAck { machine: None, ..ack.clone() }).record;
+    let without = acknowledged(&TransitionAck { machine: None, ..ack.clone() }, &OwnIds::default()).record;
     let error = without.machine.unwrap_err();
     assert_eq!((without.id, error.reason, error.error.field.as_str()), (None, Reason::Structural, "machine"));
 
     let mut bad = ack;
     bad.machine.as_mut().unwrap().state = 0;
-    let error = acknowledged(&bad).record.machine.unwrap_err();
+    let error = acknowledged(&bad, &OwnIds::default()).record.machine.unwrap_err();
     assert_eq!(error.to_string(), "machine.state: must be specified");
 }
 
@@ -384,7 +385,7 @@ fn golden_machines_pass_or_are_refused() {
         ["speculative", "creating", "idle", "configuring", "configured", "draining", "deleting", "failed"]
     {
         let wire = Machine::decode(read(&format!("machine_{state}")).as_slice()).unwrap();
-        let passed = record(&wire);
+        let passed = record(&wire, &OwnIds::default());
         let domain = passed.machine.unwrap_or_else(|error| panic!("{state}: {error}"));
         assert_eq!(domain.state.name().to_lowercase(), state);
         assert_eq!(passed.violations, [], "{state}");
@@ -402,7 +403,7 @@ fn golden_machines_pass_or_are_refused() {
     assert!(reasons.iter().all(|reason| *reason == Some(Reason::Structural)), "{reasons:?}");
     let with_state = |mut machine: Machine| {
         machine.state = MachineState::Idle.into();
-        record(&machine).machine.err().map(|error| error.reason)
+        record(&machine, &OwnIds::default()).machine.err().map(|error| error.reason)
     };
     let reasons: Vec<Option<Reason>> = edges.machines.into_iter().map(with_state).collect();
     assert_eq!(reasons[..4], [None, None, None, None]);
@@ -437,7 +438,7 @@ fn extension_fields_become_labels_and_a_refused_launch_needs_no_host() {
             outdated: true,
             ..machine(MachineState::Failed)
         };
-        let passed = record(&wire);
+        let passed = record(&wire, &OwnIds::default());
         assert_eq!(
             list(&MachineList { machines: vec![wire], ..MachineList::default() }).records.changed[0],
             passed

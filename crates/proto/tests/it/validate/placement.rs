@@ -7,6 +7,7 @@ use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, Machine, MachineList, MachineState, NodeReport, NodeUsage, Resources,
     TypeAllocatable, Unit,
 };
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_proto::validate::machine::{Known, record};
 use bigfleet_proto::validate::rollup::{Ingest, Update, accept};
 use bigfleet_types::placement::NodeUse;
@@ -153,10 +154,13 @@ fn allocatable_takes_omitted_devices_from_resources_but_keeps_an_explicit_zero()
             allocatable: Some(Resources { resources: map(allocatable) }),
             ..Machine::default()
         };
-        let checked = record(&machine).machine.unwrap();
+        let checked = record(&machine, &OwnIds::default()).machine.unwrap();
         let mut known = Known::default();
         known
-            .read(&MachineList { machines: vec![machine], ..MachineList::default() }.encode_to_vec())
+            .read(
+                &MachineList { machines: vec![machine], ..MachineList::default() }.encode_to_vec(),
+                &OwnIds::default(),
+            )
             .unwrap();
         assert_eq!(known.get(&checked.id), Some(&checked), "a List and a Get agree");
         checked.capacity().to_string()

@@ -80,7 +80,7 @@ impl AlternativeFinder<'_> {
         let (sized, mut offers) = (Need { min_unit, ..need.clone() }, Vec::new());
         let providers = self.sessions.providers_of(cluster);
         for asked in OFFERINGS_ASKED {
-            let found = self.engine.decided().cheapest_unclaimed_for(cluster, &sized, asked);
+            let found = self.engine.decided().cheapest_unclaimed(cluster, &sized, asked);
             offers = (found.iter().filter_map(|alternative| self.inventory.machine(&alternative.machine)))
                 .filter(|machine| providers.contains(machine.provider()))
                 .filter(|machine| report.is_none_or(|report| holds(machine, wanted, report)))

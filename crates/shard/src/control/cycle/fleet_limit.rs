@@ -122,7 +122,7 @@ impl LimitReviewer<'_> {
     ) -> Option<Vec<Action>> {
         let (cluster, usage, engine) = (&verdict.key.cluster, self.inventory.usage()?, self.engine.decided());
         let (rules, need) = (policy.rules(cluster), self.smallest_pod(verdict));
-        let mut offered = engine.cheapest_unclaimed_for(cluster, &need, OFFERINGS).into_iter();
+        let mut offered = engine.cheapest_unclaimed(cluster, &need, OFFERINGS).into_iter();
         // One that has room already does not serve the Need, or the engine would have bought it.
         let slot = offered.find_map(|offer| {
             self.inventory.machine(&offer.machine).filter(|slot| {

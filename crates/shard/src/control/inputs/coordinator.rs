@@ -65,7 +65,7 @@ impl CoordinatorHandler<'_> {
                      until a moment ago; if this lasts, stop one of the two"
                 );
             }
-            // An older leader would never accept this process again, so stopping would be permanent.
+            // The Go coordinator would never accept this process again, so stopping would be permanent.
             let is_binding = answer.want_full && answer.coordinator_term >= term;
             let state = &mut self.ownership.state;
             let is_first = !state.extension.was_refused && !state.extension.recovering;

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{ClusterId, Machine, UnixNanos};
 use tracing::{error, warn};
 
@@ -118,7 +117,6 @@ impl IdentityHandler<'_> {
 
     /// Judges the unverified machines by the operators that have connected. Call it before a decision.
     pub(crate) fn review_identities(&mut self, now: UnixNanos) {
-        self.prove_by_reports();
         let hosts = Vec::from_iter(self.inventory.unverified_hosts().filter_map(Unverified::of));
         // One machine of its own verifies a cluster, which makes the others foreign.
         for host in &hosts {
@@ -142,26 +140,6 @@ impl IdentityHandler<'_> {
                 && self.inventory.of(cluster).next().is_none()
             {
                 operator.proof = Proof::Presumed;
-            }
-        }
-    }
-
-    /// An operator of release 0.3.0 names no bound machine in its evidence. A node with pods in its report shows the same.
-    fn prove_by_reports(&mut self) {
-        for cluster in &self.placement.reports.dirty {
-            let known = self.placement.reports.get(cluster).filter(|_| self.ownership.is_unverified(cluster));
-            let known = known.filter(|known| self.sessions.of(cluster) == Some(known.position.session));
-            let is_own = |record: &Record| {
-                record.machine.cluster.as_ref() == Some(cluster)
-                    && !matches!(record.host, Host::Unverified(_))
-            };
-            let mut nodes = known.into_iter().flat_map(|known| &known.report.usage.nodes);
-            if nodes.any(|(id, usage)| {
-                matches!(usage.node_use, NodeUse::Busy | NodeUse::Movable)
-                    && usage.priority != i32::MIN
-                    && self.inventory.get(id).is_some_and(is_own)
-            }) {
-                self.ownership.prove(cluster);
             }
         }
     }

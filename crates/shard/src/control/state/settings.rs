@@ -9,7 +9,6 @@ use crate::control::state::config::StuckAfter;
 
 /// More settings of the core. Start from [`Settings::default`], which has the defaults of the shard's flags.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Settings {
     /// Ask a provider that returns a revision for its changes only.
     pub incremental_reconcile: bool,

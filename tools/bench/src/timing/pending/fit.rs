@@ -16,7 +16,6 @@ use crate::packing::{Room, Shape, fit_as_planned};
 
 /// How many pods fit on the machines of one `pending-pods` decision, with at most 110 pods per machine.
 #[derive(Debug, Clone, Copy, Serialize)]
-#[non_exhaustive]
 pub struct Fit {
     /// Pods that first-fit decreasing places under their constraints; a gang counts whole or not at all.
     pub pods_fit: u64,

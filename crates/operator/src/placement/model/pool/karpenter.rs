@@ -19,7 +19,6 @@ const BETA_KUBELET: &str = "compatibility.karpenter.sh/v1beta1-kubelet-conversio
 
 /// A NodePool as a CapacityPool.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Conversion {
     /// The manifest.
     pub object: Value,

@@ -16,7 +16,6 @@ const MAX_REFUSED: usize = 5_000;
 
 /// Why the shard ended a session of a cluster that is not its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Refusal {
     /// The reason and the remedy.
     pub message: String,
