@@ -184,8 +184,6 @@ struct Texts {
     resources: HashSet<ResourceName, RandomState>,
     /// The labels of a named provider's machines, by their own labels and instance type.
     provider_labels: hashbrown::HashMap<(Labels, Arc<str>), Labels, RandomState>,
-    /// The labels of machines with extension fields, so that equal machines share them.
-    extended_labels: HashSet<Labels, RandomState>,
 }
 
 impl Texts {

@@ -84,7 +84,7 @@ pub fn label_values<'a>(key: &str, values: impl IntoIterator<Item = &'a str>) ->
 #[must_use]
 pub fn node_labels(machine: &Machine) -> BTreeMap<String, String> {
     let mut labels: BTreeMap<String, String> =
-        machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect();
+        machine.all_labels().into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
     labels.retain(|key, _| ![keys::REFUSED, keys::ONLY_CLUSTER].contains(&key.as_str()));
     for &key in keys::OF_FIELDS {
         if let Some(value) = machine.attribute(key) {

@@ -1,9 +1,7 @@
 //! What a platform does with a host by itself.
 
-use crate::{Machine, keys};
-
-/// What a platform does with a host by itself. A machine has it as the label [`keys::HOST_NOTICE`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// What a platform does with a host by itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum HostNotice {
     /// The platform will soon end the host because of its age.
     Expiring,
@@ -37,13 +35,5 @@ impl HostNotice {
     #[must_use]
     pub fn from_label(value: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|notice| notice.label() == value)
-    }
-}
-
-impl Machine {
-    /// What its platform does with its host.
-    #[must_use]
-    pub fn host_notice(&self) -> Option<HostNotice> {
-        HostNotice::from_label(self.labels.get(keys::HOST_NOTICE)?)
     }
 }

@@ -5,6 +5,7 @@
 
 mod host_notice;
 mod id;
+mod launch;
 mod machine;
 mod money;
 mod need;
@@ -25,7 +26,8 @@ pub mod provider;
 
 pub use host_notice::HostNotice;
 pub use id::{ClusterId, Fingerprint, Group, IdError, MachineId, ShardId};
-pub use machine::{Attribution, CapacityType, Host, Labels, Machine};
+pub use launch::Launch;
+pub use machine::{Attribution, CapacityType, Foreign, Host, Labels, Machine};
 pub use money::{EffectiveCost, NanoDollars, Probability, StampedPenalty};
 pub use need::{Need, NeedKey, Precedence};
 pub use penalty::{PenaltyBucket, UnknownBucket};

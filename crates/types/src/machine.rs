@@ -5,7 +5,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::{
-    ClusterId, MachineId, MachineState, NanoDollars, Need, Probability, Resources, StampedPenalty, keys,
+    ClusterId, Launch, MachineId, MachineState, NanoDollars, Need, Probability, Resources, StampedPenalty,
+    keys,
 };
 
 /// How a machine is paid for.
@@ -191,7 +192,18 @@ impl Attribution {
     }
 }
 
-/// A machine or quota slot. All fields except the attribution are reported by the provider.
+/// How a machine's binding differs from those of the shard that reads its record.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Foreign {
+    /// The other shard that bound it. The other fields are then not set.
+    pub shard: Option<Arc<str>>,
+    /// The identity of the cluster that it was bound to, which the reader has not verified as its own.
+    pub identity: Option<Arc<str>>,
+    /// The name that its provider had when the reader bound it, if the provider has another now.
+    pub provider_name: Option<Arc<str>>,
+}
+
+/// A machine or quota slot. All fields except the last two are reported by the provider.
 ///
 /// A value that passed validation is consistent: Configuring, Configured and Draining machines have a cluster;
 /// Speculative, Creating, Idle and Deleting ones have none, and no attribution.
@@ -221,17 +233,21 @@ pub struct Machine {
     pub resources: Resources,
     /// The resources available to pods; empty if unspecified.
     pub allocatable: Resources,
-    /// The provider's labels.
+    /// The provider's labels, without those that stand for a field of `launch`.
     pub labels: Labels,
+    /// How its host starts and ends.
+    pub launch: Launch,
     /// The reason for the machine's failure; empty unless it failed.
     pub last_error: Arc<str>,
     /// The Need for which the machine was bound.
     pub attribution: Attribution,
+    /// `None` if it is unbound, or its binding is the reader's own.
+    pub foreign: Option<Box<Foreign>>,
 }
 
 impl Machine {
     /// Whether both machines have the same instance type, zone, capacity type, price, interruption
-    /// probability, resources and labels. Id, state, host, clusters, attribution and last error may differ.
+    /// probability, resources, labels, launch and foreign binding. Id, state, host, clusters, attribution and last error may differ.
     #[must_use]
     pub fn is_same_kind(&self, other: &Self) -> bool {
         let Self {
@@ -243,6 +259,8 @@ impl Machine {
             resources,
             allocatable,
             labels,
+            launch,
+            foreign,
             id: _,
             state: _,
             host: _,
@@ -255,6 +273,7 @@ impl Machine {
             && (*capacity_type, *price) == (other.capacity_type, other.price)
             && *interruption_probability == other.interruption_probability
             && (resources, allocatable) == (&other.resources, &other.allocatable)
+            && (launch, foreign) == (&other.launch, &other.foreign)
     }
 
     /// Creates a machine with only an id and a state. Tests and seed data fill in the rest.
@@ -276,7 +295,38 @@ impl Machine {
             labels: Labels::default(),
             last_error: "".into(),
             attribution: Attribution::default(),
+            launch: Launch::default(),
+            foreign: None,
         }
+    }
+
+    /// Replaces its labels. Those that stand for a field of [`Launch`] set that field.
+    #[must_use]
+    pub fn with_labels(mut self, mut labels: Labels) -> Self {
+        // Machines share their labels, and most have none of these.
+        if labels.iter().any(|(key, value)| self.launch.read_label(key, value)) {
+            labels.retain(|key, value| !self.launch.read_label(key, value));
+        }
+        Self { labels, ..self }
+    }
+
+    /// Its labels, with those that stand for its launch.
+    #[must_use]
+    pub fn all_labels(&self) -> BTreeMap<&str, &str> {
+        self.labels.iter().map(|(key, value)| (&**key, &**value)).chain(self.launch.labels()).collect()
+    }
+
+    /// Changes [`Self::foreign`], which becomes `None` if no field is left.
+    pub fn change_foreign(&mut self, change: impl FnOnce(&mut Foreign)) {
+        let mut foreign = self.foreign.take().unwrap_or_default();
+        change(&mut foreign);
+        self.foreign = (*foreign != Foreign::default()).then_some(foreign);
+    }
+
+    /// The shard that bound it, if that is not the reader.
+    #[must_use]
+    pub fn other_owner(&self) -> Option<&Arc<str>> {
+        self.foreign.as_ref()?.shard.as_ref()
     }
 
     /// The name of its provider, which is [`crate::provider::DEFAULT`] for the unnamed one.
@@ -288,27 +338,19 @@ impl Machine {
     /// The name of the provider's recipe for its host; empty if there is none.
     #[must_use]
     pub fn node_class(&self) -> &str {
-        self.labels.get(keys::NODE_CLASS).map_or("", |name| name)
-    }
-
-    /// Whether Create only reserves it, Configure launches its host, and Drain terminates that.
-    #[must_use]
-    pub fn is_single_use(&self) -> bool {
-        self.labels.get(keys::SINGLE_USE).is_some_and(|value| &**value == "true")
+        self.launch.node_class.as_deref().unwrap_or_default()
     }
 
     /// Whether it is Failed because its launch was refused, which left no host.
     #[must_use]
     pub fn is_refused(&self) -> bool {
-        self.state == MachineState::Failed && self.host.is_none() && self.labels.get(keys::REFUSED).is_some()
+        self.state == MachineState::Failed && self.host.is_none() && self.launch.was_refused
     }
 
     /// Whether it can join `cluster`, or with `None` every cluster.
     #[must_use]
     pub fn can_join(&self, cluster: Option<&ClusterId>) -> bool {
-        self.labels
-            .get(keys::ONLY_CLUSTER)
-            .is_none_or(|only| cluster.is_some_and(|id| id.as_str() == &**only))
+        self.launch.only_cluster.as_ref().is_none_or(|only| cluster == Some(only))
     }
 
     /// Whether its price is charged in its present state.
@@ -317,7 +359,7 @@ impl Machine {
         match self.state {
             MachineState::Speculative => false,
             MachineState::Failed => self.host.is_some(),
-            state => state.is_bound() || !self.is_single_use(),
+            state => state.is_bound() || !self.launch.is_single_use,
         }
     }
 
@@ -335,7 +377,7 @@ impl Machine {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => Some(&*self.instance_type),
             keys::ZONE | keys::ZONE_BETA => Some(&*self.zone),
             keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => self.capacity_type.label(),
-            _ => None,
+            _ => self.launch.label(key),
         };
         let label = || self.labels.get(key).map(|value| &**value);
         let hostname = || (key == keys::HOSTNAME).then(|| self.id.as_str());

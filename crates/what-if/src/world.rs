@@ -36,7 +36,7 @@ pub(crate) struct World {
     /// The fleet's values of the labels that operators have asked about.
     labels: BTreeMap<(Arc<str>, Option<ClusterId>), LabelValues>,
     /// The clusters with machines that no other can join. Only they have label values of their own.
-    dedicated: BTreeSet<Arc<str>>,
+    dedicated: BTreeSet<ClusterId>,
     outcome: Outcome,
 }
 
@@ -56,11 +56,7 @@ impl World {
             changed: BTreeSet::new(),
             clusters: input.ready.iter().map(|id| (id.clone(), Cluster::new(id.clone()))).collect(),
             labels: BTreeMap::new(),
-            dedicated: input
-                .fleet
-                .iter()
-                .filter_map(|(one, _)| one.labels.get(keys::ONLY_CLUSTER).cloned())
-                .collect(),
+            dedicated: input.fleet.iter().filter_map(|(one, _)| one.launch.only_cluster.clone()).collect(),
             outcome: Outcome::default(),
         };
         for (id, rows) in &input.demand {
@@ -226,7 +222,7 @@ impl World {
         }
         for (id, cluster) in &mut self.clusters {
             let Some(operator) = &mut cluster.operator else { continue };
-            let scope = self.dedicated.contains(id.as_str()).then_some(id);
+            let scope = self.dedicated.contains(id).then_some(id);
             let machines = self.machines.values().filter(|(machine, _)| machine.can_join(scope));
             let labels = operator.report.label_keys.iter().map(|key| {
                 let working = machines.clone().filter(|(machine, _)| machine.state != MachineState::Failed);
@@ -271,7 +267,7 @@ impl World {
                         return;
                     }
                 }
-                let is_terminated = action.kind == ActionKind::Reclaim && machine.is_single_use();
+                let is_terminated = action.kind == ActionKind::Reclaim && machine.launch.is_single_use;
                 let facts = self.enter(&action.machine, MachineState::Idle);
                 let has_failed = usage.is_some_and(|usage| usage.node_use == NodeUse::Failed);
                 facts

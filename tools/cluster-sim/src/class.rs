@@ -138,9 +138,9 @@ impl MachineClass {
             interruption_probability: Probability::new(self.interruption_probability)
                 .context("interruption_probability must be between 0 and 1")?,
             resources,
-            labels: labels.map(|(key, value)| (key.as_str().into(), value.as_str().into())).collect(),
             ..Machine::new(MachineId::trusted(""), MachineState::Speculative)
-        };
+        }
+        .with_labels(labels.map(|(key, value)| (key.as_str().into(), value.as_str().into())).collect());
         let numbered = (0..self.count).zip(self.zones.iter().cycle()).map(|(number, zone)| Machine {
             id: MachineId::trusted(format!("{}/{number}", self.name)),
             zone: zone.as_str().into(),

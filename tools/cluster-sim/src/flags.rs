@@ -120,15 +120,14 @@ impl World {
             ("provider", "--ignore-taints") => self.provider.launches.ignores_taints = value.parse()?,
             ("provider", "--outdated") => {
                 let slot = self.provider.slot_of(value).context("no machine has this node")?;
-                Arc::make_mut(&mut slot.machine).labels.insert(keys::OUTDATED.into(), "true".into());
+                Arc::make_mut(&mut slot.machine).launch.is_outdated = true;
             }
             ("provider", "--host-notice") => {
                 let (node, notice) =
                     value.split_once(':').context("write it as NODE:NOTICE, or NODE: for none")?;
                 let slot = self.provider.slot_of(node).context("no machine has this node")?;
-                let labels = &mut Arc::make_mut(&mut slot.machine).labels;
-                labels.insert(keys::HOST_NOTICE.into(), notice.into());
-                labels.retain(|key, value| &**key != keys::HOST_NOTICE || !value.is_empty());
+                Arc::make_mut(&mut slot.machine).launch.host_notice =
+                    bigfleet_types::HostNotice::from_label(notice);
             }
             ("provider", "--configure-latency") => self.provider.configure_time = duration()?,
             ("simulator", "--plan-time") => self.flags.plan_time = duration()?,

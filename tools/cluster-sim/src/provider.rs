@@ -250,7 +250,7 @@ impl Provider {
         let Caller { shard: caller, epoch, reader, identity } = *caller;
         self.unbind_forgotten(id);
         let slot = self.slots.get_mut(id).ok_or(CallError::NotFound)?;
-        let is_single_use = slot.machine.is_single_use();
+        let is_single_use = slot.machine.launch.is_single_use;
         let (call, during, stage) = match &mutation {
             Mutation::Create
                 if slot.machine.capacity_type == CapacityType::Spot
@@ -376,7 +376,7 @@ impl Provider {
                 fail(slot, "out of stock".into());
                 continue;
             }
-            let is_launching = state == MachineState::Configuring && slot.machine.is_single_use();
+            let is_launching = state == MachineState::Configuring && slot.machine.launch.is_single_use;
             if matches!(state, MachineState::Configuring | MachineState::Deleting | MachineState::Failed)
                 && !is_launching
             {

@@ -143,7 +143,7 @@ pub fn record(node: Node<'_>, ids: &mut Ids) -> Result<Machine, Refused> {
         return Err(Refused::at("cluster", format_args!("must be empty in state {state}")));
     }
     let text = |text: String| -> Arc<str> { text.into() };
-    Ok(Machine {
+    let machine = Machine {
         cluster: (!cluster.is_empty()).then(|| ClusterId::trusted(cluster)),
         instance_type: text(instance_type),
         zone: text(zone),
@@ -152,11 +152,11 @@ pub fn record(node: Node<'_>, ids: &mut Ids) -> Result<Machine, Refused> {
         interruption_probability,
         resources,
         allocatable,
-        labels: labels.into_iter().map(|(key, value)| (text(key), text(value))).collect(),
         // An unbound machine's attribution is left from an earlier binding. Malformed keys are ignored.
         attribution: if must_have { metadata::decode(&stamps).0 } else { Default::default() },
         ..Machine::new(MachineId::trusted(id), state)
-    })
+    };
+    Ok(machine.with_labels(labels.into_iter().map(|(key, value)| (text(key), text(value))).collect()))
 }
 
 fn state(node: Node<'_>) -> Result<MachineState, Refused> {

@@ -219,7 +219,7 @@ pub(super) fn machine(machine: &Machine, shard_metadata: BTreeMap<String, String
         interruption_probability: machine.interruption_probability.value(),
         resources: VectorView { resources: machine.resources.to_strings() },
         allocatable: VectorView { resources: machine.allocatable.to_strings() },
-        labels: machine.labels.iter().map(|(key, value)| (&**key, &**value)).collect(),
+        labels: machine.all_labels(),
         shard_metadata,
     }
 }

@@ -126,6 +126,7 @@ impl Columns {
         if shape.hardware != shape.capacity {
             machine.allocatable = shape.capacity.clone();
         }
+        machine.launch = shape.launch.clone();
         machine.labels = shape.labels().map(|(key, value)| (key.clone(), value.clone())).collect();
         if let Some(host) = self.hosts.get(&slot) {
             machine.labels.insert(keys::HOSTNAME.into(), Arc::from(&**host));

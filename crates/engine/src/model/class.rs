@@ -76,14 +76,16 @@ impl Traits {
             price: shape.price,
             probability: shape.probability,
             avoidance: shape.attribute(keys::AVOIDED).and_then(|level| level.parse().ok()).unwrap_or(0),
-            node_class: symbols.value(shape.attribute(keys::NODE_CLASS).unwrap_or_default()),
+            node_class: symbols.value(shape.launch.node_class.as_deref().unwrap_or_default()),
             only_cluster: shape
-                .attribute(keys::ONLY_CLUSTER)
-                .map_or(ValueIx::ABSENT, |id| symbols.dedicate(id)),
+                .launch
+                .only_cluster
+                .as_ref()
+                .map_or(ValueIx::ABSENT, |id| symbols.dedicate(id.as_str())),
             keeps_disk,
             used_by,
             consumption: Consumption::of_shape(&symbols.commitments, shape),
-            is_single_use: shape.attribute(keys::SINGLE_USE) == Some("true"),
+            is_single_use: shape.launch.is_single_use,
             attributes,
         }
     }

@@ -8,7 +8,7 @@ use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use bigfleet_types::attributes::Hardware;
-use bigfleet_types::{CapacityType, Machine, NanoDollars, Probability, Resources, keys};
+use bigfleet_types::{CapacityType, Launch, Machine, NanoDollars, Probability, Resources, keys};
 use hashbrown::HashTable;
 
 use crate::base::hash::{Keyed, KeyedSet};
@@ -25,6 +25,7 @@ pub(crate) struct MachineShape {
     pub(crate) capacity: Resources,
     /// What derived attributes are read from.
     pub(crate) hardware: Resources,
+    pub(crate) launch: Launch,
     /// Sorted by key, without the hostname.
     labels: Box<[(Arc<str>, Arc<str>)]>,
     /// Caches the class of its machines whose hostname no requirement mentions. Cleared by a rebuild.
@@ -43,6 +44,7 @@ impl MachineShape {
             && *self.zone == *machine.zone
             && (self.capacity.is_shared_with(machine.capacity()) || self.capacity == *machine.capacity())
             && (self.hardware.is_shared_with(hardware) || self.hardware == *hardware)
+            && self.launch == machine.launch
             && self.has_labels_of(machine)
     }
 
@@ -72,7 +74,7 @@ impl MachineShape {
             keys::INSTANCE_TYPE | keys::INSTANCE_TYPE_BETA => Some(&*self.instance_type),
             keys::ZONE | keys::ZONE_BETA => Some(&*self.zone),
             keys::CAPACITY_TYPE | keys::CAPACITY_TYPE_KARPENTER => self.capacity_type.label(),
-            _ => None,
+            _ => self.launch.label(key),
         };
         let label = || {
             let place = self.labels.binary_search_by(|(known, _)| (**known).cmp(key)).ok()?;
@@ -97,6 +99,7 @@ fn hash_of(machine: &Machine) -> u64 {
     machine.zone.hash(&mut hasher);
     (machine.capacity_type, machine.price, machine.interruption_probability).hash(&mut hasher);
     machine.capacity().iter().for_each(|entry| entry.hash(&mut hasher));
+    machine.launch.hash(&mut hasher);
     labels_of(machine).for_each(|label| label.hash(&mut hasher));
     hasher.finish()
 }
@@ -152,6 +155,7 @@ impl Shapes {
             probability: machine.interruption_probability,
             capacity: machine.capacity().clone(),
             hardware: machine.hardware().resources.clone(),
+            launch: machine.launch.clone(),
             labels: labels_of(machine).map(|(key, value)| (self.text(key), self.text(value))).collect(),
             class: None,
             machines: 0,

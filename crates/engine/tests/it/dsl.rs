@@ -97,7 +97,9 @@ impl M {
     }
 
     pub(crate) fn label(mut self, key: &str, value: &str) -> Self {
-        self.machine.labels.insert(key.into(), value.into());
+        let mut labels = self.machine.labels.clone();
+        labels.insert(key.into(), value.into());
+        self.machine = self.machine.with_labels(labels);
         self
     }
 

@@ -19,10 +19,7 @@ mod walk;
 
 use check::check;
 pub use list::{Difference, Known, Listing, Said};
-pub use owner::{
-    IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY, other_identity, other_owner, other_provider_name,
-    without_identity, without_owner,
-};
+pub use owner::{IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY};
 use view::View;
 
 /// The maximum number of labels on one machine.

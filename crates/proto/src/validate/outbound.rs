@@ -116,7 +116,11 @@ impl From<&Machine> for wire::Machine {
             price_per_hour: machine.price.dollars(),
             interruption_probability: machine.interruption_probability.value(),
             resources: vector(&machine.resources),
-            labels: machine.labels.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect(),
+            labels: machine
+                .all_labels()
+                .into_iter()
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .collect(),
             last_error: machine.last_error.to_string(),
             allocatable: vector(&machine.allocatable),
             cluster: machine.cluster.as_ref().map(ToString::to_string).unwrap_or_default(),

@@ -21,7 +21,7 @@ impl Control {
             let machine = &record.machine;
             machine.last_cluster.is_none()
                 && !self.restrictions.wipes_disk(machine)
-                && !machine.is_single_use()
+                && !machine.launch.is_single_use
         });
         let mut users = self.inventory.saved_users.clone();
         users.extend(

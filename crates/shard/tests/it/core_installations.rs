@@ -2,18 +2,15 @@
 
 use std::assert_matches;
 
-use bigfleet_proto::v1alpha1::node_usage::Use;
-use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, NodeEvidence, NodeReport, ReleaseClusterRequest};
+use bigfleet_proto::v1alpha1::{NodeEvidence, ReleaseClusterRequest};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::control::ReleaseError;
-use bigfleet_shard::io::{Ingest, SessionId};
+use bigfleet_shard::io::SessionId;
 use bigfleet_types::Machine;
 use bigfleet_types::MachineState::{Configured, Idle};
-use prost::Message as _;
 
 use crate::core_coordinated::Coordinated;
 use crate::core_model::{Op, bound, cluster, gpu, id, need};
-use crate::core_reporter::{listed, node, usage};
 
 /// The UIDs of the two Kubernetes clusters, which both use the id `prod`.
 const FIRST: &str = "uid-1";

@@ -70,7 +70,7 @@ fn a_host_that_is_lost_without_a_notice_is_replaced_from_another_offering() {
 #[test]
 fn an_interruption_holds_for_every_node_class_of_the_offering() {
     let in_class = |mut slot: Machine| {
-        slot.labels.insert(keys::NODE_CLASS.into(), format!("class-{}", slot.id).into());
+        slot.launch.node_class = Some(format!("class-{}", slot.id).into());
         slot
     };
     let mut world =

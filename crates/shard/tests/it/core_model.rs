@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::validate::machine::{without_identity, without_owner};
 use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Refused, Reported};
 use bigfleet_shard::step::StepProvider;
 use bigfleet_types::{
@@ -200,7 +199,7 @@ impl Model {
         } else {
             record.last_error = "".into();
             if !state.is_bound() {
-                *record = without_identity(&without_owner(record));
+                record.foreign = None;
                 record.cluster = None;
                 record.attribution = Attribution::default();
             }

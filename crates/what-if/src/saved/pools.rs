@@ -31,7 +31,7 @@ pub(super) fn of(machine: &Machine) -> Option<&str> {
 
 /// The keys of the taints that a machine's provider declares.
 pub(crate) fn provider_taints(machine: &Machine) -> impl Iterator<Item = &str> {
-    let taints = machine.attribute(keys::TAINTS).into_iter().flat_map(|taints| taints.split(','));
+    let taints = machine.launch.taints.iter().flat_map(|taints| taints.split(','));
     taints.filter_map(|taint| taint.trim().split(['=', ':']).next()).filter(|key| !key.is_empty())
 }
 
@@ -67,7 +67,7 @@ impl Pools {
     }
 
     /// The machine with the labels that its node has from its pool, because the rows of running pods select those.
-    pub(super) fn labelled(&self, mut machine: Arc<Machine>) -> Arc<Machine> {
+    pub(super) fn labelled(&self, machine: Arc<Machine>) -> Arc<Machine> {
         let Some((name, spec)) = of(&machine).and_then(|name| self.specs.get_key_value(name)) else {
             return machine;
         };
@@ -76,9 +76,8 @@ impl Pools {
         let own = spec["template"]["metadata"]["labels"].as_object().into_iter().flatten();
         labels.extend(own.filter_map(|(key, value)| Some((&**key, value.as_str()?))));
         labels.insert(keys::POOL_KARPENTER, name);
-        Arc::make_mut(&mut machine).labels =
-            labels.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
-        machine
+        let labels = labels.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
+        Arc::new(Arc::unwrap_or_clone(machine).with_labels(labels))
     }
 
     /// The keys of a pool's taints.

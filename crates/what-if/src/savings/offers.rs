@@ -197,9 +197,9 @@ impl Builder<'_, '_> {
             price: entry.price,
             interruption_probability: entry.interruption_probability,
             resources: size,
-            labels: all.iter().map(|(key, value)| (key.as_str().into(), value.as_str().into())).collect(),
             ..Machine::new(MachineId::trusted("new"), MachineState::Speculative)
-        };
+        }
+        .with_labels(all.iter().map(|(key, value)| (key.as_str().into(), value.as_str().into())).collect());
         let count =
             needed.saturating_mul(2).saturating_add(self.group.nodes.len() as u64).min(self.demand.pods + 1);
         Some(Offer { entry, machine, count, is_known: sample.is_some() })

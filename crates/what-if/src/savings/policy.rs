@@ -141,19 +141,19 @@ fn nodes<'a>(today: &Today<'a>, only: Option<&BTreeSet<&str>>) -> impl Iterator<
 
 fn hosts(ids: &[ClusterId], plans: &[Vec<Host<'_>>]) -> Vec<Machine> {
     let all = ids.iter().zip(plans).flat_map(|(id, entries)| entries.iter().map(move |entry| (id, entry)));
-    let host = |(number, (id, (entry, zone))): (usize, (&ClusterId, &Host<'_>))| Machine {
-        zone: zone.clone(),
-        instance_type: entry.instance_type.as_str().into(),
-        capacity_type: entry.capacity_type,
-        price: entry.price,
-        resources: entry.resources.clone(),
-        labels: entry
-            .labels
-            .iter()
-            .map(|(key, value)| (key.as_str().into(), value.as_str().into()))
-            .collect(),
-        cluster: Some(id.clone()),
-        ..Machine::new(MachineId::trusted(format!("host-{number}")), MachineState::Configured)
+    let host = |(number, (id, (entry, zone))): (usize, (&ClusterId, &Host<'_>))| {
+        Machine {
+            zone: zone.clone(),
+            instance_type: entry.instance_type.as_str().into(),
+            capacity_type: entry.capacity_type,
+            price: entry.price,
+            resources: entry.resources.clone(),
+            cluster: Some(id.clone()),
+            ..Machine::new(MachineId::trusted(format!("host-{number}")), MachineState::Configured)
+        }
+        .with_labels(
+            entry.labels.iter().map(|(key, value)| (key.as_str().into(), value.as_str().into())).collect(),
+        )
     };
     all.enumerate().map(host).collect()
 }

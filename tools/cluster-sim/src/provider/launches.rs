@@ -35,9 +35,7 @@ impl Launches {
             self.listed = Some((reason.clone(), now.after(seconds(180))));
         }
         let refusal = of_spot.or_else(|| is_sold_out.then(|| "out of stock".to_owned()));
-        if refusal.is_some() {
-            machine.labels.insert(keys::REFUSED.into(), "true".into());
-        }
+        machine.launch.was_refused |= refusal.is_some();
         refusal.or_else(|| self.failing.contains(&machine.instance_type).then(|| "no such subnet".to_owned()))
     }
 

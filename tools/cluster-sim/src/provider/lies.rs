@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_proto::validate::machine::{without_identity, without_owner};
 use bigfleet_shard::io::{CallError, Reported};
 use bigfleet_types::{Attribution, CapacityType, Machine, MachineId, MachineState, NanoDollars};
 
@@ -53,12 +52,12 @@ impl Lies {
     pub(super) fn distort(&self, mut reported: Reported) -> Reported {
         if let Ok(machine) = &mut reported.record {
             if machine.state == MachineState::Configured && self.forgotten.contains(&machine.id) {
-                *machine = Arc::new(without_identity(&without_owner(machine)));
+                Arc::make_mut(machine).foreign = None;
                 let machine = Arc::make_mut(machine);
                 (machine.state, machine.cluster) = (MachineState::Idle, None);
                 machine.attribution = Attribution::default();
                 // A single-use host exists for its provider only while it is bound.
-                if machine.is_single_use() {
+                if machine.launch.is_single_use {
                     (machine.state, machine.host) = (MachineState::Speculative, None);
                 }
             }

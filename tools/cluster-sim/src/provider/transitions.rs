@@ -40,11 +40,12 @@ pub(super) fn finish(slot: &mut Slot, hosts: &mut u64) {
     }
     if machine.state == MachineState::Speculative {
         machine.host = None;
-        machine.labels.retain(|key, _| ![keys::REFUSED, keys::OUTDATED, keys::HOST_NOTICE].contains(&&**key));
+        let launch = &mut machine.launch;
+        (launch.was_refused, launch.is_outdated, launch.host_notice) = (false, false, None);
         // An announced interruption was that of the host.
         let usual = Probability::new(slot.class.interruption_probability);
         machine.interruption_probability = usual.unwrap_or(machine.interruption_probability);
-    } else if machine.state == MachineState::Idle && machine.is_single_use() {
+    } else if machine.state == MachineState::Idle && machine.launch.is_single_use {
         machine.host = Some(Host { provider: "sim".into(), reference: PLACEHOLDER_PREFIX.into() });
     } else if machine.host.is_none() {
         machine.host = Some(new_host(hosts));

@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use bigfleet_types::{
-    Attribution, CapacityType, ClusterId, Host, HostNotice, Labels, Machine, MachineId, MachineState,
-    NanoDollars, Probability, Resources, is_extended, keys, provider,
+    Attribution, CapacityType, ClusterId, Host, HostNotice, Labels, Launch, Machine, MachineId, MachineState,
+    NanoDollars, Probability, Resources, is_extended, provider,
 };
 
 use super::owner::{IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY};
@@ -91,7 +91,7 @@ fn build(
         .transpose()
         .map_err(|error| structural("last_cluster", Problem::Id(error)))?;
 
-    Ok(Machine {
+    let machine = Machine {
         id,
         state,
         host,
@@ -104,14 +104,19 @@ fn build(
         interruption_probability,
         resources,
         allocatable,
-        labels: labels(wire, texts)?,
+        labels: Labels::default(),
+        launch: Launch::default(),
         last_error: last_error(wire.last_error, state, texts, violations),
         attribution,
-    })
+        foreign: None,
+    };
+    let mut machine = machine.with_labels(wire.labels.clone());
+    read_launch(wire, &mut machine.launch, texts)?;
+    Ok(machine)
 }
 
-/// The machine's labels, and one for each extension field that is set, because [`Machine`] cannot gain fields.
-fn labels(wire: &View<'_>, texts: &mut Texts) -> Result<Labels, Refused> {
+/// A field that is set takes precedence over the label by which a provider may say the same.
+fn read_launch(wire: &View<'_>, launch: &mut Launch, texts: &mut Texts) -> Result<(), Refused> {
     let taints = wire.taints.iter().enumerate().map(taint).collect::<Result<Vec<_>, _>>()?.join(",");
     // Operators put these two into requirements.
     for (field, found) in [("taints", taints.len()), ("node_class", wire.node_class.len())] {
@@ -123,23 +128,15 @@ fn labels(wire: &View<'_>, texts: &mut Texts) -> Result<Labels, Refused> {
         ClusterId::parse(wire.only_cluster)
             .map_err(|error| structural("only_cluster", Problem::Id(error)))?;
     }
-    let flag = |is_set: bool| if is_set { "true" } else { "" };
-    let fields = [
-        (keys::SINGLE_USE, flag(wire.single_use)),
-        (keys::REFUSED, flag(wire.refused)),
-        (keys::ONLY_CLUSTER, wire.only_cluster),
-        (keys::NODE_CLASS, wire.node_class),
-        (keys::TAINTS, taints.as_str()),
-        (keys::OUTDATED, flag(wire.outdated)),
-        (keys::HOST_NOTICE, HostNotice::from_number(wire.host_notice).map_or("", HostNotice::label)),
-    ];
-    let mut set = fields.into_iter().filter(|(_, value)| !value.is_empty()).peekable();
-    if set.peek().is_none() {
-        return Ok(wire.labels.clone());
-    }
-    let own = wire.labels.iter().map(|(key, value)| (key.clone(), value.clone()));
-    let labels: Labels = own.chain(set.map(|(key, value)| (texts.text(key), texts.text(value)))).collect();
-    Ok(texts.extended_labels.get_or_insert(labels).clone())
+    let mut text = |text: &str| (!text.is_empty()).then(|| texts.text(text));
+    launch.is_single_use |= wire.single_use;
+    launch.was_refused |= wire.refused;
+    launch.is_outdated |= wire.outdated;
+    launch.host_notice = HostNotice::from_number(wire.host_notice).or(launch.host_notice);
+    launch.node_class = text(wire.node_class).or(launch.node_class.take());
+    launch.taints = text(&taints).or(launch.taints.take());
+    launch.only_cluster = text(wire.only_cluster).map(ClusterId::trusted).or(launch.only_cluster.take());
+    Ok(())
 }
 
 /// Prints the taint at an index as `KEY[=VALUE]:EFFECT`.

@@ -1,7 +1,7 @@
 //! Which shard bound a machine, to which Kubernetes cluster, and which provider it is from.
 //!
-//! A shard writes its id into `shard_metadata` with every Configure. [`Machine`] has no field for it, so validation marks the
-//! machines of other shards with a reserved label. A shard's own machines, and those without an owner, are unchanged.
+//! A shard writes its id into `shard_metadata` with every Configure. Validation records in [`Machine::foreign`] how a
+//! binding differs from the reader's own.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,11 +20,6 @@ pub const PROVIDER_KEY: &str = "bigfleet.provider";
 /// of its kube-system namespace. Unlike a name, it is not copied with an installation's values.
 pub const IDENTITY_KEY: &str = "bigfleet.lucy.sh/cluster-identity";
 
-/// Not a valid Kubernetes label key, so no provider uses it.
-const MARK: &str = "owning shard";
-const NAME_MARK: &str = "bound under provider name";
-const IDENTITY_MARK: &str = "bound to cluster identity";
-
 /// The shard ids that a reader regards as its own. The default regards every id as its own.
 #[derive(Debug, Clone, Default)]
 pub struct OwnIds {
@@ -40,8 +35,7 @@ impl OwnIds {
         Self { shards: Some(Arc::new(ids.into_iter().map(ToString::to_string).collect())), ..Self::default() }
     }
 
-    /// Regards exactly these cluster identities as the reader's own. Validation marks the machines of others for
-    /// [`other_identity`].
+    /// Regards exactly these cluster identities as the reader's own.
     #[must_use]
     pub fn with_identities<'a>(self, identities: impl IntoIterator<Item = &'a str>) -> Self {
         Self { identities: Some(Arc::new(identities.into_iter().map(Arc::from).collect())), ..self }
@@ -60,11 +54,11 @@ impl OwnIds {
         self.identities.as_ref().is_none_or(|identities| identities.contains(identity))
     }
 
-    /// Marks a bound machine for [`other_identity`] if `identity`, the value of [`IDENTITY_KEY`], is not the reader's. Call
+    /// Marks a bound machine as foreign if `identity`, the value of [`IDENTITY_KEY`], is not the reader's. Call
     /// it after [`Self::mark`].
     pub fn mark_identity(&self, machine: &mut Machine, identity: &str) {
-        if !identity.is_empty() && !self.has_identity(identity) && other_owner(machine).is_none() {
-            machine.labels.insert(IDENTITY_MARK.into(), identity.into());
+        if !identity.is_empty() && !self.has_identity(identity) && machine.other_owner().is_none() {
+            machine.change_foreign(|foreign| foreign.identity = Some(identity.into()));
         }
     }
 
@@ -102,52 +96,18 @@ impl OwnIds {
         texts.provider_labels.insert(key, machine.labels.clone());
     }
 
-    /// Marks one of the reader's bound machines for [`other_provider_name`]. `stored` is the value of [`PROVIDER_KEY`].
+    /// Marks one of the reader's bound machines if its provider has been renamed since. `stored` is the value of [`PROVIDER_KEY`].
     pub(super) fn mark_name(&self, machine: &mut Machine, stored: Option<&str>) {
         let stored = stored.filter(|name| provider::check_name(name).is_ok()).unwrap_or(provider::DEFAULT);
-        if self.provider.as_deref().is_some_and(|name| name != stored) && other_owner(machine).is_none() {
-            machine.labels.insert(NAME_MARK.into(), stored.into());
+        if self.provider.as_deref().is_some_and(|name| name != stored) && machine.other_owner().is_none() {
+            machine.change_foreign(|foreign| foreign.provider_name = Some(stored.into()));
         }
     }
 
-    /// Marks a bound machine for [`other_owner`] if `owner`, the value of [`OWNER_KEY`], is another shard.
+    /// Marks a bound machine as foreign if `owner`, the value of [`OWNER_KEY`], is another shard.
     pub fn mark(&self, machine: &mut Machine, owner: &str) {
         if !owner.is_empty() && self.shards.as_ref().is_some_and(|ids| !ids.contains(owner)) {
-            machine.labels.insert(MARK.into(), owner.into());
+            machine.change_foreign(|foreign| foreign.shard = Some(owner.into()));
         }
     }
-}
-
-/// The shard that bound the machine, if that is another one.
-#[must_use]
-pub fn other_owner(machine: &Machine) -> Option<&Arc<str>> {
-    machine.labels.get(MARK)
-}
-
-/// The machine as one of the reader's own, for a cluster that it has taken over.
-#[must_use]
-pub fn without_owner(machine: &Machine) -> Machine {
-    let mut machine = machine.clone();
-    machine.labels.retain(|key, _| &**key != MARK);
-    machine
-}
-
-/// The identity of the cluster that the machine was bound to, if the reader has not verified it as its own.
-#[must_use]
-pub fn other_identity(machine: &Machine) -> Option<&Arc<str>> {
-    machine.labels.get(IDENTITY_MARK)
-}
-
-/// The machine without the mark of [`other_identity`].
-#[must_use]
-pub fn without_identity(machine: &Machine) -> Machine {
-    let mut machine = machine.clone();
-    machine.labels.retain(|key, _| &**key != IDENTITY_MARK);
-    machine
-}
-
-/// The name that the machine's provider had when the reader bound it, if the provider has another now.
-#[must_use]
-pub fn other_provider_name(machine: &Machine) -> Option<&Arc<str>> {
-    machine.labels.get(NAME_MARK)
 }

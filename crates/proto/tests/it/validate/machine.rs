@@ -425,7 +425,7 @@ fn taint(key: &str, value: &str, effect: &str) -> MachineTaint {
 }
 
 #[test]
-fn extension_fields_become_labels_and_a_refused_launch_needs_no_host() {
+fn extension_fields_match_as_labels_and_a_refused_launch_needs_no_host() {
     for host in [None, Some(HostRef { provider: "p".to_owned(), r#ref: "reserved:m-1".to_owned() })] {
         let wire = Machine {
             host,
@@ -444,7 +444,7 @@ fn extension_fields_become_labels_and_a_refused_launch_needs_no_host() {
             passed
         );
         let machine = passed.machine.unwrap();
-        assert!(machine.is_single_use() && machine.is_refused() && !machine.incurs_cost());
+        assert!(machine.launch.is_single_use && machine.is_refused() && !machine.incurs_cost());
         let labels = ["k", keys::ONLY_CLUSTER, keys::NODE_CLASS, keys::TAINTS, keys::OUTDATED];
         assert_eq!(
             labels.map(|key| machine.attribute(key).unwrap()),

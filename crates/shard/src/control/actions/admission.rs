@@ -215,7 +215,7 @@ impl Admission<'_> {
 
     /// Rows exclude only the taints that their operator knows of, so a machine with new ones waits for the next roll-up.
     fn has_unseen_taints(&self, cluster: &ClusterId, machine: &Machine) -> bool {
-        let known = machine.labels.get(keys::TAINTS).zip(self.placement.reports.get(cluster));
+        let known = machine.launch.taints.as_ref().zip(self.placement.reports.get(cluster));
         known.is_some_and(|(taints, known)| {
             let offered =
                 || self.placement.labels.values(keys::TAINTS, cluster, self.sessions.providers_of(cluster));

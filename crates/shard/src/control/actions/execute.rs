@@ -119,7 +119,7 @@ impl Executor<'_> {
             return;
         }
         if work.kind() == ActionKind::Bootstrap
-            && record.machine.is_single_use()
+            && record.machine.launch.is_single_use
             && record.extra().reserved_for != work.action.need_key
         {
             // The engine prefers it for being Idle, which saves nothing here. It is deleted, and then competes by price.

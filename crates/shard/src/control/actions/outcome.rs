@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{Machine, MachineId, MachineState, UnixNanos};
 use tracing::{error, info, warn};
 
@@ -146,7 +145,7 @@ impl OutcomeHandler<'_> {
         };
         self.providers.of_mut(id).fence.accepted();
         if operation == Operation::Create
-            && !machine.is_single_use()
+            && !machine.launch.is_single_use
             && let Some(record) = self.inventory.get(id)
         {
             self.restrictions.cooldowns.in_stock(&record.offering());
@@ -157,7 +156,7 @@ impl OutcomeHandler<'_> {
         let failed = machine.state == MachineState::Failed;
         let continues = machine.state == MachineState::Idle
             && operation == Operation::Create
-            && (self.ctx.settings.configure_delay.is_zero() || machine.is_single_use())
+            && (self.ctx.settings.configure_delay.is_zero() || machine.launch.is_single_use)
             && !self.providers.of(id).is_halted(self.ctx)
             && self.has_operator(work.as_deref());
         // Polling takes over. If the machine is already in its target state, `adopt` finishes the operation
@@ -208,7 +207,7 @@ impl OutcomeHandler<'_> {
             let call = operation.name();
             return structural(format!("machine.state: {state} is not a valid result of {call}"));
         }
-        if let Some(owner) = other_owner(&machine) {
+        if let Some(owner) = machine.other_owner() {
             return structural(format!("machine.shard_metadata: shard {owner} has bound this machine"));
         }
         let ours = self.inventory.get(id).and_then(|record| record.machine.cluster.clone());

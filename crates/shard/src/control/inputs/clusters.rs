@@ -1,6 +1,5 @@
 //! Stops serving the clusters that are another shard's, or that an administrator has released.
 
-use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 use crate::control::handler::handler;
@@ -137,7 +136,7 @@ impl ClusterHandler<'_> {
             }
             let foreign = lists()
                 .flat_map(|lists| lists.known.machines())
-                .filter(|machine| other_owner(machine).is_some());
+                .filter(|machine| machine.other_owner().is_some());
             foreign.for_each(|machine| ownership.skip(machine));
         }
         ownership.expire_refusals(now);

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::validate::machine::other_provider_name;
 use bigfleet_types::{MachineId, UnixNanos};
 use tracing::error;
 
@@ -46,8 +45,8 @@ impl IdentityGuard<'_> {
         mut listing: Listing,
     ) -> Result<Listing, CallError> {
         let mut machines = listing.changed.iter().filter_map(|reported| reported.record.as_ref().ok());
-        if let Some((id, former)) =
-            machines.find_map(|machine| Some((&machine.id, other_provider_name(machine)?)))
+        if let Some((id, former)) = machines
+            .find_map(|machine| Some((&machine.id, machine.foreign.as_ref()?.provider_name.as_ref()?)))
         {
             let message = format!(
                 "provider {} is not used, because this shard bound its machine {id} under the name {former}. A \

@@ -7,7 +7,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{ClusterId, HostNotice, Machine, MachineId, MachineState, UnixNanos};
 use tracing::warn;
 
@@ -211,7 +210,8 @@ impl ListHandler<'_> {
         violations: &[&'static str],
     ) {
         // An operation in flight may be evicting pods, and must stop at once.
-        if let Some(machine) = theirs.ok().filter(|theirs| theirs.host_notice() == Some(HostNotice::Disowned))
+        if let Some(machine) =
+            theirs.ok().filter(|theirs| theirs.launch.host_notice == Some(HostNotice::Disowned))
         {
             return Observer!(self).adopt(now, machine);
         }
@@ -222,7 +222,7 @@ impl ListHandler<'_> {
             }
             let stale = record.changed > generation;
             // A Get is fresher than a List, so it decides about a host, and about a machine that has just changed.
-            let is_foreign = theirs.is_ok_and(|theirs| other_owner(theirs).is_some());
+            let is_foreign = theirs.is_ok_and(|theirs| theirs.other_owner().is_some());
             // A lagging List may show a host that was lent and has come back as still the borrower's.
             let is_foreign = is_foreign
                 && !(record.state() == MachineState::Idle && self.ownership.owns_unbound(&record.machine));

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::OpenTransfer;
 use bigfleet_proto::v1alpha1::open_transfer::Role;
-use bigfleet_proto::validate::machine::other_owner;
 use bigfleet_types::{ClusterId, Machine, MachineId, UnixNanos};
 use tracing::info;
 
@@ -122,7 +121,7 @@ impl RecoveryHandler<'_> {
 
 /// Whether another shard has bound a machine of this shard's domains, and neither a loan nor a move explains that.
 fn may_be_lent(state: &State, machine: &Machine) -> bool {
-    other_owner(machine).is_some()
+    machine.other_owner().is_some()
         && state.assignment.covers(machine)
         && !state.transfers.lent().contains(machine.id.as_str())
         && machine.cluster.as_ref().is_some_and(|cluster| state.was_moved_here(cluster.as_str()).is_none())

@@ -100,7 +100,7 @@ impl FactsView<'_> {
                 acquirable: has(Operation::Configure)
                     && !record.extra().node_failed
                     && !is_to_be_deleted()
-                    && (record.extra().reserved_for.is_some() || !record.machine.is_single_use())
+                    && (record.extra().reserved_for.is_some() || !record.machine.launch.is_single_use)
                     && !is_uncountable,
                 releasable: has(Operation::Delete),
                 ..Eligibility::ALL

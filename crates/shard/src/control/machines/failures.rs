@@ -113,7 +113,7 @@ impl FailureHandler<'_> {
 
     /// Ends the failure streaks of an operation that reached its target state.
     pub(crate) fn count_success(&mut self, now: UnixNanos, id: &MachineId, in_flight: &InFlight) {
-        if let Some(machine) = self.inventory.machine(id).filter(|machine| machine.is_single_use()) {
+        if let Some(machine) = self.inventory.machine(id).filter(|machine| machine.launch.is_single_use) {
             let offering = offering_of(machine);
             if in_flight.operation == Operation::Create {
                 // A reservation proves nothing, but the provider adds a slot in its place.
@@ -216,7 +216,7 @@ impl FailureHandler<'_> {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
         self.avoid_similar(now, &machine, in_flight, &shortened(cause).into());
         // The provider may know what else would be refused.
-        self.effects.needs_list.extend(machine.is_single_use().then(|| machine.provider().to_owned()));
+        self.effects.needs_list.extend(machine.launch.is_single_use.then(|| machine.provider().to_owned()));
         let class = offering_of(&machine);
         if let Some(until) = self.restrictions.cooldowns.out_of_stock(&machine, now) {
             warn!(

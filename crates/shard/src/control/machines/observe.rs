@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::validate::machine::{other_identity, other_owner, without_identity};
 use bigfleet_types::{
     Attribution, ClusterId, HostNotice, Machine, MachineId, MachineState, Observed, Resources, UnixNanos,
 };
@@ -60,23 +59,26 @@ impl Observer<'_> {
         let reported = &self.ownership.regard(reported);
         let id = &reported.id;
         self.ownership.evidence.foreign.remove(id);
-        if reported.host_notice() == Some(HostNotice::Disowned) {
+        if reported.launch.host_notice == Some(HostNotice::Disowned) {
             return RollbackHandler!(self).hand_back(now, reported);
         }
         self.ownership.evidence.disowned.remove(id);
         let is_known = self.inventory.get(id).is_some();
-        if other_owner(reported).is_some() || !(is_known || self.ownership.owns(reported)) {
+        if reported.other_owner().is_some() || !(is_known || self.ownership.owns(reported)) {
             self.ownership.skip(reported);
             return RollbackHandler!(self).disown(now, id);
         }
-        let Some((cluster, identity)) = reported.cluster.as_ref().zip(other_identity(reported)) else {
+        let unverified = reported.foreign.as_ref().and_then(|foreign| foreign.identity.as_ref());
+        let Some((cluster, identity)) = reported.cluster.as_ref().zip(unverified) else {
             return self.apply(now, reported);
         };
         let origin = self.ownership.origin(cluster, identity);
         if origin == Origin::Foreign {
             return RollbackHandler!(self).disown_foreign(now, reported);
         }
-        self.apply(now, &Arc::new(without_identity(reported)));
+        let mut own = Machine::clone(reported);
+        own.change_foreign(|foreign| foreign.identity = None);
+        self.apply(now, &Arc::new(own));
         let is_bound = self.inventory.machine(id).is_some_and(|machine| machine.cluster == reported.cluster);
         let host = Host::Unverified(identity.clone());
         if origin == Origin::Own {
@@ -184,7 +186,7 @@ impl Observer<'_> {
             }
             _ => false,
         };
-        if is_same_hardware && !record.machine.is_single_use() {
+        if is_same_hardware && !record.machine.launch.is_single_use {
             let failures = record.extra().failures_in_a_row;
             let until = now.after(cooldown_after(failures).max(REST_AFTER_RELEASE));
             MachineUpdater!(self).cool_down(now, id, failures, until);
@@ -369,7 +371,9 @@ pub(crate) fn merge(ours: &Machine, theirs: &Machine) -> Result<Option<Machine>,
         && ours.attribution == *attribution
         && ours.allocatable == theirs.allocatable
         && ours.resources == theirs.resources
-        && ours.labels == theirs.labels;
+        && ours.labels == theirs.labels
+        && ours.launch == theirs.launch
+        && ours.foreign == theirs.foreign;
     if same {
         return Ok(None);
     }

@@ -98,8 +98,10 @@ impl RollbackHandler<'_> {
         if self.inventory.get(id).is_some() {
             info!(machine = %id, "the provider has handed the machine's host back; forgetting it");
             // Without the notice, the operator would take the end of the binding for the end of the host.
-            MachineUpdater!(self)
-                .change(now, id, |record| Arc::make_mut(&mut record.machine).labels = machine.labels.clone());
+            MachineUpdater!(self).change(now, id, |record| {
+                let ours = Arc::make_mut(&mut record.machine);
+                (ours.labels, ours.launch) = (machine.labels.clone(), machine.launch.clone());
+            });
         }
         self.disown(now, id);
         let evidence = &mut self.ownership.evidence;

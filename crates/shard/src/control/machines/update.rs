@@ -253,6 +253,7 @@ pub(crate) fn with_state(machine: &Arc<Machine>, state: MachineState) -> Arc<Mac
 /// Whether a same-state change matters to an operator.
 fn looks_different(before: &Machine, after: &Machine) -> bool {
     before.labels != after.labels
+        || before.launch != after.launch
         || before.capacity() != after.capacity()
         || before.host != after.host
         || before.last_error != after.last_error

@@ -87,7 +87,7 @@ impl Context {
     pub(crate) fn idle_hold(&self, record: &Record) -> Option<Duration> {
         /// For a booted host that its pods no longer needed. It outlasts a restart of their operator.
         const UNNEEDED: Duration = Duration::from_secs(60);
-        if record.machine.is_single_use() {
+        if record.machine.launch.is_single_use {
             return Some(Duration::ZERO);
         }
         let (hold, extra) = (self.config.policy.idle_hold(record.machine.capacity_type)?, record.extra());
@@ -106,7 +106,7 @@ impl Context {
         let of_type = self.settings.stuck_after_by_type.get(&(record.machine.capacity_type, state));
         let limit = of_type.copied().unwrap_or_else(|| self.config.stuck.of(state));
         let is_default = of_type.is_none() && limit == StuckAfter::default().configure;
-        if state == MachineState::Configuring && is_default && record.machine.is_single_use() {
+        if state == MachineState::Configuring && is_default && record.machine.launch.is_single_use {
             return LAUNCH_TIMEOUT;
         }
         if state != MachineState::Draining {

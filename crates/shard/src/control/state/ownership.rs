@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use bigfleet_engine::Action;
 use bigfleet_proto::v1alpha1::ReportAck;
-use bigfleet_proto::validate::machine::{OwnIds, other_owner};
+use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos, provider};
 
 use self::evidence::Evidence;
@@ -112,7 +112,7 @@ impl Ownership {
     /// [`Self::serves`] protects until their cluster reports here.
     pub(crate) fn owns(&self, machine: &Machine) -> bool {
         match &machine.cluster {
-            Some(cluster) => other_owner(machine).is_none() && !self.has_given_up(cluster),
+            Some(cluster) => machine.other_owner().is_none() && !self.has_given_up(cluster),
             None => self.owns_unbound(machine),
         }
     }
@@ -144,7 +144,7 @@ impl Ownership {
 
     /// Notes a machine that is not admitted to the inventory.
     pub(crate) fn skip(&mut self, machine: &Machine) {
-        if let (Some(cluster), Some(owner)) = (&machine.cluster, other_owner(machine)) {
+        if let (Some(cluster), Some(owner)) = (&machine.cluster, machine.other_owner()) {
             self.bound_elsewhere.insert(cluster.clone(), owner.clone());
         }
     }

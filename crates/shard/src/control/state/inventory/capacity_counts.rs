@@ -21,6 +21,7 @@ impl PartialEq for ClassKey {
             && left.zone == right.zone
             && left.capacity_type == right.capacity_type
             && left.labels == right.labels
+            && left.launch == right.launch
     }
 }
 
@@ -32,6 +33,7 @@ impl Hash for ClassKey {
         self.0.zone.hash(state);
         self.0.capacity_type.hash(state);
         self.0.labels.hash(state);
+        self.0.launch.hash(state);
     }
 }
 
@@ -59,7 +61,7 @@ pub(crate) struct CapacityCounts {
     /// Classes without a machine. They keep their number until the next [`CapacityCounts::sweep`].
     empty: BTreeSet<usize>,
     /// The clusters that have had machines which no other can join.
-    dedicated: BTreeSet<Arc<str>>,
+    dedicated: BTreeSet<ClusterId>,
 }
 
 impl CapacityCounts {
@@ -79,7 +81,7 @@ impl CapacityCounts {
 
     /// The argument of [`Machine::can_join`] for a cluster. It is `None` for most, so that they can share results.
     pub(crate) fn scope<'c>(&self, cluster: &'c ClusterId) -> Option<&'c ClusterId> {
-        self.dedicated.contains(cluster.as_str()).then_some(cluster)
+        self.dedicated.contains(cluster).then_some(cluster)
     }
 
     /// The number of clusters with a scope. It never falls.
@@ -118,7 +120,7 @@ impl CapacityCounts {
                 };
                 let number = self.next;
                 self.next += 1;
-                self.dedicated.extend(machine.labels.get(keys::ONLY_CLUSTER).cloned());
+                self.dedicated.extend(machine.launch.only_cluster.clone());
                 self.classes.insert(number, class);
                 self.numbers.insert(key, number);
                 number

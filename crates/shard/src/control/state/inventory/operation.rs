@@ -41,7 +41,7 @@ impl Operation {
 
     /// The operation that gets a machine its host, and so shows whether its offering is in stock.
     pub(crate) fn launching(machine: &Machine) -> Self {
-        if machine.is_single_use() { Self::Configure } else { Self::Create }
+        if machine.launch.is_single_use { Self::Configure } else { Self::Create }
     }
 
     /// The outcome label for an error of this operation.

@@ -116,7 +116,7 @@ pub(crate) fn is_announced(machine: &Machine) -> bool {
 }
 
 pub(crate) fn offering_of(machine: &Machine) -> Offering {
-    let node_class = machine.labels.get(keys::NODE_CLASS).cloned();
+    let node_class = machine.launch.node_class.clone();
     (
         machine.instance_type.clone(),
         machine.zone.clone(),
@@ -169,7 +169,7 @@ impl Record {
 
     /// When a new host has had `delay` to boot; `None` for other machines.
     pub(crate) fn booted_at(&self, delay: Duration) -> Option<UnixNanos> {
-        (self.may_be_booting && !delay.is_zero() && !self.machine.is_single_use())
+        (self.may_be_booting && !delay.is_zero() && !self.machine.launch.is_single_use)
             .then(|| self.state_since.after(delay))
     }
 
@@ -226,7 +226,7 @@ impl Record {
             self.state() == MachineState::Speculative && self.machine.capacity_type.loses_disk_on_delete();
         if is_erased || self.state() == MachineState::Configured {
             self.extra.iter_mut().for_each(|extra| extra.last_cluster = None);
-        } else if served.is_some() && self.machine.cluster.is_none() && !self.machine.is_single_use() {
+        } else if served.is_some() && self.machine.cluster.is_none() && !self.machine.launch.is_single_use {
             self.extra_mut().last_cluster = served;
         }
     }
@@ -271,7 +271,7 @@ impl Record {
         if self.extra.is_none() && state != MachineState::Failed {
             return;
         }
-        let is_reservation = state == MachineState::Idle && self.machine.is_single_use();
+        let is_reservation = state == MachineState::Idle && self.machine.launch.is_single_use;
         let extra = self.extra_mut();
         extra.reserved_for = match &extra.purpose {
             _ if !is_reservation => None,

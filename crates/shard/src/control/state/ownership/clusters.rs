@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::validate::machine::{other_owner, without_owner};
 use bigfleet_types::{ClusterId, Machine, UnixNanos};
 
 use super::Ownership;
@@ -51,9 +50,13 @@ impl Ownership {
 
     /// A provider's record as this shard regards it. An adopted machine keeps the id of the shard that bound it.
     pub(crate) fn regard(&self, reported: &Arc<Machine>) -> Arc<Machine> {
-        let is_adopted = other_owner(reported).is_some()
+        let is_adopted = reported.other_owner().is_some()
             && reported.cluster.as_ref().is_some_and(|cluster| self.has_adopted(cluster));
-        if is_adopted { Arc::new(without_owner(reported)) } else { reported.clone() }
+        if is_adopted {
+            Arc::new(Machine { foreign: None, ..Machine::clone(reported) })
+        } else {
+            reported.clone()
+        }
     }
 
     /// Whether a cluster that has reported here has machines only at another shard.

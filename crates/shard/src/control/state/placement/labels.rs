@@ -21,12 +21,12 @@ pub(crate) struct LabelIndex {
 }
 
 /// The provider of some machines, and the only cluster that they can join.
-type Source = (Named, Option<Arc<str>>);
+type Source = (Named, Option<ClusterId>);
 type Counts = BTreeMap<Source, BTreeMap<String, usize>>;
 
 fn value<'a>(machine: Option<&'a Machine>, key: &str) -> Option<(Source, Cow<'a, str>)> {
     let machine = machine.filter(|machine| machine.state != MachineState::Failed)?;
-    Some(((provider_of(machine), machine.labels.get(keys::ONLY_CLUSTER).cloned()), machine.described(key)?))
+    Some(((provider_of(machine), machine.launch.only_cluster.clone()), machine.described(key)?))
 }
 
 impl LabelIndex {
@@ -66,7 +66,7 @@ impl LabelIndex {
         let all = self.keys.get(key).into_iter().flatten();
         let used = all.filter(|((name, only), _)| {
             providers.contains(name.as_deref().unwrap_or(provider::DEFAULT))
-                && only.as_deref().is_none_or(|only| only == cluster.as_str())
+                && only.as_ref().is_none_or(|only| only == cluster)
         });
         let values = used.map(|(_, counts)| counts.keys()).kmerge().dedup();
         crate::frames::label_values(key, values.map(String::as_str))

@@ -159,7 +159,8 @@ impl Avoidance {
     pub(crate) fn failed(&mut self, now: UnixNanos, failure: &Failure<'_>) -> Option<(Scope, UnixNanos)> {
         let (offering, mut widest) = (offering_of(failure.machine), None);
         let mut suspected: Vec<Scope> = Vec::new();
-        let launch = if failure.machine.is_single_use() { now.since(failure.began) } else { Duration::ZERO };
+        let launch =
+            if failure.machine.launch.is_single_use { now.since(failure.began) } else { Duration::ZERO };
         let first = launch.saturating_mul(LAUNCHES_PER_PAUSE).clamp(FIRST_PAUSE, MEMORY / 3);
         for scope in Scope::all(&offering) {
             let evidence = self.evidence.entry(scope.clone()).or_insert_with(|| Evidence {

@@ -24,7 +24,7 @@ pub(crate) enum DiskMark<'r> {
 impl Restrictions {
     /// Whether a machine's disk could take one cluster's data to another that does not trust it.
     pub(crate) fn guards_disk(&self, ctx: &Context, machine: &Machine) -> bool {
-        !ctx.fleet_policy.trusts_all && !self.wipes_disk(machine) && !machine.is_single_use()
+        !ctx.fleet_policy.trusts_all && !self.wipes_disk(machine) && !machine.launch.is_single_use
     }
 
     pub(crate) fn wipes_disk(&self, machine: &Machine) -> bool {

@@ -42,7 +42,7 @@ impl FailureScope {
 
     pub(crate) fn joins(cluster: &ClusterId, machine: &Machine) -> [Self; 2] {
         // The Configure of a single-use machine creates its host, so demand must move as after failed Creates.
-        let own = if machine.is_single_use() {
+        let own = if machine.launch.is_single_use {
             Self::creates(machine)
         } else {
             Self::JoinsOf(cluster.clone(), offering_of(machine))
