@@ -35,9 +35,11 @@ impl EmbeddedDashboard {
         shards: &[SocketAddr],
         coordinator: Option<String>,
     ) -> Result<Dashboard, Error> {
-        let mut options = Options::default();
-        options.shards = shards.iter().map(|shard| listen::dialable(*shard).to_string()).collect();
-        options.coordinator = coordinator;
+        let mut options = Options {
+            shards: shards.iter().map(|shard| listen::dialable(*shard).to_string()).collect(),
+            coordinator,
+            ..Options::default()
+        };
         // All viewers share the loopback address, so a limit for each client would apply to all of them together.
         options.rate_limit = 0;
         Dashboard::start(self.0, options)

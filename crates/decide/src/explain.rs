@@ -10,7 +10,7 @@ mod units;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_engine::{Decisions, Engine, Explanation, Question};
+use bigfleet_engine::{Decisions, Explanation, Question};
 use bigfleet_types::ClusterId;
 
 use self::page::Page;
@@ -69,7 +69,7 @@ pub(crate) fn explain_with(input: &Input, placement: &Placement, about: &str) ->
         let (cluster, asked) = (cluster.clone(), asked.clone());
         return Err(NotThere::Need { cluster, asked, known: listed(&known, "it wants nothing") });
     }
-    Ok(page(input, (placement, &engine), &question, cluster, &decisions, &explanation))
+    Ok(page(input, placement, &question, cluster, &decisions, &explanation))
 }
 
 /// Parses `about`. A cluster name may contain a slash, so the whole text is tried as a name first.
@@ -106,7 +106,7 @@ fn listed(names: &BTreeSet<String>, nothing: &str) -> String {
 
 fn page(
     input: &Input,
-    (placement, engine): (&Placement, &Engine),
+    placement: &Placement,
     question: &Question,
     cluster: &ClusterId,
     decisions: &Decisions,
@@ -147,11 +147,11 @@ fn page(
     }
     for explained in &explanation.needs {
         page.gap();
-        let (key, packings) = (&decisions.verdicts[explained.verdict].key, engine.packings());
+        let (key, packings) = (&decisions.verdicts[explained.verdict].key, &decisions.packings);
         let packing = packings.binary_search_by(|packing| packing.key.cmp(key)).ok().map(|at| &packings[at]);
         let units = placement.units.get(key).map(|demand| (&**demand, packing));
         need::write(&mut page, explained, decisions, units, input.fleet.len());
-        if let Some(restraint) = engine.restraints().get(key) {
+        if let Some(restraint) = decisions.restraints.get(key) {
             page.gap();
             page.line(1, format_args!("held back: {restraint}"));
         }

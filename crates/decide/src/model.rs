@@ -71,6 +71,11 @@ impl Placement {
             merged.entry(key).and_modify(add).or_insert_with(|| Need { arrival: None, ..row.clone() });
         }
         let changed = merged.into_iter().map(|(key, need)| (Arc::new(need), self.units.get(&key).cloned()));
-        engine.apply_rows(cluster.clone(), changed.collect(), &[], at);
+        engine.apply(Event::DemandChanged {
+            cluster: cluster.clone(),
+            changed: changed.collect(),
+            removed: Vec::new(),
+            at,
+        });
     }
 }

@@ -19,30 +19,14 @@ impl Report {
     /// # Errors
     /// None in practice: every report can be represented in JSON.
     pub fn to_json(&self) -> Result<String, serde_json::Error> {
-        self.to_json_with(&[])
-    }
-
-    /// Like `to_json`, but also prints the decision's packings, if there are any.
-    ///
-    /// # Errors
-    /// As [`Self::to_json`].
-    pub fn to_json_with(&self, packings: &[Packing]) -> Result<String, serde_json::Error> {
-        self.to_json_in_full(packings, &BTreeMap::new())
-    }
-
-    pub(crate) fn to_json_in_full(
-        &self,
-        packings: &[Packing],
-        restraints: &BTreeMap<NeedKey, Restraint>,
-    ) -> Result<String, serde_json::Error> {
         let file = File {
             format: "bigfleet.decision/v1",
             actions: self.actions.iter().map(action).collect(),
             deferred: self.deferred.iter().map(action).collect(),
             needs: self.needs.iter().map(|verdict| need(verdict)).collect(),
             shortfalls: self.shortfalls.iter().map(shortfall).collect(),
-            restraints: restraints.iter().map(restraint).collect(),
-            packings: packings.iter().map(packing).collect(),
+            restraints: self.restraints.iter().map(restraint).collect(),
+            packings: self.packings.iter().map(packing).collect(),
             claimed_machine_ids: self.claimed_machine_ids.iter().map(|id| id.as_str()).collect(),
         };
         let mut text = serde_json::to_string_pretty(&file)?;

@@ -1,9 +1,11 @@
 //! Prepares a decision for printing: numbers the actions, applies the reclaim cap and sorts them.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use bigfleet_engine::{Decisions, Shared, Shortfall, Verdicts};
-use bigfleet_types::{ClusterId, MachineId, MachineState};
+use bigfleet_engine::fleet_policy::Restraint;
+use bigfleet_engine::{Decisions, Packing, Shared, Shortfall, Verdicts};
+use bigfleet_types::{ClusterId, MachineId, MachineState, NeedKey};
 
 use crate::cap::Allowance;
 use crate::model::Input;
@@ -35,6 +37,10 @@ pub struct Report {
     pub needs: Verdicts,
     /// The demand that no phase could meet, in the order of [`Decisions::shortfalls`].
     pub shortfalls: Shared<Shortfall>,
+    /// The plan for every row that has units, sorted by key.
+    pub packings: Arc<[Packing]>,
+    /// For each Need that the fleet policy left unmet, the rule that did.
+    pub restraints: Arc<BTreeMap<NeedKey, Restraint>>,
     /// Every machine that some Need claims, sorted.
     pub claimed_machine_ids: Vec<MachineId>,
 }
@@ -57,6 +63,8 @@ impl Report {
             deferred,
             needs: decisions.verdicts,
             shortfalls: decisions.shortfalls,
+            packings: decisions.packings,
+            restraints: decisions.restraints,
             claimed_machine_ids: claimed,
         }
     }

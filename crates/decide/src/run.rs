@@ -11,14 +11,13 @@ use crate::report::Report;
 /// Runs the engine on the content of a file, once.
 #[must_use]
 pub fn decide(input: &Input) -> Report {
-    decide_with(input, &Placement::default()).0
+    decide_with(input, &Placement::default())
 }
 
-/// Also returns the engine, which has the packings and restraints of the decision.
-pub(crate) fn decide_with(input: &Input, placement: &Placement) -> (Report, Engine) {
+pub(crate) fn decide_with(input: &Input, placement: &Placement) -> Report {
     let mut engine = engine(input, placement);
     let decisions = engine.decide(input.now);
-    (Report::new(input, decisions, engine.claimed().collect()), engine)
+    Report::new(input, decisions, engine.claimed().collect())
 }
 
 /// Builds an engine and loads the file's content into it.
@@ -31,7 +30,7 @@ pub(crate) fn engine(input: &Input, placement: &Placement) -> Engine {
         placement.apply_demand(&mut engine, cluster, rows, input.now);
     }
     for (cluster, report) in &placement.reports {
-        engine.apply_report(cluster.clone(), Some(report.clone()));
+        engine.apply(Event::NodeReport { cluster: cluster.clone(), report: Some(report.clone()) });
     }
     for cluster in &input.ready {
         engine.apply(Event::Heard(cluster.clone()));

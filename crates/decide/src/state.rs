@@ -2,8 +2,6 @@
 
 use std::io::{self, Write};
 
-use bigfleet_engine::Packing;
-
 use crate::model::{Input, Placement};
 use crate::{Beside, NotThere, Refused, Report, explain, input, run};
 
@@ -33,20 +31,10 @@ impl State {
         input::read_all(bytes).map(|(input, placement)| Self::new(input, placement))
     }
 
-    /// Runs the engine once. [`Report::to_json_with`] prints the result.
+    /// Runs the engine once.
     #[must_use]
-    pub fn decide(&self) -> (Report, Vec<Packing>) {
-        let (report, engine) = run::decide_with(&self.input, &self.placement);
-        (report, engine.packings().to_vec())
-    }
-
-    /// Runs the engine once, and returns the whole `bigfleet.decision/v1` file, with the fleet policy's restraints.
-    ///
-    /// # Errors
-    /// As [`Report::to_json`].
-    pub fn decide_to_json(&self) -> Result<String, serde_json::Error> {
-        let (report, engine) = run::decide_with(&self.input, &self.placement);
-        report.to_json_in_full(engine.packings(), engine.restraints())
+    pub fn decide(&self) -> Report {
+        run::decide_with(&self.input, &self.placement)
     }
 
     /// As [`crate::explain`].

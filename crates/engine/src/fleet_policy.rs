@@ -5,14 +5,13 @@
 
 mod access;
 mod pricing;
-mod restraint;
 mod rules;
 mod usage;
 
 pub use self::access::{ClusterAccess, ProviderAccess};
 pub use self::pricing::{HostPrice, Pricing};
-pub use self::restraint::Restraint;
 pub use self::rules::{Bounds, ClusterRules, FleetPolicy, PreemptionRate};
 pub use self::usage::{ClusterUsage, Tally, Usage, is_elastic};
 pub use crate::model::commitments::{Commitment, CommitmentUse, Coverage, PriceCheck};
 pub use crate::model::measure::Measure;
+pub use crate::model::restraint::Restraint;

@@ -46,7 +46,7 @@ pub use demand::fold_key;
 pub use engine::{Engine, Snapshot, Standing};
 pub use fleet::{Handle, Mark, Marks, Transitions};
 pub use model::decision::{
-    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, Hint, MatchingSupply, Packing, Placed,
+    Action, ActionKind, Candidate, Decisions, GangVerdict, Gangs, MatchingSupply, Packing, Placed,
     Preemption, SameVerdict, Shared, Shortfall, UnitPacking, UnmetReason, Unserved, Verdict, Verdicts,
 };
 pub use model::event::{CreatedFor, Eligibility, Event, Facts, PreemptedFor, Purpose};

@@ -12,6 +12,7 @@ pub(crate) mod place;
 pub(crate) mod policy;
 mod requirement;
 pub(crate) mod resource_vector;
+pub(crate) mod restraint;
 pub(crate) mod shape;
 pub(crate) mod stats;
 pub(crate) mod step;

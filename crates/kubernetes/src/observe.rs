@@ -39,12 +39,14 @@ pub fn node(object: &Node) -> Option<Observation> {
     let status = object.status.as_ref();
     let allocatable = status.and_then(|status| status.allocatable.as_ref()).into_iter().flatten();
     let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
-    let mut observed = NodeStatus::default();
-    observed.allocatable = Resources::from_amounts(allocatable.filter_map(|(name, text)| {
-        let quantity = Quantity::parse(&text.0).ok()?;
-        Some((ResourceName::new(name), Resources::amount(name, quantity, Rounding::Down)))
-    }));
-    observed.created = meta.creation_timestamp.as_ref().map(unix_nanos).unwrap_or_default();
+    let mut observed = NodeStatus {
+        allocatable: Resources::from_amounts(allocatable.filter_map(|(name, text)| {
+            let quantity = Quantity::parse(&text.0).ok()?;
+            Some((ResourceName::new(name), Resources::amount(name, quantity, Rounding::Down)))
+        })),
+        created: meta.creation_timestamp.as_ref().map(unix_nanos).unwrap_or_default(),
+        ..NodeStatus::default()
+    };
     let created = observed.created;
     let since =
         |condition: &NodeCondition| condition.last_transition_time.as_ref().map_or(created, unix_nanos);
@@ -79,11 +81,13 @@ pub fn budget(object: &PodDisruptionBudget) -> Option<Observation> {
     let generation = object.metadata.generation.unwrap_or(0);
     let status =
         object.status.as_ref().filter(|status| status.observed_generation.unwrap_or(0) >= generation);
-    let mut budget = Budget::default();
-    budget.selector =
-        object.spec.as_ref().and_then(|spec| spec.selector.as_ref()).map(crd::convert::selector);
-    budget.disruptions_allowed =
-        status.and_then(|status| u32::try_from(status.disruptions_allowed?).ok()).unwrap_or(0);
+    let mut budget = Budget {
+        selector: object.spec.as_ref().and_then(|spec| spec.selector.as_ref()).map(crd::convert::selector),
+        disruptions_allowed: status
+            .and_then(|status| u32::try_from(status.disruptions_allowed?).ok())
+            .unwrap_or(0),
+        ..Budget::default()
+    };
     let policy = object.spec.as_ref().and_then(|spec| spec.unhealthy_pod_eviction_policy.as_deref());
     budget.allows_unready = policy == Some("AlwaysAllow")
         || object.status.as_ref().is_some_and(|status| {

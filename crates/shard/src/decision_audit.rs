@@ -76,7 +76,10 @@ impl DecisionAudit {
         let (decisions, marks) = self.content.decide(self.now);
         let full = Full { decisions, marks };
         let (live, live_marks) = (&self.answer.decisions, self.content.marked(&self.marks));
-        if *live == full.decisions && live_marks == full.marks {
+        let is_same = live.actions == full.decisions.actions
+            && live.verdicts == full.decisions.verdicts
+            && live.shortfalls == full.decisions.shortfalls;
+        if is_same && live_marks == full.marks {
             return None;
         }
         let mut rows = Rows::default();

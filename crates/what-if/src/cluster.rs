@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_engine::Engine;
+use bigfleet_engine::{Engine, Event};
 use bigfleet_operator::placement::{Observation, Owner, PodSpec, PodTemplate};
 use bigfleet_proto::validate::rollup::RowKey;
 use bigfleet_types::placement::{NodeReport, NodeUsage};
@@ -245,7 +245,12 @@ impl Cluster {
         }
         let before = std::mem::replace(&mut self.sent, rows.keys().cloned().collect());
         let removed = Vec::from_iter(before.into_iter().filter(|key| !rows.contains_key(key)));
-        engine.apply_rows(self.id.clone(), rows.into_values().collect(), &removed, now);
+        engine.apply(Event::DemandChanged {
+            cluster: self.id.clone(),
+            changed: rows.into_values().collect(),
+            removed,
+            at: now,
+        });
         if let Some(types) = &self.saved.types {
             let mut report = NodeReport::default();
             report.types.clone_from(types);
@@ -256,7 +261,7 @@ impl Cluster {
                 report.nodes.extend(live.nodes.clone());
                 report.types.extend(live.types.clone().into_iter().filter(|_| !self.has_mixed_types));
             }
-            engine.apply_report(self.id.clone(), Some(Arc::new(report)));
+            engine.apply(Event::NodeReport { cluster: self.id.clone(), report: Some(Arc::new(report)) });
         }
         self.is_changed = false;
     }

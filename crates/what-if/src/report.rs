@@ -98,7 +98,7 @@ impl Outcome {
         last: &Decisions,
         (engine, now): (&Engine, UnixNanos),
     ) -> Self {
-        let (packings, pricing) = (engine.packings(), engine.pricing(now));
+        let (packings, pricing) = (&last.packings, engine.pricing(now));
         let waste =
             pricing.iter().flat_map(|all| all.coverage.uses()).map(|one| i128::from(one.waste.nano()));
         self.policy_change = waste.sum();
@@ -135,7 +135,7 @@ impl Outcome {
                 .map(|unit| unit.unit.resources.scale(i64::try_from(unit.unserved).unwrap_or(i64::MAX)));
             let missing: Resources =
                 requests.reduce(|sum, more| sum.add(&more)).unwrap_or_else(|| verdict.residual.clone());
-            let reason = match engine.restraints().get(&verdict.key) {
+            let reason = match last.restraints.get(&verdict.key) {
                 Some(restraint) => restraint.to_string(),
                 None => reason(verdict.reason, units.first().and_then(|unit| unit.reason)).to_owned(),
             };

@@ -10,7 +10,7 @@ use bigfleet_engine::{Action, ActionKind, Decisions, Engine, Event, Facts, Polic
 use bigfleet_proto::v1alpha1::{LabelValues, PlacementUpdate};
 use bigfleet_shard::frames;
 use bigfleet_types::placement::{NodeUse, UnitDemand};
-use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, UnixNanos, keys};
+use bigfleet_types::{Attribution, ClusterId, Machine, MachineId, MachineState, UnixNanos};
 
 use crate::Error;
 use crate::cluster::Cluster;
@@ -148,7 +148,7 @@ impl World {
             engine.keep_packings();
             let decisions = engine.decide(self.now);
             decided += 1;
-            self.answer(&engine);
+            self.answer(&decisions);
             decisions.actions.iter().for_each(|action| self.execute(action));
             if self.is_at_rest() && has_waited {
                 return Ok(self.finish(&decisions, &engine));
@@ -209,12 +209,12 @@ impl World {
     }
 
     /// Tells each operator what a shard would: the verdicts on its pods, and the label values that it has asked for.
-    fn answer(&mut self, engine: &Engine) {
+    fn answer(&mut self, decisions: &Decisions) {
         let machine = |id: &MachineId| self.machines.get(id).map(|(machine, _)| &**machine);
         let mut rows: BTreeMap<&ClusterId, Vec<_>> = BTreeMap::new();
-        for packing in engine.packings().iter().filter(|packing| !packing.units.is_empty()) {
+        for packing in decisions.packings.iter().filter(|packing| !packing.units.is_empty()) {
             let mut row = frames::row_verdict(packing, machine);
-            if let Some(restraint) = engine.restraints().get(&packing.key) {
+            if let Some(restraint) = decisions.restraints.get(&packing.key) {
                 row.note = restraint.to_string();
                 row.set_note_kind(frames::note_kind(restraint));
             }

@@ -103,8 +103,13 @@ impl Change {
         match self {
             Self::Plain(event) => engine.apply(event),
             Self::Extended { cluster, rows, report, at } => {
-                engine.apply_rows(cluster.clone(), rows, &[], at);
-                engine.apply_report(cluster, Some(report));
+                engine.apply(Event::DemandChanged {
+                    cluster: cluster.clone(),
+                    changed: rows,
+                    removed: Vec::new(),
+                    at,
+                });
+                engine.apply(Event::NodeReport { cluster, report: Some(report) });
             }
         }
     }

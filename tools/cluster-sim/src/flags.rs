@@ -7,7 +7,6 @@ use anyhow::{Context, Result, anyhow, bail};
 use bigfleet_decide::policy::PolicyFile;
 use bigfleet_operator::placement::{DisruptionPolicy, PoolMode};
 use bigfleet_shard::io::Input;
-use bigfleet_types::keys;
 use k8s_openapi::api::core::v1::Taint;
 
 use crate::settings::Flags;

@@ -171,8 +171,10 @@ impl Link {
             // Fewer cycles and a shorter hold than in production keep a run cheap.
             let mut config = Config { epoch, cycle_interval: Duration::from_secs(3), ..Config::default() };
             config.policy.on_demand_idle_hold = Duration::from_secs(45);
-            let mut own = control::Settings::default();
-            own.reconnect_wait = if self.has_standby { RECONNECT_WAIT } else { Duration::ZERO };
+            let mut own = control::Settings {
+                reconnect_wait: if self.has_standby { RECONNECT_WAIT } else { Duration::ZERO },
+                ..control::Settings::default()
+            };
             let metrics = Metrics::register(&mut Registry::default());
             let mut control =
                 Control::new(config, Box::new(Seeded::new(self.rng.bits())), metrics).with_settings(own);

@@ -57,7 +57,7 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
         state.placement.fleet_policy = Some(fleet_policy(file, matches.get_one("shard"))?);
     }
     let Some(about) = matches.get_one::<String>("explain") else {
-        return print(&state.decide_to_json()?);
+        return print(&state.decide().to_json()?);
     };
     let text =
         state.explain(about).map_err(|error| Failure::Usage(format!("decide --explain: {name}: {error}")))?;

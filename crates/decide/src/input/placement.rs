@@ -15,10 +15,12 @@ use super::values::{amounts, bucket, enum_number, price, requirement, unknown};
 
 /// Reads the members of a Need that describe its units. Returns `None` for a plain Need.
 pub(super) fn unit_demand(need: &mut Object<'_>) -> Result<Option<UnitDemand>, Refused> {
-    let mut demand = UnitDemand::default();
-    demand.units = need
-        .take("units", |node| limited(node.each(|_, node| unit(node)), MAX_UNITS, "units"))
-        .unwrap_or_default();
+    let mut demand = UnitDemand {
+        units: need
+            .take("units", |node| limited(node.each(|_, node| unit(node)), MAX_UNITS, "units"))
+            .unwrap_or_default(),
+        ..UnitDemand::default()
+    };
     let by_units = need.take("byUnits", Node::boolean).unwrap_or_default() || !demand.units.is_empty();
     demand.overhead = need.take("overhead", |node| amounts(node, Rounding::Up)).unwrap_or_default();
     demand.max_effective_cost = need.take("maxEffectiveCost", price);

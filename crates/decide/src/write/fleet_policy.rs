@@ -104,9 +104,7 @@ fn bounds(bounds: &Bounds) -> Value {
             Measure::Resource(name) => {
                 all["resources"][name.as_str()] =
                     Resources::quantity(name.as_str(), amount).to_string().into();
-            }
-            // The caller notices the loss when it reads the text back.
-            _ => {}
+            } // The caller notices the loss when it reads the text back.
         }
     }
     all

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bigfleet_engine::Event;
 use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse, TypeAllocatable, Unit, UnitDemand};
 use bigfleet_types::{MachineId, NanoDollars, PenaltyBucket, ResourceName, Resources};
 
@@ -51,7 +52,12 @@ impl Pair {
         let units = (!bytes.one_in(5)).then(|| Arc::new(units(bytes)));
         self.units.insert(need.key(&cluster), units.clone());
         for engine in [&mut self.incremental, &mut self.full] {
-            engine.apply_rows(cluster.clone(), vec![(Arc::new(need.clone()), units.clone())], &[], self.now);
+            engine.apply(Event::DemandChanged {
+                cluster: cluster.clone(),
+                changed: vec![(Arc::new(need.clone()), units.clone())],
+                removed: Vec::new(),
+                at: self.now,
+            });
         }
     }
 
@@ -78,7 +84,7 @@ impl Pair {
         let is_dropped = bytes.one_in(8);
         let report: Option<Arc<NodeReport>> = (!is_dropped).then(|| Arc::new(report.clone()));
         for engine in [&mut self.incremental, &mut self.full] {
-            engine.apply_report(cluster.clone(), report.clone());
+            engine.apply(Event::NodeReport { cluster: cluster.clone(), report: report.clone() });
         }
     }
 }

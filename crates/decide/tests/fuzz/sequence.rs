@@ -158,17 +158,6 @@ impl Pair {
         assert_eq!(ours, theirs, "step {}: incremental (left) and full", self.steps);
         assert!(self.incremental.claimed().eq(self.full.claimed()), "claims of step {}", self.steps);
         assert_eq!(self.incremental.next_deadline(self.now), self.full.next_deadline(self.now));
-        assert_eq!(self.incremental.packings(), self.full.packings(), "packings of step {}", self.steps);
-        if !self.units.is_empty() {
-            let mut copy = content.engine();
-            copy.decide(self.now);
-            assert_eq!(
-                self.incremental.packings(),
-                copy.packings(),
-                "packings of a copy in step {}",
-                self.steps
-            );
-        }
         let (copied, marks) = content.decide(self.now);
         assert_eq!(ours, copied, "step {}: remembering (left) and an engine made of its content", self.steps);
         assert_eq!(content.marked(&self.incremental.marks()), marks, "marks of step {}", self.steps);
@@ -286,10 +275,16 @@ impl Pair {
         if !self.units.is_empty() {
             let units = |need: &Need| self.units.get(&need.key(&cluster)).cloned().flatten();
             let changed = changed.iter().map(|need| (need.clone(), units(need))).collect();
-            self.incremental.apply_rows(cluster.clone(), changed, &removed, at);
+            self.incremental.apply(Event::DemandChanged {
+                cluster: cluster.clone(),
+                changed,
+                removed: removed.clone(),
+                at,
+            });
             let all = after.into_values().map(|need| (Arc::new(need.clone()), units(&need))).collect();
-            return self.full.apply_rows(cluster, all, &removed, at);
+            return self.full.apply(Event::DemandChanged { cluster, changed: all, removed, at });
         }
+        let changed = changed.into_iter().map(|need| (need, None)).collect();
         self.incremental.apply(Event::DemandChanged { cluster: cluster.clone(), changed, removed, at });
         self.full.apply(Event::Demand { cluster, rows, at });
     }

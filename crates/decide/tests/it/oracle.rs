@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_decide::{Input, Report};
-use bigfleet_engine::{Action, Decisions, Gangs, Hint, Shortfall, Verdict};
+use bigfleet_engine::{Action, Decisions, Gangs, Shortfall, Verdict};
 use bigfleet_oracle as oracle;
 use bigfleet_types::{Need, NeedKey, PenaltyBucket, Profile, Resources};
 
@@ -42,7 +42,6 @@ fn decisions(input: &Input, outcome: oracle::Outcome) -> Decisions {
             cluster: action.cluster,
             need: None,
             need_key: action.need,
-            hint: Hint::default(),
             grace: action.grace,
             preemptor_priority: action.preemptor_priority,
         }
@@ -54,6 +53,8 @@ fn decisions(input: &Input, outcome: oracle::Outcome) -> Decisions {
         preempted: shortfall.preempted,
     });
     Decisions {
+        packings: Default::default(),
+        restraints: Default::default(),
         actions: actions.collect(),
         verdicts: outcome.verdicts.into_iter().map(|of| Arc::new(verdict(input, of))).collect(),
         shortfalls: shortfalls.collect(),

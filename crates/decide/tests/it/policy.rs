@@ -165,7 +165,7 @@ fn a_saved_fleet_keeps_its_policy_and_has_no_member_without_one() {
 fn the_decision_and_its_explanation_name_the_rule() {
     let file = fleet_with(&json!({ "clusters": { "train": { "limits": { "machines": 1 } } } }));
     let state = State::read(&file).unwrap();
-    let decision: Value = serde_json::from_str(&state.decide_to_json().unwrap()).unwrap();
+    let decision: Value = serde_json::from_str(&state.decide().to_json().unwrap()).unwrap();
     let rule = "the fleet policy limits this cluster to 1 machine, and it has 1 machine";
     let restraint = &decision["restraints"][0];
     assert_eq!(

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_decide::{Input, Report};
-use bigfleet_engine::{Action, ActionKind, Decisions, Hint, MatchingSupply, UnmetReason, Verdict};
+use bigfleet_engine::{Action, ActionKind, Decisions, MatchingSupply, UnmetReason, Verdict};
 use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, NeedKey, Resources, Rounding};
 
 use crate::oracle::need;
@@ -24,7 +24,6 @@ fn action(kind: ActionKind, machine: &str) -> Action {
         cluster: None,
         need: None,
         need_key: None,
-        hint: Hint::default(),
         grace: Duration::ZERO,
         preemptor_priority: 0,
     }

@@ -12,8 +12,7 @@ fn read(text: &str) -> State {
 }
 
 fn printed(state: &State) -> Value {
-    let (report, packings) = state.decide();
-    serde_json::from_str(&report.to_json_with(&packings).unwrap()).unwrap()
+    serde_json::from_str(&state.decide().to_json().unwrap()).unwrap()
 }
 
 fn with_rollup(members: &str) -> String {

@@ -22,10 +22,15 @@ impl Snapshot {
             let rows =
                 rows.iter().map(|need| (need.clone(), self.units.get(&need.key(cluster)).cloned())).collect();
             // The time is unused, because every row has an arrival time.
-            engine.apply_rows(cluster.clone(), rows, &[], UnixNanos(0));
+            engine.apply(Event::DemandChanged {
+                cluster: cluster.clone(),
+                changed: rows,
+                removed: Vec::new(),
+                at: UnixNanos(0),
+            });
         }
         for (cluster, report) in &self.reports {
-            engine.apply_report(cluster.clone(), Some(report.clone()));
+            engine.apply(Event::NodeReport { cluster: cluster.clone(), report: Some(report.clone()) });
         }
         for (machine, facts) in self.machines() {
             engine.apply(Event::Machine { machine: Arc::new(machine), facts });

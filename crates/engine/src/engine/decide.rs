@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_types::placement::{NodeReport, UnitDemand};
-use bigfleet_types::{ClusterId, Fingerprint, Group, MachineId, Need, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, MachineId, NeedKey, UnixNanos};
 
 use super::snapshot_builder::SnapshotBuilder;
 use crate::allocate;
@@ -33,7 +32,6 @@ pub struct Engine {
     pub(super) policy: Policy,
     pub(super) policy_input: Option<PolicyInput>,
     /// Of the last decision.
-    pub(super) restraints: BTreeMap<NeedKey, Restraint>,
     pub(super) replacement_limits: BTreeMap<NeedKey, Restraint>,
     /// A preemption rate restricted the last decision, so time alone can change the next one.
     awaits_refill: bool,
@@ -67,6 +65,7 @@ struct LastDecision {
     served: usize,
     shortfalls: Shared<Shortfall>,
     packings: Arc<[Packing]>,
+    restraints: Arc<BTreeMap<NeedKey, Restraint>>,
     at: Option<UnixNanos>,
     next_deadline: Option<UnixNanos>,
 }
@@ -78,7 +77,6 @@ impl Engine {
         Self {
             policy,
             policy_input: None,
-            restraints: BTreeMap::new(),
             replacement_limits: BTreeMap::new(),
             awaits_refill: false,
             symbols: Symbols::default(),
@@ -111,15 +109,10 @@ impl Engine {
             }
             Event::DemandChanged { cluster, changed, removed, at } => {
                 let tables = (&mut self.templates, &mut self.symbols, &mut self.matching);
-                let changed = self.demand.change(
-                    &cluster,
-                    changed.into_iter().map(|need| (need, None)),
-                    &removed,
-                    at,
-                    tables,
-                );
+                let changed = self.demand.change(&cluster, changed.into_iter(), &removed, at, tables);
                 self.demand_applied(&cluster, changed);
             }
+            Event::NodeReport { cluster, report } => self.fleet.report(&cluster, report, &mut self.symbols),
             Event::Heard(cluster) => {
                 let known = self.symbols.known_cluster(&cluster);
                 if self.reported.insert(cluster)
@@ -133,41 +126,14 @@ impl Engine {
         }
     }
 
-    /// Changes some rows of a cluster's demand and removes others, as [`Event::DemandChanged`] does. `Some`
-    /// marks a row that acquires machines for its units only; its units may change while its Need stays
-    /// equal.
-    pub fn apply_rows(
-        &mut self,
-        cluster: ClusterId,
-        changed: Vec<(Arc<Need>, Option<Arc<UnitDemand>>)>,
-        removed: &[(Fingerprint, Group)],
-        at: UnixNanos,
-    ) {
-        let tables = (&mut self.templates, &mut self.symbols, &mut self.matching);
-        let changed = self.demand.change(&cluster, changed.into_iter(), removed, at, tables);
-        self.demand_applied(&cluster, changed);
-    }
-
-    /// Replaces a cluster's node report; `None` drops it. An entry has an effect only while its machine is
-    /// Configured or Configuring in that cluster, whichever of the two was applied first.
-    pub fn apply_report(&mut self, cluster: ClusterId, report: Option<Arc<NodeReport>>) {
-        self.fleet.report(&cluster, report, &mut self.symbols);
-    }
-
     /// Forgets a cluster's demand and node report, and that it has reported.
     pub fn forget_cluster(&mut self, cluster: &ClusterId) {
         self.apply(Event::Demand { cluster: cluster.clone(), rows: Vec::new(), at: UnixNanos(0) });
-        self.apply_report(cluster.clone(), None);
+        self.apply(Event::NodeReport { cluster: cluster.clone(), report: None });
         if self.reported.remove(cluster) {
             self.reported_by_cluster.clear();
             self.invalidate();
         }
-    }
-
-    /// What the last decision planned for every row that has units, sorted by key.
-    #[must_use]
-    pub fn packings(&self) -> &[Packing] {
-        &self.last.packings
     }
 
     /// Makes the packings of the last decision an input of the following ones. Pods then stay planned for their machine
@@ -300,7 +266,7 @@ impl Engine {
         ended(Phase::Phase2);
 
         let actions = actions::of(&pass, &allocation.outcomes, &incremental.taken);
-        self.restraints = restraints::of(&pass, &packer, &allocation.outcomes, &incremental.taken);
+        let restraints = Arc::new(restraints::of(&pass, &packer, &allocation.outcomes, &incremental.taken));
         self.replacement_limits = restraints::of_replacements(&pass);
         self.awaits_refill = pass.budgets.awaits_refill;
         let packed = packer.results(&pass);
@@ -341,7 +307,8 @@ impl Engine {
         fleet.changes.clear();
         let served = actions.len();
         let (actions, shortfalls) = (actions.into(), shortfalls.into());
-        self.last = LastDecision { actions, served, shortfalls, packings, ..LastDecision::default() };
+        self.last =
+            LastDecision { actions, served, shortfalls, packings, restraints, ..LastDecision::default() };
         let decisions = self.repeat(now, ended);
         let explanation = explainer
             .map(|explainer| explainer.after_phase3(&self.fleet, &decisions.actions, served, &self.policy));
@@ -368,8 +335,13 @@ impl Engine {
             );
         }
         ended(Phase::Phase3);
-        let (actions, shortfalls) = (last.actions.clone(), last.shortfalls.clone());
-        Decisions { actions, verdicts: self.incremental.verdicts.clone(), shortfalls }
+        Decisions {
+            actions: last.actions.clone(),
+            verdicts: self.incremental.verdicts.clone(),
+            shortfalls: last.shortfalls.clone(),
+            packings: last.packings.clone(),
+            restraints: last.restraints.clone(),
+        }
     }
 
     /// How much work the last decision did.

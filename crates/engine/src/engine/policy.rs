@@ -96,12 +96,6 @@ impl Engine {
         }
     }
 
-    /// For each Need that the fleet policy left unmet in the last decision, the rule that did.
-    #[must_use]
-    pub fn restraints(&self) -> &BTreeMap<NeedKey, Restraint> {
-        &self.restraints
-    }
-
     /// The limit that left no room for a further replacement after the last decision, if the Need asks for one.
     #[must_use]
     pub fn replacement_limit(&self, key: &NeedKey) -> Option<&Restraint> {

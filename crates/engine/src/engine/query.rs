@@ -7,7 +7,7 @@ use bigfleet_types::{
 };
 
 use super::decide::Engine;
-use crate::base::index::{PlaceIx, Slot, ValueIx};
+use crate::base::index::{PlaceIx, Slot};
 use crate::demand::Row;
 use crate::model::decision::ActionKind;
 use crate::model::event::Eligibility;

@@ -7,7 +7,7 @@ mod shared_candidates;
 mod verdict;
 mod verdict_table;
 
-pub use self::action::{Action, ActionKind, Hint};
+pub use self::action::{Action, ActionKind};
 pub use self::packing::{Packing, Placed, UnitPacking, Unserved};
 pub use self::result::{Decisions, Shared, Shortfall};
 pub(crate) use self::shared_candidates::merge_best;

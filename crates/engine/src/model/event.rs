@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bigfleet_types::placement::{NodeReport, UnitDemand};
 use bigfleet_types::{ClusterId, Fingerprint, Group, Machine, MachineId, Need, NeedKey, UnixNanos};
 
 /// One change of the fleet or of the demand.
@@ -32,12 +33,21 @@ pub enum Event {
     DemandChanged {
         /// The cluster.
         cluster: ClusterId,
-        /// New and modified rows, one per key.
-        changed: Vec<Arc<Need>>,
+        /// New and modified rows, one per key. A row with units acquires machines for those only, and they may change
+        /// while its Need stays equal.
+        changed: Vec<(Arc<Need>, Option<Arc<UnitDemand>>)>,
         /// The keys of removed rows. None of them may be in `changed`.
         removed: Vec<(Fingerprint, Group)>,
         /// When it was received.
         at: UnixNanos,
+    },
+    /// Replaces a cluster's node report. An entry has an effect only while its machine is Configured or Configuring in
+    /// that cluster, whichever of the two was applied first.
+    NodeReport {
+        /// The cluster.
+        cluster: ClusterId,
+        /// `None` drops the report.
+        report: Option<Arc<NodeReport>>,
     },
     /// The cluster has reported its demand, so its excess machines may be reclaimed from now on.
     Heard(ClusterId),

@@ -11,7 +11,7 @@ use super::excess::{AT_ONCE, Excess, goes_at_once};
 use super::holds::{self, Holds};
 use crate::base::index::Slot;
 use crate::fleet::Fleet;
-use crate::model::decision::{Action, ActionKind, Hint};
+use crate::model::decision::{Action, ActionKind};
 use crate::model::policy::Policy;
 use crate::model::symbols::Symbols;
 use crate::state::{Claims, PreemptionSet};
@@ -127,7 +127,6 @@ fn action(fleet: &Fleet, symbols: &Symbols, kind: ActionKind, slot: Slot, grace:
         cluster: cluster.map(|cluster| symbols.name(cluster).clone()),
         need: None,
         need_key: None,
-        hint: Hint::default(),
         grace,
         preemptor_priority: 0,
     }

@@ -7,7 +7,7 @@ use bigfleet_types::MachineState;
 use crate::allocate::Outcome;
 use crate::base::index::Slot;
 use crate::demand::Row;
-use crate::model::decision::{Action, ActionKind, Hint};
+use crate::model::decision::{Action, ActionKind};
 use crate::pass::Pass;
 use crate::preempt;
 use crate::state::PreemptionSet;
@@ -34,7 +34,6 @@ fn acquisitions(pass: &Pass<'_>, row: &Row, outcome: &Outcome, actions: &mut Vec
             cluster: Some(pass.symbols.name(row.cluster).clone()),
             need: Some(row.need.clone()),
             need_key: Some(row.key(pass.symbols)),
-            hint: Hint::default(),
             grace: Duration::ZERO,
             preemptor_priority: 0,
         }
@@ -58,7 +57,6 @@ fn preemptions(
             cluster: pass.fleet.cluster(*slot).map(|cluster| pass.symbols.name(cluster).clone()),
             need: Some(row.need.clone()),
             need_key: Some(row.key(pass.symbols)),
-            hint: Hint::default(),
             grace: preempt::grace(preemptor, *taken.victims.get(slot)?),
             preemptor_priority: preemptor,
         })

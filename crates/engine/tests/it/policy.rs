@@ -118,7 +118,7 @@ impl Example {
 
     /// The only restraint of the last decision.
     fn restraint(&self) -> String {
-        let all = Vec::from_iter(self.scene.engine.restraints().values().map(ToString::to_string));
+        let all = Vec::from_iter(self.scene.last.restraints.values().map(ToString::to_string));
         assert_eq!(all.len(), 1, "{all:?}");
         all[0].trim_start_matches("the fleet policy ").to_owned()
     }

@@ -87,11 +87,13 @@ pub(super) fn pod_terms<'a>(
     namespace: &str,
 ) -> Vec<PodTerm> {
     let convert = |declared: &PodAffinityTerm| {
-        let mut term = PodTerm::default();
-        term.topology_key = declared.topology_key.clone();
-        term.selector = declared.label_selector.as_ref().map(selector);
-        term.namespaces = declared.namespaces.clone().unwrap_or_default();
-        term.namespace_selector = declared.namespace_selector.as_ref().map(selector);
+        let mut term = PodTerm {
+            topology_key: declared.topology_key.clone(),
+            selector: declared.label_selector.as_ref().map(selector),
+            namespaces: declared.namespaces.clone().unwrap_or_default(),
+            namespace_selector: declared.namespace_selector.as_ref().map(selector),
+            ..PodTerm::default()
+        };
         if term.namespaces.is_empty() && term.namespace_selector.is_none() {
             term.namespaces.push(namespace.to_owned());
         }
@@ -103,25 +105,27 @@ pub(super) fn pod_terms<'a>(
 /// The spread constraints with this `whenUnsatisfiable` of a pod with these labels.
 pub(super) fn spread(spec: &PodSpec, labels: &Labels, when: &str) -> Vec<Spread> {
     let convert = |declared: &TopologySpreadConstraint| {
-        let mut spread = Spread::default();
-        spread.topology_key = declared.topology_key.clone();
-        spread.max_skew = u32::try_from(declared.max_skew).unwrap_or(0).max(1);
-        spread.selector = declared.label_selector.as_ref().map(selector).and_then(|mut selector| {
-            for key in declared.match_label_keys.iter().flatten() {
-                let Some(value) = labels.get(key) else { continue };
-                // Since 1.34 the API server has merged the same expression already.
-                let expression = (key.clone(), "In".to_owned(), vec![value.clone()]);
-                if !selector.match_expressions.contains(&expression) {
-                    selector.match_expressions.push(expression);
+        Spread {
+            topology_key: declared.topology_key.clone(),
+            max_skew: u32::try_from(declared.max_skew).unwrap_or(0).max(1),
+            selector: declared.label_selector.as_ref().map(selector).and_then(|mut selector| {
+                for key in declared.match_label_keys.iter().flatten() {
+                    let Some(value) = labels.get(key) else { continue };
+                    // Since 1.34 the API server has merged the same expression already.
+                    let expression = (key.clone(), "In".to_owned(), vec![value.clone()]);
+                    if !selector.match_expressions.contains(&expression) {
+                        selector.match_expressions.push(expression);
+                    }
                 }
-            }
-            // Unlike in affinity terms, an empty selector counts no pod here.
-            (!selector.match_labels.is_empty() || !selector.match_expressions.is_empty()).then_some(selector)
-        });
-        spread.min_domains = declared.min_domains.and_then(|count| u32::try_from(count).ok()).unwrap_or(0);
-        spread.ignore_node_affinity = declared.node_affinity_policy.as_deref() == Some("Ignore");
-        spread.honor_taints = declared.node_taints_policy.as_deref() == Some("Honor");
-        spread
+                // Unlike in affinity terms, an empty selector counts no pod here.
+                (!selector.match_labels.is_empty() || !selector.match_expressions.is_empty())
+                    .then_some(selector)
+            }),
+            min_domains: declared.min_domains.and_then(|count| u32::try_from(count).ok()).unwrap_or(0),
+            ignore_node_affinity: declared.node_affinity_policy.as_deref() == Some("Ignore"),
+            honor_taints: declared.node_taints_policy.as_deref() == Some("Honor"),
+            ..Spread::default()
+        }
     };
     let all = spec.topology_spread_constraints.iter().flatten();
     all.filter(|one| one.when_unsatisfiable == when).map(convert).collect()

@@ -27,9 +27,11 @@ fn expressions(selectors: Option<Vec<v1::DeviceSelector>>) -> Vec<String> {
 }
 
 pub(super) fn class(meta: &ObjectMeta, spec: v1::DeviceClassSpec) -> DeviceClass {
-    let mut class = DeviceClass::default();
-    class.selectors = expressions(spec.selectors);
-    class.extended_resource = spec.extended_resource_name;
+    let mut class = DeviceClass {
+        selectors: expressions(spec.selectors),
+        extended_resource: spec.extended_resource_name,
+        ..DeviceClass::default()
+    };
     // A name such as `cpu` would make every machine look as if it had the devices.
     let is_resource = |name: &&str| name.contains('/') && name.bytes().all(|byte| byte.is_ascii_graphic());
     class.declared_resource =
@@ -38,11 +40,13 @@ pub(super) fn class(meta: &ObjectMeta, spec: v1::DeviceClassSpec) -> DeviceClass
 }
 
 pub(super) fn slice(spec: v1::ResourceSliceSpec) -> ResourceSlice {
-    let mut slice = ResourceSlice::default();
-    slice.node = spec.node_name.unwrap_or_default();
-    slice.pool = format!("{}/{}", spec.driver, spec.pool.name);
-    slice.generation = spec.pool.generation;
-    slice.slices = usize::try_from(spec.pool.resource_slice_count).unwrap_or(0);
+    let mut slice = ResourceSlice {
+        node: spec.node_name.unwrap_or_default(),
+        pool: format!("{}/{}", spec.driver, spec.pool.name),
+        generation: spec.pool.generation,
+        slices: usize::try_from(spec.pool.resource_slice_count).unwrap_or(0),
+        ..ResourceSlice::default()
+    };
     for object in spec.devices.into_iter().flatten() {
         let (mut entry, mut device) = (SliceDevice::default(), Device::default());
         device.driver.clone_from(&spec.driver);
@@ -135,13 +139,14 @@ fn request(object: v1::DeviceSubRequest) -> DeviceRequest {
             [one.key, one.operator, one.value, one.effect].map(Option::unwrap_or_default);
         Toleration { key, operator, value, effect }
     };
-    let mut request = DeviceRequest::default();
-    request.class = object.device_class_name;
-    request.selectors = expressions(object.selectors);
-    request.count = (object.allocation_mode.as_deref() != Some("All"))
-        .then(|| u32::try_from(object.count.unwrap_or(1).max(1)).unwrap_or(u32::MAX));
-    request.tolerations = object.tolerations.into_iter().flatten().map(toleration).collect();
-    request
+    DeviceRequest {
+        class: object.device_class_name,
+        selectors: expressions(object.selectors),
+        count: (object.allocation_mode.as_deref() != Some("All"))
+            .then(|| u32::try_from(object.count.unwrap_or(1).max(1)).unwrap_or(u32::MAX)),
+        tolerations: object.tolerations.into_iter().flatten().map(toleration).collect(),
+        ..DeviceRequest::default()
+    }
 }
 
 /// `None` for a rule without a selector, which taints no device.

@@ -130,9 +130,10 @@ pub(super) fn template(
 }
 
 pub(super) fn priority_class(object: &scheduling::PriorityClass) -> PriorityClass {
-    let mut class = PriorityClass::default();
-    class.value = object.value.unwrap_or(0);
-    class.is_default = object.global_default == Some(true);
-    class.never_preempts = object.preemption_policy.as_deref() == Some("Never");
-    class
+    PriorityClass {
+        value: object.value.unwrap_or(0),
+        is_default: object.global_default == Some(true),
+        never_preempts: object.preemption_policy.as_deref() == Some("Never"),
+        ..PriorityClass::default()
+    }
 }

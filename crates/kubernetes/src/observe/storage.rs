@@ -37,10 +37,12 @@ pub fn claim(object: &PersistentVolumeClaim) -> Option<Observation> {
     let spec = object.spec.as_ref();
     let class =
         annotation(&object.metadata, CLASS_ANNOTATION).or_else(|| spec?.storage_class_name.as_deref());
-    let mut claim = Claim::default();
-    claim.volume = spec.and_then(|spec| spec.volume_name.clone()).filter(|name| !name.is_empty());
-    claim.storage_class = class.filter(|name| !name.is_empty()).map(str::to_owned);
-    claim.deleting = object.metadata.deletion_timestamp.is_some();
+    let mut claim = Claim {
+        volume: spec.and_then(|spec| spec.volume_name.clone()).filter(|name| !name.is_empty()),
+        storage_class: class.filter(|name| !name.is_empty()).map(str::to_owned),
+        deleting: object.metadata.deletion_timestamp.is_some(),
+        ..Claim::default()
+    };
     let modes = spec.and_then(|spec| spec.access_modes.as_deref()).unwrap_or_default();
     claim.exclusive = !modes.is_empty() && modes.iter().all(|mode| mode.starts_with("ReadWriteOnce"));
     let mut owners = object.metadata.owner_references.iter().flatten();
@@ -54,21 +56,23 @@ pub fn claim(object: &PersistentVolumeClaim) -> Option<Observation> {
 #[must_use]
 pub fn volume(object: &PersistentVolume) -> Option<Observation> {
     let affinity = object.spec.as_ref().and_then(|spec| spec.node_affinity.as_ref()?.required.as_ref());
-    let mut volume = Volume::default();
-    volume.node_terms = affinity.map(selector_terms).or_else(|| label_term(object).map(|term| vec![term]));
-    volume.csi = object.spec.as_ref().and_then(|spec| {
-        let aws =
-            || Some((IN_TREE[0].1.to_owned(), spec.aws_elastic_block_store.as_ref()?.volume_id.clone()));
-        let gce = || Some((IN_TREE[1].1.to_owned(), spec.gce_persistent_disk.as_ref()?.pd_name.clone()));
-        let azure = || Some((IN_TREE[2].1.to_owned(), spec.azure_disk.as_ref()?.disk_uri.clone()));
-        spec.csi
-            .as_ref()
-            .map(|csi| (csi.driver.clone(), csi.volume_handle.clone()))
-            .or_else(aws)
-            .or_else(gce)
-            .or_else(azure)
-    });
-    volume.is_host_path = object.spec.as_ref().is_some_and(|spec| spec.host_path.is_some());
+    let mut volume = Volume {
+        node_terms: affinity.map(selector_terms).or_else(|| label_term(object).map(|term| vec![term])),
+        csi: object.spec.as_ref().and_then(|spec| {
+            let aws =
+                || Some((IN_TREE[0].1.to_owned(), spec.aws_elastic_block_store.as_ref()?.volume_id.clone()));
+            let gce = || Some((IN_TREE[1].1.to_owned(), spec.gce_persistent_disk.as_ref()?.pd_name.clone()));
+            let azure = || Some((IN_TREE[2].1.to_owned(), spec.azure_disk.as_ref()?.disk_uri.clone()));
+            spec.csi
+                .as_ref()
+                .map(|csi| (csi.driver.clone(), csi.volume_handle.clone()))
+                .or_else(aws)
+                .or_else(gce)
+                .or_else(azure)
+        }),
+        is_host_path: object.spec.as_ref().is_some_and(|spec| spec.host_path.is_some()),
+        ..Volume::default()
+    };
     Some(Observation::Volume(object.metadata.name.clone()?, Some(volume)))
 }
 
@@ -95,9 +99,11 @@ pub fn storage_class(object: &storage::StorageClass) -> Option<Observation> {
         fields: Vec::new(),
     };
     let topologies = object.allowed_topologies.as_ref().filter(|terms| !terms.is_empty());
-    let mut class = StorageClass::default();
-    class.waits_for_consumer = object.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer");
-    class.provisions = !matches!(object.provisioner.as_str(), "" | "kubernetes.io/no-provisioner");
+    let mut class = StorageClass {
+        waits_for_consumer: object.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer"),
+        provisions: !matches!(object.provisioner.as_str(), "" | "kubernetes.io/no-provisioner"),
+        ..StorageClass::default()
+    };
     let migrated = IN_TREE.into_iter().find(|(plugin, _)| *plugin == object.provisioner);
     migrated.map_or(&*object.provisioner, |(_, driver)| driver).clone_into(&mut class.provisioner);
     class.node_terms = topologies.map(|terms| terms.iter().map(term).collect());

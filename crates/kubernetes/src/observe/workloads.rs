@@ -58,10 +58,12 @@ pub fn pod(object: &v1::Pod) -> Option<Observation> {
     spec.requests = resources(requests);
     spec.claims = declared.volumes.iter().flatten().filter_map(|volume| claim_name(name, volume)).collect();
 
-    let mut pod = Pod::default();
-    pod.uid = uid;
-    pod.name = name.into();
-    pod.node = non_empty(declared.node_name.as_ref()).map(Arc::from);
+    let mut pod = Pod {
+        uid,
+        name: name.into(),
+        node: non_empty(declared.node_name.as_ref()).map(Arc::from),
+        ..Pod::default()
+    };
     if pod.node.is_none() {
         let nominated = status.and_then(|status| non_empty(status.nominated_node_name.as_ref()));
         pod.nominated = daemon_target(&spec).or(nominated).map(Arc::from);
@@ -226,16 +228,18 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
     let together = affinity.and_then(|all| all.pod_affinity.as_ref());
     let apart = affinity.and_then(|all| all.pod_anti_affinity.as_ref());
     let controller = meta.owner_references.iter().flatten().find(|one| one.controller == Some(true));
-    let mut spec = PodSpec::default();
-    spec.namespace = namespace.to_owned();
-    spec.labels = meta.labels.clone().unwrap_or_default();
-    spec.owner = controller.map(|one| owner(&one.uid, (&one.api_version, &one.kind), &one.name));
-    spec.mirror = is_mirror(meta);
-    spec.priority = declared.priority.unwrap_or(0);
-    spec.daemon = is_daemon(meta);
-    spec.ignored = annotation(meta, names::IGNORE) == Some("true");
-    spec.runs_once = matches!(declared.restart_policy.as_deref(), Some("Never" | "OnFailure"));
-    spec.never_preempts = declared.preemption_policy.as_deref() == Some("Never");
+    let mut spec = PodSpec {
+        namespace: namespace.to_owned(),
+        labels: meta.labels.clone().unwrap_or_default(),
+        owner: controller.map(|one| owner(&one.uid, (&one.api_version, &one.kind), &one.name)),
+        mirror: is_mirror(meta),
+        priority: declared.priority.unwrap_or(0),
+        daemon: is_daemon(meta),
+        ignored: annotation(meta, names::IGNORE) == Some("true"),
+        runs_once: matches!(declared.restart_policy.as_deref(), Some("Never" | "OnFailure")),
+        never_preempts: declared.preemption_policy.as_deref() == Some("Never"),
+        ..PodSpec::default()
+    };
     protections::read(meta, &mut spec);
     spec.node_selector = declared.node_selector.clone().unwrap_or_default();
     spec.node_terms = constraints::node_terms(declared);
@@ -270,12 +274,13 @@ fn pod_spec(namespace: &str, meta: &ObjectMeta, declared: &v1::PodSpec) -> PodSp
 }
 
 fn owner(uid: &str, (api_version, kind): (&str, &str), name: &str) -> Owner {
-    let mut owner = Owner::default();
-    owner.uid = uid.into();
-    owner.kind = kind.to_owned();
-    owner.name = name.to_owned();
-    owner.is_built_in = api_version.starts_with("apps/");
-    owner
+    Owner {
+        uid: uid.into(),
+        kind: kind.to_owned(),
+        name: name.to_owned(),
+        is_built_in: api_version.starts_with("apps/"),
+        ..Owner::default()
+    }
 }
 
 fn claim_name(pod: &str, volume: &v1::Volume) -> Option<String> {

@@ -115,9 +115,6 @@ impl PlacementShell for KubernetesShell {
                 writers().state.save(text);
                 Ok(())
             }
-            _ => Err(WriteError::Other(
-                "this kind of write is not implemented for Kubernetes; report this as a bug".to_owned(),
-            )),
         }
     }
 }

@@ -277,8 +277,10 @@ async fn an_operator_deletes_the_expired_tokens_of_its_predecessor_and_records_i
     for name in ["bootstrap-token-oldold", "bootstrap-token-active", "other"] {
         fake.put(&secret(name), json!({ "metadata": {} }), false);
     }
-    let mut features = operator::Features::default();
-    features.tokens = Some(operator::Minting::new(600 * S, "system:bootstrappers:test").unwrap());
+    let mut features = operator::Features {
+        tokens: Some(operator::Minting::new(600 * S, "system:bootstrappers:test").unwrap()),
+        ..operator::Features::default()
+    };
     let stop = CancellationToken::new();
     let running = tokio::spawn(operator::run_with(fake.client(), options(), features, |_| {}, stop.clone()));
     let saved = fake.called("PATCH", "configmaps/bigfleet-operator-state", 1).await;

@@ -27,8 +27,7 @@ fn fitting(requests: Vec<Vec<DeviceRequest>>) -> usize {
     let (mut rig, mut slice, mut claim) = (Rig::placing(), ResourceSlice::default(), DeviceClaim::default());
     (slice.node, claim.requests) = ("n-1".to_owned(), requests);
     for number in 0..5 {
-        let mut one = SliceDevice::default();
-        one.id = number.to_string();
+        let mut one = SliceDevice { id: number.to_string(), ..SliceDevice::default() };
         Arc::make_mut(&mut one.device).attributes.insert("n".to_owned(), Attribute::Int(number));
         one.taints.extend((number == 4).then(|| ("bad".to_owned(), String::new(), "NoSchedule".to_owned())));
         slice.devices.push(one);
@@ -111,8 +110,7 @@ fn pods_for_a_profile_that_a_node_has_once_get_a_machine_each() {
     let (mut rig, mut slice) = (with_classes(None), ResourceSlice::default());
     slice.node = "n-1".to_owned();
     for number in 0..4 {
-        let mut one = SliceDevice::default();
-        one.id = number.to_string();
+        let mut one = SliceDevice { id: number.to_string(), ..SliceDevice::default() };
         let device = Arc::make_mut(&mut one.device);
         device.driver = "gpu".to_owned();
         device.attributes.insert("/n".to_owned(), Attribute::Int(number));

@@ -152,8 +152,10 @@ fn an_empty_node_is_drained_once_its_volumes_are_detached_or_after_a_minute() {
             if let Some(Write::Cordon { annotations, .. }) = cordon {
                 (node.unschedulable, node.annotations) = (true, annotations.clone());
             }
-            let mut status = bigfleet_operator::placement::NodeStatus::default();
-            status.volumes = volumes;
+            let mut status = bigfleet_operator::placement::NodeStatus {
+                volumes,
+                ..bigfleet_operator::placement::NodeStatus::default()
+            };
             rig.observe(Observation::Node(node.into(), status));
         };
         put_volumes(&mut rig, 1, None);

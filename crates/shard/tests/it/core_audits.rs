@@ -162,7 +162,7 @@ fn the_kept_state_has_units_and_node_reports() {
     let dir = tempfile::tempdir().unwrap();
     let kept = audit.check_and_keep(dir.path()).unwrap().kept.unwrap().unwrap();
     let state = bigfleet_decide::State::read(&std::fs::read(kept.join("state.json")).unwrap()).unwrap();
-    let (_, packings) = state.decide();
+    let packings = state.decide().packings;
     let machines = packings[0].units[0].machines.iter().map(|placed| placed.machine.as_str());
     assert_eq!(Vec::from_iter(machines), ["i0", "i1"]);
 }

@@ -1,6 +1,6 @@
 //! Spot offerings whose hosts are interrupted.
 
-use bigfleet_types::{CapacityType, Machine, MachineState, PenaltyBucket, Probability, keys};
+use bigfleet_types::{CapacityType, Machine, MachineState, PenaltyBucket, Probability};
 
 use crate::core_model::{Model, gpu, id, need_of, priced, profile};
 use crate::core_world::{World, config};

@@ -86,7 +86,7 @@ fn a_cluster_neither_acquires_nor_preempts_at_a_provider_that_it_does_not_list()
 
     let (now, mut file) = (shard.now, Vec::new());
     shard.core.export(now).write(&mut file).unwrap();
-    let decided = bigfleet_decide::State::read(&file).unwrap().decide_to_json().unwrap();
+    let decided = bigfleet_decide::State::read(&file).unwrap().decide().to_json().unwrap();
     assert!(decided.contains("does not use it") && !decided.contains("cheap.m0"), "{decided}");
 }
 

@@ -146,7 +146,10 @@ impl<'s> Run<'s> {
         let at = UnixNanos(now.time.0.saturating_add(1));
         for (cluster, rollup) in std::mem::take(&mut self.arrived) {
             rollup.placement.apply_demand(&mut self.engine, &cluster, &rollup.needs, at);
-            self.engine.apply_report(cluster.clone(), self.reports.get(&cluster).cloned());
+            self.engine.apply(Event::NodeReport {
+                cluster: cluster.clone(),
+                report: self.reports.get(&cluster).cloned(),
+            });
             self.engine.apply(Event::Heard(cluster));
         }
         let decisions = self.engine.decide(now.time);
@@ -178,7 +181,10 @@ impl<'s> Run<'s> {
             }
         }
         for cluster in changed {
-            self.engine.apply_report(cluster.clone(), self.reports.get(cluster).cloned());
+            self.engine.apply(Event::NodeReport {
+                cluster: cluster.clone(),
+                report: self.reports.get(cluster).cloned(),
+            });
         }
     }
 

@@ -117,8 +117,7 @@ impl Pods {
 
     fn publish(&self, core: &mut Core, now: UnixNanos, number: usize) {
         let (entry, node) = &self.all[number];
-        let mut pod = Pod::default();
-        pod.uid = uid(number);
+        let mut pod = Pod { uid: uid(number), ..Pod::default() };
         (pod.name, pod.spec) = (pod.uid.clone(), self.entries[*entry].workload.spec.clone());
         (pod.node, pod.unschedulable) = (node.clone(), node.is_none());
         core.observe(now, Observation::Pod(pod));

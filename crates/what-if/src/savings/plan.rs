@@ -126,10 +126,9 @@ fn simulate(
 fn volumes(cluster: &Cluster, workload: &Workload, node: &Priced<'_>) -> Vec<Observation> {
     let of_claim = |name: &String| {
         let key = (workload.spec.namespace.clone(), name.clone());
-        let volume = cluster.volume_of(&key).cloned().unwrap_or_else(|| {
-            let mut volume = Volume::default();
-            volume.node_terms = (!node.zone.is_empty()).then(|| with_label(keys::ZONE, node.zone));
-            volume
+        let volume = cluster.volume_of(&key).cloned().unwrap_or_else(|| Volume {
+            node_terms: (!node.zone.is_empty()).then(|| with_label(keys::ZONE, node.zone)),
+            ..Volume::default()
         });
         let (mut claim, name) = (Claim::default(), format!("{}/{}", key.0, key.1));
         claim.volume = Some(name.clone());

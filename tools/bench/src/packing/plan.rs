@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use bigfleet_engine::{Engine, Event, Facts, Packing, Policy};
+use bigfleet_engine::{Decisions, Engine, Event, Facts, Packing, Policy};
 use bigfleet_types::placement::{Unit, UnitDemand};
 use bigfleet_types::{
     CapacityType, Group, Machine, MachineId, MachineState, NanoDollars, Need, PenaltyBucket, Profile,
@@ -60,15 +60,17 @@ impl<'a> Planner<'a> {
     pub(super) fn by_units(&mut self, pods: &[Deployment]) -> Result<Plan> {
         let mut counts: BTreeMap<Shape, u64> = BTreeMap::new();
         pods.iter().for_each(|one| *counts.entry(one.shape).or_default() += u64::from(one.replicas));
-        let mut demand = UnitDemand::default();
-        demand.units = counts.iter().map(|(shape, count)| Unit::new(resources(*shape), *count, 0)).collect();
-        let (price, mut rooms) = self.decide(pods, Some(demand))?;
-        Ok(Plan { price, fit: fit_as_planned(self.engine.packings(), &mut rooms) })
+        let mut demand = UnitDemand {
+            units: counts.iter().map(|(shape, count)| Unit::new(resources(*shape), *count, 0)).collect(),
+            ..UnitDemand::default()
+        };
+        let (price, mut rooms, decisions) = self.decide(pods, Some(demand))?;
+        Ok(Plan { price, fit: fit_as_planned(&decisions.packings, &mut rooms) })
     }
 
     /// Plans for a plain row without units.
     pub(super) fn by_aggregate(&mut self, pods: Deployment) -> Result<Plan> {
-        let (price, mut rooms) = self.decide(&[pods], None)?;
+        let (price, mut rooms, _) = self.decide(&[pods], None)?;
         let replicas = u64::from(pods.replicas);
         let fit = rooms.values_mut().map(|room| room.take(pods.shape, replicas)).sum();
         Ok(Plan { price, fit: replicas.min(fit) })
@@ -78,7 +80,7 @@ impl<'a> Planner<'a> {
         &mut self,
         pods: &[Deployment],
         demand: Option<UnitDemand>,
-    ) -> Result<(u64, HashMap<MachineId, Room>)> {
+    ) -> Result<(u64, HashMap<MachineId, Room>, Decisions)> {
         let profile = Profile::new(Vec::new(), Vec::new(), 0, PenaltyBucket::ZERO, PenaltyBucket::ZERO);
         let (mut aggregate, mut min_unit) = (Resources::EMPTY, Resources::EMPTY);
         for one in pods {
@@ -87,15 +89,21 @@ impl<'a> Planner<'a> {
         }
         let need =
             Need { profile: Arc::new(profile), aggregate, min_unit, group: Group::NONE, arrival: None };
-        self.engine.apply_rows(cluster(0), vec![(Arc::new(need), demand.map(Arc::new))], &[], START);
+        self.engine.apply(Event::DemandChanged {
+            cluster: cluster(0),
+            changed: vec![(Arc::new(need), demand.map(Arc::new))],
+            removed: Vec::new(),
+            at: START,
+        });
         let (mut price, mut rooms) = (0, HashMap::new());
-        for action in self.engine.decide(START).actions.iter() {
+        let decisions = self.engine.decide(START);
+        for action in decisions.actions.iter() {
             let one =
                 self.types.get(&action.machine).context("the engine chose a machine that does not exist")?;
             price += one.price;
             rooms.insert(action.machine.clone(), Room::new(one.allocatable));
         }
-        Ok((price, rooms))
+        Ok((price, rooms, decisions))
     }
 }
 

@@ -50,7 +50,7 @@ impl Wire {
                 let frame = rollup(&cluster, &rows, workload.extensions(), 0);
                 rollups.push((cluster, frame));
             }
-            Event::Heard(_) | Event::Removed(_) | Event::DemandChanged { .. } => {}
+            Event::Heard(_) | Event::Removed(_) | Event::DemandChanged { .. } | Event::NodeReport { .. } => {}
         })?;
         failed.map_or(Ok(Self { list, rollups, made }), |error| Err(error).context("cannot encode a machine"))
     }

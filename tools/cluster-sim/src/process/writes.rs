@@ -228,7 +228,6 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
             grace.into_iter().for_each(|grace| drop(cluster.evict(&pod.name, grace)));
         }
         Effect::SaveState(state) => stored.state = Some(state),
-        other => cluster.events.push(Event::Defect(format!("the simulator cannot carry out {other:?}"))),
     }
 }
 

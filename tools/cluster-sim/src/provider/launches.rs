@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::{self as wire, Unavailable};
-use bigfleet_types::{CapacityType, Machine, UnixNanos, keys};
+use bigfleet_types::{CapacityType, Machine, UnixNanos};
 
 use crate::time::seconds;
 

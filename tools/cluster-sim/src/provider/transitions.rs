@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bigfleet_types::provider::PLACEHOLDER_PREFIX;
-use bigfleet_types::{Attribution, Host, MachineState, Probability, keys};
+use bigfleet_types::{Attribution, Host, MachineState, Probability};
 use k8s_openapi::api::core::v1::Taint;
 
 use super::{Labels, Slot};

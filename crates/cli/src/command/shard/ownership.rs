@@ -32,10 +32,12 @@ impl OwnershipFlags {
                 "--require-assignment: only a coordinator assigns domains; set --coordinator-addr too";
             return Err(Failure::Usage(message.to_owned()));
         }
-        let mut settings = Settings::default();
-        settings.advertise_addr = self.advertise_addr.clone().unwrap_or_default();
-        settings.require_assignment = self.require_assignment;
-        settings.return_borrowed_after = self.return_borrowed_after;
+        let mut settings = Settings {
+            advertise_addr: self.advertise_addr.clone().unwrap_or_default(),
+            require_assignment: self.require_assignment,
+            return_borrowed_after: self.return_borrowed_after,
+            ..Settings::default()
+        };
         for id in &self.adopt_machines_of {
             let usage = |error| Failure::Usage(format!("--adopt-machines-of: {id:?}: {error}"));
             settings.adopt_machines_of.push(ShardId::parse(id).map_err(usage)?);

@@ -41,8 +41,10 @@ settings! {
 impl TuningFlags {
     /// The shard's settings, except for TLS and ownership.
     pub(crate) fn settings(&self) -> Result<Settings, Failure> {
-        let mut settings = Settings::default();
-        settings.policy_fallback = self.policy_file.as_deref().map(super::policy::read_valid).transpose()?;
+        let mut settings = Settings {
+            policy_fallback: self.policy_file.as_deref().map(super::policy::read_valid).transpose()?,
+            ..Settings::default()
+        };
         settings.policy_file.clone_from(&self.policy_file);
         settings.audit.max_bytes = self.audit_log_max_mb.saturating_mul(1 << 20);
         let control = &mut settings.control;

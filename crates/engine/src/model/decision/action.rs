@@ -69,14 +69,8 @@ pub struct Action {
     pub need: Option<Arc<Need>>,
     /// The key of `need`.
     pub need_key: Option<NeedKey>,
-    /// Unused; write `Hint::default()`.
-    pub hint: Hint,
     /// How long the drain may take; zero unless Preempt or Reclaim.
     pub grace: Duration,
     /// The priority of the preemptor; 0 unless Preempt.
     pub preemptor_priority: i32,
 }
-
-/// The type of [`Action::hint`]. It holds nothing, and exists only so that older programs still compile.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Hint(());

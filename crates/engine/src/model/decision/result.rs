@@ -1,12 +1,15 @@
 //! The complete result of a decision.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
 
 use bigfleet_types::{Need, NeedKey, Resources};
 
 use super::action::Action;
+use super::packing::Packing;
 use super::verdict_table::Verdicts;
+use crate::model::restraint::Restraint;
 
 /// The result of one [`crate::Engine::decide`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -19,6 +22,10 @@ pub struct Decisions {
     /// The demand that no phase could meet, sorted by priority descending, then fingerprint, cluster and
     /// group.
     pub shortfalls: Shared<Shortfall>,
+    /// The plan for every row that has units, sorted by key.
+    pub packings: Arc<[Packing]>,
+    /// For each Need that the fleet policy left unmet, the rule that did.
+    pub restraints: Arc<BTreeMap<NeedKey, Restraint>>,
 }
 
 /// An immutable list that is cheap to clone.

@@ -1,6 +1,6 @@
 //! Rows with units that share a domain, and machines with devices.
 
-use bigfleet_engine::{UnmetReason, Unserved};
+use bigfleet_engine::{Event, UnmetReason, Unserved};
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{MachineState, Operator, keys};
 
@@ -116,7 +116,7 @@ fn device_machines_do_not_wait_for_each_other_or_for_other_rows() {
     scene.want("a", &row(1, ""), &[pods(2, "cpu=1 nvidia.com/gpu=1"), pods(20, "cpu=1")]);
     assert_eq!(scene.decide(), ["Provision m0 a", "Provision m1 a"]);
     // Without a report nothing would ever end the wait.
-    scene.engine.apply_report(crate::dsl::cluster("a"), None);
+    scene.engine.apply(Event::NodeReport { cluster: crate::dsl::cluster("a"), report: None });
     assert_eq!(scene.decide().len(), 4);
 }
 

@@ -24,7 +24,7 @@ fn nothing_more_is_bought_while_machines_join_one_by_one_with_their_pods() {
         (Scene::new(&fleet(&all, 20)), row(0, ""), units(&shapes(Source::Cpu, 200, 1)));
     scene.want("a", &web, &waiting).decide();
     scene.carry_out_all(MachineState::Configured);
-    let (planned, mut joined) = (scene.engine.packings()[0].clone(), Vec::new());
+    let (planned, mut joined) = (scene.last.packings[0].clone(), Vec::new());
     let machines = scene.claimed();
     assert!(machines.len() > 10);
     for machine in &machines {
@@ -45,7 +45,7 @@ fn nothing_more_is_bought_while_machines_join_one_by_one_with_their_pods() {
         );
         let before =
             BTreeMap::from_iter(planned.units.iter().map(|unit| (unit.unit.resources.to_string(), unit)));
-        for unit in scene.engine.packings().iter().flat_map(|packing| &packing.units) {
+        for unit in scene.last.packings.iter().flat_map(|packing| &packing.units) {
             let earlier = &before[&unit.unit.resources.to_string()].machines;
             assert!(unit.machines.iter().all(|on| earlier.contains(on)), "pods moved after {machine}");
         }

@@ -101,7 +101,7 @@ fn an_entry_counts_only_while_its_machine_is_in_the_cluster() {
     assert_eq!(scene.decide(), ["Reclaim m b"]);
     scene.set(node("m"));
     assert_eq!(scene.decide(), QUIET);
-    scene.engine.apply_report(cluster("a"), None);
+    scene.engine.apply(Event::NodeReport { cluster: cluster("a"), report: None });
     assert_eq!(scene.decide(), ["Reclaim m a"]);
 }
 
@@ -111,5 +111,5 @@ fn an_equal_report_costs_the_next_decision_nothing() {
     set_use(&mut scene, Busy).want("a", &row(0, ""), &[pods(1, "cpu=1")]).decide();
     set_use(&mut scene, Busy).want("a", &row(0, ""), &[pods(1, "cpu=1")]).decide();
     assert_eq!(scene.engine.stats(), bigfleet_engine::DecisionStats::default());
-    assert_eq!(scene.engine.packings().len(), 1);
+    assert_eq!(scene.last.packings.len(), 1);
 }

@@ -64,8 +64,10 @@ fn an_unseen_type_has_the_smallest_known_attach_limit_or_none() {
     assert_eq!(scene.decide().len(), 1);
     let mut report = report(&[]);
     for limit in [2, 3] {
-        let mut known = TypeAllocatable::default();
-        known.allocatable = pods(1, &format!("attachable-volumes-csi-disk={limit}")).resources;
+        let mut known = TypeAllocatable {
+            allocatable: pods(1, &format!("attachable-volumes-csi-disk={limit}")).resources,
+            ..TypeAllocatable::default()
+        };
         report.types.insert(format!("other-{limit}").into(), known);
     }
     assert_eq!(scene.report("a", report).decide().len(), 3);

@@ -22,7 +22,7 @@ fn a_row_without_units_is_satisfied_and_keeps_nothing() {
     scene.want("a", &web, &[pods(1, "cpu=1")]).decide();
     scene.carry_out_all(MachineState::Configured);
     assert_eq!(scene.want("a", &web, &[]).decide(), ["Reclaim m0 a"]);
-    assert!(verdict(&scene.last, "a", &web).satisfied && scene.engine.packings().is_empty());
+    assert!(verdict(&scene.last, "a", &web).satisfied && scene.last.packings.is_empty());
     scene.apply("a", &web.aggregate(vector("cpu=1")), Some(units(&[]))).decide();
     assert_eq!(scene.engine.stats().needs, 0);
 }

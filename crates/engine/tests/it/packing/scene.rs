@@ -16,9 +16,7 @@ pub(crate) fn pods(count: u64, requests: &str) -> Unit {
 }
 
 pub(crate) fn units(units: &[Unit]) -> UnitDemand {
-    let mut demand = UnitDemand::default();
-    demand.units = units.to_vec();
-    demand
+    UnitDemand { units: units.to_vec(), ..UnitDemand::default() }
 }
 
 /// The units of a replacement row.
@@ -51,9 +49,10 @@ pub(crate) fn used(node_use: NodeUse, priority: i32) -> NodeUsage {
 }
 
 pub(crate) fn report(nodes: &[(&str, NodeUsage)]) -> NodeReport {
-    let mut report = NodeReport::default();
-    report.nodes = nodes.iter().map(|(id, usage)| (MachineId::trusted(*id), *usage)).collect();
-    report
+    NodeReport {
+        nodes: nodes.iter().map(|(id, usage)| (MachineId::trusted(*id), *usage)).collect(),
+        ..NodeReport::default()
+    }
 }
 
 pub(crate) struct Scene {
@@ -82,12 +81,12 @@ impl Scene {
 
     /// Adds or changes a row; `None` makes it a plain one.
     pub(crate) fn apply(&mut self, name: &str, row: &N, demand: Option<UnitDemand>) -> &mut Self {
-        self.engine.apply_rows(
-            cluster(name),
-            vec![(Arc::new(row.build()), demand.map(Arc::new))],
-            &[],
-            self.now,
-        );
+        self.engine.apply(Event::DemandChanged {
+            cluster: cluster(name),
+            changed: vec![(Arc::new(row.build()), demand.map(Arc::new))],
+            removed: Vec::new(),
+            at: self.now,
+        });
         self.engine.apply(Event::Heard(cluster(name)));
         self
     }
@@ -97,7 +96,7 @@ impl Scene {
     }
 
     pub(crate) fn report(&mut self, name: &str, report: NodeReport) -> &mut Self {
-        self.engine.apply_report(cluster(name), Some(Arc::new(report)));
+        self.engine.apply(Event::NodeReport { cluster: cluster(name), report: Some(Arc::new(report)) });
         self.engine.apply(Event::Heard(cluster(name)));
         self
     }
@@ -125,8 +124,6 @@ impl Scene {
         let mut copy = self.engine.snapshot().engine();
         self.last = self.engine.decide(self.now);
         assert_eq!(self.last, copy.decide(self.now));
-        assert_eq!(self.engine.packings(), copy.packings());
-        assert_eq!(self.engine.restraints(), copy.restraints());
         lines(&self.last)
     }
 
@@ -165,7 +162,7 @@ impl Scene {
     }
 
     pub(crate) fn unit(&self, name: &str, row: &N, at: usize) -> &UnitPacking {
-        &self.engine.packings().iter().find(|packing| packing.key == row.key(name)).unwrap().units[at]
+        &self.last.packings.iter().find(|packing| packing.key == row.key(name)).unwrap().units[at]
     }
 
     /// `"m0:3"` for three pods of a unit on `m0`, with a `!` if the machine is preempted.

@@ -24,7 +24,7 @@ fn a_change_in_one_cluster_does_not_visit_the_clusters_that_wait_for_a_boot() {
         assert_eq!(next(&mut scene), QUIET);
     }
     assert_eq!(next(scene.want("new", &row(0, ""), &[pods(1, "cpu=4")])).len(), 1);
-    assert_eq!((scene.engine.stats().needs, scene.engine.packings().len()), (1, 21));
+    assert_eq!((scene.engine.stats().needs, scene.last.packings.len()), (1, 21));
 }
 
 /// [`Scene::decide`] compares each decision with a full one.
@@ -57,7 +57,7 @@ fn decisions_with_standing_plans_equal_full_ones() {
                 _ => {}
             }
             next(&mut scene);
-            skipped += usize::from(scene.engine.stats().needs < scene.engine.packings().len() as u64);
+            skipped += usize::from(scene.engine.stats().needs < scene.last.packings.len() as u64);
             for action in scene.last.actions.clone().iter().filter(|action| action.need.is_some()) {
                 scene.carry_out(action, [Creating, Configuring, Configured][pick(&mut chance, 3)]);
             }

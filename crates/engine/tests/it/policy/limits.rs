@@ -27,7 +27,7 @@ fn each_kind_of_limit_stops_purchases_and_is_named() {
 fn the_rows_of_a_cluster_share_its_limit_by_priority() {
     each_mode(&[offers(9, "s")], "each machines=3", |example| {
         assert_eq!(example.want("a", &wish(0, 2)).want("a", &wish(5, 2)).count("Provision"), 3);
-        assert!(example.scene.engine.restraints().keys().eq([&wish(0, 2).key("a")]));
+        assert!(example.scene.last.restraints.keys().eq([&wish(0, 2).key("a")]));
     });
 }
 
@@ -146,7 +146,7 @@ fn pods_get_fewer_and_larger_machines_if_the_cheapest_would_pass_the_limit() {
     let mut scene = Scene::new(&[slots(8, "small", 2, 0.1), slots(8, "large", 8, 1.0)].concat());
     scene.under("each machines=2").want("a", &row(0, ""), &[pods(8, "cpu=2")]);
     assert_eq!(scene.decide(), ["Provision large0 a", "Provision large1 a"]);
-    assert!(scene.engine.restraints().is_empty());
+    assert!(scene.last.restraints.is_empty());
 }
 
 #[test]

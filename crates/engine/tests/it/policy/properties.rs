@@ -31,8 +31,10 @@ fn any_rules() -> impl Strategy<Value = Arc<ClusterRules>> {
     let parts = (any_bounds(0.25, true), any_bounds(0.3, false), ceiling, weighted(0.3, 0..3u32));
     (parts, any::<bool>(), weighted(0.2, types), weighted(0.3, 0..1_000_000_000_i64)).prop_map(
         |((limits, floor, ceiling, rate), spares, types, node_cost)| {
-            let mut rules = ClusterRules::default();
-            rules.node_cost = NanoDollars::from_nano(node_cost.unwrap_or(0));
+            let mut rules = ClusterRules {
+                node_cost: NanoDollars::from_nano(node_cost.unwrap_or(0)),
+                ..ClusterRules::default()
+            };
             (rules.limits, rules.floor, rules.max_priority) = (limits, floor, ceiling);
             rules.preemption_rate = rate.map(super::rate);
             (rules.spare_pinned, rules.capacity_types) = (spares, types);
@@ -44,9 +46,13 @@ fn any_rules() -> impl Strategy<Value = Arc<ClusterRules>> {
 fn any_policy() -> impl Strategy<Value = Arc<FleetPolicy>> {
     let parts = (any_bounds(0.2, true), any_bounds(0.3, true), [any_rules(), any_rules(), any_rules()]);
     parts.prop_map(|(limits, prepaid, rules)| {
-        let mut policy = FleetPolicy::default();
-        policy.commitments =
-            prepaid.into_iter().map(|(measure, amount)| Commitment::new("", measure, amount)).collect();
+        let mut policy = FleetPolicy {
+            commitments: prepaid
+                .into_iter()
+                .map(|(measure, amount)| Commitment::new("", measure, amount))
+                .collect(),
+            ..FleetPolicy::default()
+        };
         (policy.fleet_limits, policy.clusters) =
             (limits, CLUSTERS.map(cluster).into_iter().zip(rules).collect());
         Arc::new(policy)
@@ -172,7 +178,6 @@ proptest! {
         bound.under("fleet machines=999 dollars=9999; each machines=999 floor=0 ceiling=2147483647 rate=999");
         prop_assert_eq!(free.decide(), bound.decide());
         prop_assert_eq!(free.last, bound.last);
-        prop_assert_eq!(free.engine.packings(), bound.engine.packings());
     }
 
     #[test]

@@ -36,7 +36,7 @@ fn a_protection_is_not_named_to_a_priority_that_could_not_preempt_anyway() {
     each_mode(&[nodes(1, "b")], "", |example| {
         protect(example, &[("b0", &[Protection::Jobs])]);
         assert_eq!(example.want("a", &wish(0, 1)).scene.decide(), QUIET);
-        assert!(example.scene.engine.restraints().is_empty());
+        assert!(example.scene.last.restraints.is_empty());
     });
 }
 

@@ -151,9 +151,10 @@ fn accept_overhead(
     wire: &wire::ConditionalOverhead,
     texts: &mut Texts,
 ) -> Result<ConditionalOverhead, Error> {
-    let mut overhead = ConditionalOverhead::default();
-    overhead.resources =
-        amounts::demand(&wire.resources, texts).map_err(|error| error.within("resources"))?;
+    let mut overhead = ConditionalOverhead {
+        resources: amounts::demand(&wire.resources, texts).map_err(|error| error.within("resources"))?,
+        ..ConditionalOverhead::default()
+    };
     for (i, term) in wire.terms.iter().enumerate() {
         let at = |error: Error| error.within(format_args!("terms[{i}]"));
         limit("requirements", term.requirements.len(), MAX_REQUIREMENTS).map_err(at)?;

@@ -175,11 +175,12 @@ fn accept_node(node: &wire::NodeUsage) -> Result<(MachineId, NodeUsage), Error> 
 
 fn accept_type(offer: &wire::TypeAllocatable, texts: &mut Texts) -> Result<TypeAllocatable, Error> {
     text("instance_type", &offer.instance_type)?;
-    let mut accepted = TypeAllocatable::default();
-    accepted.allocatable =
-        amounts::node(&offer.allocatable, texts).map_err(|error| error.within("allocatable"))?;
-    accepted.overhead = amounts::demand(&offer.overhead, texts).map_err(|error| error.within("overhead"))?;
-    accepted.reserved = amounts::demand(&offer.reserved, texts).map_err(|error| error.within("reserved"))?;
+    let mut accepted = TypeAllocatable {
+        allocatable: amounts::node(&offer.allocatable, texts).map_err(|error| error.within("allocatable"))?,
+        overhead: amounts::demand(&offer.overhead, texts).map_err(|error| error.within("overhead"))?,
+        reserved: amounts::demand(&offer.reserved, texts).map_err(|error| error.within("reserved"))?,
+        ..TypeAllocatable::default()
+    };
     Ok(accepted)
 }
 

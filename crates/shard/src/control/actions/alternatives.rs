@@ -57,7 +57,7 @@ impl AlternativeFinder<'_> {
     /// For each machine, the largest requests among the pods that the last decision planned for it.
     fn planned_pods(&self) -> HashMap<MachineId, Resources> {
         let mut largest: HashMap<MachineId, Resources> = HashMap::new();
-        for unit in self.engine.decided().packings().iter().flat_map(|packing| &packing.units) {
+        for unit in self.engine.last().packings.iter().flat_map(|packing| &packing.units) {
             for placed in &unit.machines {
                 let known = largest.entry(placed.machine.clone()).or_default();
                 *known = Resources::max(known, &unit.unit.resources);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bigfleet_engine::{Action, ActionKind, Hint};
+use bigfleet_engine::{Action, ActionKind};
 use bigfleet_types::{MachineId, UnixNanos, duration};
 use tracing::warn;
 
@@ -131,7 +131,6 @@ impl Watchdog<'_> {
                 cluster: Some(cluster.clone()),
                 need: Some(need.clone()),
                 need_key: Some(need.key(&cluster)),
-                hint: Hint::default(),
                 grace: Duration::ZERO,
                 preemptor_priority: 0,
             };

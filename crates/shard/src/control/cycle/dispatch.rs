@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_engine::{Action, ActionKind, Decisions, Hint};
+use bigfleet_engine::{Action, ActionKind, Decisions};
 use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::info;
 
@@ -245,7 +245,6 @@ impl Dispatcher<'_> {
                     cluster: machine.cluster.clone(),
                     need: None,
                     need_key: None,
-                    hint: Hint::default(),
                     grace: rank.grace(),
                     preemptor_priority: priority,
                 }));

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use bigfleet_engine::fleet_policy::{Bounds, FleetPolicy, Measure, Restraint, Tally, is_elastic};
-use bigfleet_engine::{Action, ActionKind, Hint, Verdict};
+use bigfleet_engine::{Action, ActionKind, Verdict};
 use bigfleet_types::{Machine, MachineState, Need, UnixNanos};
 
 use crate::control::actions::policy_guard::PolicyGuard;
@@ -51,14 +51,16 @@ impl LimitReviewer<'_> {
 
     /// After a decision: chooses the victims for the highest priority that waits at a limit.
     pub(crate) fn review_limit(&mut self, now: UnixNanos) {
-        let (ctx, results, engine) = (self.ctx, self.results, self.engine.decided());
+        let (ctx, results) = (self.ctx, self.results);
         let waiting =
-            Vec::from_iter(engine.restraints().iter().filter_map(|(key, restraint)| match restraint {
-                Restraint::FleetLimit { measure, .. } if !self.demand.is_replacement(key) => {
-                    Some((key, measure))
-                }
-                _ => None,
-            }));
+            Vec::from_iter(self.engine.last().restraints.iter().filter_map(
+                |(key, restraint)| match restraint {
+                    Restraint::FleetLimit { measure, .. } if !self.demand.is_replacement(key) => {
+                        Some((key, measure))
+                    }
+                    _ => None,
+                },
+            ));
         let limit = &mut self.restrictions.fleet_limit;
         limit.is_reached = !waiting.is_empty();
         self.effects.needs_cycle |= limit.is_reached != limit.skips_holds;
@@ -173,7 +175,6 @@ impl LimitReviewer<'_> {
                 cluster: machine.cluster.clone(),
                 need: None,
                 need_key: None,
-                hint: Hint::default(),
                 grace: rank.grace(),
                 preemptor_priority: priority,
             });

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bigfleet_engine::Event;
 use bigfleet_types::placement::{NodeReport, NodeUsage, NodeUse};
 use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::warn;
@@ -57,7 +58,7 @@ impl NodeReportSync<'_> {
                     == Some(&cluster)),
                 "the engine gets entries only for machines that are bound to the reporting cluster"
             );
-            self.engine.flushed().apply_report(cluster, applicable);
+            self.engine.flushed().apply(Event::NodeReport { cluster, report: applicable });
         }
     }
 

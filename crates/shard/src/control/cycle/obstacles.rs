@@ -80,7 +80,7 @@ impl ObstacleFinder<'_> {
         }
         // A limit holds whatever the supply. Another rule is only the reason if no free machine is withheld.
         let (limits, rules): (Vec<_>, Vec<_>) =
-            self.engine.decided().restraints().iter().partition(|(_, restraint)| is_limit(restraint));
+            self.engine.last().restraints.iter().partition(|(_, restraint)| is_limit(restraint));
         let supply = self.unavailable_supply(now, &obstacles);
         let finder = FaultFinder!(self);
         let faults = finder.faults(now);

@@ -50,7 +50,7 @@ impl VerdictPublisher<'_> {
         let mut published = std::mem::take(&mut self.results.verdicts);
         let (mut undelivered, mut refused) = (self.being_acquired(), BTreeSet::new());
         let mut unserved = [0_i64; UNSERVED_REASONS.len()];
-        let listed = self.engine.decided().packings().iter().filter(|packing| !packing.units.is_empty());
+        let listed = self.engine.last().packings.iter().filter(|packing| !packing.units.is_empty());
         let mut rows = Vec::new();
         for packing in listed {
             let (key, inputs) = (&packing.key, self.inputs(now, packing));

@@ -40,7 +40,12 @@ impl EngineStateView<'_> {
             let rows = demand.rows.in_force.values().filter(|row| row.demand().is_some());
             let rows: Vec<_> = rows.map(|row| (row.need.clone(), row.demand().cloned())).collect();
             if let Some(at) = demand.accepted.filter(|_| !rows.is_empty()) {
-                engine.apply_rows(cluster.clone(), rows, &[], at);
+                engine.apply(Event::DemandChanged {
+                    cluster: cluster.clone(),
+                    changed: rows,
+                    removed: Vec::new(),
+                    at,
+                });
             }
         }
         engine.set_provider_access(self.providers.access.clone());
@@ -49,7 +54,7 @@ impl EngineStateView<'_> {
             engine.apply_usage(&mut usage.duplicate());
         }
         for (cluster, report) in self.placement.reports.applied() {
-            engine.apply_report(cluster.clone(), Some(report.clone()));
+            engine.apply(Event::NodeReport { cluster: cluster.clone(), report: Some(report.clone()) });
         }
     }
 }

@@ -99,7 +99,7 @@ impl PolicyView<'_> {
     pub(crate) fn of_cluster(&self, now: UnixNanos, cluster: &ClusterId) -> Option<ClusterPolicy> {
         let (rules, usage) = self.ctx.fleet_policy.rules(cluster).zip(self.inventory.usage())?;
         let (rate, types) = (rules.preemption_rate, rules.capacity_types.iter().flatten());
-        let mut restraints = self.engine.decided().restraints().iter();
+        let mut restraints = self.engine.last().restraints.iter();
         let restraint =
             restraints.find(|(key, _)| key.cluster == *cluster && !self.demand.is_replacement(key));
         Some(ClusterPolicy {

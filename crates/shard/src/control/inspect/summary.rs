@@ -243,9 +243,9 @@ impl SummaryView<'_> {
         self.usable_providers(&key.cluster).next().is_some()
             && !self.sessions.lacks_operator(self.ctx, &key.cluster)
             && !self.demand.is_replacement(key)
-            && !self.engine.decided().restraints().get(key).is_some_and(is_limit)
+            && !self.engine.last().restraints.get(key).is_some_and(is_limit)
             && self.results.obstacle(key).is_none_or(|obstacle| {
-                matches!(self.engine.decided().restraints().get(key), Some(Restraint::Provider(_)))
+                matches!(self.engine.last().restraints.get(key), Some(Restraint::Provider(_)))
                     || matches!(
                         obstacle.cause,
                         Cause::CreatesFailing
@@ -262,7 +262,7 @@ impl SummaryView<'_> {
     /// machine.
     fn smallest_unserved_pods(&self) -> BTreeMap<Fingerprint, Resources> {
         let mut smallest: BTreeMap<Fingerprint, Resources> = BTreeMap::new();
-        for packing in self.engine.decided().packings().iter() {
+        for packing in self.engine.last().packings.iter() {
             let extension = self.demand.pending().get(&packing.key);
             let Some(demand) = extension.and_then(|extension| extension.demand.as_ref()) else { continue };
             let unserved = packing

@@ -21,7 +21,7 @@ impl WithheldView<'_> {
     /// At most one of each kind for a cluster.
     pub(crate) fn problems(&self) -> impl Iterator<Item = ShardProblem> {
         let mut found = BTreeMap::new();
-        for (key, restraint) in self.engine.decided().restraints() {
+        for (key, restraint) in self.engine.last().restraints.iter() {
             if matches!(restraint, Restraint::Protected { .. } | Restraint::UsedDisks)
                 && !self.demand.is_replacement(key)
             {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use bigfleet_engine::{Action, ActionKind, Hint};
+use bigfleet_engine::{Action, ActionKind};
 use bigfleet_types::placement::NodeUse;
 use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 
@@ -50,7 +50,6 @@ impl UnusableMachines<'_> {
             cluster: record.machine.cluster.clone().filter(|_| drains),
             need: None,
             need_key: None,
-            hint: Hint::default(),
             grace: if drains { self.ctx.config.policy.reclaim_grace } else { Duration::ZERO },
             preemptor_priority: 0,
         }

@@ -7,7 +7,7 @@ pub(crate) mod series;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_engine::Engine;
+use bigfleet_engine::{Engine, Event};
 use bigfleet_proto::validate::rollup::{Extension, Row};
 use bigfleet_types::{ClusterId, Need, NeedKey, UnixNanos};
 
@@ -118,7 +118,7 @@ impl Demand {
             }
         }
         if !(changed.is_empty() && removed.is_empty()) {
-            engine.apply_rows(cluster.clone(), changed, &removed, now);
+            engine.apply(Event::DemandChanged { cluster: cluster.clone(), changed, removed, at: now });
         }
     }
 

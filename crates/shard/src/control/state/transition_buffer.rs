@@ -13,11 +13,17 @@ pub(crate) struct BufferedEngine {
     engine: Engine,
     waiting: Transitions,
     version: u64,
+    last: Decisions,
 }
 
 impl BufferedEngine {
     pub(crate) fn new(policy: Policy) -> Self {
-        Self { engine: Engine::new(policy), waiting: Transitions::default(), version: 0 }
+        Self {
+            engine: Engine::new(policy),
+            waiting: Transitions::default(),
+            version: 0,
+            last: Decisions::default(),
+        }
     }
 
     /// The buffer, with room for one more transition.
@@ -39,7 +45,15 @@ impl BufferedEngine {
     pub(crate) fn decide(&mut self, now: UnixNanos, ended: &mut impl FnMut(Phase)) -> Decisions {
         self.flush();
         self.version += u64::from(self.engine.keep_packings());
-        self.engine.decide_observed(now, ended)
+        // The engine would copy the lists that it changes and that are still shared.
+        self.last = Decisions::default();
+        self.last = self.engine.decide_observed(now, ended);
+        self.last.clone()
+    }
+
+    /// The result of the last decision.
+    pub(crate) fn last(&self) -> &Decisions {
+        &self.last
     }
 
     /// Changes whenever anything may have been applied to the engine.

@@ -50,17 +50,17 @@ pub fn fit(workload: &str) -> Option<Result<Fit>> {
     let plain = workload.strip_prefix(PREFIX);
     let pods = plain.unwrap_or(workload).strip_prefix("pending-pods-")?.parse().ok()?;
     let decided = match plain {
-        Some(_) => units::decide(pods).map(|(_, decisions, engine)| (decisions, Some(engine))),
-        None => super::decide(pods).map(|(_, decisions)| (decisions, None)),
+        Some(_) => units::decide(pods).map(|(_, decisions)| (decisions, true)),
+        None => super::decide(pods).map(|(_, decisions)| (decisions, false)),
     };
-    Some(decided.map(|(decisions, engine)| {
+    Some(decided.map(|(decisions, has_units)| {
         let machines = chosen(&decisions);
         let room = |machine: &Arc<Machine>| Room::new(Shape::of(machine.capacity()));
         let mut by_id = machines.iter().map(|machine| (machine.id.clone(), room(machine))).collect();
         let rooms = machines.iter().map(room).collect();
         Fit {
             pods_fit: FirstFit { machines: &machines, rooms, cursors: HashMap::new() }.place_all(pods),
-            pods_fit_as_planned: engine.map(|engine| fit_as_planned(engine.packings(), &mut by_id)),
+            pods_fit_as_planned: has_units.then(|| fit_as_planned(&decisions.packings, &mut by_id)),
             machines_cost_per_hour: machines.iter().map(|machine| machine.price.nano() / 1_000_000_000).sum(),
         }
     }))

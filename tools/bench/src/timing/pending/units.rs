@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use bigfleet_engine::{Decisions, Engine, Event};
+use bigfleet_engine::{Decisions, Event};
 use bigfleet_kubernetes::observe;
 use bigfleet_proto::validate::rollup::Ingest;
 use bigfleet_types::keys;
@@ -22,7 +22,7 @@ pub(crate) fn run(pods: u64) -> Result<Run> {
     Ok(decide(pods)?.0)
 }
 
-pub(super) fn decide(pods: u64) -> Result<(Run, Decisions, Engine)> {
+pub(super) fn decide(pods: u64) -> Result<(Run, Decisions)> {
     let mut engine = filled();
     let mut observations = Vec::new();
     for number in 0..pods {
@@ -54,7 +54,12 @@ pub(super) fn decide(pods: u64) -> Result<(Run, Decisions, Engine)> {
     let gate = laps.end();
     for update in updates {
         let rows = update.changed.iter().map(|row| (row.need.clone(), row.demand().cloned())).collect();
-        engine.apply_rows(cluster(0), rows, &update.removed, START);
+        engine.apply(Event::DemandChanged {
+            cluster: cluster(0),
+            changed: rows,
+            removed: update.removed,
+            at: START,
+        });
     }
     engine.apply(Event::Heard(cluster(0)));
     let apply = laps.end();
@@ -72,7 +77,7 @@ pub(super) fn decide(pods: u64) -> Result<(Run, Decisions, Engine)> {
     };
     let parts =
         vec![("observe", observe), ("plan", plan), ("gate", gate), ("apply", apply), ("decide", decide)];
-    Ok((Run { parts, made }, decisions, engine))
+    Ok((Run { parts, made }, decisions))
 }
 
 /// Pods of one shape and constraint belong to one ReplicaSet.

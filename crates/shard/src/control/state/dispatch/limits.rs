@@ -125,7 +125,6 @@ fn is_acquisition(kind: ActionKind) -> bool {
 mod tests {
     use std::time::Duration;
 
-    use bigfleet_engine::Hint;
     use bigfleet_types::MachineId;
 
     use super::*;
@@ -137,7 +136,6 @@ mod tests {
             cluster: Some(ClusterId::trusted("a")),
             need: None,
             need_key: None,
-            hint: Hint::default(),
             grace: Duration::ZERO,
             preemptor_priority: 0,
         }

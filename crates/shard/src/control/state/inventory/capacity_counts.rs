@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher, RandomState};
 use std::sync::Arc;
 
-use bigfleet_types::{ClusterId, Machine, MachineState, NanoDollars, keys};
+use bigfleet_types::{ClusterId, Machine, MachineState, NanoDollars};
 use hashbrown::HashMap;
 
 use crate::control::state::inventory::record::Record;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::LabelValues;
-use bigfleet_types::{ClusterId, Machine, MachineState, keys, provider};
+use bigfleet_types::{ClusterId, Machine, MachineState, provider};
 use itertools::Itertools as _;
 
 use crate::control::state::inventory::Inventory;
