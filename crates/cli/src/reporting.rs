@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bigfleet_coordinator_client::{Client, ReportMetrics, ReportingShard, report_forever};
 use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
-use bigfleet_shard::options::{Options, Settings};
+use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{CoordinatorLink, Handle, Shard, StartError};
 use prometheus_client::registry::Registry;
 use tokio_util::task::AbortOnDropHandle;
@@ -31,16 +31,15 @@ impl ReportingShard for Link {
 /// Starts a shard that reports to `coordinator` every `interval`. The shard does not wait for the coordinator.
 /// It also serves the metrics in `registry`.
 pub(crate) async fn start_reporting_shard(
-    options: Options,
-    mut settings: Settings,
+    mut options: Options,
     coordinator: Client,
     interval: Duration,
     mut registry: Registry,
 ) -> Result<(Handle, Reporter), StartError> {
-    settings.ownership.report_interval = Some(interval);
+    options.ownership.report_interval = Some(interval);
     let metrics = ReportMetrics::default();
     metrics.register(&mut registry);
-    let shard = Box::pin(Shard::start_with_metrics(options, settings, registry)).await?;
+    let shard = Shard::start(options, registry).await?;
     let reports = report_forever(coordinator, Link(shard.coordinator_link()), interval, metrics);
     Ok((shard, AbortOnDropHandle::new(tokio::spawn(reports))))
 }

@@ -20,6 +20,7 @@ use bigfleet_proto::v1alpha1::{
 use bigfleet_provider_kit::fakecloud::{self, FakeCloud, Seeds};
 use bigfleet_shard::options::Options;
 use bigfleet_shard::service::Shard;
+use prometheus_client::registry::Registry;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -46,7 +47,7 @@ async fn run() -> Result<(), Box<dyn Error>> {
     options.listen = "127.0.0.1:0".parse()?;
     options.metrics_addr = "0".parse()?;
     options.data_dir = folder.path().to_owned();
-    let mut shard = Shard::start(options).await?;
+    let mut shard = Shard::start(options, Registry::default()).await?;
     shard.readiness().wait_ready().await;
 
     let channel = channel::connect_lazy(&shard.grpc_addr().to_string(), &channel::Options::default())?;

@@ -21,9 +21,9 @@ use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::metrics::counter::Counter;
 
 use crate::io::AuditRecord;
+pub use entry::Started;
 pub(crate) use entry::{
-    ALTERNATIVES, Choice, Entry, Offer, Started, cost_in_dollars, effective_cost, need_ref,
-    penalty_in_dollars,
+    ALTERNATIVES, Choice, Entry, Offer, cost_in_dollars, effective_cost, need_ref, penalty_in_dollars,
 };
 pub use line::{Alternative, Cost, Line};
 pub(crate) use ring::Ring;
@@ -37,19 +37,6 @@ const QUEUE: usize = 8192;
 const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The kind of the records about the policy file.
 pub(crate) const POLICY_KIND: &str = "Policy";
-
-/// Settings of the audit log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
-    /// The size in bytes at which the file is rotated; 0 never rotates. 256 MiB by default.
-    pub max_bytes: u64,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self { max_bytes: 256 << 20 }
-    }
-}
 
 /// The file cannot be opened for appending.
 #[derive(Debug, thiserror::Error)]
@@ -86,20 +73,12 @@ enum Message {
 
 impl Audit {
     /// Opens `path` for appending, creating it with mode 0644 if needed, and starts the writer thread.
-    /// Records that cannot be written are counted in `lost`.
+    /// Records that cannot be written are counted in `lost`. Before a line would take a regular file past `max_bytes`, the
+    /// file becomes [`rotated_path`] 1 and a new one is begun; [`KEPT_FILES`] older files are kept. 0 never rotates.
     ///
     /// # Errors
     /// The file cannot be opened, or the thread cannot be started.
-    pub fn open(path: &Path, shard: &ShardId, epoch: i64, lost: Counter) -> Result<Self, OpenError> {
-        Self::open_rotating(path, shard, epoch, lost, 0)
-    }
-
-    /// As [`Self::open`]. Before a line would take a regular file past `max_bytes`, the file becomes
-    /// [`rotated_path`] 1 and a new one is begun; [`KEPT_FILES`] older files are kept. 0 never rotates.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
-    pub fn open_rotating(
+    pub fn open(
         path: &Path,
         shard: &ShardId,
         epoch: i64,
@@ -128,9 +107,8 @@ impl Audit {
     }
 
     /// Queues a record without blocking.
-    #[allow(clippy::boxed_local, reason = "the signature is public, and takes what `Output::Audit` holds")]
-    pub fn record(&self, time: UnixNanos, record: Box<AuditRecord>) {
-        self.record_entry(Arc::new(Entry { sequence: 0, time, record: *record, action: None }));
+    pub fn record(&self, time: UnixNanos, record: AuditRecord) {
+        self.record_entry(Arc::new(Entry { sequence: 0, time, record, action: None }));
     }
 
     /// As [`Self::record`], with the details of the action.

@@ -31,8 +31,5 @@ pub(crate) use inspect::sessions::SessionQuery;
 pub(crate) use inspect::status::Sample;
 pub use state::config::{Config, StuckAfter};
 pub use state::dispatch::queue::WorkKey;
-pub use state::ownership::clusters::Refusal;
 pub use state::schedule::phase_timer::Stopwatch;
-pub(crate) use state::sessions::Position;
-pub use state::settings::Settings;
 pub use state::shortfalls::{Deficit, ProfileDeficit};

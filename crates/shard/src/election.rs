@@ -22,7 +22,7 @@ pub const COST_SUMMARY: &str = "cost-history-summary.json";
 /// The files that give way to others if the state is too large, in that order.
 pub const DISPENSABLE: [&str; 2] = [COST_SUMMARY, Keys::FILE];
 
-/// The default of [`crate::control::Settings::reconnect_wait`] for a shard with an election.
+/// The default of [`crate::control::Config::reconnect_wait`] for a shard with an election.
 pub(crate) const RECONNECT_WAIT: Duration = Duration::from_secs(10);
 
 /// The files of the data directory that a standby needs.

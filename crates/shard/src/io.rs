@@ -5,11 +5,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::ShardMessage;
+use bigfleet_decide::policy::PolicyFile;
+use bigfleet_proto::v1alpha1::{Hello, NodeObservation, OperatorStatus, ReclaimAck, ReportAck, ShardMessage};
 use bigfleet_proto::validate::machine;
-pub use bigfleet_proto::validate::rollup::{Change, Ingest};
+use bigfleet_proto::validate::rollup::Heading;
+pub use bigfleet_proto::validate::rollup::{Ingest, Update};
 use bigfleet_types::{Attribution, ClusterId, Machine, MachineId};
 
+use crate::audit::Started;
 use crate::decision_audit::{DecisionAudit, Divergence};
 
 mod listing;
@@ -26,6 +29,23 @@ pub struct CallId(pub u64);
 /// One operator stream, numbered from 1 in the order of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(pub u64);
+
+/// A position in an operator's stream. Roll-ups take longer through the shell than answers, so the order of
+/// arrival at the core does not show what the operator knew when it sent one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position {
+    /// The stream.
+    pub session: SessionId,
+    /// Bootstrap responses and reclaim acknowledgements of the session up to here.
+    pub answers: u64,
+}
+
+impl Default for Position {
+    /// Before every session.
+    fn default() -> Self {
+        Self { session: SessionId(0), answers: 0 }
+    }
+}
 
 /// An event for the core.
 #[derive(Debug)]
@@ -55,11 +75,13 @@ pub enum Input {
     },
     /// An operator sent Hello. The core first sends the acknowledgement and a replay of the cluster's
     /// machines. A newer session of a cluster replaces the older one.
-    SessionOpened {
+    Hello {
         /// The stream.
         session: SessionId,
-        /// The operator's cluster.
+        /// The operator's cluster, validated.
         cluster: ClusterId,
+        /// The message.
+        hello: Box<Hello>,
     },
     /// An operator said Hello again on its stream.
     HelloAgain {
@@ -73,13 +95,13 @@ pub enum Input {
     },
     /// A roll-up arrived, valid or not.
     Rollup {
-        /// The stream.
-        session: SessionId,
+        /// Where it was in its stream.
+        position: Position,
         /// The timestamp that the operator gave it: echoed, never used for order.
         timestamp_unix_nanos: i64,
         /// All rows, or the difference from the previous valid roll-up on this stream; or why the message is
         /// invalid.
-        rows: Result<Change, String>,
+        update: Result<Update, String>,
     },
     /// An operator answered a bootstrap request.
     Blob {
@@ -90,12 +112,46 @@ pub enum Input {
         /// The blob, or the operator's own error, or what is wrong with its answer.
         answer: Result<Blob, String>,
     },
-    /// An operator began a drain.
-    ReclaimAcked {
+    /// An operator answered a reclaim instruction. It refuses a proposal if it reports no started node, and postpones the
+    /// provider's Drain while it evicts pods.
+    ReclaimAck {
         /// The stream.
         session: SessionId,
-        /// Which instruction.
-        instruction_id: String,
+        /// The answer.
+        ack: ReclaimAck,
+    },
+    /// An operator sent evidence about its nodes, or asked whether the host of a released node has stopped.
+    NodeObservation {
+        /// The stream.
+        session: SessionId,
+        /// The message.
+        observation: Box<NodeObservation>,
+    },
+    /// An operator said what it waits for before it reports demand.
+    OperatorStatus {
+        /// The stream.
+        session: SessionId,
+        /// The message.
+        status: OperatorStatus,
+    },
+    /// The coordinator answered a report. Only the first answer to the latest report counts, and only if no newer leader
+    /// has been seen.
+    CoordinatorAnswer {
+        /// The number of the report.
+        cycle: i64,
+        /// The answer.
+        answer: Box<ReportAck>,
+    },
+    /// This version of the ownership state is durably on disk.
+    OwnershipWritten(u64),
+    /// The ownership state could not be written, and must be written again.
+    OwnershipWriteFailed,
+    /// The policy file has a new content. After an error, the last valid policy stays in force.
+    PolicyFile {
+        /// The path.
+        file: String,
+        /// The content's SHA-256 and the policy, or what is wrong.
+        read: Box<Result<(String, PolicyFile), String>>,
     },
     /// An audit of a decision ended.
     DecisionAudited {
@@ -108,6 +164,26 @@ pub enum Input {
     Paused(bool),
     /// No new work: the process is about to stop.
     Stopping,
+}
+
+impl Input {
+    /// The Hello of an operator in the same process, which names no identity and no providers.
+    #[must_use]
+    pub fn hello(session: SessionId, cluster: ClusterId) -> Self {
+        Self::Hello { session, cluster, hello: Box::default() }
+    }
+
+    /// Validates an encoded `ClusterCapacityNeeds` of `cluster`. `ingest` holds the earlier roll-ups of its session.
+    pub fn encoded_rollup(
+        position: Position,
+        cluster: &ClusterId,
+        ingest: &mut Ingest,
+        bytes: &[u8],
+    ) -> Self {
+        let timestamp_unix_nanos = Heading::of(bytes).map_or(0, |heading| heading.timestamp_unix_nanos);
+        let update = ingest.accept(cluster, bytes).map_err(|refused| refused.to_string());
+        Self::Rollup { position, timestamp_unix_nanos, update }
+    }
 }
 
 /// One provider record, after validation.
@@ -246,7 +322,12 @@ pub enum Output {
         reason: CloseReason,
     },
     /// Write a line to the audit log.
-    Audit(Box<AuditRecord>),
+    Audit {
+        /// The outcome.
+        record: Box<AuditRecord>,
+        /// What the action was chosen for, and from what; `None` if the record is not about an action.
+        action: Option<Arc<Started>>,
+    },
     /// Publish the results of the last cycle to the inspection services.
     Publish(Arc<Published>),
     /// Compare a decision with a full pass, on another thread. Answered by [`Input::DecisionAudited`].
@@ -269,15 +350,19 @@ pub enum Mutation {
         blob: Secret,
         /// The Need that it is bound for. The provider stores this as metadata.
         attribution: Attribution,
+        /// The identity of the cluster, which is stored too; `None` if its operator sent no UID.
+        identity: Option<String>,
     },
     /// Remove it from its cluster.
     Drain {
         /// How long that may take.
         grace: Duration,
     },
-    /// Delete the host. For a Failed machine, set `DeleteRequest.release_failed`; the core asks for that only if
-    /// [`Known::releases_failed`], or its launch was refused.
-    Delete,
+    /// Delete the host.
+    Delete {
+        /// Whether the machine is Failed. Set only if [`Known::releases_failed`], or its launch was refused.
+        release_failed: bool,
+    },
 }
 
 /// The ordering and delivery rule of a frame.
@@ -292,12 +377,23 @@ pub enum Lane {
 }
 
 /// Why the shard ends a stream.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CloseReason {
     /// A roll-up was a delta on one that was never received.
     OutOfStep,
     /// A newer session of the cluster took over.
     Replaced,
+    /// The cluster is another shard's, or another cluster has its id.
+    Refused(Refusal),
+}
+
+/// Why the shard ended a session of a cluster that is not its own.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refusal {
+    /// The reason and the remedy.
+    pub message: String,
+    /// The address of the cluster's shard; empty if it is not known.
+    pub redirect: String,
 }
 
 /// One line of the audit log: the outcome of one action.

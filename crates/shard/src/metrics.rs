@@ -1,10 +1,6 @@
-//! The metrics of the shard: structs of typed handles; cloning shares them.
+//! The metrics of the shard: typed handles, which clones share.
 
 mod cost;
-mod ownership;
-mod placement;
-mod providers;
-mod safety;
 
 use std::sync::atomic::AtomicU64;
 
@@ -14,18 +10,15 @@ use bigfleet_net::metrics::{
 };
 use bigfleet_proto::validate::machine::Violation;
 use bigfleet_types::MachineState;
+use bigfleet_types::placement::NodeUse;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
+use crate::cause::Cause;
 pub(crate) use cost::CostMetrics;
-pub use ownership::OwnershipMetrics;
-pub use placement::PlacementMetrics;
-pub(crate) use placement::{NODE_USES, UNSERVED_REASONS};
-pub use providers::ProviderMetrics;
-pub use safety::SafetyMetrics;
 
 /// A gauge of fractions.
 pub type FloatGauge = Gauge<f64, AtomicU64>;
@@ -39,6 +32,13 @@ pub type Histograms<const N: usize> = Family<Labels<N>, Histogram, Buckets>;
 /// The `cluster` label that all clusters beyond a limit share. It cannot be a cluster id, because it contains a
 /// space.
 pub(crate) const OTHER_CLUSTERS: &str = "other clusters";
+
+/// The values of the `use` label.
+pub(crate) const NODE_USES: [NodeUse; 5] =
+    [NodeUse::Empty, NodeUse::Movable, NodeUse::Drained, NodeUse::Failed, NodeUse::Busy];
+/// The values of the `reason` label of unserved pods.
+pub(crate) const UNSERVED_REASONS: [&str; 4] =
+    ["no_matching_machine", "too_large", "out_of_capacity", "no_domain"];
 
 /// The outcomes that any action can have.
 const OUTCOMES: [&str; 7] =
@@ -174,6 +174,41 @@ metrics! {
     decision_audits_failed: Counter = counter, "Decision audits that failed to produce a result";
     audit_records_lost: Counter = counter, "Audit records that could not be written";
     epoch: Gauge = gauge, "This process's fencing epoch";
+
+    unserved_pods: Gauges<1> = gauges, "Pods for which no machine is coming, by reason";
+    pending_pods: Gauge = gauge, "Pods that are not bound to a node, as operators report them";
+    blocked_pods: Gauge = gauge, "Pending pods that no machine can help, as operators report them";
+    reported_nodes: Gauges<1> = gauges, "Machines in the node reports in force, by use";
+    report_entries_ignored: Counters<1> = counters, "Entries of node reports that were ignored, by reason";
+    reclaim_proposals: Counters<1> = counters, "Reclaim proposals that ended, by result";
+    reclaim_proposals_open: Gauge = gauge, "Reclaim proposals that wait for their operator";
+    machines_awaiting_repair: Gauge = gauge, "Idle machines whose node failed; not used again until they are deleted or repaired";
+
+    failure_breakers_open: Gauges<1> = gauges, "Open breakers for repeated failures, by operation";
+    failed_hosts: Gauge = gauge, "Failed machines that hold a host, which may be billed";
+    obstructed_needs: Gauges<1> = gauges, "Needs whose machines are delayed, by cause";
+    lists: Counters<1> = counters, "Provider Lists applied, by kind (full or delta)";
+    avoided_offerings: Gauge = gauge, "Offerings that are used last, because of an interruption, or because their Creates or those of similar ones have failed";
+    policy_file_invalid: Gauge = gauge, "1 while the policy file cannot be used and its last valid content is in force";
+    problem: Family<[(&'static str, String); 2], Gauge> = gauges, "1 for each problem that the health rules find, by kind and cluster";
+    policy_unknown_clusters: Gauge = gauge, "Clusters that the policy file names and this shard has not seen";
+
+    assignment_revision: Gauge = gauge, "Revision of the assignment on disk";
+    assignment_write_errors: Counter = counter, "Failed writes of the assignments file";
+    domains: Gauge = gauge, "Topology domains that the shard owns";
+    lent_machines: Gauge = gauge, "Machines lent to other shards";
+    borrowed_machines: Gauge = gauge, "Machines borrowed from other shards";
+    quota_limit: Family<OwnedLabels<2>, Gauge> = gauges, "Elastic machines that the shard may hold, by provider and region";
+    quota_used: Family<OwnedLabels<2>, Gauge> = gauges, "Elastic machines that count against the quota";
+    stale_coordinator_answers: Counter = counter, "Answers ignored because they came from an outdated coordinator leader";
+    recovering: Gauge = gauge, "1 while a shard that started without stored assignments waits for the coordinator";
+    superseded: Gauge = gauge, "1 while the coordinator takes another process for this shard, which then executes no action";
+    refused_clusters: Gauge = gauge, "Clusters whose sessions were refused in the last two minutes because they are another shard's";
+
+    provider_up: Family<OwnedLabels<1>, Gauge> = gauges, "With named providers: 1 while a provider is in normal use";
+    provider_calls: Family<OwnedLabels<1>, Gauge> = gauges, "With named providers: outstanding lifecycle calls";
+    provider_machines: Family<OwnedLabels<2>, Gauge> = gauges, "With named providers: machines by provider and state";
+    provider_dollars_per_hour: Family<OwnedLabels<1>, FloatGauge> = float_owned, "With named providers: the price of a provider's billed machines";
 }
 
 impl Metrics {
@@ -205,6 +240,27 @@ impl Metrics {
         }
         for reason in ["price", "interruption_probability", "structural"] {
             drop(self.machines_rejected.get_or_create(&[("reason", reason)]));
+        }
+        for reason in UNSERVED_REASONS {
+            drop(self.unserved_pods.get_or_create(&[("reason", reason)]));
+        }
+        for node_use in NODE_USES {
+            drop(self.reported_nodes.get_or_create(&[("use", node_use.name())]));
+        }
+        for reason in ["other_cluster", "not_bound", "earlier_binding"] {
+            drop(self.report_entries_ignored.get_or_create(&[("reason", reason)]));
+        }
+        for result in ["drained", "refused", "unanswered", "called_off", "preempted"] {
+            drop(self.reclaim_proposals.get_or_create(&[("result", result)]));
+        }
+        for operation in ["create", "join", "drain"] {
+            drop(self.failure_breakers_open.get_or_create(&[("operation", operation)]));
+        }
+        for cause in Cause::ALL {
+            drop(self.obstructed_needs.get_or_create(&[("cause", cause.label())]));
+        }
+        for kind in ["full", "delta"] {
+            drop(self.lists.get_or_create(&[("kind", kind)]));
         }
         for event in ["installed", "replaced", "removed"] {
             drop(self.session_lifecycle.get_or_create(&[("event", event)]));

@@ -20,7 +20,7 @@ pub struct Options {
     pub metrics_addr: admin::Addr,
     /// Where its epoch and the PAUSE file are, `--data-dir`.
     pub data_dir: PathBuf,
-    /// The provider's `host:port`, `--provider-addr`. It may be empty with [`Settings::providers`].
+    /// The provider's `host:port`, `--provider-addr`. It may be empty with [`Self::providers`].
     pub provider_addr: String,
     /// Where the audit log goes, `--audit-log`; `None` for nowhere.
     pub audit_log: Option<PathBuf>,
@@ -30,17 +30,10 @@ pub struct Options {
     pub max_rollup_bytes: usize,
     /// What the core is configured with; its epoch is set by the start.
     pub control: control::Config,
-}
-
-/// More settings of a shard, for [`crate::service::Shard::start_with`]. Start from [`Settings::default`].
-#[derive(Debug, Clone, Default)]
-pub struct Settings {
-    /// Settings of the control core.
-    pub control: control::Settings,
-    /// Settings of the audit log.
-    pub audit: crate::audit::Settings,
-    /// Settings of operator sessions.
-    pub session: SessionSettings,
+    /// The size in bytes at which the audit log is rotated, `--audit-log-max-mb`; 0 never rotates.
+    pub audit_log_max_bytes: u64,
+    /// How long frames may wait without one being read before their session is closed.
+    pub unread_timeout: Duration,
     /// Settings for sharing a provider with other shards.
     pub ownership: crate::ownership::Settings,
     /// TLS for operators and readers; `None` is plaintext.
@@ -63,19 +56,6 @@ pub struct Settings {
     pub election: Option<std::sync::Arc<dyn crate::election::Election>>,
     /// The lowest epoch that the shard may take. With an election it replaces the clock as the lower bound.
     pub min_epoch: i64,
-}
-
-/// Settings of operator sessions.
-#[derive(Debug, Clone)]
-pub struct SessionSettings {
-    /// How long frames may wait without one being read before the session is closed. Default 60 s.
-    pub unread_timeout: Duration,
-}
-
-impl Default for SessionSettings {
-    fn default() -> Self {
-        Self { unread_timeout: Duration::from_secs(60) }
-    }
 }
 
 /// An invalid option. Nothing was started.
@@ -116,29 +96,34 @@ impl Options {
             max_list_bytes: limits::LIST_BYTES,
             max_rollup_bytes: limits::ROLLUP_BYTES,
             control: control::Config::default(),
+            audit_log_max_bytes: 256 << 20,
+            unread_timeout: Duration::from_secs(60),
+            ownership: crate::ownership::Settings::default(),
+            tls: None,
+            provider_tls: None,
+            certificate_issuer_addr: None,
+            cluster_keys_file: None,
+            providers: Vec::new(),
+            forgotten_providers: Vec::new(),
+            policy_file: None,
+            policy_fallback: None,
+            election: None,
+            min_epoch: 0,
         })
-    }
-
-    /// Checks every value, without touching a file or a socket.
-    ///
-    /// # Errors
-    /// The first invalid value.
-    pub fn validate(&self) -> Result<(), Invalid> {
-        self.validate_with(&Settings::default())
     }
 
     /// The unnamed provider, if there is one, and then the named ones.
     #[must_use]
-    pub fn providers(&self, settings: &Settings) -> Vec<ProviderEntry> {
+    pub fn all_providers(&self) -> Vec<ProviderEntry> {
         let mut unnamed = ProviderEntry::new(provider::DEFAULT, &self.provider_addr);
-        unnamed.tls.clone_from(&settings.provider_tls);
+        unnamed.tls.clone_from(&self.provider_tls);
         let unnamed = (!self.provider_addr.is_empty()).then_some(unnamed);
-        unnamed.into_iter().chain(settings.providers.iter().cloned()).collect()
+        unnamed.into_iter().chain(self.providers.iter().cloned()).collect()
     }
 
-    fn validate_providers(&self, settings: &Settings) -> Result<(), Invalid> {
-        let all = self.providers(settings);
-        for (at, entry) in all.iter().enumerate().skip(all.len() - settings.providers.len()) {
+    fn validate_providers(&self) -> Result<(), Invalid> {
+        let all = self.all_providers();
+        for (at, entry) in all.iter().enumerate().skip(all.len() - self.providers.len()) {
             let has_address =
                 |other: &&ProviderEntry| other.host_and_port().eq_ignore_ascii_case(entry.host_and_port());
             let problem = if entry.name == provider::DEFAULT {
@@ -158,18 +143,18 @@ impl Options {
         Ok(())
     }
 
-    /// [`Self::validate`] with the named providers of `settings`.
+    /// Checks every value, without touching a file or a socket.
     ///
     /// # Errors
     /// The first invalid value.
-    pub fn validate_with(&self, settings: &Settings) -> Result<(), Invalid> {
-        self.validate_providers(settings)?;
+    pub fn validate(&self) -> Result<(), Invalid> {
+        self.validate_providers()?;
         let control = &self.control;
         let refuse = |flag, found: String, problem| Err(Invalid { flag, found, problem });
-        if self.provider_addr.is_empty() && settings.providers.is_empty() {
+        if self.provider_addr.is_empty() && self.providers.is_empty() {
             return refuse("provider-addr", "empty".into(), "a shard needs a provider; give its host:port");
         }
-        if let (Some(addr), None) = (&settings.certificate_issuer_addr, &settings.tls) {
+        if let (Some(addr), None) = (&self.certificate_issuer_addr, &self.tls) {
             let problem = "it needs TLS; give --tls-cert, --tls-key and --tls-ca too";
             return refuse("certificate-issuer-addr", format!("{addr:?}"), problem);
         }

@@ -70,15 +70,6 @@ struct Inner {
     metrics: Metrics,
 }
 
-/// Additions to a [`Mutation`], which is public and cannot grow.
-#[derive(Debug, Default)]
-pub(crate) struct Extensions {
-    /// A Delete is the release of a Failed machine.
-    pub(crate) release_failed: bool,
-    /// Stored with the machine by a Configure.
-    pub(crate) cluster_identity: Option<String>,
-}
-
 /// A fencing token, used for one attempt of one call.
 struct Token {
     shard_id: String,
@@ -181,17 +172,6 @@ impl ProviderClient {
     /// # Errors
     /// The classified error of the call.
     pub async fn mutate(&self, id: &MachineId, mutation: Mutation) -> Result<Acknowledged, CallError> {
-        self.send(id, mutation, Extensions::default()).await
-    }
-
-    /// [`Self::mutate`]. With what a [`Mutation`] has no field for.
-    pub(crate) async fn send(
-        &self,
-        id: &MachineId,
-        mutation: Mutation,
-        extensions: Extensions,
-    ) -> Result<Acknowledged, CallError> {
-        let Extensions { release_failed, cluster_identity } = extensions;
         let (mut client, machine_id) = (self.inner.calls.clone(), self.bare_id(id)?);
         let token = || self.inner.token();
         let ack = match mutation {
@@ -207,12 +187,12 @@ impl ProviderClient {
                 };
                 self.call("Create", CALL_DEADLINE, send).await
             }
-            Mutation::Configure { cluster, blob, attribution } => {
+            Mutation::Configure { cluster, blob, attribution, identity } => {
                 let mut shard_metadata = metadata::encode(&attribution);
                 shard_metadata.insert(OWNER_KEY.to_owned(), self.inner.shard.to_string());
                 let name = Some(self.own_ids.provider()).filter(|name| *name != provider::DEFAULT);
                 shard_metadata.extend(name.map(|name| (PROVIDER_KEY.to_owned(), name.to_owned())));
-                shard_metadata.extend(cluster_identity.map(|identity| (IDENTITY_KEY.to_owned(), identity)));
+                shard_metadata.extend(identity.map(|identity| (IDENTITY_KEY.to_owned(), identity)));
                 let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
                     client
@@ -251,7 +231,7 @@ impl ProviderClient {
                 };
                 self.call("Drain", CALL_DEADLINE, send).await
             }
-            Mutation::Delete => {
+            Mutation::Delete { release_failed } => {
                 let send = |left| async move {
                     let Token { shard_id, shard_epoch, sequence_number } = token();
                     client

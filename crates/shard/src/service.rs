@@ -46,10 +46,8 @@ use crate::election::Store;
 use crate::epoch::{self, Epoch, Superseded};
 use crate::inspect::{InspectService, ReadService, Sources};
 use crate::io::Published;
-use crate::metrics::{
-    CostMetrics, Metrics, OwnershipMetrics, PlacementMetrics, ProviderMetrics, SafetyMetrics,
-};
-use crate::options::{Invalid, Options, Settings};
+use crate::metrics::{CostMetrics, Metrics};
+use crate::options::{Invalid, Options};
 use crate::session::{Intake, SessionService, Sessions};
 use crate::workload_reports::WorkloadReports;
 use costs::Sampler;
@@ -143,90 +141,66 @@ pub struct Handle {
 impl Shard {
     /// Validates the options, locks the data directory, takes an epoch and starts the shard. Returns once
     /// sessions are accepted, possibly before the first List. Must run on a tokio runtime, preferably
-    /// multi-threaded.
+    /// multi-threaded. It also serves the caller's metrics that are in `registry`.
     ///
     /// # Errors
     /// Every variant of [`StartError`]. An unreachable provider is not an error: the shard stays unready.
-    pub async fn start(options: Options) -> Result<Handle, StartError> {
-        Self::start_with(options, Settings::default()).await
+    pub async fn start(options: Options, registry: Registry) -> Result<Handle, StartError> {
+        // The future is too large for its callers' stacks.
+        Box::pin(Self::start_parts(options, registry)).await
     }
 
-    /// [`Self::start`] with other than the default [`Settings`].
-    ///
-    /// # Errors
-    /// As [`Self::start`].
-    pub async fn start_with(options: Options, settings: Settings) -> Result<Handle, StartError> {
-        Box::pin(Self::start_with_metrics(options, settings, Registry::default())).await
-    }
-
-    /// [`Self::start_with`], also serving the caller's metrics that are in `registry`.
-    ///
-    /// # Errors
-    /// As [`Self::start`].
-    pub async fn start_with_metrics(
-        options: Options,
-        settings: Settings,
-        mut registry: Registry,
-    ) -> Result<Handle, StartError> {
-        options.validate_with(&settings)?;
-        let issuer = certificates::issuer(&settings)?;
-        let entries = options.providers(&settings);
+    async fn start_parts(options: Options, mut registry: Registry) -> Result<Handle, StartError> {
+        options.validate()?;
+        let issuer = certificates::issuer(&options)?;
+        let entries = options.all_providers();
         providers::refuse_aliases(&entries).await?;
         let rng = OsRng::new()?;
         let clock = SystemClock::start();
         // The election has recorded the epoch already.
-        let now = if settings.election.is_some() { bigfleet_types::UnixNanos(0) } else { clock.now() };
-        let epoch = Arc::new(Epoch::take_at_least(&options.data_dir, now, settings.min_epoch)?);
+        let now = if options.election.is_some() { bigfleet_types::UnixNanos(0) } else { clock.now() };
+        let epoch = Arc::new(Epoch::take_at_least(&options.data_dir, now, options.min_epoch)?);
         // Adds the shard's id to every log line of its tasks.
         let span = tracing::error_span!("shard", id = %options.id, epoch = epoch.value());
         let metrics = Metrics::register(&mut registry);
-        let config = control::Config { epoch: epoch.value(), ..options.control.clone() };
+        let mut config = control::Config { epoch: epoch.value(), ..options.control.clone() };
+        if options.election.is_some() && config.reconnect_wait.is_zero() {
+            config.reconnect_wait = crate::election::RECONNECT_WAIT;
+        }
         let origin = Instant::now();
-        let mut control = settings.control.clone();
-        if settings.election.is_some() && control.reconnect_wait.is_zero() {
-            control.reconnect_wait = crate::election::RECONNECT_WAIT;
-        }
         let mut core = Control::new(config, Box::new(rng), metrics.clone())
-            .with_settings(control)
             .with_providers(&entries)
-            .with_placement_metrics(PlacementMetrics::register(&mut registry))
-            .with_safety_metrics(SafetyMetrics::register(&mut registry))
-            .with_ownership_metrics(OwnershipMetrics::register(&mut registry))
-            .with_audit_details()
             .measured_by(Box::new(move || origin.elapsed()));
-        if !settings.providers.is_empty() {
-            core = core.with_provider_metrics(ProviderMetrics::register(&mut registry));
-        }
         let build = BuildInfo::this("shard");
         build.register(&mut registry);
 
         let listener = listen::bind_addr(&options.listen).await?;
-        let tls = settings.tls.as_ref().inspect(|tls| tls.register_rejections(&mut registry));
+        let tls = options.tls.as_ref().inspect(|tls| tls.register_rejections(&mut registry));
         let transport = tls::monitor(tls, Some(listener.local_addr()), &mut registry);
         let server = grpc::Server::new(listener).tls_with_rules(tls, "shard", ACCESS);
         let grpc_addr = server.dial_addr();
-        let mut ownership = settings.ownership.clone();
+        let mut ownership = options.ownership.clone();
         (ownership.id, ownership.provider_addr) = (options.id.clone(), options.provider_addr.clone());
         if ownership.advertise_addr.is_empty() {
             ownership.advertise_addr = grpc_addr.to_string();
         }
         assignments::load(&mut core, &options.data_dir, ownership)?;
         let used_hosts = used_hosts::UsedHosts::load(&mut core, &options.data_dir)?;
-        let policy = span.in_scope(|| policy_file::Poller::begin(&settings, &mut core, clock.now()))?;
+        let policy = span.in_scope(|| policy_file::Poller::begin(&options, &mut core, clock.now()))?;
 
-        providers::refuse_removals(&core, &settings.forgotten_providers)?;
+        providers::refuse_removals(&core, &options.forgotten_providers)?;
         let providers = entries
             .iter()
             .map(|entry| providers::connect(entry, &options, &core))
             .collect::<Result<_, _>>()?;
         let audit = options.audit_log.as_deref().map(|path| {
             let lost = metrics.audit_records_lost.clone();
-            Audit::open_rotating(path, &options.id, epoch.value(), lost, settings.audit.max_bytes)
+            Audit::open(path, &options.id, epoch.value(), lost, options.audit_log_max_bytes)
         });
         let audit = audit.transpose()?;
         let reopen = audit.as_ref().map(Audit::reopener);
 
-        let keys = ClusterKeys::open(&options.data_dir, settings.cluster_keys_file.clone())?;
+        let keys = ClusterKeys::open(&options.data_dir, options.cluster_keys_file.clone())?;
 
         let (inputs, incoming) = mpsc::channel(INPUTS);
         let (published, readers) = watch::channel(Arc::new(Published::default()));
@@ -234,7 +208,7 @@ impl Shard {
         let sessions = Sessions::new(metrics.clone());
         let (stops, ring) = (Stops::default(), Ring::default());
         let needs = ReadService::new(readers.clone()).with_placement(placement_readers);
-        let store = Store { data_dir: options.data_dir.clone(), election: settings.election.clone() };
+        let store = Store { data_dir: options.data_dir.clone(), election: options.election.clone() };
         let (reports, data_dir, logged) =
             (WorkloadReports::default(), options.data_dir.clone(), span.clone());
         let has_standby = store.election.is_some();
@@ -262,7 +236,7 @@ impl Shard {
             costs: history,
             stop: stops.streams.clone(),
         };
-        let (shard_inspect, workload_inspect) = InspectService::start(sources, &options, &settings);
+        let (shard_inspect, workload_inspect) = InspectService::start(sources, &options);
         let keeping_keys = Box::pin(keys.clone().run(store.clone(), issuer.clone()).instrument(span.clone()));
         let server = server
             .add_service(
@@ -292,7 +266,7 @@ impl Shard {
             runtime: tokio::runtime::Handle::current(),
             providers,
             sessions: sessions.clone(),
-            unread_timeout: settings.session.unread_timeout,
+            unread_timeout: options.unread_timeout,
             audit,
             ring,
             store,
@@ -382,7 +356,7 @@ impl Handle {
     }
 
     /// Completes when the coordinator wants the shard to start again with an epoch above the value, because the
-    /// process with that epoch is not in use. See [`Settings::min_epoch`].
+    /// process with that epoch is not in use. See [`Options::min_epoch`].
     pub fn restart_wanted(&self) -> impl Future<Output = i64> + Send + use<> {
         let sender = self.wanted_epoch.clone();
         // The future holds a sender, so the channel cannot close.

@@ -39,7 +39,7 @@ use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::Instrument as _;
 
 use crate::cluster_keys::ClusterKeys;
-use crate::control::Position;
+use crate::io::Position;
 use crate::io::{Blob, Input, SessionId};
 use crate::outbox::{Outbox, Outgoing};
 pub(crate) use message::{Message, Query, ask};
@@ -286,7 +286,7 @@ impl Reader<'_> {
                     })
                     .map_err(|error| error.to_string());
                 self.answers += 1;
-                Input::Blob { session, request_id, answer }.into()
+                Input::Blob { session, request_id, answer }
             }
             Some(Payload::ReclaimAck(ack)) => {
                 if ack.instruction_id.len() > ANSWER_ID_BYTES_MAX {
@@ -294,10 +294,10 @@ impl Reader<'_> {
                     return Ok(());
                 }
                 self.answers += 1;
-                Message::ReclaimAck { session, ack }
+                Input::ReclaimAck { session, ack }
             }
             Some(Payload::Hello(hello)) if hello.cluster_id == self.cluster.as_str() => {
-                Input::HelloAgain { session }.into()
+                Input::HelloAgain { session }
             }
             Some(Payload::Hello(_)) => {
                 tracing::error!(
@@ -312,16 +312,16 @@ impl Reader<'_> {
             Some(Payload::NodeObservation(observation))
                 if observation.released || observation.evidence.is_some() =>
             {
-                Message::NodeObservation { session, observation }
+                Input::NodeObservation { session, observation: Box::new(observation) }
             }
-            Some(Payload::Status(status)) => Message::OperatorStatus { session, status },
+            Some(Payload::Status(status)) => Input::OperatorStatus { session, status },
             Some(Payload::NodeObservation(_)) => return Ok(()),
             None => {
                 self.warn("a frame of an unknown kind");
                 return Ok(());
             }
         };
-        self.inputs.send(input).await.map_err(|_| stopping())
+        self.inputs.send(input.into()).await.map_err(|_| stopping())
     }
 
     /// Logs once per session, so that a peer cannot flood the log.

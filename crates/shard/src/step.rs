@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::{ShardMessage, shard_message::Payload};
+use bigfleet_proto::v1alpha1::{ReclaimAck, ShardMessage, shard_message::Payload};
 use bigfleet_types::chance::Seeded;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos};
 use bytes::Bytes;
 
-use crate::control::{Config, Control, Settings, WorkKey};
+use crate::control::{Config, Control, WorkKey};
 use crate::io::{Acknowledged, Blob, CallError, Input, Mutation, Output, Reported, SessionId};
 use crate::metrics::Metrics;
 
@@ -94,9 +94,10 @@ impl<P: StepProvider> Stepper<P> {
     pub fn new(mut config: Config, provider: P, metrics: Metrics, now: UnixNanos) -> Self {
         // Everything that a cycle decides is executed in it.
         config.execute_concurrency = u32::MAX;
+        // Clusters without an operator can be preempted.
+        config.silent_cluster_protection = Some(Duration::ZERO);
         let step = config.cycle_interval;
-        let control =
-            Control::new(config, Box::new(Seeded::new(0x00C0_FFEE)), metrics).with_settings(Settings::bare());
+        let control = Control::new(config, Box::new(Seeded::new(0x00C0_FFEE)), metrics);
         Self { control, provider, now, step, sessions: BTreeMap::new(), frames: Vec::new() }
     }
 
@@ -129,7 +130,7 @@ impl<P: StepProvider> Stepper<P> {
         }
         let session = SessionId(u64::try_from(self.sessions.len()).unwrap_or(u64::MAX) + 1);
         self.sessions.insert(cluster.clone(), session);
-        self.control.handle(self.now, Input::SessionOpened { session, cluster: cluster.clone() });
+        self.control.handle(self.now, Input::hello(session, cluster.clone()));
         self.execute_outputs();
         session
     }
@@ -137,7 +138,11 @@ impl<P: StepProvider> Stepper<P> {
     /// Applies a cluster's complete demand.
     pub fn rollup(&mut self, cluster: &ClusterId, rows: Vec<Need>) {
         let session = self.connect(cluster);
-        let rollup = Input::Rollup { session, timestamp_unix_nanos: self.now.0, rows: Ok(rows.into()) };
+        let rollup = Input::Rollup {
+            position: self.control.position(session),
+            timestamp_unix_nanos: self.now.0,
+            update: Ok(rows.into()),
+        };
         self.control.handle(self.now, rollup);
         self.execute_outputs();
     }
@@ -202,7 +207,7 @@ impl<P: StepProvider> Stepper<P> {
             Output::AuditDecision(audit) => {
                 Some(Input::DecisionAudited { cycle: audit.cycle, result: Ok(audit.check()) })
             }
-            Output::Close { .. } | Output::Audit(_) | Output::Publish(_) | Output::CheckEpoch => None,
+            Output::Close { .. } | Output::Audit { .. } | Output::Publish(_) | Output::CheckEpoch => None,
         }
     }
 }
@@ -220,7 +225,11 @@ pub fn operator_answers(session: SessionId, message: &ShardMessage) -> Option<In
             }),
         }),
         Payload::ReclaimInstruction(instruction) => {
-            Some(Input::ReclaimAcked { session, instruction_id: instruction.instruction_id.clone() })
+            let instruction_id = instruction.instruction_id.clone();
+            Some(Input::ReclaimAck {
+                session,
+                ack: ReclaimAck { instruction_id, nodes_started: 1, ..ReclaimAck::default() },
+            })
         }
         _ => None,
     }

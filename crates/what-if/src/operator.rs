@@ -276,7 +276,7 @@ impl Operator {
         });
         let mut is_changed = false;
         for rollup in rollups {
-            let update = self.ingest.accept_update(&self.cluster, &rollup.encode_to_vec());
+            let update = self.ingest.accept(&self.cluster, &rollup.encode_to_vec());
             let update = update.map_err(|refused| format!("{refused:?}"))?;
             self.acknowledge("rollup", rollup.timestamp_unix_nanos);
             let report = update.report.unwrap_or_default();

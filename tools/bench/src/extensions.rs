@@ -34,7 +34,7 @@ impl Extensions {
             return self.no_units.clone();
         }
         let pods = u64::try_from(need.aggregate.get("cpu") / need.min_unit.get("cpu").max(1)).unwrap_or(0);
-        let mut demand = UnitDemand {
+        let demand = UnitDemand {
             units: vec![Unit::new(need.min_unit.clone(), pods.clamp(1, PENDING_PODS), 0)],
             ..UnitDemand::default()
         };

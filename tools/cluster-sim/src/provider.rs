@@ -266,8 +266,8 @@ impl Provider {
             Mutation::Drain { grace } => {
                 (Call::Drain, MachineState::Draining, Stage::Drain(now.after(*grace)))
             }
-            Mutation::Delete if !self.can_delete => return Err(CallError::Unimplemented),
-            Mutation::Delete => (Call::Delete, MachineState::Deleting, Stage::Finish),
+            Mutation::Delete { .. } if !self.can_delete => return Err(CallError::Unimplemented),
+            Mutation::Delete { .. } => (Call::Delete, MachineState::Deleting, Stage::Finish),
         };
         let state = slot.machine.state;
         if !caller.is_empty() {
@@ -291,7 +291,7 @@ impl Provider {
             }
             let machine = Arc::make_mut(&mut slot.machine);
             machine.state = during;
-            if let Mutation::Configure { cluster, blob, attribution } = mutation {
+            if let Mutation::Configure { cluster, blob, attribution, .. } = mutation {
                 (machine.cluster, machine.attribution) = (Some(cluster), attribution);
                 (slot.owner, slot.identity) = (caller.to_owned(), identity.to_owned());
                 let is_affected =

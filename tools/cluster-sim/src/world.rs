@@ -7,7 +7,6 @@ use anyhow::{Context, Result, ensure};
 use bigfleet_kubernetes::pods::core::Rules;
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::placement::Stats;
-use bigfleet_shard::control;
 use bigfleet_types::UnixNanos;
 use serde_json::Value;
 
@@ -62,7 +61,6 @@ pub struct World {
     /// What the lone shard had stored when it stopped.
     pub(crate) disk: Option<Vec<u8>>,
     pub(crate) epoch: u32,
-    shard_settings: control::Settings,
     pub(crate) flags: Flags,
     /// The cluster and app of [`World::track`], and the fewest Ready pods that it has had.
     pub(crate) tracked: Option<(usize, String, usize)>,
@@ -99,7 +97,6 @@ impl World {
             shards: vec![None],
             disk: None,
             epoch: 0,
-            shard_settings: control::Settings::default(),
             flags: Flags::default(),
             tracked: None,
             marked: BTreeSet::new(),
@@ -138,9 +135,15 @@ impl World {
         match process {
             Process::Shard => {
                 self.epoch += 1;
-                let settings = (&self.settings, self.flags.shard.clone(), self.shard_settings.clone());
                 self.shards[0].get_or_insert_with(|| {
-                    Shard::start(self.now, self.epoch, settings, self.disk.take(), rng)
+                    Shard::start(
+                        self.now,
+                        self.epoch,
+                        &self.settings,
+                        self.flags.shard.clone(),
+                        self.disk.take(),
+                        rng,
+                    )
                 });
                 if self.flags.is_paused {
                     self.pause_shards(true);
@@ -259,7 +262,7 @@ impl World {
 
     /// Sets `--configure-delay` for the shard's next start.
     pub fn delay_configures(&mut self, delay: Duration) {
-        self.shard_settings.configure_delay = delay;
+        self.flags.shard.configure_delay = delay;
     }
 
     /// The host of a Node vanishes, as in a spot interruption.

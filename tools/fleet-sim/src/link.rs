@@ -9,7 +9,8 @@ use bigfleet_cluster_sim::{Rng, Timers, World};
 use bigfleet_decide::policy::PolicyFile;
 use bigfleet_proto::v1alpha1::open_transfer::Role;
 use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
-use bigfleet_shard::control::{self, Config, Control};
+use bigfleet_shard::control::{Config, Control};
+use bigfleet_shard::io::Input;
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_shard::ownership::Settings;
 use bigfleet_shard::providers::ProviderEntry;
@@ -171,13 +172,9 @@ impl Link {
             // Fewer cycles and a shorter hold than in production keep a run cheap.
             let mut config = Config { epoch, cycle_interval: Duration::from_secs(3), ..Config::default() };
             config.policy.on_demand_idle_hold = Duration::from_secs(45);
-            let mut own = control::Settings {
-                reconnect_wait: if self.has_standby { RECONNECT_WAIT } else { Duration::ZERO },
-                ..control::Settings::default()
-            };
+            config.reconnect_wait = if self.has_standby { RECONNECT_WAIT } else { Duration::ZERO };
             let metrics = Metrics::register(&mut Registry::default());
-            let mut control =
-                Control::new(config, Box::new(Seeded::new(self.rng.bits())), metrics).with_settings(own);
+            let mut control = Control::new(config, Box::new(Seeded::new(self.rng.bits())), metrics);
             if self.has_two_providers {
                 control = control
                     .with_providers(&[DEFAULT, SECOND_PROVIDER].map(|name| ProviderEntry::new(name, name)));
@@ -378,7 +375,7 @@ impl Link {
             world.note(None, text);
         }
         if let Some(control) = world.shard(self.index) {
-            control.coordinator_answer(now, cycle, ack);
+            control.handle(now, Input::CoordinatorAnswer { cycle, answer: Box::new(ack) });
         }
         !parts.is_empty()
     }
@@ -389,7 +386,7 @@ impl Link {
         if let Some(Write { version, bytes, .. }) = self.writing.take_if(|write| write.done_at <= now) {
             written = now >= self.disk_full_until;
             if !written {
-                control.ownership_write_failed();
+                control.handle(now, Input::OwnershipWriteFailed);
             } else if self.bug == Some(Bug::AckBeforePersist) {
                 self.page_cache.set(now.after(WRITE_BACK), bytes);
             } else {
@@ -397,7 +394,7 @@ impl Link {
             }
             if written {
                 self.writes += 1;
-                control.ownership_written(now, version);
+                control.handle(now, Input::OwnershipWritten(version));
             }
         }
         if let Some((version, bytes)) = control.take_ownership_write() {

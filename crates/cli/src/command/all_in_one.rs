@@ -67,11 +67,11 @@ fn run(flags: &Flags) -> Outcome {
     let id =
         ShardId::parse(&flags.shard_id).map_err(|error| Failure::Usage(format!("--shard-id: {error}")))?;
     // Validate before anything starts, so that a bad flag has no side effects. The provider's address is not known yet.
-    flags.control.options(&flags.pace, "127.0.0.1:1")?;
-    let mut settings = flags.tuning.settings()?;
+    let mut options = flags.control.options(&flags.pace, "127.0.0.1:1")?;
+    flags.tuning.apply(&mut options)?;
     let tls = flags.tls.load_as(Role::Shard, id.as_str())?;
-    settings.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
-    settings.tls.clone_from(&tls);
+    options.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
+    options.tls.clone_from(&tls);
     let plan = embedded::Plan::new(flags)?;
     block_on(async {
         let signals = Signals::listen()?;
@@ -88,18 +88,18 @@ fn run(flags: &Flags) -> Outcome {
             None => {
                 // The built-in provider serves with the shard's own certificate.
                 let own = Expect::Identity(Identity { role: Role::Shard, id: id.to_string() });
-                settings.provider_tls = tls.as_ref().map(|tls| tls.expecting(own));
+                options.provider_tls = tls.as_ref().map(|tls| tls.expecting(own));
                 let provider = start_provider(flags, tls.clone()).await?;
                 let address = provider.dial_addr().to_string();
                 (Some(provider), address)
             }
         };
-        let mut options = flags.control.options(&flags.pace, &provider_addr)?;
+        options.provider_addr = provider_addr;
         options.id = id;
         options.listen = flags.shard_listen.clone();
         options.metrics_addr = flags.shard_metrics_addr.clone();
         options.data_dir = flags.data_dir.join("shard");
-        let mut launch = Launch::new(options, settings);
+        let mut launch = Launch::new(options);
         let coordinator = match plan {
             Some(plan) => plan.start(&mut launch).await?,
             None => None,

@@ -149,23 +149,23 @@ fn run(flags: &Flags) -> Outcome {
     options.listen = flags.listen.clone();
     options.metrics_addr = flags.metrics_addr.clone();
     options.data_dir.clone_from(&flags.data_dir);
-    let mut settings = flags.tuning.settings()?;
-    settings.ownership = flags.ownership.settings()?;
+    flags.tuning.apply(&mut options)?;
+    options.ownership = flags.ownership.settings()?;
     let tls = flags.tls.load_as(Role::Shard, options.id.as_str())?;
-    settings.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
-    settings.tls.clone_from(&tls);
-    settings.certificate_issuer_addr.clone_from(&flags.certificate_issuer_addr);
-    settings.cluster_keys_file.clone_from(&flags.cluster_keys_file);
-    flags.providers.apply(&mut settings, options.id.as_str(), &flags.tls)?;
-    options.validate_with(&settings).map_err(|error| Failure::Usage(error.to_string()))?;
+    options.provider_tls = flags.provider_tls.load(&flags.tls, tls.as_ref())?;
+    options.tls.clone_from(&tls);
+    options.certificate_issuer_addr.clone_from(&flags.certificate_issuer_addr);
+    options.cluster_keys_file.clone_from(&flags.cluster_keys_file);
+    flags.providers.apply(&mut options, &flags.tls)?;
+    options.validate().map_err(|error| Failure::Usage(error.to_string()))?;
     flags.election.validate(&options.id)?;
     crate::allocator::return_freed_memory();
     block_on(async {
         let signals = Signals::listen()?;
-        providers::check_addresses(&settings.providers)?;
+        providers::check_addresses(&options.providers)?;
         let client = flags.ownership.coordinator_addr.as_deref().map(Client::new).transpose();
         let client = client.map_err(|error| Failure::Usage(format!("--coordinator-addr: {error}")))?;
-        let mut launch = Launch::new(options, settings);
+        let mut launch = Launch::new(options);
         launch.coordinator =
             client.map(|client| (client.with_tls(tls.as_ref()), flags.ownership.heartbeat_interval));
         if flags.election.enabled {

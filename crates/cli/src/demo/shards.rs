@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use bigfleet_shard::options::{Options, Settings};
+use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::ShardId;
 use prometheus_client::registry::Registry;
@@ -44,7 +44,6 @@ impl RunningShard {
 /// listeners and the audit log in `options` apply to the first shard.
 pub(crate) async fn start(
     mut options: Options,
-    settings: &Settings,
     data_dir: &Path,
     coordinators: Option<&Coordinators>,
     failed: &watch::Sender<Option<String>>,
@@ -60,7 +59,7 @@ pub(crate) async fn start(
         let audit_from = std::fs::metadata(&audit_log).map_or(0, |file| file.len());
         let files = Files { pause: options.data_dir.join("PAUSE"), audit_log, audit_from };
         let (shard, reporter) =
-            start_one(options.clone(), settings, coordinators).await.context("cannot start the shard")?;
+            start_one(options.clone(), coordinators).await.context("cannot start the shard")?;
         shards.push(RunningShard {
             address: shard.grpc_addr(),
             metrics: shard
@@ -78,19 +77,17 @@ pub(crate) async fn start(
 
 async fn start_one(
     mut options: Options,
-    settings: &Settings,
     coordinators: Option<&Coordinators>,
 ) -> anyhow::Result<(Handle, Option<Reporter>)> {
     let Some(coordinators) = coordinators else {
-        return Ok((Shard::start_with(options, settings.clone()).await?, None));
+        return Ok((Shard::start(options, Registry::default()).await?, None));
     };
     // Shortfalls age by cycle intervals, and the rebalancer waits for six of them.
     options.control.cycle_interval = options.control.cycle_interval.min(REPORT_INTERVAL);
-    let mut settings = settings.clone();
-    settings.ownership.require_assignment = true;
+    options.ownership.require_assignment = true;
     let client = coordinators.client.clone();
     let (shard, reporter) =
-        start_reporting_shard(options, settings, client, REPORT_INTERVAL, Registry::default()).await?;
+        start_reporting_shard(options, client, REPORT_INTERVAL, Registry::default()).await?;
     Ok((shard, Some(reporter)))
 }
 

@@ -13,7 +13,7 @@ use bigfleet_operator::service as operator;
 use bigfleet_proto::v1alpha1::Machine;
 use bigfleet_provider_kit::fakecloud::{self, Class, Control, FakeCloud, Latency};
 use bigfleet_provider_kit::{FileStore, Host, Instance};
-use bigfleet_shard::options::{Options as ShardOptions, Settings};
+use bigfleet_shard::options::Options as ShardOptions;
 use bigfleet_shard::providers::ProviderEntry;
 use bigfleet_types::{CapacityType, Clock, MachineId, MachineState, provider};
 use tokio::sync::watch;
@@ -120,14 +120,14 @@ impl World {
         let clusters = CLUSTERS.map(|(name, opening)| Cluster::start(name, opening, clock.clone(), &stop));
         let clusters = clusters.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
 
-        let (mut options, mut settings) = (stage.shard, Settings::default());
+        let mut options = stage.shard;
         options.provider_addr.clear();
-        settings.control.provider_failover_after = providers::FAILOVER_AFTER;
+        options.control.provider_failover_after = providers::FAILOVER_AFTER;
         if stage.has_commitment {
             let commitment = format!(
                 "{{name: savings-plan, covers: {{machines: {COMMITTED_MACHINES}}}, dollarsPerHour: 1.5}}"
             );
-            let path = settings.policy_file.insert(data_dir.join("policy.yaml"));
+            let path = options.policy_file.insert(data_dir.join("policy.yaml"));
             std::fs::write(path, format!("format: bigfleet.policy/v1\ncommitments: [{commitment}]\n"))
                 .context("cannot write the policy")?;
         }
@@ -148,7 +148,7 @@ impl World {
             let cloud = cloud.start(listener).await.context("cannot start the simulated cloud")?;
             match name {
                 provider::DEFAULT => options.provider_addr = cloud.dial_addr().to_string(),
-                _ => settings.providers.push(ProviderEntry::new(name, cloud.dial_addr().to_string())),
+                _ => options.providers.push(ProviderEntry::new(name, cloud.dial_addr().to_string())),
             }
             controls.push((name, cloud.control().clone()));
             providers.push(cloud);
@@ -160,9 +160,7 @@ impl World {
             None
         };
         let (tell, failed) = watch::channel(None);
-        let shards =
-            Box::pin(shards::start(options, &settings, data_dir, coordinators.as_ref(), &tell, &stop))
-                .await?;
+        let shards = Box::pin(shards::start(options, data_dir, coordinators.as_ref(), &tell, &stop)).await?;
         let places = Places {
             provider: providers[0].dial_addr(),
             shard: shards[0].address,

@@ -58,7 +58,7 @@ pub(crate) fn excluded_providers(node: Node<'_>) -> Result<Arc<ProviderAccess>, 
     let mut all = ProviderAccess::default();
     each_entry(node, |id, names| {
         let id = ClusterId::parse(id).map_err(|error| Refused::here(format_args!("the id {error}")))?;
-        let mut access = ClusterAccess {
+        let access = ClusterAccess {
             excluded: names.each(|_, name| Ok((provider_name(name)?, None)))?,
             ..ClusterAccess::default()
         };

@@ -92,7 +92,6 @@ pub(super) fn pod_terms<'a>(
             selector: declared.label_selector.as_ref().map(selector),
             namespaces: declared.namespaces.clone().unwrap_or_default(),
             namespace_selector: declared.namespace_selector.as_ref().map(selector),
-            ..PodTerm::default()
         };
         if term.namespaces.is_empty() && term.namespace_selector.is_none() {
             term.namespaces.push(namespace.to_owned());
@@ -124,7 +123,6 @@ pub(super) fn spread(spec: &PodSpec, labels: &Labels, when: &str) -> Vec<Spread>
             min_domains: declared.min_domains.and_then(|count| u32::try_from(count).ok()).unwrap_or(0),
             ignore_node_affinity: declared.node_affinity_policy.as_deref() == Some("Ignore"),
             honor_taints: declared.node_taints_policy.as_deref() == Some("Honor"),
-            ..Spread::default()
         }
     };
     let all = spec.topology_spread_constraints.iter().flatten();

@@ -145,7 +145,6 @@ fn request(object: v1::DeviceSubRequest) -> DeviceRequest {
         count: (object.allocation_mode.as_deref() != Some("All"))
             .then(|| u32::try_from(object.count.unwrap_or(1).max(1)).unwrap_or(u32::MAX)),
         tolerations: object.tolerations.into_iter().flatten().map(toleration).collect(),
-        ..DeviceRequest::default()
     }
 }
 

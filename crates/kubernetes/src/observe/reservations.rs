@@ -134,6 +134,5 @@ pub(super) fn priority_class(object: &scheduling::PriorityClass) -> PriorityClas
         value: object.value.unwrap_or(0),
         is_default: object.global_default == Some(true),
         never_preempts: object.preemption_policy.as_deref() == Some("Never"),
-        ..PriorityClass::default()
     }
 }

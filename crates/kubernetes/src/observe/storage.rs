@@ -56,7 +56,7 @@ pub fn claim(object: &PersistentVolumeClaim) -> Option<Observation> {
 #[must_use]
 pub fn volume(object: &PersistentVolume) -> Option<Observation> {
     let affinity = object.spec.as_ref().and_then(|spec| spec.node_affinity.as_ref()?.required.as_ref());
-    let mut volume = Volume {
+    let volume = Volume {
         node_terms: affinity.map(selector_terms).or_else(|| label_term(object).map(|term| vec![term])),
         csi: object.spec.as_ref().and_then(|spec| {
             let aws =
@@ -71,7 +71,6 @@ pub fn volume(object: &PersistentVolume) -> Option<Observation> {
                 .or_else(azure)
         }),
         is_host_path: object.spec.as_ref().is_some_and(|spec| spec.host_path.is_some()),
-        ..Volume::default()
     };
     Some(Observation::Volume(object.metadata.name.clone()?, Some(volume)))
 }

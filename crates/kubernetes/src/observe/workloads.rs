@@ -279,7 +279,6 @@ fn owner(uid: &str, (api_version, kind): (&str, &str), name: &str) -> Owner {
         kind: kind.to_owned(),
         name: name.to_owned(),
         is_built_in: api_version.starts_with("apps/"),
-        ..Owner::default()
     }
 }
 

@@ -277,7 +277,7 @@ async fn an_operator_deletes_the_expired_tokens_of_its_predecessor_and_records_i
     for name in ["bootstrap-token-oldold", "bootstrap-token-active", "other"] {
         fake.put(&secret(name), json!({ "metadata": {} }), false);
     }
-    let mut features = operator::Features {
+    let features = operator::Features {
         tokens: Some(operator::Minting::new(600 * S, "system:bootstrappers:test").unwrap()),
         ..operator::Features::default()
     };

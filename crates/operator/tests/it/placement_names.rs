@@ -115,7 +115,7 @@ fn with_names_off_no_rollup_has_one_and_the_demand_is_the_same() {
         for spec in [&mut protected, &mut budgeted, &mut waiting] {
             spec.namespace = "secret-team".to_owned();
         }
-        let mut budget = Budget { selector: Some(Default::default()), ..Budget::default() };
+        let budget = Budget { selector: Some(Default::default()), ..Budget::default() };
         rig.observe(Observation::Budget(("secret-team".to_owned(), "secret-pdb".to_owned()), Some(budget)));
         (1..=2).for_each(|number| rig.add_machine(number));
         rig.add_pod("secret-a-0", &protected, Some("n-1"));

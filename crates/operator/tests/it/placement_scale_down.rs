@@ -152,7 +152,7 @@ fn an_empty_node_is_drained_once_its_volumes_are_detached_or_after_a_minute() {
             if let Some(Write::Cordon { annotations, .. }) = cordon {
                 (node.unschedulable, node.annotations) = (true, annotations.clone());
             }
-            let mut status = bigfleet_operator::placement::NodeStatus {
+            let status = bigfleet_operator::placement::NodeStatus {
                 volumes,
                 ..bigfleet_operator::placement::NodeStatus::default()
             };

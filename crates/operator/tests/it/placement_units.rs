@@ -103,7 +103,7 @@ fn workloads_with_one_host_port_share_a_unit_and_those_with_different_ports_do_n
 fn a_pending_pod_that_gets_no_machine_does_not_enlarge_one_with_the_same_host_port() {
     let mut rig = Rig::placing();
     let [other, web] = [spec("other-scheduler", "30"), spec("web", "1")].map(|mut spec| {
-        let mut port = HostPort { port: 80, ..HostPort::default() };
+        let port = HostPort { port: 80, ..HostPort::default() };
         spec.host_ports.push(port);
         spec
     });

@@ -29,7 +29,7 @@ pub use report::{
     MAX_CATALOGUE_KEYS, MAX_LABEL_KEYS, MAX_NODES, MAX_POOL_LIMITS, MAX_POOL_SPEC_BYTES, MAX_POOLS,
     MAX_TYPES, Report,
 };
-pub use update::{Change, RowKey, Update, row_key};
+pub use update::{RowKey, Update, row_key};
 
 use super::{Error, MAX_TEXT_BYTES, Problem, Texts, amounts, shown};
 use crate::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement, TopologySpread};
@@ -56,7 +56,7 @@ pub struct Rollup {
 /// Validates a roll-up received on the stream of `session`, and merges rows with equal profile and group.
 ///
 /// Merging sums the aggregates (saturating) and keeps the larger `min_unit`. Extensions are validated but
-/// dropped; [`Ingest::accept_update`] keeps them.
+/// dropped; [`Ingest::accept`] keeps them.
 ///
 /// # Errors
 /// The first invalid field. No part of the message may then be used.

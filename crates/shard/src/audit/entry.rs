@@ -29,7 +29,7 @@ pub(crate) struct Offer {
 
 /// The details of an action at its start or, if it never started, at its record.
 #[derive(Debug)]
-pub(crate) struct Started {
+pub struct Started {
     /// Counts the actions of this process, from 1.
     pub(crate) number: u64,
     /// `None`: the action did not start.

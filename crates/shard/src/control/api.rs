@@ -7,13 +7,12 @@ use std::sync::Arc;
 use bigfleet_decide::State;
 use bigfleet_engine::{Engine, Event};
 use bigfleet_proto::v1alpha1::{
-    GetStatusResponse, ListSessionsResponse, NeedObstacle, PolicyStatus, ReportAck, ShardProblem, ShardReport,
+    GetStatusResponse, ListSessionsResponse, NeedObstacle, PolicyStatus, ShardProblem, ShardReport,
 };
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NeedKey, UnixNanos, provider};
 
 use crate::control::driver::Control;
-use crate::control::inputs::coordinator::CoordinatorHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
 use crate::control::inspect::commitments::CommitmentView;
 use crate::control::inspect::engine_state::EngineStateView;
@@ -28,25 +27,16 @@ use crate::control::inspect::status::{Sample, StatusView};
 use crate::control::inspect::summary::SummaryView;
 use crate::control::state::config::Config;
 use crate::control::state::dispatch::queue::WorkKey;
-use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::schedule::phase_timer::Stopwatch;
-use crate::control::state::settings::Settings;
 use crate::control::state::shortfalls::{Deficit, ProfileDeficit};
 use crate::control::state::{Providers, Reconcile};
-use crate::io::{CallId, PlacementView, SessionId};
-use crate::metrics::{Metrics, OwnershipMetrics, PlacementMetrics, ProviderMetrics, SafetyMetrics};
+use crate::io::{CallId, PlacementView, Position, SessionId};
+use crate::metrics::Metrics;
 use crate::ownership;
 use crate::providers::ProviderEntry;
 use crate::published::{Bills, CostTerms};
 
 impl Control {
-    /// Replaces the default settings. Call it before the first input.
-    #[must_use]
-    pub fn with_settings(mut self, settings: Settings) -> Self {
-        self.ctx.settings = settings.defer_to(&self.ctx.config.stuck);
-        self
-    }
-
     /// Replaces the one unnamed provider, if `entries` has a named one. Names must be distinct. Call it before
     /// [`Self::start_ownership`] and the first input, and validate records with [`OwnIds::at_provider`].
     #[must_use]
@@ -56,13 +46,6 @@ impl Control {
             self.ownership.routes = self.providers.routes.clone();
             self.ctx.provider_names = entries.iter().map(|entry| entry.name.clone()).collect();
         }
-        self
-    }
-
-    /// Uses these metrics for each provider. Without this call they are not exported.
-    #[must_use]
-    pub fn with_provider_metrics(mut self, metrics: ProviderMetrics) -> Self {
-        self.ctx.provider_metrics = Some(metrics);
         self
     }
 
@@ -80,50 +63,10 @@ impl Control {
         self.ownership.providers_in_use().into_iter().filter(is_missing).collect()
     }
 
-    /// [`crate::io::Input::SessionOpened`] with the providers of the operator's Hello.
-    pub fn handle_hello(
-        &mut self,
-        now: UnixNanos,
-        session: SessionId,
-        cluster: &ClusterId,
-        providers: Vec<String>,
-    ) {
-        self.handle_hello_from(now, session, (cluster, ""), providers);
-    }
-
     /// Measures cycles and their phases with this clock. Without it, the cycle histograms stay empty.
     #[must_use]
     pub fn measured_by(mut self, stopwatch: Stopwatch) -> Self {
         self.schedule.stopwatch = Some(stopwatch);
-        self
-    }
-
-    /// Uses these metrics for units, node reports and proposals. Without this call they are not exported.
-    #[must_use]
-    pub fn with_placement_metrics(mut self, metrics: PlacementMetrics) -> Self {
-        self.ctx.placement_metrics = metrics;
-        self
-    }
-
-    /// Uses these metrics for repeated failures and undelivered demand. Without this call they are not
-    /// exported.
-    #[must_use]
-    pub fn with_safety_metrics(mut self, metrics: SafetyMetrics) -> Self {
-        self.ctx.safety_metrics = metrics;
-        self
-    }
-
-    /// Uses these metrics for domains, quotas and transfers. Call it before [`Self::start_ownership`].
-    #[must_use]
-    pub fn with_ownership_metrics(mut self, metrics: OwnershipMetrics) -> Self {
-        self.ownership.metrics = metrics;
-        self
-    }
-
-    /// Adds details to audit records, which are then returned by [`Self::drain_audited`] instead of as
-    /// outputs.
-    pub(crate) fn with_audit_details(mut self) -> Self {
-        self.effects.audit_trail.enabled = true;
         self
     }
 
@@ -212,7 +155,7 @@ impl Control {
     }
 
     /// Returns a version and its bytes if the stored ownership state must be replaced. Call it after each
-    /// poll, and respond with [`Self::ownership_written`] or [`Self::ownership_write_failed`].
+    /// poll, and respond with `Input::OwnershipWritten` or `Input::OwnershipWriteFailed`.
     pub fn take_ownership_write(&mut self) -> Option<(u64, Vec<u8>)> {
         let ownership = &mut self.ownership;
         let is_due = ownership.version > ownership.durable.0 && ownership.departing.is_empty();
@@ -221,12 +164,6 @@ impl Control {
         }
         ownership.writing = Some((ownership.version, ownership.state.clone()));
         Some((ownership.version, ownership.state.encode()))
-    }
-
-    /// Reports that the write failed. [`Self::take_ownership_write`] returns the state again.
-    pub fn ownership_write_failed(&mut self) {
-        (self.ownership.writing, self.ownership.is_write_failing) = (None, true);
-        self.ownership.metrics.assignment_write_errors.inc();
     }
 
     /// Units, pending pods and deliveries as of the last cycle.
@@ -247,26 +184,8 @@ impl Control {
     ) -> Result<(), ownership::Error> {
         OwnershipHandler!(self).start_ownership(settings, stored)?;
         self.ctx.superseded = self.ownership.state.extension.was_refused.then_some(0);
-        self.ownership.metrics.superseded.set(i64::from(self.ctx.superseded.is_some()));
+        self.ctx.metrics.superseded.set(i64::from(self.ctx.superseded.is_some()));
         Ok(())
-    }
-
-    /// Reports that `version` is durably on disk.
-    pub fn ownership_written(&mut self, now: UnixNanos, version: u64) {
-        OwnershipHandler!(self).ownership_written(now, version)
-    }
-
-    /// Applies the coordinator's answer to the report numbered `cycle`. Only the first answer to the latest
-    /// report counts, and only if no newer leader has been seen.
-    pub fn coordinator_answer(&mut self, now: UnixNanos, cycle: i64, answer: ReportAck) {
-        let superseded = CoordinatorHandler!(self).coordinator_answer(now, cycle, answer);
-        if std::mem::replace(&mut self.ctx.superseded, superseded).is_some() != superseded.is_some() {
-            self.ownership.metrics.superseded.set(i64::from(superseded.is_some()));
-            self.effects.needs_cycle = true;
-            if superseded.is_some() {
-                self.stop_actions(now, "superseded");
-            }
-        }
     }
 
     /// The epoch above which the coordinator wants this shard to start again, because the process that has it is not
@@ -282,15 +201,16 @@ impl Control {
         self.ownership.serves(cluster)
     }
 
-    /// Why the session of an [`crate::io::Output::Close`] was refused; `None` if it was closed for the reason given there.
-    pub fn take_refusal(&mut self, session: SessionId) -> Option<Refusal> {
-        self.sessions.refusals.remove(&session)
+    /// The position after the last answer of a session. A roll-up that is not delayed on its way has it.
+    #[must_use]
+    pub fn position(&self, session: SessionId) -> Position {
+        self.sessions.position(session)
     }
 
     /// Returns events, in arbitrary order, that give a new engine the same machines and demand. Arrival times
     /// that the engine assigned itself and its timers for excess machines are not included.
     ///
-    /// Events cannot carry units or node reports: [`Self::copy_placement_to`] adds those.
+    /// [`Self::copy_placement_to`] adds units, node reports and the fleet policy.
     #[must_use]
     pub fn engine_events(&self, now: UnixNanos) -> Vec<Event> {
         EngineStateView!(self).engine_events(now)

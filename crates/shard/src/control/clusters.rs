@@ -9,10 +9,8 @@ use tracing::warn;
 use crate::control::driver::Control;
 use crate::control::inputs::clusters::ClusterHandler;
 use crate::control::inputs::identity::IdentityHandler;
-use crate::control::inputs::sessions::SessionHandler;
-use crate::control::state::ownership::clusters::Refusal;
 use crate::convert::dollars;
-use crate::io::SessionId;
+use crate::io::Refusal;
 use crate::ownership::ProviderHosts;
 
 /// The most machine ids in the answer to a release.
@@ -57,17 +55,6 @@ impl Control {
     #[must_use]
     pub fn cluster_identity(&self, cluster: &ClusterId) -> Option<&str> {
         self.ownership.identity(cluster)
-    }
-
-    /// [`Self::handle_hello`] with the `cluster_uid` of the Hello.
-    pub fn handle_hello_from(
-        &mut self,
-        now: UnixNanos,
-        session: SessionId,
-        (cluster, uid): (&ClusterId, &str),
-        providers: Vec<String>,
-    ) {
-        SessionHandler!(self).on_opened(now, session, cluster, (uid, providers));
     }
 
     /// Implements `ShardAdmin.ForgetProvider`.

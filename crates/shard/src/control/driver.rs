@@ -4,11 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_engine::Decisions;
-use bigfleet_proto::v1alpha1::{NodeEvidence, NodeObservation, OperatorStatus, ReclaimAck};
-use bigfleet_proto::validate::rollup::{Heading, Ingest, Update};
+use bigfleet_proto::v1alpha1::{ReclaimAck, ReportAck};
 use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
-use bytes::Bytes;
 
 use crate::control::actions::bootstrap::BootstrapHandler;
 use crate::control::actions::calls::CallSender;
@@ -33,6 +31,7 @@ use crate::control::cycle::records::RecordKeeper;
 use crate::control::cycle::verdicts::VerdictPublisher;
 use crate::control::effects::reads::ProviderReader;
 use crate::control::inputs::arrival::ArrivalHandler;
+use crate::control::inputs::coordinator::CoordinatorHandler;
 use crate::control::inputs::evidence::EvidenceHandler;
 use crate::control::inputs::identity::IdentityHandler;
 use crate::control::inputs::ownership::OwnershipHandler;
@@ -52,7 +51,6 @@ use crate::control::state::config::Config;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::provider::calls::Call;
 use crate::control::state::schedule::phase_timer::{CyclePhase, PhaseTimer};
-use crate::control::state::sessions::Position;
 use crate::control::state::{
     Audits, BufferedEngine, Context, CycleResults, CycleSchedule, Demand, Dispatch, Effects, Inventory,
     Operators, Ownership, Placement, Providers, Reconcile, Restrictions, SentCaches, Sessions,
@@ -145,26 +143,37 @@ impl Control {
                     OutcomeHandler!(self).on_response(now, call, &id, result);
                 }
             }
-            Input::SessionOpened { session, cluster } => {
-                SessionHandler!(self).on_opened(now, session, &cluster, ("", Vec::new()))
+            Input::Hello { session, cluster, hello } => {
+                SessionHandler!(self).on_opened(now, session, &cluster, *hello)
             }
             Input::HelloAgain { session } => SessionHandler!(self).on_repeated_hello(session),
             Input::SessionClosed { session } => SessionHandler!(self).on_closed(now, session),
-            Input::Rollup { session, timestamp_unix_nanos, rows } => {
-                self.rollup(now, self.sessions.position(session), timestamp_unix_nanos, rows.map(Into::into));
+            Input::Rollup { position, timestamp_unix_nanos, update } => {
+                RollupHandler!(self).on_rollup(now, position, timestamp_unix_nanos, update)
             }
             Input::Blob { session, request_id, answer } => {
                 self.sessions.count_answer(session);
                 BootstrapHandler!(self).on_blob(now, session, &request_id, answer);
             }
-            Input::ReclaimAcked { session, instruction_id } => {
-                self.sessions.count_answer(session);
-                DrainHandler!(self).on_reclaim_acked(
-                    now,
-                    session,
-                    &ReclaimAck { instruction_id, ..Default::default() },
-                );
+            Input::ReclaimAck { session, ack } => self.on_reclaim_ack(now, session, &ack),
+            Input::NodeObservation { session, observation } => match &observation.evidence {
+                Some(evidence) => EvidenceHandler!(self).on_evidence(now, session, evidence),
+                // The next List answers the question.
+                None if self.sessions.cluster_of(session).is_some() => {
+                    self.reconcile.host_queries.insert(session, *observation)
+                }
+                None => {}
+            },
+            Input::OperatorStatus { session, status } => {
+                self.sessions.set_waiting(session, &status.waiting_for)
             }
+            Input::CoordinatorAnswer { cycle, answer } => self.on_coordinator_answer(now, cycle, *answer),
+            Input::OwnershipWritten(version) => OwnershipHandler!(self).ownership_written(now, version),
+            Input::OwnershipWriteFailed => {
+                (self.ownership.writing, self.ownership.is_write_failing) = (None, true);
+                self.ctx.metrics.assignment_write_errors.inc();
+            }
+            Input::PolicyFile { file, read } => self.policy_file_read(now, file, *read),
             Input::DecisionAudited { cycle, result } => DecisionAuditor!(self).on_audit_result(cycle, result),
             Input::Paused(paused) => {
                 let before = self.ctx.is_paused();
@@ -181,36 +190,7 @@ impl Control {
         }
     }
 
-    /// Applies an encoded `ClusterCapacityNeeds`, with its extensions, after the same checks as a real
-    /// session. `ingest` holds the session's earlier roll-ups: use a new one for each session. An invalid
-    /// roll-up is reported to the operator and changes nothing.
-    pub fn handle_rollup_bytes(
-        &mut self,
-        now: UnixNanos,
-        session: SessionId,
-        ingest: &mut Ingest,
-        bytes: Bytes,
-    ) {
-        let Some(cluster) = self.sessions.cluster_of(session) else { return };
-        let timestamp = Heading::of(&bytes).map_or(0, |heading| heading.timestamp_unix_nanos);
-        let update = ingest.accept_update(cluster, &bytes).map_err(|refused| refused.to_string());
-        self.rollup(now, self.sessions.position(session), timestamp, update);
-    }
-
-    /// Applies a roll-up, or reports why it is invalid.
-    pub(crate) fn rollup(
-        &mut self,
-        now: UnixNanos,
-        position: Position,
-        timestamp: i64,
-        rows: Result<Update, String>,
-    ) {
-        RollupHandler!(self).on_rollup(now, position, timestamp, rows)
-    }
-
-    /// Applies an operator's answer to a reclaim instruction. Unlike [`Input::ReclaimAcked`], it refuses a
-    /// proposal if it reports no started node, and postpones the provider's Drain while pods are evicted.
-    pub fn handle_reclaim_ack(&mut self, now: UnixNanos, session: SessionId, ack: &ReclaimAck) {
+    fn on_reclaim_ack(&mut self, now: UnixNanos, session: SessionId, ack: &ReclaimAck) {
         self.sessions.count_answer(session);
         let refused = self
             .placement
@@ -228,21 +208,15 @@ impl Control {
         ProposalHandler!(self).on_refused(now, &cluster, &id);
     }
 
-    /// Takes an operator's question whether the host of a released node has stopped. The next List answers it.
-    pub fn handle_node_observation(&mut self, session: SessionId, observation: NodeObservation) {
-        if self.sessions.cluster_of(session).is_some() {
-            self.reconcile.host_queries.insert(session, observation);
+    fn on_coordinator_answer(&mut self, now: UnixNanos, cycle: i64, answer: ReportAck) {
+        let superseded = CoordinatorHandler!(self).coordinator_answer(now, cycle, answer);
+        if std::mem::replace(&mut self.ctx.superseded, superseded).is_some() != superseded.is_some() {
+            self.ctx.metrics.superseded.set(i64::from(superseded.is_some()));
+            self.effects.needs_cycle = true;
+            if superseded.is_some() {
+                self.stop_actions(now, "superseded");
+            }
         }
-    }
-
-    /// Records what an operator waits for before it reports demand.
-    pub fn handle_operator_status(&mut self, session: SessionId, status: &OperatorStatus) {
-        self.sessions.set_waiting(session, &status.waiting_for);
-    }
-
-    /// Applies what an operator says about its nodes.
-    pub fn handle_node_evidence(&mut self, now: UnixNanos, session: SessionId, evidence: &NodeEvidence) {
-        EvidenceHandler!(self).on_evidence(now, session, evidence);
     }
 
     /// Ends a call, and records whether it reached its provider.
@@ -459,7 +433,7 @@ impl Control {
         GaugePublisher!(self).publish(now);
         if self.effects.log_limiter.allows("unknown clusters", now, self.ctx.config.cycle_interval) {
             let unknown = PolicyView!(self).unknown_clusters().count();
-            self.ctx.safety_metrics.policy_unknown_clusters.set(count(unknown));
+            self.ctx.metrics.policy_unknown_clusters.set(count(unknown));
             HealthView!(self).publish(now);
         }
         let (cycle, notes) = (self.ctx.cycle, notes.by_need);

@@ -1,10 +1,7 @@
 //! Hands what the core has produced to its shell.
 
-use std::sync::Arc;
-
-use crate::audit::Started;
 use crate::control::driver::Control;
-use crate::io::{AuditRecord, Lane, Output, SessionId};
+use crate::io::{Lane, Output, SessionId};
 use crate::shared_frame::{PriceFrames, SharedFrame};
 
 impl Control {
@@ -26,10 +23,5 @@ impl Control {
     /// Takes the pending price lists in their shared form. [`Self::drain_outputs`] would decode one for each session.
     pub(crate) fn drain_prices(&mut self) -> impl Iterator<Item = (SessionId, PriceFrames)> + use<> {
         std::mem::take(&mut self.effects.prices).into_iter()
-    }
-
-    /// Takes the audit records, in order.
-    pub(crate) fn drain_audited(&mut self) -> impl Iterator<Item = (AuditRecord, Arc<Started>)> + use<> {
-        std::mem::take(&mut self.effects.audit_trail.records).into_iter()
     }
 }

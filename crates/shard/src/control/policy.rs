@@ -39,13 +39,13 @@ impl Control {
 
     /// Applies and audits a new content of the policy file, given with its SHA-256. After an error, the last valid
     /// policy stays in force.
-    pub(crate) fn policy_file_read(
+    pub(super) fn policy_file_read(
         &mut self,
         now: UnixNanos,
         file: String,
         read: Result<(String, PolicyFile), String>,
     ) {
-        self.ctx.safety_metrics.policy_file_invalid.set(i64::from(read.is_err()));
+        self.ctx.metrics.policy_file_invalid.set(i64::from(read.is_err()));
         let (outcome, detail) = match read {
             Ok((sha256, policy)) => {
                 let settings = &self.ownership.settings;
@@ -76,7 +76,7 @@ impl Control {
                 ("invalid", problem)
             }
         };
-        self.effects.outputs.push_back(Output::Audit(Box::new(AuditRecord {
+        let record = Box::new(AuditRecord {
             cycle: self.ctx.cycle,
             decided_cycle: self.ctx.cycle,
             kind: POLICY_KIND,
@@ -87,6 +87,7 @@ impl Control {
             outcome,
             detail,
             operation_id: String::new(),
-        })));
+        });
+        self.effects.outputs.push_back(Output::Audit { record, action: None });
     }
 }

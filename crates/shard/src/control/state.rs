@@ -22,7 +22,6 @@ pub(super) mod results;
 pub(super) mod schedule;
 pub(super) mod sent;
 pub(super) mod sessions;
-pub(super) mod settings;
 pub(super) mod shortfalls;
 pub(super) mod tombstones;
 pub(super) mod transition_buffer;

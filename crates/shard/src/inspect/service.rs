@@ -30,7 +30,7 @@ use super::page::{self, Text};
 use crate::audit::Ring;
 use crate::control::{Config, Control, SessionQuery};
 use crate::cost_history::CostHistory;
-use crate::options::{Options, Settings};
+use crate::options::Options;
 use crate::session::{Message, Sessions};
 use crate::workload_reports::WorkloadReports;
 
@@ -85,9 +85,8 @@ impl InspectService {
     pub(crate) fn start(
         sources: Sources,
         options: &Options,
-        settings: &Settings,
     ) -> (ShardInspectServer<Self>, WorkloadInspectServer<Self>) {
-        let config = format!("{:?} {:?}", Config { epoch: 0, ..options.control.clone() }, settings.control);
+        let config = format!("{:?}", Config { epoch: 0, ..options.control.clone() });
         let service = Arc::new(Self {
             shard: options.id.clone(),
             provider: options.provider_addr.clone(),

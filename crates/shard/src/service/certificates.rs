@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
 use crate::cluster_keys::ClusterKeys;
-use crate::options::{Invalid, Settings};
+use crate::options::{Invalid, Options};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// A certificate has less than 1 KiB.
@@ -24,7 +24,7 @@ pub(super) struct Service {
 }
 
 /// The channel to the issuer, if the shard has one.
-pub(super) fn issuer(settings: &Settings) -> Result<Option<Channel>, Invalid> {
+pub(super) fn issuer(options: &Options) -> Result<Option<Channel>, Invalid> {
     let connect = |(addr, tls): (&String, &Tls)| {
         // The issuer has the CA, and so every right.
         let issuer = Expect::Identity(Identity { role: Role::Admin, id: String::new() });
@@ -35,7 +35,7 @@ pub(super) fn issuer(settings: &Settings) -> Result<Option<Channel>, Invalid> {
             problem: "write host:port",
         })
     };
-    settings.certificate_issuer_addr.as_ref().zip(settings.tls.as_ref()).map(connect).transpose()
+    options.certificate_issuer_addr.as_ref().zip(options.tls.as_ref()).map(connect).transpose()
 }
 
 pub(super) fn server(

@@ -7,8 +7,8 @@ use std::time::Duration;
 use bigfleet_net::admin::Readiness;
 use bigfleet_net::clock::SystemClock;
 use bigfleet_net::ids;
+use bigfleet_types::Clock;
 use bigfleet_types::chance::Rng;
-use bigfleet_types::{Clock, MachineState};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -20,8 +20,8 @@ use crate::control::Control;
 use crate::decision_audit::DecisionAudit;
 use crate::election::Store;
 use crate::epoch::{Epoch, Superseded};
-use crate::io::{AuditRecord, CallError, CallId, Input, Mutation, Output, PlacementView, Published};
-use crate::provider_client::{Extensions, ProviderClient};
+use crate::io::{AuditRecord, CallError, CallId, Input, Output, PlacementView, Published};
+use crate::provider_client::ProviderClient;
 use crate::session::{Message, Sessions};
 
 /// The most inputs applied between two polls of the core.
@@ -88,7 +88,6 @@ impl Shell {
             }
             self.placement.send_replace(core.placement_view());
             self.execute_all(&mut core);
-            core.drain_audited().for_each(|(record, action)| self.record(record, Some(action)));
             core.copy_for_audit();
             self.execute_all(&mut core);
             if let Some((version, bytes)) = core.take_ownership_write() {
@@ -134,18 +133,18 @@ impl Shell {
     fn write_assignments(&self, version: u64, bytes: Vec<u8>) {
         let (store, inputs) = (self.store.clone(), self.inputs.clone());
         let task = async move {
-            let message = match assignments::write(&store, &bytes).await {
-                Ok(()) => Message::OwnershipWritten(version),
+            let input = match assignments::write(&store, &bytes).await {
+                Ok(()) => Input::OwnershipWritten(version),
                 Err(error) => {
                     tracing::error!(
                         data_dir = %store.data_dir.display(), %error,
                         "cannot write the assignments file; the shard gains no domain or machine until it can"
                     );
                     tokio::time::sleep(WRITE_RETRY_AFTER).await;
-                    Message::OwnershipWriteFailed
+                    Input::OwnershipWriteFailed
                 }
             };
-            let _ = inputs.send(message).await;
+            let _ = inputs.send(input.into()).await;
         };
         // Tracked like a provider call, so that the data directory stays locked until the write has ended.
         self.mutations.spawn_on(task.in_current_span(), &self.runtime);
@@ -170,7 +169,7 @@ impl Shell {
         self.providers[core.provider_of(call)].reading_as(core.own_ids())
     }
 
-    fn execute(&self, output: Output, core: &mut Control) {
+    fn execute(&self, output: Output, core: &Control) {
         let inputs = self.inputs.clone();
         // Send errors are ignored: they mean that the decision thread has ended.
         match output {
@@ -192,22 +191,10 @@ impl Shell {
             }
             Output::Mutate { call, machine, mutation } => {
                 let provider = self.provider_for(call, core);
-                let extensions = Extensions {
-                    release_failed: matches!(mutation, Mutation::Delete)
-                        && core
-                            .machine(&machine)
-                            .is_some_and(|machine| machine.state == MachineState::Failed),
-                    cluster_identity: match &mutation {
-                        Mutation::Configure { cluster, .. } => {
-                            core.cluster_identity(cluster).map(str::to_owned)
-                        }
-                        _ => None,
-                    },
-                };
                 let store = self.store.clone();
                 let task = async move {
                     let result = if store.is_leader() {
-                        provider.send(&machine, mutation, extensions).await
+                        provider.mutate(&machine, mutation).await
                     } else {
                         let message =
                             "not sent, because this process may no longer be the active one".to_owned();
@@ -218,11 +205,8 @@ impl Shell {
                 self.mutations.spawn_on(task.in_current_span(), &self.runtime);
             }
             Output::Send { session, lane, message } => self.sessions.send(session, lane, *message),
-            Output::Close { session, reason } => match core.take_refusal(session) {
-                Some(refusal) => self.sessions.refuse(session, refusal),
-                None => self.sessions.close(session, reason),
-            },
-            Output::Audit(record) => self.record(*record, None),
+            Output::Close { session, reason } => self.sessions.close(session, reason),
+            Output::Audit { record, action } => self.record(*record, action),
             Output::Publish(published) => {
                 self.sessions.planning().refill();
                 // The old value can be as large as all demand, so another thread frees it.

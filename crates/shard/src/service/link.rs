@@ -2,10 +2,11 @@
 //! makes calls.
 
 use bigfleet_proto::v1alpha1::{ReportAck, ShardReport};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 
 use super::pinned_group::PinnedGroup;
-use crate::session::Message;
+use crate::io::Input;
+use crate::session::{Message, ask};
 
 /// Gets reports from a running shard and hands it the coordinator's answers.
 #[derive(Debug, Clone)]
@@ -19,16 +20,15 @@ impl CoordinatorLink {
     /// The next report; `None` once the shard has stopped.
     pub async fn report(&self) -> Option<ShardReport> {
         let coordinator_group = self.group.read().await;
-        let (reply, report) = oneshot::channel();
-        self.inputs.send(Message::Report(reply)).await.ok()?;
-        Some(ShardReport { coordinator_group, ..report.await.ok()? })
+        let report = ask(&self.inputs, |core, now| core.coordinator_report(now)).await?;
+        Some(ShardReport { coordinator_group, ..report })
     }
 
     /// Delivers the answer to the report with this `cycle`.
     pub async fn answer(&self, cycle: i64, answer: ReportAck) {
         self.group.set(&answer.coordinator_group).await;
         // A shard that has stopped gets the same answer after its restart.
-        let _ = self.inputs.send(Message::CoordinatorAnswer { cycle, answer: Box::new(answer) }).await;
+        let _ = self.inputs.send(Input::CoordinatorAnswer { cycle, answer: Box::new(answer) }.into()).await;
     }
 
     /// Completes when the shard has something that should not wait for the next interval.

@@ -12,7 +12,8 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use crate::control::Control;
-use crate::options::{Invalid, Settings};
+use crate::io::Input;
+use crate::options::{Invalid, Options};
 use crate::session::Message;
 
 /// A change takes effect after two equal reads, because the first part of a file can be a valid policy too.
@@ -45,23 +46,23 @@ pub(super) struct Poller {
 impl Poller {
     /// Gives the core the policy, if the shard has one, before its first decision.
     pub(super) fn begin(
-        settings: &Settings,
+        options: &Options,
         core: &mut Control,
         now: UnixNanos,
     ) -> Result<Option<Self>, Invalid> {
-        let Some(path) = settings.policy_file.clone() else { return Ok(None) };
+        let Some(path) = options.policy_file.clone() else { return Ok(None) };
         let (applied, name) = (read(&path), path.display().to_string());
         let policy = parse(&path, &applied);
         if let Err(problem) = &policy {
-            let fallback = settings.policy_fallback.clone().and_then(|bytes| parse(&path, &Ok(bytes)).ok());
+            let fallback = options.policy_fallback.clone().and_then(|bytes| parse(&path, &Ok(bytes)).ok());
             let fallback = fallback.ok_or_else(|| Invalid {
                 flag: "policy-file",
                 found: format!("not usable: {problem}"),
                 problem: "correct the file, and check it with `bigfleet ctl policy --check FILE`",
             })?;
-            core.policy_file_read(now, name.clone(), Ok(fallback));
+            core.handle(now, Input::PolicyFile { file: name.clone(), read: Box::new(Ok(fallback)) });
         }
-        core.policy_file_read(now, name, policy);
+        core.handle(now, Input::PolicyFile { file: name, read: Box::new(policy) });
         Ok(Some(Self { path, applied }))
     }
 
@@ -85,7 +86,7 @@ impl Poller {
                 continue;
             };
             // Fails only when the decision thread is gone.
-            let _ = inputs.send(Message::PolicyFile { file: name, read: Box::new(read) }).await;
+            let _ = inputs.send(Input::PolicyFile { file: name, read: Box::new(read) }.into()).await;
         }
     }
 }

@@ -2,14 +2,11 @@
 
 use std::fmt;
 
-use bigfleet_decide::policy::PolicyFile;
-use bigfleet_proto::v1alpha1::{Hello, NodeObservation, OperatorStatus, ReclaimAck, ReportAck, ShardReport};
-use bigfleet_proto::validate::rollup::Update;
-use bigfleet_types::{ClusterId, UnixNanos};
+use bigfleet_types::UnixNanos;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::control::{Control, Position};
-use crate::io::{Input, SessionId};
+use crate::control::Control;
+use crate::io::Input;
 
 type QueryFn = Box<dyn FnOnce(&mut Control, UnixNanos) + Send>;
 
@@ -33,21 +30,11 @@ pub(crate) async fn ask<T: Send + 'static>(
     answer.await.ok()
 }
 
-/// An [`Input`], or a message that the public enum `Input` has no variant for.
+/// What the decision thread's queue holds.
 #[derive(Debug)]
 pub(crate) enum Message {
     Input(Input),
-    Hello { session: SessionId, cluster: ClusterId, hello: Hello },
-    Rollup { position: Position, timestamp_unix_nanos: i64, update: Result<Update, String> },
-    ReclaimAck { session: SessionId, ack: ReclaimAck },
-    NodeObservation { session: SessionId, observation: NodeObservation },
-    OperatorStatus { session: SessionId, status: OperatorStatus },
     Inspect(Query),
-    Report(oneshot::Sender<ShardReport>),
-    CoordinatorAnswer { cycle: i64, answer: Box<ReportAck> },
-    OwnershipWritten(u64),
-    OwnershipWriteFailed,
-    PolicyFile { file: String, read: Box<Result<(String, PolicyFile), String>> },
 }
 
 impl From<Input> for Message {
@@ -60,28 +47,7 @@ impl Message {
     pub(crate) fn deliver(self, core: &mut Control, now: UnixNanos) {
         match self {
             Self::Input(input) => core.handle(now, input),
-            Self::Hello { session, cluster, hello } => {
-                core.handle_hello_from(now, session, (&cluster, &hello.cluster_uid), hello.providers)
-            }
-            Self::Rollup { position, timestamp_unix_nanos, update } => {
-                core.rollup(now, position, timestamp_unix_nanos, update);
-            }
-            Self::ReclaimAck { session, ack } => core.handle_reclaim_ack(now, session, &ack),
-            Self::NodeObservation {
-                session,
-                observation: NodeObservation { evidence: Some(evidence), .. },
-            } => core.handle_node_evidence(now, session, &evidence),
-            Self::NodeObservation { session, observation } => {
-                core.handle_node_observation(session, observation)
-            }
-            Self::OperatorStatus { session, status } => core.handle_operator_status(session, &status),
             Self::Inspect(Query(run)) => run(core, now),
-            // The reporter may have gone.
-            Self::Report(reply) => drop(reply.send(core.coordinator_report(now))),
-            Self::CoordinatorAnswer { cycle, answer } => core.coordinator_answer(now, cycle, *answer),
-            Self::OwnershipWritten(version) => core.ownership_written(now, version),
-            Self::OwnershipWriteFailed => core.ownership_write_failed(),
-            Self::PolicyFile { file, read } => core.policy_file_read(now, file, *read),
         }
     }
 }

@@ -13,8 +13,7 @@ use tonic::Status;
 
 use super::planning_budget::PlanningBudget;
 use super::{Message, stopping};
-use crate::control::Refusal;
-use crate::io::{CloseReason, Lane, SessionId};
+use crate::io::{CloseReason, Input, Lane, SessionId};
 use crate::metrics::Metrics;
 use crate::outbox::{Depth, Outbox, Pushed};
 use crate::shared_frame::PriceFrames;
@@ -111,7 +110,7 @@ impl Sessions {
             table.end(older, Status::aborted("session replaced"));
             table.note_replacement(cluster, Instant::now());
         }
-        place.send(Message::Hello { session, cluster: cluster.clone(), hello });
+        place.send(Input::Hello { session, cluster: cluster.clone(), hello: Box::new(hello) }.into());
         drop(table);
         tracing::debug!(%cluster, session = session.0, replaced = older.is_some(), "session installed");
         Ok((session, ended))
@@ -160,16 +159,15 @@ impl Sessions {
         let status = match reason {
             CloseReason::Replaced => Status::aborted("session replaced"),
             CloseReason::OutOfStep => Status::aborted("a roll-up was lost; connect again"),
+            CloseReason::Refused(refusal) => {
+                let mut status = Status::unavailable(refusal.message);
+                if let Some(address) = refusal.redirect.parse().ok().filter(|_| !refusal.redirect.is_empty())
+                {
+                    status.metadata_mut().insert(bigfleet_proto::REDIRECT_KEY, address);
+                }
+                status
+            }
         };
-        self.table().end(session, status);
-    }
-
-    /// Ends the session of a cluster that is another shard's.
-    pub(crate) fn refuse(&self, session: SessionId, refusal: Refusal) {
-        let mut status = Status::unavailable(refusal.message);
-        if let Some(address) = refusal.redirect.parse().ok().filter(|_| !refusal.redirect.is_empty()) {
-            status.metadata_mut().insert(bigfleet_proto::REDIRECT_KEY, address);
-        }
         self.table().end(session, status);
     }
 

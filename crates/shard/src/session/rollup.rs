@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use super::planning_budget::PendingRows;
 use super::{DECODE_BUDGET_KIB, Message, Sessions};
-use crate::control::Position;
+use crate::io::{Input, Position};
 
 const SECURITY_LOG_PAUSE: Duration = Duration::from_secs(60);
 /// Roll-ups up to this size are checked in less time than a hand-over to another thread takes.
@@ -106,7 +106,7 @@ impl Mailbox {
             if let Some(work) = update.as_ref().ok().and_then(|update| pending.update(update)) {
                 sessions.planning().admit(work).await;
             }
-            if inputs.send(Message::Rollup { position, timestamp_unix_nanos, update }).await.is_err() {
+            if inputs.send(Input::Rollup { position, timestamp_unix_nanos, update }.into()).await.is_err() {
                 return;
             }
         }
@@ -121,13 +121,13 @@ async fn validate(
     budget: &Arc<Semaphore>,
 ) -> Result<Update, String> {
     if message.len() <= INLINE_BYTES {
-        return ingest.accept_update(&cluster, &message).map_err(|error| error.to_string());
+        return ingest.accept(&cluster, &message).map_err(|error| error.to_string());
     }
     let kib = (message.len() / 1024 + 1).min(DECODE_BUDGET_KIB);
     let share = budget.clone().acquire_many_owned(u32::try_from(kib).unwrap_or(u32::MAX)).await;
     let mut before = std::mem::take(ingest);
     let compared = tokio::task::spawn_blocking(move || {
-        let rows = before.accept_update(&cluster, &message);
+        let rows = before.accept(&cluster, &message);
         drop((message, share));
         (before, rows)
     });

@@ -112,7 +112,7 @@ fn one_audit_at_a_time() {
         }
         let session = world.sessions.values().next().copied().unwrap();
         let rows = Ok(vec![need(1000 + round, 1)].into());
-        world.handle(Input::Rollup { session, timestamp_unix_nanos: 0, rows });
+        world.send_rollup(session, 0, rows);
         world.now = world.now.after(Duration::from_secs(61));
     }
     assert!(world.core.cycle() > 3);
@@ -129,7 +129,7 @@ fn a_large_fleet_is_copied_in_slices_and_cycles_run_between_them() {
         assert!(cycles < 10, "the copy does not catch up");
         world.now = world.now.after(Duration::from_millis(200));
         let rows = Ok(vec![need(1000, 1 + cycles)].into());
-        world.handle(Input::Rollup { session, timestamp_unix_nanos: 0, rows });
+        world.send_rollup(session, 0, rows);
         let before = world.core.cycle();
         world.core.poll(world.now);
         assert_eq!(world.core.cycle(), before + 1);

@@ -22,7 +22,7 @@ fn rollup(world: &mut World, name: &str, machines: i64, hours: i64) {
     let session = world.sessions.get(&cluster(name)).copied().unwrap_or_else(|| world.connect(name));
     let (timestamp_unix_nanos, rows) =
         (world.now.0 + hours * HOUR_NANOS, Ok(vec![need(10, machines)].into()));
-    world.handle(Input::Rollup { session, timestamp_unix_nanos, rows });
+    world.send_rollup(session, timestamp_unix_nanos, rows);
     world.seconds(1);
 }
 

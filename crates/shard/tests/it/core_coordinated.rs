@@ -8,6 +8,7 @@ use bigfleet_proto::v1alpha1::{
     AssignDomain, AssignmentSet, CoordinatorInstruction, InstructAck, MachineSelector, QuotaSlice, ReportAck,
     ShardReport, TransferOwnership, TransferPhase,
 };
+use bigfleet_shard::io::Input;
 use bigfleet_shard::ownership::Settings;
 use bigfleet_types::{Machine, MachineState, ShardId};
 
@@ -114,9 +115,9 @@ impl Coordinated {
             if let Some((version, bytes)) = self.world.core.take_ownership_write() {
                 if self.disk_works {
                     self.disk = Some(bytes);
-                    self.world.core.ownership_written(self.world.now, version);
+                    self.world.core.handle(self.world.now, Input::OwnershipWritten(version));
                 } else {
-                    self.world.core.ownership_write_failed();
+                    self.world.handle(Input::OwnershipWriteFailed);
                 }
             }
             self.world.seconds(1);
@@ -130,7 +131,7 @@ impl Coordinated {
     /// Answers a report, and returns the report of two seconds later.
     pub(crate) fn answer(&mut self, answer: ReportAck) -> ShardReport {
         let cycle = self.report().cycle;
-        self.world.core.coordinator_answer(self.world.now, cycle, answer);
+        self.world.core.handle(self.world.now, Input::CoordinatorAnswer { cycle, answer: Box::new(answer) });
         self.wait(2);
         self.report()
     }

@@ -37,7 +37,7 @@ fn the_first_rollup_of_a_burst_starts_a_cycle_at_once_and_the_rest_share_the_nex
     let progress = |world: &World| (cycle(world) - before, world.metric("shortfalls"));
     for session in sessions {
         let rows = Ok(vec![need(10, 1)].into());
-        world.handle(Input::Rollup { session, timestamp_unix_nanos: world.now.0, rows });
+        world.send_rollup(session, world.now.0, rows);
         world.settle();
         assert_eq!(progress(&world), (1, 1.0));
         world.run(Duration::from_millis(1));

@@ -393,7 +393,7 @@ fn a_drain_that_ends_while_the_operator_is_away_is_replayed() {
 #[test]
 fn a_transition_that_never_completes_is_replaced() {
     let mut world =
-        World::new(config(), slow(idle(2), 2)).with_settings(|settings| settings.stuck_after_by_type.clear());
+        World::new(config(), slow(idle(2), 2)).with_config(|config| config.stuck_after_by_type.clear());
     world.model.fault("m00", Op::Configure, Fault::Hang);
     world.rollup("a", vec![need(10, 1)]);
     world.seconds(700);

@@ -211,7 +211,7 @@ fn series_of_a_cluster_that_is_away_for_a_day_are_removed() {
     let mut world = World::new(config(), Model::with(held(2, "a")));
     world.rollup("a", rows(2));
     let session = world.sessions[&cluster("a")];
-    world.handle(Input::Rollup { session, timestamp_unix_nanos: 1, rows: Err("bad".to_owned()) });
+    world.send_rollup(session, 1, Err("bad".to_owned()));
     world.seconds(10);
     let series = |world: &World| world.lines().filter(|line| line.contains(r#"cluster="a""#)).count();
     assert_eq!(series(&world), 3);
@@ -295,7 +295,7 @@ fn bad_row_changes_nothing() {
         let session = world.sessions[&cluster("a")];
         for reason in ["needs[1].interruption_penalty_bucket: 28", "needs[0].aggregate_resources: cpu abc"] {
             let rows = Err(reason.to_owned());
-            world.handle(Input::Rollup { session, timestamp_unix_nanos: 5, rows });
+            world.send_rollup(session, 5, rows);
         }
         world.seconds(300);
     };

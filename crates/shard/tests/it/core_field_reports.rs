@@ -292,8 +292,7 @@ fn a_node_that_is_late_is_waited_for_and_never_deleted() {
     // A node that is even later has been replaced. It is kept or released, but not deleted while it joins.
     let mut model = slow((0..3).map(|n| gpu(&format!("m{n}"), Idle)).collect(), 900);
     model.fault("m1", Op::Configure, Fault::Hang);
-    let mut world =
-        World::new(config(), model).with_settings(|settings| settings.stuck_after_by_type.clear());
+    let mut world = World::new(config(), model).with_config(|config| config.stuck_after_by_type.clear());
     world.rollup("a", vec![need(10, 1)]);
     world.seconds(899);
     assert_eq!(
@@ -342,11 +341,7 @@ fn demand_that_comes_and_goes_in_one_millisecond_leaves_nothing_stuck() {
     let session = world.sessions[&cluster("a")];
     for rows in [both, vec![need(10, 1)]] {
         let timestamp_unix_nanos = world.now.0;
-        world.handle(bigfleet_shard::io::Input::Rollup {
-            session,
-            timestamp_unix_nanos,
-            rows: Ok(rows.into()),
-        });
+        world.send_rollup(session, timestamp_unix_nanos, Ok(rows.into()));
         world.now = world.now.after(Duration::from_millis(1));
     }
     world.settle();

@@ -9,9 +9,8 @@ use crate::core_model::{Op, bound, gpu, id, need};
 
 /// Connects cluster `a`, which has a node on each of these machines.
 fn report_nodes(shard: &mut Coordinated, machines: &[&str]) {
-    let (session, now) = (shard.connect("a"), shard.now);
-    let serving = machines.iter().map(ToString::to_string).collect();
-    shard.core.handle_node_evidence(now, session, &NodeEvidence { serving, ..NodeEvidence::default() });
+    let session = shard.connect("a");
+    shard.send_evidence(session, machines);
     shard.rollup("a", vec![need(1000, machines.len().try_into().unwrap())]);
     shard.wait(2);
 }

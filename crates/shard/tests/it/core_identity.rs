@@ -6,7 +6,7 @@ use bigfleet_proto::v1alpha1::open_transfer::{Role, State};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{ClusterOwner, OpenTransfer, ReportAck};
 use bigfleet_proto::validate::machine::OwnIds;
-use bigfleet_shard::control::Refusal;
+use bigfleet_shard::io::Refusal;
 use bigfleet_types::MachineState::{Configured, Idle};
 use bigfleet_types::{CapacityType, Machine, ShardId};
 
@@ -30,7 +30,7 @@ fn bound_by_b() -> Vec<Machine> {
 
 fn refusal(shard: &mut Coordinated) -> Option<Refusal> {
     let session = shard.connect("c");
-    shard.core.take_refusal(session)
+    shard.refusal(session)
 }
 
 fn with_coordinator(world: World, disk: Option<Vec<u8>>) -> Coordinated {
@@ -92,7 +92,7 @@ fn a_cluster_is_reported_as_given_up_once_its_calls_have_ended_and_loses_no_node
     let report = shard.answer(owned_by("b", 1));
     assert!(report.moved_clusters.is_empty() && report.has_unwritten_changes);
     let session = shard.sessions[&cluster("c")];
-    assert_eq!(shard.core.take_refusal(session).unwrap().redirect, "", "a Configure is under way");
+    assert_eq!(shard.refusal(session).unwrap().redirect, "", "a Configure is under way");
 
     shard.release();
     shard.wait(30);

@@ -2,10 +2,10 @@
 
 use std::assert_matches;
 
-use bigfleet_proto::v1alpha1::{NodeEvidence, ReleaseClusterRequest};
+use bigfleet_proto::v1alpha1::{Hello, ReleaseClusterRequest};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::control::ReleaseError;
-use bigfleet_shard::io::SessionId;
+use bigfleet_shard::io::{Input, SessionId};
 use bigfleet_types::Machine;
 use bigfleet_types::MachineState::{Configured, Idle};
 
@@ -16,16 +16,20 @@ use crate::core_model::{Op, bound, cluster, gpu, id, need};
 const FIRST: &str = "uid-1";
 const SECOND: &str = "uid-2";
 
+fn hello(session: SessionId, uid: &str) -> Input {
+    let hello = Box::new(Hello { cluster_uid: uid.to_owned(), ..Hello::default() });
+    Input::Hello { session, cluster: cluster("prod"), hello }
+}
+
 /// Connects an operator of `prod` that has Ready nodes on these machines, and wants `machines`.
 fn connect(shard: &mut Coordinated, uid: &str, serving: &[&str], machines: i64) {
     let (now, prod) = (shard.now, cluster("prod"));
     let session = SessionId(now.0.unsigned_abs());
-    shard.core.handle_hello_from(now, session, (&prod, uid), Vec::new());
-    assert_eq!(shard.core.take_refusal(session), None);
+    shard.handle(hello(session, uid));
     shard.sessions.insert(prod, session);
-    let serving = serving.iter().map(ToString::to_string).collect();
-    shard.core.handle_node_evidence(now, session, &NodeEvidence { serving, ..NodeEvidence::default() });
+    shard.send_evidence(session, serving);
     want(shard, machines);
+    assert_eq!(shard.refusal(session), None);
 }
 
 fn want(shard: &mut Coordinated, machines: i64) {
@@ -39,8 +43,7 @@ fn want(shard: &mut Coordinated, machines: i64) {
 /// A machine of `prod` that was bound for the cluster with this UID. Without one, release 0.3.0 bound it.
 fn host(name: &str, uid: &str) -> Machine {
     let mut scratch = Coordinated::new([]);
-    let now = scratch.now;
-    scratch.core.handle_hello_from(now, SessionId(1), (&cluster("prod"), uid), Vec::new());
+    scratch.handle(hello(SessionId(1), uid));
     let identity = scratch.core.cluster_identity(&cluster("prod")).unwrap_or_default();
     let mut machine = bound(name, Configured, "prod", &need(1000, 1));
     OwnIds::default().with_identities([]).mark_identity(&mut machine, identity);

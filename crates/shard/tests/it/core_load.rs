@@ -80,15 +80,15 @@ fn twenty_thousand_clusters_with_resources_of_their_own_give_fewer_than_5000_ser
     world.seconds(1);
     for n in 1..=20_000 {
         let session = SessionId(n);
-        world.handle(Input::SessionOpened { session, cluster: cluster(&format!("c{n}")) });
+        world.handle(Input::hello(session, cluster(&format!("c{n}"))));
         let device = Resources::from_amounts([(ResourceName::new(&format!("example.com/d{}", n % 200)), 1)]);
         let rows = if n <= 200 {
             vec![Need { aggregate: device.clone(), min_unit: device, ..need(1, 1) }]
         } else {
             vec![]
         };
-        world.handle(Input::Rollup { session, timestamp_unix_nanos: 0, rows: Ok(rows.into()) });
-        world.handle(Input::Rollup { session, timestamp_unix_nanos: 0, rows: Err("bad".into()) });
+        world.send_rollup(session, 0, Ok(rows.into()));
+        world.send_rollup(session, 0, Err("bad".into()));
         drop(world.core.drain_outputs());
     }
     world.seconds(21);

@@ -44,7 +44,7 @@ impl Op {
             Mutation::Create => Self::Create,
             Mutation::Configure { .. } => Self::Configure,
             Mutation::Drain { .. } => Self::Drain,
-            Mutation::Delete => Self::Delete,
+            Mutation::Delete { .. } => Self::Delete,
         }
     }
 }

@@ -143,7 +143,7 @@ fn an_undecodable_rollup_keeps_the_previous_demand() {
     world.seconds(5);
     let session = world.sessions[&cluster("a")];
     let reason = "needs[3].interruption_penalty_bucket: 99 is not a penalty bucket".to_owned();
-    world.handle(Input::Rollup { session, timestamp_unix_nanos: 77, rows: Err(reason.clone()) });
+    world.send_rollup(session, 77, Err(reason.clone()));
     world.seconds(60);
     assert_eq!(world.acks().last(), Some(&("rollup_rejected".to_owned(), reason)));
     let ack = world.frames.iter().rev().find_map(|(_, payload)| match payload {
@@ -168,7 +168,7 @@ fn a_rollup_naming_another_cluster_is_refused() {
     world.seconds(5);
     let session = world.sessions[&cluster("a")];
     let reason = "cluster_id: is b, but this session speaks for a".to_owned();
-    world.handle(Input::Rollup { session, timestamp_unix_nanos: 1, rows: Err(reason) });
+    world.send_rollup(session, 1, Err(reason));
     world.seconds(60);
     assert_eq!(world.acks().last().unwrap().0, "rollup_rejected");
     assert_eq!(world.metric("demand_rows"), 6.0);

@@ -90,12 +90,16 @@ fn decided(seed: u64) -> (String, Vec<bigfleet_shard::control::WorkKey>) {
         SessionId(u64::try_from(at).unwrap() + 1)
     };
     let open = |core: &mut Control, name: &str| {
-        core.handle(now, Input::SessionOpened { session: session(name), cluster: cluster(name) });
+        core.handle(now, Input::hello(session(name), cluster(name)));
     };
     let say = |core: &mut Control, name: &str, rows: Vec<Need>, at: UnixNanos| {
         core.handle(
             at,
-            Input::Rollup { session: session(name), timestamp_unix_nanos: at.0, rows: Ok(rows.into()) },
+            Input::Rollup {
+                position: core.position(session(name)),
+                timestamp_unix_nanos: at.0,
+                update: Ok(rows.into()),
+            },
         );
     };
     let list = |core: &mut Control, known, listed: Vec<Machine>| {

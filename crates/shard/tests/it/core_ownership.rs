@@ -6,6 +6,7 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::coordinator_instruction::Payload;
 use bigfleet_proto::v1alpha1::instruct_ack::Outcome;
 use bigfleet_proto::v1alpha1::{AssignDomain, CoordinatorInstruction, ReportAck};
+use bigfleet_shard::io::Input;
 use bigfleet_shard::ownership::{Error, Settings};
 use bigfleet_types::MachineState::{Configured, Draining, Idle, Speculative};
 use bigfleet_types::{CapacityType, Machine, Need, Operator, PenaltyBucket, Profile, ShardId};
@@ -110,7 +111,7 @@ fn machines_without_an_owner_are_left_to_the_shard_that_serves_their_cluster() {
     let machines = machines.map(|machine| priced(machine, CapacityType::Reserved, 1.0, 0.0));
     let start = |world: World, disk| {
         let world =
-            world.with_settings(|settings| settings.silent_cluster_protection = Some(Duration::from_secs(1)));
+            world.with_config(|config| config.silent_cluster_protection = Some(Duration::from_secs(1)));
         Coordinated::start(world, disk)
     };
     let mut shard = start(World::new(config(), Model::with(machines.clone())), None);
@@ -139,7 +140,7 @@ fn answers_of_an_older_leader_or_to_an_older_report_change_nothing() {
     shard.answer(ReportAck { acknowledged: false, ..both.clone() });
     let (now, outdated) = (shard.now, shard.report().cycle);
     shard.report();
-    shard.core.coordinator_answer(now, outdated, both);
+    shard.core.handle(now, Input::CoordinatorAnswer { cycle: outdated, answer: Box::new(both) });
     shard.wait(2);
     assert_eq!((shard.report().assignment_revision, shard.inventory()), (1, vec!["m1"]));
 }

@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::{
     ReclaimInstruction, Unit,
 };
 use bigfleet_shard::control::Config;
-use bigfleet_shard::io::{Ingest, SessionId};
+use bigfleet_shard::io::{Ingest, Input, SessionId};
 use bigfleet_types::{CapacityType, Machine, MachineState, ResourceName, Resources};
 use prost::Message as _;
 
@@ -80,12 +80,9 @@ impl Reporter {
 
     /// Sends the roll-up and lets the cycles that it causes run.
     pub(crate) fn send(&mut self, world: &mut World) {
-        world.core.handle_rollup_bytes(
-            world.now,
-            self.session,
-            &mut self.ingest,
-            self.rollup.encode_to_vec().into(),
-        );
+        let (position, bytes) = (world.core.position(self.session), self.rollup.encode_to_vec());
+        let cluster = cluster(&self.rollup.cluster_id);
+        world.handle(Input::encoded_rollup(position, &cluster, &mut self.ingest, &bytes));
         world.run(Duration::from_millis(300));
     }
 
@@ -129,11 +126,8 @@ impl Reporter {
     /// Answers the last instruction; 0 nodes refuses it.
     pub(crate) fn answer(&self, world: &mut World, nodes_started: i32) {
         let instruction_id = self.instructions(world).pop().expect("no instruction").instruction_id.clone();
-        world.core.handle_reclaim_ack(
-            world.now,
-            self.session,
-            &ReclaimAck { instruction_id, nodes_started, evicting: false, refused: false },
-        );
+        let ack = ReclaimAck { instruction_id, nodes_started, evicting: false, refused: false };
+        world.handle(Input::ReclaimAck { session: self.session, ack });
         world.run(Duration::from_millis(300));
     }
 }

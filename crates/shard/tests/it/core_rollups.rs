@@ -6,7 +6,7 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement};
 use bigfleet_proto::validate::rollup;
-use bigfleet_shard::io::{Change, CloseReason, Ingest, Input, SessionId};
+use bigfleet_shard::io::{CloseReason, Ingest, Input, SessionId, Update};
 use bigfleet_types::MachineState;
 use proptest::prelude::*;
 use prost::Message as _;
@@ -115,15 +115,15 @@ impl Pair {
             ..Default::default()
         };
         self.sent = needs;
-        let all = rollup::accept(&cluster("a"), &message).map(|accepted| Change::from(accepted.needs));
+        let all = rollup::accept(&cluster("a"), &message).map(|accepted| Update::from(accepted.needs));
         let change = self.ingest.accept(&cluster("a"), &message.encode_to_vec());
         let all = all.map_err(|error| error.to_string());
         let change = change.map_err(|error| error.to_string());
         assert_eq!(all.as_ref().err(), change.as_ref().err(), "validation");
         self.differed |= change.as_ref().is_ok_and(|change| !change.whole);
-        let hand_in = |world: &mut World, rows: Result<Change, String>| {
+        let hand_in = |world: &mut World, rows: Result<Update, String>| {
             let session = world.sessions[&cluster("a")];
-            world.handle(Input::Rollup { session, timestamp_unix_nanos: 7, rows });
+            world.send_rollup(session, 7, rows);
         };
         hand_in(&mut self.whole, all);
         hand_in(&mut self.differing, change);
@@ -212,7 +212,7 @@ fn a_difference_holds_no_more_than_what_changed() {
         let message =
             ClusterCapacityNeeds { cluster_id: "a".into(), needs, ..ClusterCapacityNeeds::default() };
         ingest.accept(&cluster("a"), &message.encode_to_vec()).map(|change| {
-            let priorities: Vec<i32> = change.changed.iter().map(|need| need.profile.priority()).collect();
+            let priorities: Vec<i32> = change.changed.iter().map(|row| row.need.profile.priority()).collect();
             (change.number, change.whole, priorities, change.removed.len())
         })
     };
@@ -243,8 +243,8 @@ fn a_difference_against_an_unknown_rollup_ends_the_session() {
     world.run(Duration::from_secs(1));
     world.connect("a");
     let session: SessionId = world.sessions[&cluster("a")];
-    let lost = Change { number: 3, whole: false, ..Change::from(vec![need(100, 1)]) };
-    world.handle(Input::Rollup { session, timestamp_unix_nanos: 1, rows: Ok(lost) });
+    let lost = Update { number: 3, whole: false, ..Update::from(vec![need(100, 1)]) };
+    world.send_rollup(session, 1, Ok(lost));
     world.run(Duration::from_secs(20));
     assert_eq!(world.closed, [(session, CloseReason::OutOfStep)]);
     assert_eq!(world.count(MachineState::Idle), 1, "nothing of it counts");

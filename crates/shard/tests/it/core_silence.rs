@@ -68,7 +68,7 @@ fn a_preemption_is_called_off_when_the_victims_operator_goes_before_it_cordons()
 fn a_limited_protection_ends() {
     for reported_once in [false, true] {
         let mut world = World::new(config(), stamped_low())
-            .with_settings(|settings| settings.silent_cluster_protection = Some(Duration::from_secs(95)));
+            .with_config(|config| config.silent_cluster_protection = Some(Duration::from_secs(95)));
         if reported_once {
             world.rollup("a", vec![need(100, 10)]);
             world.disconnect("a");

@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::{NodeStateUpdate, shard_message::Payload};
+use bigfleet_proto::v1alpha1::{
+    Hello, NodeEvidence, NodeObservation, NodeStateUpdate, ReclaimAck, shard_message::Payload,
+};
 use bigfleet_proto::validate::machine::OwnIds;
-use bigfleet_shard::control::{Config, Control, Settings};
+use bigfleet_shard::control::{Config, Control};
 use bigfleet_shard::decision_audit::Divergence;
 use bigfleet_shard::io::{
     AuditRecord, Blob, CallError, CallId, CloseReason, Input, Lane, Listing, Mutation, Output, Published,
-    Reported, SessionId,
+    Refusal, Reported, SessionId, Update,
 };
-use bigfleet_shard::metrics::{Metrics, PlacementMetrics, SafetyMetrics};
+use bigfleet_shard::metrics::Metrics;
 use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, UnixNanos};
 use bytes::Bytes;
@@ -102,9 +104,7 @@ impl World {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         Self {
-            core: Control::new(config, Box::new(Seeded::new(7)), metrics)
-                .with_safety_metrics(SafetyMetrics::register(&mut registry))
-                .with_placement_metrics(PlacementMetrics::register(&mut registry)),
+            core: Control::new(config, Box::new(Seeded::new(7)), metrics),
             now,
             model,
             registry,
@@ -135,11 +135,11 @@ impl World {
         }
     }
 
-    pub(crate) fn with_settings(mut self, edit: impl FnOnce(&mut Settings)) -> Self {
-        let mut settings = Settings::default();
-        edit(&mut settings);
-        self.core = self.core.with_settings(settings);
-        self
+    /// Call it before the first input.
+    pub(crate) fn with_config(self, edit: impl FnOnce(&mut Config)) -> Self {
+        let mut config = self.core.config().clone();
+        edit(&mut config);
+        Self::at(self.now, config, self.model)
     }
 
     /// Replaces the core with a new one over the same provider. Responses in flight are lost.
@@ -155,11 +155,36 @@ impl World {
         self.core.handle(self.now, input);
     }
 
+    pub(crate) fn send_rollup(
+        &mut self,
+        session: SessionId,
+        timestamp_unix_nanos: i64,
+        update: Result<Update, String>,
+    ) {
+        self.handle(Input::Rollup { position: self.core.position(session), timestamp_unix_nanos, update });
+    }
+
+    /// Says that the cluster has Ready nodes on these machines.
+    pub(crate) fn send_evidence(&mut self, session: SessionId, serving: &[&str]) {
+        let serving = serving.iter().map(ToString::to_string).collect();
+        let evidence = Some(NodeEvidence { serving, ..NodeEvidence::default() });
+        let observation = Box::new(NodeObservation { evidence, ..NodeObservation::default() });
+        self.handle(Input::NodeObservation { session, observation });
+    }
+
+    pub(crate) fn refusal(&self, of: SessionId) -> Option<Refusal> {
+        self.closed.iter().find_map(|(session, reason)| match reason {
+            CloseReason::Refused(refusal) if *session == of => Some(refusal.clone()),
+            _ => None,
+        })
+    }
+
     pub(crate) fn connect(&mut self, name: &str) -> SessionId {
         self.next_session += 1;
         let session = SessionId(self.next_session);
         self.sessions.insert(cluster(name), session);
-        self.core.handle_hello(self.now, session, &cluster(name), self.split.accepted.clone());
+        let hello = Box::new(Hello { providers: self.split.accepted.clone(), ..Hello::default() });
+        self.handle(Input::Hello { session, cluster: cluster(name), hello });
         self.settle();
         session
     }
@@ -175,7 +200,7 @@ impl World {
         let session = known.unwrap_or_else(|| self.connect(name));
         // Wait out the minimum gap, so that the roll-up's cycle runs immediately.
         self.run(Duration::from_millis(100));
-        self.handle(Input::Rollup { session, timestamp_unix_nanos: self.now.0, rows: Ok(rows.into()) });
+        self.send_rollup(session, self.now.0, Ok(rows.into()));
         self.settle();
     }
 
@@ -325,7 +350,7 @@ impl World {
                 self.receive(session, message.payload.unwrap());
             }
             Output::Close { session, reason } => self.closed.push((session, reason)),
-            Output::Audit(record) => self.audit.push(*record),
+            Output::Audit { record, .. } => self.audit.push(*record),
             Output::Publish(published) => self.published = Some(published),
             Output::CheckEpoch => self.epoch_checks += 1,
             Output::AuditDecision(audit) => {
@@ -356,7 +381,8 @@ impl World {
             }
             (Payload::ReclaimInstruction(instruction), Some(_)) if self.acks_reclaims => {
                 let instruction_id = instruction.instruction_id.clone();
-                self.answer(Input::ReclaimAcked { session, instruction_id });
+                let ack = ReclaimAck { instruction_id, nodes_started: 1, ..ReclaimAck::default() };
+                self.answer(Input::ReclaimAck { session, ack });
             }
             _ => {}
         }

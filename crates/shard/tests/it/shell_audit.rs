@@ -8,8 +8,8 @@ use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::metrics::counter::Counter;
 use serde_json::{Value, json};
 
-fn record(cycle: u64) -> Box<AuditRecord> {
-    Box::new(AuditRecord {
+fn record(cycle: u64) -> AuditRecord {
+    AuditRecord {
         cycle,
         decided_cycle: cycle - 1,
         kind: "Reclaim",
@@ -20,7 +20,7 @@ fn record(cycle: u64) -> Box<AuditRecord> {
         outcome: "success",
         detail: String::new(),
         operation_id: "op-7".into(),
-    })
+    }
 }
 
 fn lines(path: &std::path::Path) -> Vec<Value> {
@@ -28,7 +28,7 @@ fn lines(path: &std::path::Path) -> Vec<Value> {
 }
 
 fn open(path: &std::path::Path, lost: &Counter) -> Audit {
-    Audit::open(path, &ShardId::trusted("shard-0"), 42, lost.clone()).unwrap()
+    Audit::open(path, &ShardId::trusted("shard-0"), 42, lost.clone(), 0).unwrap()
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn reopening_continues_in_a_new_file_after_the_old_one_was_moved() {
 fn a_log_that_cannot_be_opened_is_an_error_that_names_it() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("missing/audit.jsonl");
-    let error = Audit::open(&path, &ShardId::trusted("s"), 1, Counter::default()).unwrap_err();
+    let error = Audit::open(&path, &ShardId::trusted("s"), 1, Counter::default(), 0).unwrap_err();
     assert!(error.to_string().contains(&path.display().to_string()), "{error}");
 }
 

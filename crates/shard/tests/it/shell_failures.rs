@@ -4,9 +4,9 @@ use bigfleet_proto::v1alpha1::MachineState as Wire;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Heard;
 use bigfleet_provider_kit::Method;
 use bigfleet_provider_kit::fakecloud::{self, Corruption, ListFault};
-use bigfleet_shard::options::Settings;
 use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::MachineState;
+use prometheus_client::registry::Registry;
 
 use crate::shell_flow::{all_in, cloud, count, cycles, host, hosts, rows, slot};
 use crate::shell_logs;
@@ -26,9 +26,9 @@ async fn start(
 ) -> Fixture {
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud(machines).await);
     // A corrupted record or List does not change the revision, so only full Lists show it.
-    let mut settings = Settings::default();
-    settings.control.incremental_reconcile = false;
-    let shard = Shard::start_with(options(dir.path(), cloud.dial_addr()), settings).await.unwrap();
+    let mut options = options(dir.path(), cloud.dial_addr());
+    options.control.incremental_reconcile = false;
+    let shard = Shard::start(options, Registry::default()).await.unwrap();
     ready(&shard).await;
     let operator = Operator::hello(shard.grpc_addr(), cluster).await;
     Fixture { cloud, shard, operator, _dir: dir }
@@ -206,11 +206,11 @@ async fn reclaim_waits_for_its_operator() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_machine_is_released_through_the_provider_and_its_slot_is_free_again() {
     let (dir, cloud) = (tempfile::tempdir().unwrap(), cloud([slot("s-0")]).await);
-    let (mut options, mut settings) = (options(dir.path(), cloud.dial_addr()), Settings::default());
-    settings.control.release_failed_after = Some(std::time::Duration::from_millis(100));
+    let mut options = options(dir.path(), cloud.dial_addr());
+    options.control.release_failed_after = Some(std::time::Duration::from_millis(100));
     // An operator with aggregate roll-ups gets this long to empty the node.
     options.control.policy.reclaim_grace = std::time::Duration::from_secs(1);
-    let shard = Shard::start_with(options, settings).await.unwrap();
+    let shard = Shard::start(options, Registry::default()).await.unwrap();
     ready(&shard).await;
     let operator = Operator::hello(shard.grpc_addr(), "release").await;
     let mut fixture = Fixture { cloud, shard, operator, _dir: dir };

@@ -167,7 +167,7 @@ async fn actions_are_paged_and_followed_and_followers_are_limited() {
 /// Writes records with these cycle numbers; the file is rotated at `max_bytes`. Returns how many were lost.
 fn write(path: &Path, max_bytes: u64, cycles: std::ops::Range<u64>) -> u64 {
     let lost = Counter::default();
-    let audit = Audit::open_rotating(path, &ShardId::trusted("s"), 1, lost.clone(), max_bytes).unwrap();
+    let audit = Audit::open(path, &ShardId::trusted("s"), 1, lost.clone(), max_bytes).unwrap();
     for cycle in cycles {
         let record = AuditRecord {
             cycle,
@@ -181,7 +181,7 @@ fn write(path: &Path, max_bytes: u64, cycles: std::ops::Range<u64>) -> u64 {
             detail: String::new(),
             operation_id: String::new(),
         };
-        audit.record(UnixNanos(0), Box::new(record));
+        audit.record(UnixNanos(0), record);
     }
     audit.close();
     lost.get()

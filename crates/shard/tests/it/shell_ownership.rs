@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::{AssignDomain, AssignmentSet, ClusterOwner, MachineState as Wire, ReportAck};
 use bigfleet_provider_kit::{Method, fakecloud};
-use bigfleet_shard::options::Settings;
 use bigfleet_shard::service::{Handle, Shard};
 use bigfleet_types::{MachineState, ShardId, keys};
+use prometheus_client::registry::Registry;
 
 use crate::shell_flow::{all_in, cloud, cycles, hosts};
 use crate::shell_operator::{Operator, row};
 use crate::shell_shard::{eventually, inspect, options, ready, stop};
 
 async fn start(id: &str, dir: &Path, cloud: &fakecloud::Handle, adopts: Option<&str>) -> Handle {
-    let (mut options, mut settings) = (options(dir, cloud.dial_addr()), Settings::default());
+    let mut options = options(dir, cloud.dial_addr());
     options.id = ShardId::trusted(id);
     // So that only ownership protects the other shard's machines.
-    settings.control.silent_cluster_protection = Some(Duration::ZERO);
-    settings.ownership.adopt_machines_of.extend(adopts.map(ShardId::trusted));
-    let handle = Shard::start_with(options, settings).await.unwrap();
+    options.control.silent_cluster_protection = Some(Duration::ZERO);
+    options.ownership.adopt_machines_of.extend(adopts.map(ShardId::trusted));
+    let handle = Shard::start(options, Registry::default()).await.unwrap();
     ready(&handle).await;
     handle
 }
@@ -92,7 +92,10 @@ async fn an_assignment_survives_a_restart_and_a_corrupt_file_stops_the_start() {
 
     let file = dir.path().join("assignments.json");
     std::fs::write(&file, "{\"format_v").unwrap();
-    let error = Shard::start(options(dir.path(), cloud.dial_addr())).await.unwrap_err().to_string();
+    let error = Shard::start(options(dir.path(), cloud.dial_addr()), Registry::default())
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("assignments.json") && error.contains("away and start again"), "{error}");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "{\"format_v");
 }

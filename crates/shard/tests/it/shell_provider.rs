@@ -72,10 +72,15 @@ async fn every_attempt_carries_a_fresh_token_and_all_its_fields() {
     assert_eq!(create().await.unwrap_err(), CallError::Rejected("INTERNAL: not today".into()));
     let acked = create().await.unwrap();
     assert_eq!((acked.operation_id.as_str(), acked.machine.id), ("op-2", Some(id("a"))));
-    let configure = Mutation::Configure { cluster, blob: bytes::Bytes::from("secret").into(), attribution };
+    let configure = Mutation::Configure {
+        cluster,
+        blob: bytes::Bytes::from("secret").into(),
+        attribution,
+        identity: None,
+    };
     client.mutate(&id("b"), configure).await.unwrap();
     client.mutate(&id("b"), Mutation::Drain { grace: Duration::from_millis(90_999) }).await.unwrap();
-    client.mutate(&id("a"), Mutation::Delete).await.unwrap();
+    client.mutate(&id("a"), Mutation::Delete { release_failed: false }).await.unwrap();
 
     let asked = served.fake.asked();
     let tokens: Vec<_> = asked.iter().map(Asked::token).collect();
@@ -208,7 +213,7 @@ async fn a_call_that_is_never_answered_meets_its_own_deadline() {
     client.get(&id("a")).await.unwrap();
     tokio::time::pause();
     let begun = tokio::time::Instant::now();
-    let error = client.mutate(&id("a"), Mutation::Delete).await.unwrap_err();
+    let error = client.mutate(&id("a"), Mutation::Delete { release_failed: false }).await.unwrap_err();
     assert_matches!(error, CallError::Ambiguous { deadline: true, .. });
     assert_eq!(begun.elapsed().as_secs(), 30);
 }

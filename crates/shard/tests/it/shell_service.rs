@@ -5,6 +5,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use bigfleet_shard::service::{Shard, StartError};
+use prometheus_client::registry::Registry;
 use tonic::Code;
 
 use crate::shell_fake::{Fake, idle};
@@ -80,31 +81,31 @@ async fn start_errors_name_their_cause() {
 
     let mut bad = good.clone();
     bad.control.reclaim_cap_fraction = 1.5;
-    let error = Shard::start(bad).await.unwrap_err();
+    let error = Shard::start(bad, Registry::default()).await.unwrap_err();
     assert_eq!(error.to_string(), "--reclaim-cap-fraction is 1.5: give a number from 0 (no cap) to 1");
 
     let mut bad = good.clone();
     bad.provider_addr = "provider".into();
-    let error = Shard::start(bad).await.unwrap_err();
+    let error = Shard::start(bad, Registry::default()).await.unwrap_err();
     assert!(error.to_string().starts_with("--provider-addr: \"provider\""), "{error}");
 
     let mut bad = good.clone();
     bad.audit_log = Some(dir.path().join("missing/audit"));
-    assert_matches!(Shard::start(bad).await.unwrap_err(), StartError::Audit(_));
+    assert_matches!(Shard::start(bad, Registry::default()).await.unwrap_err(), StartError::Audit(_));
 
     let taken = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut bad = good.clone();
     bad.listen = taken.local_addr().unwrap().to_string().parse().unwrap();
-    let error = Shard::start(bad).await.unwrap_err();
+    let error = Shard::start(bad, Registry::default()).await.unwrap_err();
     assert!(error.to_string().starts_with("--listen: cannot listen on 127.0.0.1"), "{error}");
 
     // None of these kept the lock.
     let handle = start(good.clone()).await;
-    assert_matches!(Shard::start(good).await.unwrap_err(), StartError::Epoch(_));
+    assert_matches!(Shard::start(good, Registry::default()).await.unwrap_err(), StartError::Epoch(_));
     stop(handle).await;
 
     fs::write(dir.path().join("epoch"), "0x10").unwrap();
-    let error = Shard::start(options(dir.path(), "127.0.0.1:1")).await.unwrap_err();
+    let error = Shard::start(options(dir.path(), "127.0.0.1:1"), Registry::default()).await.unwrap_err();
     assert!(matches!(error, StartError::Epoch(_)) && error.to_string().contains("0x10"), "{error}");
 }
 
@@ -156,6 +157,6 @@ async fn stopping_ends_sessions_with_unavailable_and_in_time() {
 async fn dropping_the_handle_stops_the_shard() {
     let (dir, provider) = (tempfile::tempdir().unwrap(), Fake::default().serve("127.0.0.1:0").await);
     drop(start(options(dir.path(), provider.addr)).await);
-    let again = async || Shard::start(options(dir.path(), provider.addr)).await.ok();
+    let again = async || Shard::start(options(dir.path(), provider.addr), Registry::default()).await.ok();
     stop(eventually("the data directory", again).await).await;
 }

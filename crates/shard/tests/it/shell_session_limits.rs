@@ -8,8 +8,8 @@ use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{
     CapacityNeed, ClusterCapacityNeeds, Machine, MachineState, NodeSelectorRequirement,
 };
-use bigfleet_shard::options::Settings;
 use bigfleet_shard::service::Shard;
+use prometheus_client::registry::Registry;
 use prost::Message as _;
 use tonic::Code;
 
@@ -88,13 +88,12 @@ async fn a_session_that_is_not_read_is_closed_and_the_next_one_gets_every_machin
     };
     let provider = Fake::with((0..MACHINES).map(machine).collect()).serve("127.0.0.1:0").await;
     let dir = tempfile::tempdir().unwrap();
-    let mut settings = Settings::default();
-    assert_eq!(settings.session.unread_timeout, Duration::from_secs(60));
-    settings.session.unread_timeout = Duration::from_secs(2);
     let mut options = options(dir.path(), provider.addr);
     // One List of this size is enough.
     options.control.cycle_interval = Duration::from_secs(600);
-    let shard = Shard::start_with(options, settings).await.unwrap();
+    assert_eq!(options.unread_timeout, Duration::from_secs(60));
+    options.unread_timeout = Duration::from_secs(2);
+    let shard = Shard::start(options, Registry::default()).await.unwrap();
     ready(&shard).await;
 
     let mut awake = Operator::hello(shard.grpc_addr(), "awake").await;

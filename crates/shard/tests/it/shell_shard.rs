@@ -10,6 +10,7 @@ use bigfleet_proto::v1alpha1::shard_read_client::ShardReadClient;
 use bigfleet_proto::v1alpha1::{InspectNeedsHeader, InspectNeedsRequest, NeedView};
 use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{Handle, Shard};
+use prometheus_client::registry::Registry;
 use tonic::Status;
 
 use crate::shell_operator::LONG;
@@ -27,7 +28,7 @@ pub(crate) fn options(dir: &Path, provider: impl ToString) -> Options {
 }
 
 pub(crate) async fn start(options: Options) -> Handle {
-    Shard::start(options).await.unwrap()
+    Shard::start(options, Registry::default()).await.unwrap()
 }
 
 /// Stops the shard and asserts that it ends in time and without an error.

@@ -2,6 +2,7 @@
 
 use bigfleet_proto::v1alpha1::{Machine, MachineState};
 use bigfleet_shard::service::Shard;
+use prometheus_client::registry::Registry;
 
 use crate::shell_fake::{Fake, idle};
 use crate::shell_flow::shard;
@@ -39,7 +40,8 @@ async fn a_damaged_file_stops_the_start_and_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("used-hosts.json");
     std::fs::write(&path, r#"{"m":"#).unwrap();
-    let error = Shard::start(options(dir.path(), "127.0.0.1:1")).await.unwrap_err().to_string();
+    let error =
+        Shard::start(options(dir.path(), "127.0.0.1:1"), Registry::default()).await.unwrap_err().to_string();
     assert!(error.contains("used-hosts.json") && error.contains("restore the file"), "{error}");
     assert_eq!(std::fs::read_to_string(&path).unwrap(), r#"{"m":"#);
 }

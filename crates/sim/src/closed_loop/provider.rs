@@ -120,7 +120,7 @@ impl Provider {
             Mutation::Create => (MachineState::Creating, self.knobs.creating),
             Mutation::Configure { .. } => (MachineState::Configuring, self.knobs.configuring),
             Mutation::Drain { .. } => (MachineState::Draining, self.knobs.draining),
-            Mutation::Delete => (MachineState::Deleting, self.knobs.deleting),
+            Mutation::Delete { .. } => (MachineState::Deleting, self.knobs.deleting),
         };
         if let Some(from) = during.origin().filter(|from| machine.state != *from) {
             return Err(CallError::Rejected(format!("{id} is {}, not {from}", machine.state)));

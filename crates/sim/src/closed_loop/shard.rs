@@ -37,13 +37,13 @@ impl Shard {
     pub(super) fn connect(&mut self, now: UnixNanos, cluster: &ClusterId) {
         let session = SessionId(u64::try_from(self.sessions.len()).unwrap_or(u64::MAX) + 1);
         self.sessions.insert(cluster.clone(), session);
-        self.core.handle(now, Input::SessionOpened { session, cluster: cluster.clone() });
+        self.core.handle(now, Input::hello(session, cluster.clone()));
     }
 
     pub(super) fn rollup(&mut self, now: UnixNanos, cluster: &ClusterId, rows: Vec<Need>) {
         if let Some(session) = self.sessions.get(cluster) {
-            let rows = Ok(rows.into());
-            self.core.handle(now, Input::Rollup { session: *session, timestamp_unix_nanos: now.0, rows });
+            let (position, update) = (self.core.position(*session), Ok(rows.into()));
+            self.core.handle(now, Input::Rollup { position, timestamp_unix_nanos: now.0, update });
         }
     }
 
@@ -99,7 +99,7 @@ impl Shard {
             Output::AuditDecision(audit) => {
                 Some(Input::DecisionAudited { cycle: audit.cycle, result: Ok(audit.check()) })
             }
-            Output::Close { .. } | Output::Audit(_) | Output::CheckEpoch => None,
+            Output::Close { .. } | Output::Audit { .. } | Output::CheckEpoch => None,
         }
     }
 }

@@ -121,7 +121,7 @@ fn checked(
 /// Only the node costs of a policy, with these commitments.
 fn prices_of(policy: &FleetPolicy, commitments: Vec<Commitment>) -> Arc<FleetPolicy> {
     let node_cost = |rules: &ClusterRules| {
-        let mut own = ClusterRules { node_cost: rules.node_cost, ..ClusterRules::default() };
+        let own = ClusterRules { node_cost: rules.node_cost, ..ClusterRules::default() };
         Arc::new(own)
     };
     let mut prices = FleetPolicy::default();

@@ -60,7 +60,7 @@ impl<'a> Planner<'a> {
     pub(super) fn by_units(&mut self, pods: &[Deployment]) -> Result<Plan> {
         let mut counts: BTreeMap<Shape, u64> = BTreeMap::new();
         pods.iter().for_each(|one| *counts.entry(one.shape).or_default() += u64::from(one.replicas));
-        let mut demand = UnitDemand {
+        let demand = UnitDemand {
             units: counts.iter().map(|(shape, count)| Unit::new(resources(*shape), *count, 0)).collect(),
             ..UnitDemand::default()
         };

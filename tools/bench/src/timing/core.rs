@@ -12,7 +12,7 @@ use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, Machine, MachineList, OperatorMessage, shard_message};
 use bigfleet_proto::validate::machine::OwnIds;
 use bigfleet_shard::control::{Config, Control};
-use bigfleet_shard::io::{CallId, Change, Ingest, Input, Known, Listing, Output, Published, SessionId};
+use bigfleet_shard::io::{CallId, Ingest, Input, Known, Listing, Output, Published, SessionId, Update};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_types::chance::Seeded;
 use bigfleet_types::{ClusterId, Need, UnixNanos};
@@ -99,6 +99,8 @@ pub(super) struct Answer {
 pub(super) struct Core {
     control: Control,
     /// The ingest state that each session's task keeps.
+    /// By session.
+    clusters: BTreeMap<u64, ClusterId>,
     ingests: BTreeMap<u64, Ingest>,
     /// The List call whose response the core is waiting for.
     list: Option<(CallId, Box<Known>)>,
@@ -115,8 +117,15 @@ impl Core {
         let config = Config { policy, ..Config::default() };
         let metrics = Metrics::register(&mut Registry::default());
         let control = Control::new(config, Box::new(Seeded::new(1)), metrics);
-        let mut core =
-            Self { control, ingests: BTreeMap::new(), list: None, published: None, refusal: None, frames: 0 };
+        let mut core = Self {
+            control,
+            clusters: BTreeMap::new(),
+            ingests: BTreeMap::new(),
+            list: None,
+            published: None,
+            refusal: None,
+            frames: 0,
+        };
         core.control.poll(START);
         core.carry_out();
         core
@@ -153,29 +162,31 @@ impl Core {
 
     /// Opens a session for a cluster, as an operator's Hello does.
     pub(super) fn hello(&mut self, session: u64, cluster: &ClusterId) {
+        self.clusters.insert(session, cluster.clone());
         let session = SessionId(session);
-        self.control.handle(START, Input::SessionOpened { session, cluster: cluster.clone() });
+        self.control.handle(START, Input::hello(session, cluster.clone()));
         self.carry_out();
     }
 
     /// Validates a cluster's roll-up, as its session's task does.
-    pub(super) fn accept(&mut self, session: u64, cluster: &ClusterId, message: &[u8]) -> Result<Change> {
+    pub(super) fn accept(&mut self, session: u64, cluster: &ClusterId, message: &[u8]) -> Result<Update> {
         let ingest = self.ingests.entry(session).or_default();
         ingest.accept(cluster, message).context("validation refuses the benchmark's roll-up")
     }
 
     /// Applies the changed rows of a cluster's roll-up to the core.
-    pub(super) fn rollup(&mut self, session: u64, rows: Change) {
-        let rows = Ok(rows);
-        let session = SessionId(session);
-        self.control.handle(START, Input::Rollup { session, timestamp_unix_nanos: START.0, rows });
+    pub(super) fn rollup(&mut self, session: u64, rows: Update) {
+        let position = self.control.position(SessionId(session));
+        self.control
+            .handle(START, Input::Rollup { position, timestamp_unix_nanos: START.0, update: Ok(rows) });
         self.carry_out();
     }
 
     /// Validates an encoded roll-up, including units and node report, and applies it to the core.
     pub(super) fn rollup_bytes(&mut self, now: UnixNanos, session: u64, message: Bytes) {
         let ingest = self.ingests.entry(session).or_default();
-        self.control.handle_rollup_bytes(now, SessionId(session), ingest, message);
+        let position = self.control.position(SessionId(session));
+        self.control.handle(now, Input::encoded_rollup(position, &self.clusters[&session], ingest, &message));
         self.carry_out();
     }
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, ShardMessage, operator_message, shard_message};
+use bigfleet_proto::v1alpha1::{ClusterCapacityNeeds, Hello, ShardMessage, operator_message, shard_message};
 use bigfleet_proto::validate;
-use bigfleet_shard::control::{self, Config, Control};
-use bigfleet_shard::io::{Blob, Ingest, Input, Mutation, Output, SessionId};
+use bigfleet_shard::control::{Config, Control};
+use bigfleet_shard::io::{Blob, CloseReason, Ingest, Input, Mutation, Output, SessionId};
 use bigfleet_shard::metrics::Metrics;
 use bigfleet_shard::ownership;
 use bigfleet_types::chance::Seeded;
@@ -31,8 +31,6 @@ pub(crate) enum ToOperator {
 
 enum Message {
     Input(Input),
-    /// The session, the cluster and its UID.
-    Hello(SessionId, ClusterId, String),
     Frame(SessionId, operator_message::Payload),
 }
 
@@ -41,6 +39,7 @@ pub(crate) type Disk = Option<Vec<u8>>;
 
 struct Session {
     cluster: usize,
+    id: ClusterId,
     ingest: Ingest,
     /// The last roll-up and node report as text, so that the timeline shows only changes.
     described: [String; 2],
@@ -80,13 +79,14 @@ impl Shard {
     pub(crate) fn start(
         now: UnixNanos,
         epoch: u32,
-        (settings, config, own): (&Settings, Config, control::Settings),
+        settings: &Settings,
+        config: Config,
         disk: Disk,
         mut rng: Rng,
     ) -> Self {
         let config = Config { epoch: epoch.into(), ..config };
         let metrics = Metrics::register(&mut Registry::default());
-        let mut control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics).with_settings(own);
+        let mut control = Control::new(config, Box::new(Seeded::new(rng.bits())), metrics);
         let loaded = control.start_ownership(ownership::Settings::default(), disk.as_deref());
         assert!(loaded.is_ok(), "the shard cannot read its own state: {loaded:?}");
         Self { disk: Some(disk), ..Self::around(control, String::new(), now, epoch, settings, rng) }
@@ -130,10 +130,17 @@ impl Shard {
         }
         self.last_session += 1;
         let session = SessionId(self.last_session);
-        self.sessions
-            .insert(session, Session { cluster, ingest: Ingest::default(), described: Default::default() });
-        let uid = if self.ignores_extensions { String::new() } else { format!("uid-{cluster}") };
-        self.inbox.send(now, Stream::Session(session.0), Message::Hello(session, id, uid));
+        self.sessions.insert(
+            session,
+            Session { cluster, id: id.clone(), ingest: Ingest::default(), described: Default::default() },
+        );
+        let cluster_uid = if self.ignores_extensions { String::new() } else { format!("uid-{cluster}") };
+        let hello = Box::new(Hello { cluster_uid, providers: self.providers.clone(), ..Hello::default() });
+        self.inbox.send(
+            now,
+            Stream::Session(session.0),
+            Message::Input(Input::Hello { session, cluster: id, hello }),
+        );
         Some(session.0)
     }
 
@@ -177,9 +184,6 @@ impl Shard {
                     }
                     self.control.handle(now, input);
                 }
-                Message::Hello(session, id, uid) => {
-                    self.control.handle_hello_from(now, session, (&id, &uid), self.providers.clone())
-                }
                 Message::Frame(session, payload) => self.receive(now, session, payload),
             }
         }
@@ -188,7 +192,7 @@ impl Shard {
             && let Some((version, bytes)) = self.control.take_ownership_write()
         {
             *disk = Some(bytes);
-            self.control.ownership_written(now, version);
+            self.control.handle(now, Input::OwnershipWritten(version));
         }
         for output in self.control.drain_outputs().collect::<Vec<_>>() {
             // A slow call may reach the provider after its machine has been handed over.
@@ -212,22 +216,19 @@ impl Shard {
                 let cluster = self.sessions.get(&session).map(|session| session.cluster);
                 self.events
                     .push((cluster, Event::Trace(format!("operator: started {} nodes", ack.nodes_started))));
-                self.control.handle_reclaim_ack(now, session, &ack);
+                self.control.handle(now, Input::ReclaimAck { session, ack });
             }
             operator_message::Payload::Hello(_) => self.control.handle(now, Input::HelloAgain { session }),
             operator_message::Payload::NodeObservation(observation) if !self.ignores_extensions => {
-                match &observation.evidence {
-                    Some(evidence) => {
-                        let cluster = self.sessions.get(&session).map(|session| session.cluster);
-                        self.events
-                            .extend(self.trace.then(|| (cluster, Event::Trace(format!("{evidence:?}")))));
-                        self.control.handle_node_evidence(now, session, evidence)
-                    }
-                    None => self.control.handle_node_observation(session, observation),
+                if let Some(evidence) = observation.evidence.as_ref().filter(|_| self.trace) {
+                    let cluster = self.sessions.get(&session).map(|session| session.cluster);
+                    self.events.push((cluster, Event::Trace(format!("{evidence:?}"))));
                 }
+                self.control
+                    .handle(now, Input::NodeObservation { session, observation: Box::new(observation) });
             }
             operator_message::Payload::Status(status) => {
-                self.control.handle_operator_status(session, &status)
+                self.control.handle(now, Input::OperatorStatus { session, status })
             }
             operator_message::Payload::NodeObservation(_) => {}
         }
@@ -266,7 +267,8 @@ impl Shard {
                 }
             }
         }
-        self.control.handle_rollup_bytes(now, id, &mut session.ingest, rollup.encode_to_vec().into());
+        let (position, bytes) = (self.control.position(id), rollup.encode_to_vec());
+        self.control.handle(now, Input::encoded_rollup(position, &session.id, &mut session.ingest, &bytes));
     }
 
     /// Returns the answer, if the output has one.
@@ -289,14 +291,14 @@ impl Shard {
             }
             Output::Mutate { call, machine, mutation } => {
                 let identity = match &mutation {
-                    Mutation::Configure { cluster, .. } => self.control.cluster_identity(cluster),
+                    Mutation::Configure { identity, .. } => identity.clone(),
                     _ => None,
                 };
                 let caller = Caller {
                     shard: &self.id,
                     epoch: self.control.config().epoch,
                     reader: &self.control.own_ids(),
-                    identity: identity.unwrap_or_default(),
+                    identity: &identity.unwrap_or_default(),
                 };
                 let reached = provider.lies.reach(self.control.provider_of(call));
                 let result = reached.and_then(|()| provider.mutate(now, &caller, &machine, mutation));
@@ -313,8 +315,8 @@ impl Shard {
                 self.outbox.push((cluster, session.0, ToOperator::Frame(frame)));
                 None
             }
-            Output::Close { session, .. } => {
-                let refusal = self.control.take_refusal(session);
+            Output::Close { session, reason } => {
+                let refusal = if let CloseReason::Refused(refusal) = reason { Some(refusal) } else { None };
                 let cluster = self.sessions.remove(&session)?.cluster;
                 let redirect = refusal.as_ref().and_then(|refusal| refusal.redirect.parse().ok());
                 let text = refusal.map(|refusal| format!("{} refuses: {}", self.id, refusal.message));
@@ -331,7 +333,7 @@ impl Shard {
                 }
                 Some(Input::DecisionAudited { cycle: audit.cycle, result: Ok(divergence) })
             }
-            Output::Audit(record) => {
+            Output::Audit { record, .. } => {
                 if self.trace && record.outcome != "success" {
                     let text = format!(
                         "shard: {} {}: {} {}",

@@ -69,9 +69,9 @@ impl ElectionFlags {
         let namespace = config.default_namespace.clone();
         let client = connect::client_of(config)?;
         let standby = Box::pin(Standby::start(&mut launch)).await?;
-        transport::warn_of_plaintext(launch.settings.tls.as_ref(), &[("listen", &launch.options.listen)]);
+        transport::warn_of_plaintext(launch.options.tls.as_ref(), &[("listen", &launch.options.listen)]);
 
-        let (id, identity) = (&launch.options.id, lease::identity(&launch.settings.ownership.advertise_addr));
+        let (id, identity) = (&launch.options.id, lease::identity(&launch.options.ownership.advertise_addr));
         let options = |suffix: &str| {
             lease::Options::new(&namespace, format!("{id}-{suffix}"), &identity)
                 .with_duration(self.lease_duration)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_coordinator_client::Client;
 use bigfleet_net::{admin, listen};
-use bigfleet_shard::options::{Options, Settings};
+use bigfleet_shard::options::Options;
 use bigfleet_shard::service::{Handle, Shard};
 use prometheus_client::registry::Registry;
 use tokio::signal::unix::{SignalKind, signal};
@@ -24,7 +24,6 @@ const EXIT_WITHIN: Duration = Duration::from_secs(2);
 /// Everything that a start of the shard needs.
 pub(crate) struct Launch {
     pub(crate) options: Options,
-    pub(crate) settings: Settings,
     /// The coordinator's client, and the time between two reports.
     pub(crate) coordinator: Option<(Client, Duration)>,
     /// Registers the metrics that are served with the shard's.
@@ -53,34 +52,26 @@ impl Running {
 
 impl Launch {
     /// Must run on a tokio runtime.
-    pub(crate) fn new(options: Options, mut settings: Settings) -> Self {
-        let policy = settings.policy_file.clone().zip(settings.policy_fallback.take());
+    pub(crate) fn new(mut options: Options) -> Self {
+        let policy = options.policy_file.clone().zip(options.policy_fallback.take());
         let last_valid_policy = policy.map(|(path, content)| super::policy::follow(path, content));
-        Self {
-            options,
-            settings,
-            coordinator: None,
-            register: Box::new(|_| {}),
-            leader: None,
-            last_valid_policy,
-        }
+        Self { options, coordinator: None, register: Box::new(|_| {}), leader: None, last_valid_policy }
     }
 
     /// Starts the shard with an epoch of at least `min_epoch`.
     pub(crate) async fn start(&mut self, min_epoch: i64) -> Result<Running, Failure> {
-        let (options, mut settings) = (self.options.clone(), self.settings.clone());
-        settings.min_epoch = min_epoch;
-        settings.policy_fallback = self.last_valid_policy.as_ref().map(|content| content.borrow().clone());
+        let mut options = self.options.clone();
+        options.min_epoch = min_epoch;
+        options.policy_fallback = self.last_valid_policy.as_ref().map(|content| content.borrow().clone());
         if let Some(leader) = &self.leader {
-            settings.election = Some(leader.clone());
+            options.election = Some(leader.clone());
         }
         let mut registry = Registry::default();
         (self.register)(&mut registry);
         let (shard, reporter) = match self.coordinator.clone() {
-            None => (Box::pin(Shard::start_with_metrics(options, settings, registry)).await?, None),
+            None => (Shard::start(options, registry).await?, None),
             Some((client, interval)) => {
-                let (shard, reporter) =
-                    start_reporting_shard(options, settings, client, interval, registry).await?;
+                let (shard, reporter) = start_reporting_shard(options, client, interval, registry).await?;
                 (shard, Some(reporter))
             }
         };

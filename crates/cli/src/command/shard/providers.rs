@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use bigfleet_net::tls::{Expect, Role, Tls};
-use bigfleet_shard::options::Settings;
+use bigfleet_shard::options::Options;
 use bigfleet_shard::providers::ProviderEntry;
 
 use crate::config::kind::{
@@ -117,8 +117,8 @@ impl Transport {
 }
 
 impl ProviderFlags {
-    /// Call it after `settings.tls` has been loaded from `tls`.
-    pub(super) fn apply(&self, settings: &mut Settings, shard: &str, tls: &TlsFlags) -> Result<(), Failure> {
+    /// Call it after `options.tls` has been loaded from `tls`.
+    pub(super) fn apply(&self, options: &mut Options, tls: &TlsFlags) -> Result<(), Failure> {
         let usage =
             |place: &str, problem: &str| Failure::Usage(format!("--provider-option {place}: {problem}"));
         if let Some([name, ..]) =
@@ -133,12 +133,12 @@ impl ProviderFlags {
                     .map_err(|problem| usage(&format!("{name}.{key}"), &problem))?;
             }
             entry.tls = transport
-                .load(shard, tls, settings.tls.as_ref())
+                .load(options.id.as_str(), tls, options.tls.as_ref())
                 .map_err(|problem| usage(&name, &problem))?;
-            settings.providers.push(entry);
+            options.providers.push(entry);
         }
-        settings.control.provider_failover_after = self.failover_after;
-        settings.forgotten_providers.clone_from(&self.forgotten);
+        options.control.provider_failover_after = self.failover_after;
+        options.forgotten_providers.clone_from(&self.forgotten);
         Ok(())
     }
 }

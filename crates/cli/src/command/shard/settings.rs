@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_shard::options::Settings;
+use bigfleet_shard::options::Options;
 use bigfleet_types::{CapacityType, MachineState, duration};
 
 use crate::config::kind::{AnyDuration, Count, FilePath, Optional, PositiveDuration, Switch, Text};
@@ -39,15 +39,11 @@ settings! {
 }
 
 impl TuningFlags {
-    /// The shard's settings, except for TLS and ownership.
-    pub(crate) fn settings(&self) -> Result<Settings, Failure> {
-        let mut settings = Settings {
-            policy_fallback: self.policy_file.as_deref().map(super::policy::read_valid).transpose()?,
-            ..Settings::default()
-        };
-        settings.policy_file.clone_from(&self.policy_file);
-        settings.audit.max_bytes = self.audit_log_max_mb.saturating_mul(1 << 20);
-        let control = &mut settings.control;
+    pub(crate) fn apply(&self, options: &mut Options) -> Result<(), Failure> {
+        options.policy_fallback = self.policy_file.as_deref().map(super::policy::read_valid).transpose()?;
+        options.policy_file.clone_from(&self.policy_file);
+        options.audit_log_max_bytes = self.audit_log_max_mb.saturating_mul(1 << 20);
+        let control = &mut options.control;
         control.incremental_reconcile = self.incremental_reconcile;
         control.full_reconcile_interval = self.full_reconcile_interval;
         control.silent_cluster_protection = Some(self.preempt_silent_after).filter(|after| !after.is_zero());
@@ -56,7 +52,7 @@ impl TuningFlags {
         control.configure_delay = self.configure_delay;
         control.stuck_after_by_type = stuck_after_by_type(&self.stuck_after_by_type)
             .map_err(|problem| Failure::Usage(format!("--stuck-after-by-type: {problem}")))?;
-        Ok(settings)
+        Ok(())
     }
 }
 
@@ -97,7 +93,10 @@ mod tests {
 
     #[test]
     fn the_default_text_is_the_default_of_the_library() {
-        assert_eq!(stuck_after_by_type(STUCK_BY_TYPE), Ok(Settings::default().control.stuck_after_by_type));
+        assert_eq!(
+            stuck_after_by_type(STUCK_BY_TYPE),
+            Ok(bigfleet_shard::control::Config::default().stuck_after_by_type)
+        );
         assert_eq!(stuck_after_by_type(""), Ok(BTreeMap::new()));
     }
 

@@ -38,7 +38,7 @@ impl Standby {
         let writable = std::fs::create_dir_all(data_dir).and_then(|()| tempfile::tempfile_in(data_dir));
         writable.with_context(|| format!("--data-dir: cannot write to {}", data_dir.display()))?;
         bigfleet_shard::epoch::stored(data_dir)?;
-        let channel = bigfleet_net::channel::Options::with_tls(launch.settings.provider_tls.clone());
+        let channel = bigfleet_net::channel::Options::with_tls(launch.options.provider_tls.clone());
         if !launch.options.provider_addr.is_empty() {
             bigfleet_net::channel::connect_lazy(&launch.options.provider_addr, &channel)
                 .context("--provider-addr")?;
@@ -46,7 +46,7 @@ impl Standby {
 
         let listener = listen::bind_addr(&launch.options.listen).await.context("--listen")?;
         let (local, grpc_addr) = (listener.local_addr(), listener.dial_addr());
-        let advertised = &mut launch.settings.ownership.advertise_addr;
+        let advertised = &mut launch.options.ownership.advertise_addr;
         if advertised.is_empty() {
             *advertised = grpc_addr.to_string();
             if local.ip().is_unspecified() {
@@ -60,7 +60,7 @@ impl Standby {
         let (mut registry, build) = (Registry::default(), BuildInfo::this("shard"));
         build.register(&mut registry);
         register_leader(&mut registry, false);
-        let transport = tls::monitor(launch.settings.tls.as_ref(), Some(local), &mut registry);
+        let transport = tls::monitor(launch.options.tls.as_ref(), Some(local), &mut registry);
         let readiness = Readiness::latched("standby: this process does not hold the shard's Lease");
         let pages = Pages { registry: Arc::new(registry), readiness, build };
         let stop = CancellationToken::new();

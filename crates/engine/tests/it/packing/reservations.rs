@@ -64,7 +64,7 @@ fn an_unseen_type_has_the_smallest_known_attach_limit_or_none() {
     assert_eq!(scene.decide().len(), 1);
     let mut report = report(&[]);
     for limit in [2, 3] {
-        let mut known = TypeAllocatable {
+        let known = TypeAllocatable {
             allocatable: pods(1, &format!("attachable-volumes-csi-disk={limit}")).resources,
             ..TypeAllocatable::default()
         };

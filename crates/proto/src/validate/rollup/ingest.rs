@@ -13,7 +13,7 @@ use prost::Message as _;
 use siphasher::sip128::Hasher128 as _;
 
 use super::{
-    Change, Error, MAX_NEEDS, Problem, Report, Row, RowKey, Texts, Update, accept_profile, accept_row, limit,
+    Error, MAX_NEEDS, Problem, Report, Row, RowKey, Texts, Update, accept_profile, accept_row, limit,
     of_session, report, row_key,
 };
 use crate::v1alpha1::{
@@ -133,17 +133,8 @@ impl Ingest {
     ///
     /// # Errors
     /// The message cannot be decoded, or has an invalid field. It is then treated as if it had never been
-    /// sent.
-    pub fn accept(&mut self, session: &ClusterId, message: &[u8]) -> Result<Change, Refused> {
-        self.accept_update(session, message).map(Change::from)
-    }
-
-    /// Like [`Self::accept`], but keeps units and the node report.
-    ///
-    /// # Errors
-    /// As [`Self::accept`]. A roll-up that sets `placement` is also rejected until the session has sent a
-    /// node report.
-    pub fn accept_update(&mut self, session: &ClusterId, message: &[u8]) -> Result<Update, Refused> {
+    /// sent. A roll-up that sets `placement` is also rejected until the session has sent a node report.
+    pub fn accept(&mut self, session: &ClusterId, message: &[u8]) -> Result<Update, Refused> {
         let stop = match Raw::read(message).map_err(Stop::from).and_then(|raw| self.take(session, &raw)) {
             Ok(update) => return Ok(update),
             Err(stop) => stop,

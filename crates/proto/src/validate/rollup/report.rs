@@ -175,11 +175,10 @@ fn accept_node(node: &wire::NodeUsage) -> Result<(MachineId, NodeUsage), Error> 
 
 fn accept_type(offer: &wire::TypeAllocatable, texts: &mut Texts) -> Result<TypeAllocatable, Error> {
     text("instance_type", &offer.instance_type)?;
-    let mut accepted = TypeAllocatable {
+    let accepted = TypeAllocatable {
         allocatable: amounts::node(&offer.allocatable, texts).map_err(|error| error.within("allocatable"))?,
         overhead: amounts::demand(&offer.overhead, texts).map_err(|error| error.within("overhead"))?,
         reserved: amounts::demand(&offer.reserved, texts).map_err(|error| error.within("reserved"))?,
-        ..TypeAllocatable::default()
     };
     Ok(accepted)
 }

@@ -9,33 +9,13 @@ use super::{Report, Row};
 /// The key that identifies a row within its cluster.
 pub type RowKey = (Fingerprint, Group);
 
-/// A roll-up as a difference from the previous one of its session.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Change {
-    /// The sequence number among the session's accepted roll-ups, starting at one.
-    pub number: u64,
-    /// Whether this is the first roll-up, so that `changed` holds every row.
-    pub whole: bool,
-    /// New and changed rows, one per key, in order of first appearance. Arrival times are unset.
-    pub changed: Vec<Arc<Need>>,
-    /// The keys of removed rows, sorted.
-    pub removed: Vec<RowKey>,
-}
-
-impl From<Vec<Need>> for Change {
-    /// Treats `rows`, one per key, as a complete first roll-up.
-    fn from(rows: Vec<Need>) -> Self {
-        Self { whole: true, changed: rows.into_iter().map(Arc::new).collect(), ..Self::default() }
-    }
-}
-
 /// The key of a row within its cluster.
 #[must_use]
 pub fn row_key(need: &Need) -> RowKey {
     (need.profile.fingerprint(), need.group.clone())
 }
 
-/// A [`Change`] with units and the node report.
+/// A roll-up as a difference from the previous one of its session.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Update {
     /// The sequence number among the session's accepted roll-ups, starting at one.
@@ -51,15 +31,13 @@ pub struct Update {
     pub report: Option<Arc<Report>>,
 }
 
-impl From<Change> for Update {
-    fn from(Change { number, whole, changed, removed }: Change) -> Self {
-        Self { number, whole, changed: changed.into_iter().map(Row::from).collect(), removed, report: None }
-    }
-}
-
-impl From<Update> for Change {
-    /// Drops the extensions.
-    fn from(Update { number, whole, changed, removed, report: _ }: Update) -> Self {
-        Self { number, whole, changed: changed.into_iter().map(|row| row.need).collect(), removed }
+impl From<Vec<Need>> for Update {
+    /// Treats `rows`, one per key, as a complete first roll-up.
+    fn from(rows: Vec<Need>) -> Self {
+        Self {
+            whole: true,
+            changed: rows.into_iter().map(Arc::new).map(Row::from).collect(),
+            ..Self::default()
+        }
     }
 }

@@ -139,7 +139,7 @@ fn try_rollup_bytes(session: &str, bytes: &[u8]) {
     match (slow, fast) {
         (Ok(slow), Ok(fast)) => {
             assert!(fast.whole && fast.removed.is_empty());
-            assert_eq!(fast.changed.iter().map(|need| Need::clone(need)).collect::<Vec<_>>(), slow.needs);
+            assert_eq!(fast.changed.iter().map(|row| Need::clone(&row.need)).collect::<Vec<_>>(), slow.needs);
             let heading = Heading::of(bytes);
             assert!(heading.is_none_or(|said| said.timestamp_unix_nanos == slow.timestamp_unix_nanos));
             let again = ingest.accept(&session, bytes).unwrap();

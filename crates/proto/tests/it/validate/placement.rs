@@ -57,7 +57,7 @@ fn rollup() -> ClusterCapacityNeeds {
 }
 
 fn take(ingest: &mut Ingest, rollup: &ClusterCapacityNeeds) -> Result<Update, String> {
-    ingest.accept_update(&ClusterId::trusted("a"), &rollup.encode_to_vec()).map_err(|error| error.to_string())
+    ingest.accept(&ClusterId::trusted("a"), &rollup.encode_to_vec()).map_err(|error| error.to_string())
 }
 
 fn report(rollup: &mut ClusterCapacityNeeds) -> &mut NodeReport {

@@ -141,7 +141,7 @@ impl Admission<'_> {
         let has_foreign_disk = self.restrictions.has_foreign_disk(self.ctx, record, cluster);
         deny_if(has_foreign_disk, "the host has the disk of a cluster outside this one's trust group")?;
         deny_if(self.operators.bootstraps.is_paused(cluster, now), "the operator does not answer")?;
-        let booted_at = record.booted_at(self.ctx.settings.configure_delay);
+        let booted_at = record.booted_at(self.ctx.config.configure_delay);
         deny_if(booted_at.is_some_and(|at| now < at), "the host is booting")
     }
 
@@ -196,9 +196,9 @@ impl Admission<'_> {
         }
     }
 
-    /// See `Settings::reconnect_wait`.
+    /// See `Config::reconnect_wait`.
     fn awaits_clusters(&self, now: UnixNanos) -> bool {
-        let is_early = |started| now.since(started) < self.ctx.settings.reconnect_wait;
+        let is_early = |started| now.since(started) < self.ctx.config.reconnect_wait;
         !self.ownership.absent.is_empty() && self.restrictions.protection.started.is_some_and(is_early)
     }
 

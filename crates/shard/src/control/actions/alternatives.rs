@@ -25,11 +25,10 @@ handler! {
 }
 
 impl AlternativeFinder<'_> {
-    /// Call it for an action of the last cycle. `None` unless it acquires a machine and is audited.
+    /// Call it for an action of the last cycle. `None` unless it acquires a machine.
     pub(crate) fn choice(&mut self, action: &Action) -> Option<Choice> {
         let acquires = matches!(action.kind, ActionKind::Bootstrap | ActionKind::Provision);
-        let is_audited = acquires && self.effects.audit_trail.enabled;
-        let (key, need) = action.need_key.as_ref().zip(action.need.as_ref()).filter(|_| is_audited)?;
+        let (key, need) = action.need_key.as_ref().zip(action.need.as_ref()).filter(|_| acquires)?;
         if std::mem::replace(&mut self.effects.audit_trail.cached_cycle, self.ctx.cycle) != self.ctx.cycle {
             self.effects.audit_trail.cheapest = HashMap::new();
             self.effects.audit_trail.planned_pods = self.planned_pods();

@@ -161,7 +161,9 @@ impl BootstrapHandler<'_> {
     fn configure(&mut self, now: UnixNanos, id: &MachineId, blob: Secret, valid_for: Duration) {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
         let Some(cluster) = machine.cluster.clone() else { return };
-        let mutation = Mutation::Configure { cluster, blob, attribution: machine.attribution.clone() };
+        let identity = self.ownership.identity(&cluster).map(str::to_owned);
+        let mutation =
+            Mutation::Configure { cluster, blob, attribution: machine.attribution.clone(), identity };
         CallSender!(self).call(now, id, mutation, valid_for);
     }
 

@@ -89,7 +89,7 @@ impl CallSender<'_> {
                     continue;
                 }
                 Ok(permit) => {
-                    let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete);
+                    let is_release = matches!(mutation, Mutation::Drain { .. } | Mutation::Delete { .. });
                     self.providers.all[at]
                         .calls
                         .open_as(call, Call::Mutate { id: machine.clone(), is_release });

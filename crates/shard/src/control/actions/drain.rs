@@ -266,7 +266,7 @@ impl DrainHandler<'_> {
     /// Logs what will happen to a machine whose node failed.
     fn log_failed_node(&self, machine: &Machine, reason: &str) {
         let deletable = (self.ctx.config.policy.idle_hold(machine.capacity_type).is_some()
-            || self.ctx.settings.release_failed_after.is_some())
+            || self.ctx.config.release_failed_after.is_some())
             && !self.restrictions.cooldowns.is_unsupported(Operation::Delete, machine);
         let next = if deletable {
             "its host is deleted after the drain, if the provider supports that"

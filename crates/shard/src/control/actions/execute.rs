@@ -177,7 +177,7 @@ impl Executor<'_> {
             record.machine = with_state(&record.machine, MachineState::Deleting);
             record.extra_mut().purpose = purpose;
         });
-        CallSender!(self).call(now, id, Mutation::Delete, Duration::MAX);
+        CallSender!(self).call(now, id, Mutation::Delete { release_failed: false }, Duration::MAX);
     }
 
     /// Counts an action that will end in exactly one outcome.

@@ -156,7 +156,7 @@ impl OutcomeHandler<'_> {
         let failed = machine.state == MachineState::Failed;
         let continues = machine.state == MachineState::Idle
             && operation == Operation::Create
-            && (self.ctx.settings.configure_delay.is_zero() || machine.launch.is_single_use)
+            && (self.ctx.config.configure_delay.is_zero() || machine.launch.is_single_use)
             && !self.providers.of(id).is_halted(self.ctx)
             && self.has_operator(work.as_deref());
         // Polling takes over. If the machine is already in its target state, `adopt` finishes the operation

@@ -55,7 +55,12 @@ impl ReleaseHandler<'_> {
             if !is_failed {
                 MachineUpdater!(self).set_state(now, &id, MachineState::Deleting);
             }
-            return CallSender!(self).call(now, &id, Mutation::Delete, Duration::MAX);
+            return CallSender!(self).call(
+                now,
+                &id,
+                Mutation::Delete { release_failed: is_failed },
+                Duration::MAX,
+            );
         }
         let cluster = work.action.cluster.as_ref().filter(|_| is_failed);
         let Some((cluster, session)) =

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_engine::{Action, ActionKind};
-use bigfleet_types::{MachineId, UnixNanos, duration};
+use bigfleet_types::{MachineId, MachineState, UnixNanos, duration};
 use tracing::warn;
 
 use crate::control::actions::bootstrap::BootstrapHandler;
@@ -99,7 +99,7 @@ impl Watchdog<'_> {
         let operation = in_flight.operation;
         let mutation = match operation {
             Operation::Create => Mutation::Create,
-            Operation::Delete => Mutation::Delete,
+            Operation::Delete => Mutation::Delete { release_failed: record.state() == MachineState::Failed },
             Operation::Drain => Mutation::Drain { grace: self.ctx.drain_grace(Some(in_flight)) },
             Operation::Configure => return self.reconfigure(now, id),
         };

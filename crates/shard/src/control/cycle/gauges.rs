@@ -128,7 +128,10 @@ impl GaugePublisher<'_> {
     }
 
     fn publish_providers(&self, now: UnixNanos) {
-        let Some(metrics) = &self.ctx.provider_metrics else { return };
+        if !self.ctx.has_named_providers() {
+            return;
+        }
+        let metrics = &self.ctx.metrics;
         for (provider, source) in self.providers.all.iter().zip(&self.reconcile.sources) {
             let (labels, totals) = (
                 [("provider", provider.name.to_string())],
@@ -146,7 +149,7 @@ impl GaugePublisher<'_> {
     }
 
     fn publish_failures(&self) {
-        let metrics = &self.ctx.safety_metrics;
+        let metrics = &self.ctx.metrics;
         for (operation, cause) in [
             ("create", Cause::CreatesFailing),
             ("join", Cause::JoinsFailing),

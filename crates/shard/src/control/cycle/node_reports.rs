@@ -46,8 +46,7 @@ impl NodeReportSync<'_> {
                     let nodes = report.iter().flat_map(|report| report.nodes.values());
                     nodes.map(|usage: &NodeUsage| i64::from(usage.node_use == node_use)).sum()
                 };
-                let gauge =
-                    self.ctx.placement_metrics.reported_nodes.get_or_create(&[("use", node_use.name())]);
+                let gauge = self.ctx.metrics.reported_nodes.get_or_create(&[("use", node_use.name())]);
                 gauge.inc_by(count(&applicable) - count(&before));
             }
             debug_assert!(
@@ -75,7 +74,7 @@ impl NodeReportSync<'_> {
             let is_failed =
                 self.inventory.machine(id).is_some_and(|machine| machine.state == MachineState::Failed);
             if count && !is_failed {
-                self.ctx.placement_metrics.report_entries_ignored.get_or_create(&[("reason", reason)]).inc();
+                self.ctx.metrics.report_entries_ignored.get_or_create(&[("reason", reason)]).inc();
                 foreign = foreign.or((reason == "other_cluster").then_some(id));
             }
         }

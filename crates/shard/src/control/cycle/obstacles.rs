@@ -113,7 +113,7 @@ impl ObstacleFinder<'_> {
             Cause::ALL.into_iter().chain(self.ctx.has_named_providers().then_some(Cause::ProviderNotUsed))
         {
             let needs = obstacles.values().map(|obstacle| i64::from(obstacle.cause == cause)).sum();
-            self.ctx.safety_metrics.obstructed_needs.get_or_create(&[("cause", cause.label())]).set(needs);
+            self.ctx.metrics.obstructed_needs.get_or_create(&[("cause", cause.label())]).set(needs);
         }
         debug_assert!(notes.by_need.keys().eq(obstacles.keys()), "every obstacle has exactly one note");
         debug_assert!(
@@ -315,7 +315,7 @@ impl ObstacleFinder<'_> {
             let withheld = offering.map(|(_, obstacle)| obstacle).or(lost.map(|(.., obstacle)| obstacle));
             let uncounted = FaultFinder!(self).uncounted(now, Some(&verdict.key.cluster));
             let obstacle = withheld.or(of_shard.as_ref()).cloned().or(uncounted).or_else(|| {
-                let limit = self.ctx.settings.silent_cluster_protection;
+                let limit = self.ctx.config.silent_cluster_protection;
                 let protected = || self.restrictions.protection.obstacle(now, limit, profile, self.inventory);
                 by_profile.entry(verdict.key.fingerprint).or_insert_with(protected).clone()
             });

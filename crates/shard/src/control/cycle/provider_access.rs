@@ -68,7 +68,7 @@ impl AccessReviewer<'_> {
     }
 
     fn review_failover(&mut self, now: UnixNanos) {
-        let limit = self.ctx.settings.provider_failover_after;
+        let limit = self.ctx.config.provider_failover_after;
         for provider in &mut self.providers.all {
             if provider.failover.review(now, limit, provider.breaker.is_blocking(now)) {
                 if provider.failover.avoided_since.is_some() {

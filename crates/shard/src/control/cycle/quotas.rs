@@ -29,7 +29,7 @@ impl QuotaReviewer<'_> {
     /// Withholds the slots of the slices that are used up, and releases the others.
     pub(crate) fn review_quotas(&mut self, now: UnixNanos) {
         OwnershipAccounting!(self).settle_returned_quota();
-        let Ownership { quotas, metrics, .. } = &mut *self.ownership;
+        let (quotas, metrics) = (&mut self.ownership.quotas, &self.ctx.metrics);
         let may_release = quotas.reviewed.is_none_or(|at| now.since(at) >= self.ctx.config.cycle_interval);
         for usage in &mut quotas.slices {
             let Slice { provider, region, limit } = &usage.slice;

@@ -75,7 +75,7 @@ impl VerdictPublisher<'_> {
         };
         let changed = published.update(rows, verdict, (self.demand.pending().clone(), undelivered));
         let view = published.view().clone();
-        let metrics = &self.ctx.placement_metrics;
+        let metrics = &self.ctx.metrics;
         for (reason, pods) in UNSERVED_REASONS.into_iter().zip(unserved) {
             metrics.unserved_pods.get_or_create(&[("reason", reason)]).set(pods);
         }

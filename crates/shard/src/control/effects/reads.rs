@@ -31,7 +31,7 @@ handler! {
 impl ProviderReader<'_> {
     /// Requests the Lists that are due.
     pub(crate) fn request_lists(&mut self, now: UnixNanos) {
-        self.reconcile.start_deadline.get_or_insert(now.after(self.ctx.settings.provider_failover_after));
+        self.reconcile.start_deadline.get_or_insert(now.after(self.ctx.config.provider_failover_after));
         for (provider, Source { lists, removals }) in
             self.providers.all.iter_mut().zip(&mut self.reconcile.sources)
         {
@@ -53,7 +53,7 @@ impl ProviderReader<'_> {
             let is_enough = now < lists.full_at
                 && !removals.needs_full_list()
                 && self.inventory.gauges().of_provider(&provider.name).machines > 0;
-            let is_delta = known.expect_delta(self.ctx.settings.incremental_reconcile && is_enough);
+            let is_delta = known.expect_delta(self.ctx.config.incremental_reconcile && is_enough);
             let call = provider.calls.open(Call::List { generation: self.inventory.generation(), is_delta });
             provider.failover.sent(now, false);
             self.effects.outputs.push_back(Output::List { call, known });

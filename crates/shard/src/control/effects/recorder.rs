@@ -1,8 +1,4 @@
 //! Counts the outcomes of actions and writes their audit records.
-//!
-//! [`AuditRecord`] and [`Output`] are public and cannot gain fields. A caller that wants the details (action
-//! id, Need, costs, alternatives) therefore takes the records from `Control::drain_audited` instead of the
-//! outputs.
 
 use std::sync::Arc;
 
@@ -32,7 +28,7 @@ impl ActionRecorder<'_> {
         work: Work,
         choice: Option<Choice>,
     ) -> Work {
-        if !self.effects.audit_trail.enabled || work.started.is_some() {
+        if work.started.is_some() {
             return work;
         }
         let started = Started { at: now, choice, ..self.describe_action(&work) };
@@ -74,16 +70,8 @@ impl ActionRecorder<'_> {
             detail: detail.to_owned(),
             operation_id: operation_id.to_owned(),
         };
-        self.emit_audit(work, record);
-    }
-
-    fn emit_audit(&mut self, work: &Work, record: AuditRecord) {
-        if self.effects.audit_trail.enabled {
-            let action = work.started.clone().unwrap_or_else(|| Arc::new(self.describe_action(work)));
-            self.effects.audit_trail.records.push((record, action));
-        } else {
-            self.effects.outputs.push_back(Output::Audit(Box::new(record)));
-        }
+        let action = work.started.clone().unwrap_or_else(|| Arc::new(self.describe_action(work)));
+        self.effects.outputs.push_back(Output::Audit { record: Box::new(record), action: Some(action) });
     }
 
     fn describe_action(&mut self, work: &Work) -> Started {

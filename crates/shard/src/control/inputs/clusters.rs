@@ -9,12 +9,12 @@ use crate::control::machines::engine_sync::EngineSync;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::inventory::operation::Stage;
 use crate::control::state::ownership::evidence::Account;
-use crate::control::state::sessions::Position;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
     Providers, Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
 };
 use crate::convert::count;
+use crate::io::Position;
 
 handler! {
     /// Applies the ownership of clusters to sessions and demand.
@@ -140,6 +140,6 @@ impl ClusterHandler<'_> {
             foreign.for_each(|machine| ownership.skip(machine));
         }
         ownership.expire_refusals(now);
-        ownership.metrics.refused_clusters.set(count(ownership.refused.len()));
+        self.ctx.metrics.refused_clusters.set(count(ownership.refused.len()));
     }
 }

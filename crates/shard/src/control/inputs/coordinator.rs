@@ -79,7 +79,7 @@ impl CoordinatorHandler<'_> {
             return is_binding.then_some(answer.raise_epoch_above).or(self.ctx.superseded);
         }
         if answer.coordinator_term < term.max(1) {
-            self.ownership.metrics.stale_coordinator_answers.inc();
+            self.ctx.metrics.stale_coordinator_answers.inc();
             if self.effects.log_limiter.allows("stale answer", now, MINUTE) {
                 warn!(
                     leader_epoch = answer.coordinator_term,

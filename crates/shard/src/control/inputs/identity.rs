@@ -11,13 +11,13 @@ use crate::control::machines::rollback::RollbackHandler;
 use crate::control::machines::update::MachineUpdater;
 use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::ownership::evidence::{Account, Operator, Proof};
 use crate::control::state::ownership::identities::{Origin, identity_of};
 use crate::control::state::{
     BufferedEngine, Context, Demand, Effects, Inventory, Operators, Ownership, Placement, Providers,
     Restrictions, Sessions, Tombstones,
 };
+use crate::io::Refusal;
 
 handler! {
     /// Checks the identities of clusters, and those under which machines were bound.

@@ -78,23 +78,19 @@ impl ListHandler<'_> {
         lists.failures = 0;
         lists.at = Some(lists.asked.after(self.ctx.config.cycle_interval).max(now));
         if !is_delta {
-            lists.full_at = lists.asked.after(self.ctx.settings.full_reconcile_interval);
+            lists.full_at = lists.asked.after(self.ctx.config.full_reconcile_interval);
         }
         lists.awaits_whole &= !whole;
         let first = lists.last.replace(now).is_none();
 
         self.set_releases_failed(
             at,
-            known.releases_failed() && self.ctx.settings.release_failed_after.is_some(),
+            known.releases_failed() && self.ctx.config.release_failed_after.is_some(),
         );
         self.set_unavailable(now, at, &known);
         self.set_wipes_disks(now, at, known.wipes_disks());
         self.ctx.count_violations(&violations);
-        self.ctx
-            .safety_metrics
-            .lists
-            .get_or_create(&[("kind", if is_delta { "delta" } else { "full" })])
-            .inc();
+        self.ctx.metrics.lists.get_or_create(&[("kind", if is_delta { "delta" } else { "full" })]).inc();
 
         if !is_delta {
             self.reconcile.sources[at].removals.has_record_without_id =

@@ -11,11 +11,11 @@ use crate::control::machines::protection::ProtectionHandler;
 use crate::control::state::demand::guard::GuardResult;
 use crate::control::state::demand::rows::RowChange;
 use crate::control::state::demand::series::cluster_labels;
-use crate::control::state::sessions::Position;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
     Reconcile, Restrictions, SentCaches, Sessions,
 };
+use crate::io::Position;
 use crate::io::{CloseReason, Output, SessionId};
 use crate::metrics::OTHER_CLUSTERS;
 

@@ -1,6 +1,7 @@
 //! Handles operators that connect and disconnect.
 
 use bigfleet_engine::ActionKind;
+use bigfleet_proto::v1alpha1::Hello;
 use bigfleet_types::{ClusterId, MachineId, MachineState, UnixNanos};
 use tracing::{info, warn};
 
@@ -15,13 +16,13 @@ use crate::control::machines::protection::ProtectionHandler;
 use crate::control::machines::rollback::RollbackHandler;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::operation::Stage;
-use crate::control::state::ownership::clusters::Refusal;
 use crate::control::state::ownership::has_open_call;
 use crate::control::state::sessions::FIRST_ROLLUP_TIMEOUT;
 use crate::control::state::{
     BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
     Providers, Reconcile, Restrictions, SentCaches, Sessions, Tombstones,
 };
+use crate::io::Refusal;
 use crate::io::{CloseReason, Output, SessionId};
 
 handler! {
@@ -52,15 +53,16 @@ impl SessionHandler<'_> {
         now: UnixNanos,
         session: SessionId,
         cluster: &ClusterId,
-        (uid, providers): (&str, Vec<String>),
+        hello: Hello,
     ) {
+        let Hello { cluster_uid: uid, providers, .. } = hello;
         if let Some(refusal) = self.ownership.refusal(cluster) {
             return self.refuse(now, session, cluster, refusal);
         }
-        if let Err(refusal) = IdentityHandler!(self).check_identity(now, cluster, uid) {
+        if let Err(refusal) = IdentityHandler!(self).check_identity(now, cluster, &uid) {
             return self.close(session, refusal);
         }
-        IdentityHandler!(self).on_admitted(cluster, uid);
+        IdentityHandler!(self).on_admitted(cluster, &uid);
         // The move of a cluster is complete when the coordinator learns of this session.
         self.ownership.reporting.has_news |= self.ownership.has_adopted(cluster);
         self.sessions.set_providers(cluster, providers);
@@ -126,10 +128,8 @@ impl SessionHandler<'_> {
         self.close(session, refusal);
     }
 
-    /// [`CloseReason`] is public and cannot gain a variant for a refusal.
     fn close(&mut self, session: SessionId, refusal: Refusal) {
-        self.sessions.refusals.insert(session, refusal);
-        self.effects.outputs.push_back(Output::Close { session, reason: CloseReason::Replaced });
+        self.effects.outputs.push_back(Output::Close { session, reason: CloseReason::Refused(refusal) });
     }
 
     /// Acknowledges another Hello on an open stream.
@@ -141,7 +141,6 @@ impl SessionHandler<'_> {
 
     /// Handles the end of a stream.
     pub(crate) fn on_closed(&mut self, now: UnixNanos, session: SessionId) {
-        self.sessions.refusals.remove(&session);
         let Some((cluster, opened)) = self.sessions.uninstall(now, session) else { return };
         self.ctx.metrics.session_lifecycle.get_or_create(&[("event", "removed")]).inc();
         self.ctx.metrics.active_sessions.dec();

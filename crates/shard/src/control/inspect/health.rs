@@ -65,7 +65,7 @@ impl HealthView<'_> {
 
     /// Replaces the series of the metric.
     pub(crate) fn publish(&self, now: UnixNanos) {
-        let gauges = &self.ctx.safety_metrics.problem;
+        let gauges = &self.ctx.metrics.problem;
         let problems = self.problems(now);
         gauges.clear();
         for ShardProblem { kind, cluster_id, .. } in problems {

@@ -4,14 +4,14 @@ use bigfleet_types::{ClusterId, MachineId};
 
 use crate::control::handler::handler;
 use crate::control::state::ownership::quotas::{Quotas, Usage};
-use crate::control::state::{Effects, Inventory, Ownership};
+use crate::control::state::{Context, Effects, Inventory, Ownership};
 use crate::convert::count;
 use crate::ownership::Slice;
 
 handler! {
     /// Updates the ownership counters after a change.
     struct OwnershipAccounting {
-        reads { inventory: Inventory }
+        reads { ctx: Context, inventory: Inventory }
         writes { effects: Effects, ownership: Ownership }
     }
 }
@@ -39,7 +39,8 @@ impl OwnershipAccounting<'_> {
 
     /// Recomputes the usage of all slices. Call it when the slices change.
     pub(crate) fn recount_quotas(&mut self) {
-        let Ownership { state, quotas, metrics, routes, .. } = &mut *self.ownership;
+        let Ownership { state, quotas, routes, .. } = &mut *self.ownership;
+        let metrics = &self.ctx.metrics;
         let usage = |slice: &Slice| Usage {
             slice: slice.clone(),
             provider: routes.of_quota(&slice.provider),
@@ -109,7 +110,8 @@ impl OwnershipAccounting<'_> {
     }
 
     pub(crate) fn publish_ownership(&self) {
-        let Ownership { state, durable: (_, durable), metrics, .. } = &*self.ownership;
+        let Ownership { state, durable: (_, durable), .. } = &*self.ownership;
+        let metrics = &self.ctx.metrics;
 
         metrics.assignment_revision.set(i64::try_from(durable.assignment.revision).unwrap_or(i64::MAX));
         metrics.recovering.set(i64::from(durable.extension.recovering));

@@ -165,7 +165,7 @@ impl FailureHandler<'_> {
     pub(crate) fn review_failures(&mut self, now: UnixNanos, proposals: &Proposals) {
         // Between its Create or Drain and its Configure, a probe is Idle until a cycle has seen it.
         let between_stages = self.ctx.config.cycle_interval.saturating_mul(2);
-        let between_stages = between_stages.saturating_add(self.ctx.settings.configure_delay);
+        let between_stages = between_stages.saturating_add(self.ctx.config.configure_delay);
         let is_probing = |record: &Record| {
             let machine = &record.machine;
             record.in_flight.is_some()
@@ -178,7 +178,7 @@ impl FailureHandler<'_> {
             streak
                 .hosts
                 .retain(|id| self.inventory.get(id).is_some_and(|record| holds_lost_host(now, record)));
-            let is_capped = streak.hosts.len() >= scope.host_limit(self.ctx.settings.max_failed_hosts);
+            let is_capped = streak.hosts.len() >= scope.host_limit(self.ctx.config.max_failed_hosts);
             if !std::mem::replace(&mut streak.is_capped, is_capped) && is_capped {
                 error!("{}", streak.obstacle(scope).message);
             }
@@ -205,7 +205,7 @@ impl FailureHandler<'_> {
             self.effects.timers.set(at, Timer::Wake);
         }
         if !changed.is_empty() {
-            self.ctx.safety_metrics.avoided_offerings.set(count(avoidance.len()));
+            self.ctx.metrics.avoided_offerings.set(count(avoidance.len()));
             EngineSync!(self).refresh_where(now, |record| {
                 record.state() == MachineState::Speculative && changed.contains(&record.offering())
             });

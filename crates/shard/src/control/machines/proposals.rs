@@ -36,7 +36,7 @@ impl ProposalHandler<'_> {
     pub(crate) fn propose(&mut self, now: UnixNanos, session: SessionId, cluster: ClusterId, work: Work) {
         let instruction = OperatorSender!(self).send_instruction(session, &work.action, Terms::Proposal);
         self.effects.timers.set(now.after(ANSWER_TIMEOUT), Timer::Wake);
-        self.ctx.placement_metrics.reclaim_proposals_open.inc();
+        self.ctx.metrics.reclaim_proposals_open.inc();
         let id = work.action.machine.clone();
         let had_pods = self.placement.reports.node_use(&cluster, &id) == Some(NodeUse::Movable);
         let proposal = Proposal { work, instruction, sent: now, had_pods, accepted: None };
@@ -145,8 +145,8 @@ impl ProposalHandler<'_> {
         if open.is_empty() {
             self.placement.proposals.open.remove(cluster);
         }
-        self.ctx.placement_metrics.reclaim_proposals_open.dec();
-        self.ctx.placement_metrics.reclaim_proposals.get_or_create(&[("result", end.label())]).inc();
+        self.ctx.metrics.reclaim_proposals_open.dec();
+        self.ctx.metrics.reclaim_proposals.get_or_create(&[("result", end.label())]).inc();
         // A drained machine is audited with the provider's answer.
         if end != ProposalEnd::Drained {
             ActionRecorder!(self).record_outcome(&proposal.work, end.label(), detail, "");

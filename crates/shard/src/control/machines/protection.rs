@@ -27,7 +27,7 @@ impl ProtectionHandler<'_> {
     pub(crate) fn start_protection(&mut self, now: UnixNanos) {
         self.restrictions.protection.started = Some(now);
         self.schedule_expiry(now, None);
-        let wait = self.ctx.settings.reconnect_wait;
+        let wait = self.ctx.config.reconnect_wait;
         if !wait.is_zero() && !self.ownership.absent.is_empty() {
             self.effects.timers.set(now.after(wait), Timer::Wake);
         }
@@ -62,7 +62,7 @@ impl ProtectionHandler<'_> {
     }
 
     fn schedule_expiry(&mut self, now: UnixNanos, cluster: Option<ClusterId>) {
-        if let Some(limit) = self.ctx.settings.silent_cluster_protection.filter(|limit| !limit.is_zero()) {
+        if let Some(limit) = self.ctx.config.silent_cluster_protection.filter(|limit| !limit.is_zero()) {
             self.effects.timers.set(now.after(limit), Timer::Protection(cluster));
         }
     }

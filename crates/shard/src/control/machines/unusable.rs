@@ -63,7 +63,7 @@ impl UnusableMachines<'_> {
         if record.machine.is_refused() {
             return (!was_just_called).then_some(ActionKind::Delete);
         }
-        let hold = self.ctx.settings.release_failed_after?;
+        let hold = self.ctx.config.release_failed_after?;
         if record.state() == MachineState::Idle {
             // Its containers may still run, and the operator cannot let their pods start elsewhere until they stop.
             let is_left_to_engine = self.ctx.idle_hold(record).is_some();

@@ -79,7 +79,7 @@ impl MachineUpdater<'_> {
         {
             self.effects.timers.set(since.after(hold), Timer::Wake);
         }
-        if let Some(at) = record.booted_at(self.ctx.settings.configure_delay).filter(|_| moved) {
+        if let Some(at) = record.booted_at(self.ctx.config.configure_delay).filter(|_| moved) {
             self.effects.timers.set(at, Timer::Wake);
         }
         let instructed = record

@@ -1,9 +1,10 @@
 //! The core's configuration and its fixed limits.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bigfleet_engine::Policy;
-use bigfleet_types::MachineState;
+use bigfleet_types::{CapacityType, MachineState};
 
 /// The core's configuration. Durations are measured with the times passed to the core.
 #[derive(Debug, Clone, PartialEq)]
@@ -46,6 +47,29 @@ pub struct Config {
     pub stuck: StuckAfter,
     /// Answer bootstrap requests with a stub instead of asking the operator. Tests and simulation only.
     pub local_bootstrap: bool,
+    /// Ask a provider that returns a revision for its changes only.
+    pub incremental_reconcile: bool,
+    /// The longest time between two full Lists when only changes are asked for.
+    pub full_reconcile_interval: Duration,
+    /// How long the machines of a cluster that is not reporting cannot be preempted; `None` means forever.
+    pub silent_cluster_protection: Option<Duration>,
+    /// How many hosts a run of failures may leave behind before its offering is no longer probed. The joins
+    /// of one cluster stop at twice that, whatever the offerings.
+    pub max_failed_hosts: usize,
+    /// How long a machine stays Failed before it is released. `None` means forever, and also keeps the hosts of
+    /// dead nodes whose capacity type has no idle hold.
+    pub release_failed_after: Option<Duration>,
+    /// How long a new host is Idle before its first Configure.
+    pub configure_delay: Duration,
+    /// How long after the first List no action starts while a cluster of the stored state has not reported.
+    /// Otherwise the first cluster to reconnect takes the Idle machines of the others, and is then preempted.
+    pub reconnect_wait: Duration,
+    /// With several providers: how long one may leave calls unanswered before demand goes to the others, how long it
+    /// must then answer again, and how long the start waits for it.
+    pub provider_failover_after: Duration,
+    /// Overrides [`Self::stuck`] by capacity type and transitional state. A
+    /// default entry is ignored if the general limit for its state is not the default.
+    pub stuck_after_by_type: BTreeMap<(CapacityType, MachineState), Duration>,
 }
 
 /// How long each transition may take before it counts as stuck.
@@ -83,6 +107,7 @@ impl Default for StuckAfter {
 impl Default for Config {
     /// The defaults of the shard's flags: all safety limits on, Reclaims after 60 s.
     fn default() -> Self {
+        let bare_metal = |(state, hours)| ((CapacityType::BareMetal, state), Duration::from_hours(hours));
         Self {
             epoch: 1,
             policy: Policy { reclaim_after: Duration::from_secs(60), ..Policy::default() },
@@ -103,11 +128,37 @@ impl Default for Config {
             overlook: false,
             stuck: StuckAfter::default(),
             local_bootstrap: false,
+            incremental_reconcile: true,
+            full_reconcile_interval: Duration::from_secs(300),
+            silent_cluster_protection: None,
+            max_failed_hosts: 10,
+            release_failed_after: Some(Duration::from_secs(120)),
+            configure_delay: Duration::ZERO,
+            reconnect_wait: Duration::ZERO,
+            provider_failover_after: Duration::from_secs(60),
+            stuck_after_by_type: [
+                (MachineState::Creating, 6),
+                (MachineState::Configuring, 1),
+                (MachineState::Draining, 4),
+                (MachineState::Deleting, 1),
+            ]
+            .map(bare_metal)
+            .into(),
         }
     }
 }
 
 impl Config {
+    /// Drops each default for a capacity type whose general limit was changed, so that the choice holds for
+    /// all types.
+    pub(crate) fn defer_to_general_limits(&mut self) {
+        let (stuck, defaults) = (self.stuck, Self::default());
+        self.stuck_after_by_type.retain(|key, limit| {
+            defaults.stuck_after_by_type.get(key) != Some(limit)
+                || stuck.of(key.1) == defaults.stuck.of(key.1)
+        });
+    }
+
     /// All safety limits off and every delay zero, for simulations and golden scenarios.
     #[must_use]
     pub fn bare() -> Self {

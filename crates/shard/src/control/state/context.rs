@@ -4,14 +4,12 @@ use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::ShardProblem;
 use bigfleet_types::MachineState;
-use prometheus_client::registry::Registry;
 
 use crate::control::state::config::{Config, StuckAfter};
 use crate::control::state::fleet_policy::PolicyState;
 use crate::control::state::inventory::operation::InFlight;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::settings::Settings;
-use crate::metrics::{Metrics, PlacementMetrics, ProviderMetrics, SafetyMetrics};
+use crate::metrics::Metrics;
 
 /// The shortest pause after a refusal, so that a `reclaim_after` of zero does not repeat a proposal in every
 /// cycle.
@@ -23,10 +21,7 @@ const LAUNCH_TIMEOUT: Duration = Duration::from_mins(20);
 /// The read-only environment of the handlers.
 pub(crate) struct Context {
     pub(crate) config: Config,
-    pub(crate) settings: Settings,
     pub(crate) metrics: Metrics,
-    pub(crate) placement_metrics: PlacementMetrics,
-    pub(crate) safety_metrics: SafetyMetrics,
     /// The number of the current or last cycle; 0 before the first.
     pub(crate) cycle: u64,
     /// Whether the PAUSE file exists.
@@ -37,26 +32,22 @@ pub(crate) struct Context {
     pub(crate) fleet_policy: PolicyState,
     /// The names of all providers; empty if there is only the unnamed one.
     pub(crate) provider_names: Vec<String>,
-    pub(crate) provider_metrics: Option<ProviderMetrics>,
     /// Those of the disk and of certificates, which only the shell can find.
     pub(crate) shell_problems: Vec<ShardProblem>,
 }
 
 impl Context {
-    pub(crate) fn new(config: Config, metrics: Metrics) -> Self {
+    pub(crate) fn new(mut config: Config, metrics: Metrics) -> Self {
+        config.defer_to_general_limits();
         Self {
-            settings: Settings::default().defer_to(&config.stuck),
             config,
             metrics,
-            placement_metrics: PlacementMetrics::register(&mut Registry::default()),
-            safety_metrics: SafetyMetrics::register(&mut Registry::default()),
             cycle: 0,
             pause_file: false,
             stopping: false,
             superseded: None,
             fleet_policy: PolicyState::default(),
             provider_names: Vec::new(),
-            provider_metrics: None,
             shell_problems: Vec::new(),
         }
     }
@@ -94,7 +85,7 @@ impl Context {
         Some(if extra.node_failed || record.is_retired() || extra.is_surplus {
             Duration::ZERO
         } else if extra.is_for_pods && extra.failures_in_a_row == 0 {
-            hold.min(self.settings.configure_delay.saturating_add(UNNEEDED))
+            hold.min(self.config.configure_delay.saturating_add(UNNEEDED))
         } else {
             hold
         })
@@ -103,7 +94,7 @@ impl Context {
     /// How long the machine may stay in its transition.
     pub(crate) fn transition_timeout(&self, record: &Record) -> Duration {
         let state = record.state();
-        let of_type = self.settings.stuck_after_by_type.get(&(record.machine.capacity_type, state));
+        let of_type = self.config.stuck_after_by_type.get(&(record.machine.capacity_type, state));
         let limit = of_type.copied().unwrap_or_else(|| self.config.stuck.of(state));
         let is_default = of_type.is_none() && limit == StuckAfter::default().configure;
         if state == MachineState::Configuring && is_default && record.machine.launch.is_single_use {

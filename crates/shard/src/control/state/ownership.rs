@@ -24,7 +24,6 @@ use crate::cause::Cause;
 use crate::control::state::inventory::operation::{Poll, Stage};
 use crate::control::state::inventory::record::Record;
 use crate::control::state::obstacle::Obstacle;
-use crate::metrics::OwnershipMetrics;
 use crate::ownership::{Settings, State, quota_region};
 use crate::providers::Routes;
 
@@ -68,7 +67,6 @@ pub(crate) struct Ownership {
     pub(crate) quotas: Quotas,
     pub(crate) loans: LoanTimers,
     pub(crate) reporting: Reporting,
-    pub(crate) metrics: OwnershipMetrics,
 }
 
 impl Default for Ownership {
@@ -97,7 +95,6 @@ impl Default for Ownership {
             quotas: Quotas::default(),
             loans: LoanTimers::default(),
             reporting: Reporting::default(),
-            metrics: OwnershipMetrics::register(&mut Default::default()),
         }
     }
 }

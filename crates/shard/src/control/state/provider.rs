@@ -81,7 +81,7 @@ impl Provider {
     pub(crate) fn problem(&self, ctx: &Context, now: UnixNanos) -> Option<Obstacle> {
         self.fenced(ctx, now).or_else(|| self.down(now)).or_else(|| {
             let since = self.failover.avoided_since?;
-            let limit = bigfleet_types::duration::print(ctx.settings.provider_failover_after);
+            let limit = bigfleet_types::duration::print(ctx.config.provider_failover_after);
             let message =
                 format!("{} did not answer, and is avoided until it has answered for {limit}", self.title);
             Some(Obstacle::new(Cause::ProviderDown, message, since))

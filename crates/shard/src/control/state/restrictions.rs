@@ -68,7 +68,7 @@ impl Restrictions {
         now: UnixNanos,
         cluster: &ClusterId,
     ) -> bool {
-        self.protection.since(now, ctx.settings.silent_cluster_protection, cluster).is_some()
+        self.protection.since(now, ctx.config.silent_cluster_protection, cluster).is_some()
             || !ownership.serves(cluster)
     }
 }

@@ -7,25 +7,8 @@ use std::time::Duration;
 use bigfleet_types::{ClusterId, UnixNanos, provider};
 
 use crate::control::state::context::Context;
-use crate::control::state::ownership::clusters::Refusal;
-use crate::io::SessionId;
+use crate::io::{Position, SessionId};
 use crate::providers::NameSet;
-
-/// A position in an operator's stream. Roll-ups take longer through the shell than answers, so the order of
-/// arrival at the core does not show what the operator knew when it sent one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Position {
-    pub(crate) session: SessionId,
-    /// Bootstrap responses and reclaim acknowledgements of the session up to here.
-    pub(crate) answers: u64,
-}
-
-impl Default for Position {
-    /// Before every session.
-    fn default() -> Self {
-        Self { session: SessionId(0), answers: 0 }
-    }
-}
 
 /// An operator that is disconnected for this long is not merely restarting.
 pub(crate) const ABSENT_AFTER: Duration = Duration::from_secs(60);
@@ -47,8 +30,6 @@ pub(crate) struct Sessions {
 
     /// For each disconnected cluster, when its session ended and whether its metric series have been removed.
     pub(crate) gone: BTreeMap<ClusterId, (UnixNanos, bool)>,
-    /// Why a session was refused, until the shell takes it.
-    pub(crate) refusals: BTreeMap<SessionId, Refusal>,
     /// What each connected operator that sends no roll-up waits for.
     pub(crate) waiting: BTreeMap<ClusterId, String>,
     /// The providers in each cluster's last Hello. They outlast the session, as its demand does.

@@ -49,7 +49,7 @@ pub(super) fn decide(pods: u64) -> Result<(Run, Decisions)> {
     let (mut ingest, refused) = (Ingest::default(), "the shard refuses the benchmark's roll-up");
     let mut updates = Vec::new();
     for rollup in driver.rollups.take().into_iter().flatten() {
-        updates.push(ingest.accept_update(&cluster(0), &rollup).context(refused)?);
+        updates.push(ingest.accept(&cluster(0), &rollup).context(refused)?);
     }
     let gate = laps.end();
     for update in updates {

@@ -8,7 +8,7 @@ use bigfleet_proto::validate::rollup::{Report, Row, RowKey, Update, row_key};
 use bigfleet_types::{Fingerprint, Profile};
 
 use crate::control::state::demand::guard::RollupSize;
-use crate::control::state::sessions::Position;
+use crate::io::Position;
 
 /// A profile that rows in force have.
 #[derive(Debug)]

@@ -7,20 +7,12 @@ use bigfleet_types::{ClusterId, Machine, UnixNanos};
 
 use super::Ownership;
 use crate::control::state::inventory::Inventory;
+use crate::io::Refusal;
 use crate::ownership::ClusterRecord;
 
 /// A refusal is reported to the coordinator for this long. Operators try again sooner.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(120);
 const MAX_REFUSED: usize = 5_000;
-
-/// Why the shard ended a session of a cluster that is not its own.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
-    /// The reason and the remedy.
-    pub message: String,
-    /// The address of the cluster's shard; empty if it is not known.
-    pub redirect: String,
-}
 
 impl Ownership {
     pub(crate) fn record_of(&self, cluster: &ClusterId) -> Option<&ClusterRecord> {

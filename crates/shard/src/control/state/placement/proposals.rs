@@ -6,7 +6,7 @@ use bigfleet_engine::{Action, ActionKind};
 use bigfleet_types::{ClusterId, MachineId, UnixNanos};
 
 use crate::control::state::inventory::operation::Work;
-use crate::control::state::sessions::Position;
+use crate::io::Position;
 
 #[derive(Debug)]
 pub(crate) struct Proposal {

@@ -12,7 +12,7 @@ use bigfleet_types::placement::{NodeReport, NodeUse};
 use bigfleet_types::{ClusterId, Machine, MachineId, pool};
 
 use crate::control::state::inventory::Inventory;
-use crate::control::state::sessions::Position;
+use crate::io::Position;
 
 /// A binding that no roll-up in force is known to describe.
 #[derive(Debug)]
