@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_net::clock::SystemClock;
 use bigfleet_operator::clean_up::{Marks, is_awaited, membership};
-use bigfleet_operator::io;
+use bigfleet_operator::objects;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Node;
 use kube::api::{ListParams, Patch, PatchParams};
@@ -176,7 +176,7 @@ fn removal(object: &Node, marks: &Marks) -> Value {
     patch
 }
 
-async fn awaited(client: &Client, nodes: &[io::Node]) -> Result<Vec<String>, Error> {
+async fn awaited(client: &Client, nodes: &[objects::Node]) -> Result<Vec<String>, Error> {
     let objects = match Api::<UpcomingNode>::all(client.clone()).list(&ListParams::default()).await {
         Ok(list) => list.items,
         // The definition has been deleted too.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_operator::io;
+use bigfleet_operator::objects;
 use bigfleet_types::Quantity;
 use k8s_openapi::api::core::v1;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
@@ -19,11 +19,11 @@ const PROTECTIONS: [&str; 2] =
 /// The termination grace period of a pod that specifies none.
 const DEFAULT_GRACE: Duration = Duration::from_secs(30);
 
-pub(crate) fn node(object: &v1::Node) -> io::Node {
+pub(crate) fn node(object: &v1::Node) -> objects::Node {
     let meta = &object.metadata;
     let spec = object.spec.as_ref();
     let conditions = object.status.as_ref().and_then(|status| status.conditions.as_ref());
-    io::Node {
+    objects::Node {
         name: meta.name.clone().unwrap_or_default(),
         uid: meta.uid.as_deref().unwrap_or_default().into(),
         labels: meta.labels.clone().unwrap_or_default(),
@@ -57,14 +57,14 @@ fn taint(taint: &v1::Taint) -> (String, String, String) {
 ///
 /// # Errors
 /// Returns a message that names the invalid quantity and its problem.
-pub(crate) fn amounts(all: &BTreeMap<String, Text>) -> Result<io::Amounts, String> {
+pub(crate) fn amounts(all: &BTreeMap<String, Text>) -> Result<objects::Amounts, String> {
     let of = |name: &str| match all.get(name) {
         None => Ok(0),
         Some(text) => Quantity::parse(&text.0)
             .map(|quantity| quantity.nano())
             .map_err(|error| format!("{name}: quantity {:?} {error}", text.0)),
     };
-    Ok(io::Amounts { cpu: of("cpu")?, memory: of("memory")? })
+    Ok(objects::Amounts { cpu: of("cpu")?, memory: of("memory")? })
 }
 
 /// Whether the pod with this metadata mirrors a static pod.
@@ -81,7 +81,7 @@ pub(crate) fn is_daemon(meta: &ObjectMeta) -> bool {
 }
 
 /// Converts a pod on `node`. `own` is the namespace and name of the operator's own pod.
-pub(crate) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) -> io::Pod {
+pub(crate) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) -> objects::Pod {
     let meta = &object.metadata;
     let spec = object.spec.as_ref();
     let namespace = meta.namespace.clone().unwrap_or_default();
@@ -89,7 +89,7 @@ pub(crate) fn pod(object: &v1::Pod, node: &str, own: Option<&(String, String)>) 
     let phase = object.status.as_ref().and_then(|status| status.phase.as_deref());
     let owners = || meta.owner_references.iter().flatten();
     let grace = spec.and_then(|spec| spec.termination_grace_period_seconds);
-    io::Pod {
+    objects::Pod {
         uid: meta.uid.as_deref().unwrap_or_default().into(),
         node: node.to_owned(),
         finished: matches!(phase, Some("Succeeded" | "Failed")),

@@ -15,7 +15,9 @@ mod workloads;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bigfleet_operator::placement::{Budget, NodeStatus, Observation};
+use bigfleet_operator::io::Input;
+use bigfleet_operator::objects::NodeStatus;
+use bigfleet_operator::placement::{Budget, Observation};
 use bigfleet_types::{Quantity, ResourceName, Resources, Rounding, UnixNanos};
 use k8s_openapi::api::core::v1::{Namespace, Node, NodeCondition};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -33,7 +35,7 @@ use crate::crd;
 
 /// A Node. An allocatable amount that cannot be read counts as zero.
 #[must_use]
-pub fn node(object: &Node) -> Option<Observation> {
+pub fn node(object: &Node) -> Option<Input> {
     let meta = &object.metadata;
     meta.name.as_ref()?;
     let status = object.status.as_ref();
@@ -63,16 +65,16 @@ pub fn node(object: &Node) -> Option<Observation> {
     let attached = status.into_iter().flat_map(|status| status.volumes_attached.iter().flatten());
     let in_use = status.into_iter().flat_map(|status| status.volumes_in_use.iter().flatten());
     observed.volumes = attached.map(|volume| &volume.name).chain(in_use).collect::<BTreeSet<_>>().len();
-    Some(Observation::Node(Arc::new(crate::convert::node(object)), observed))
+    Some(Input::Node(Arc::new(crate::convert::node(object)), observed))
 }
 
 /// A CapacityRequest, with the uid of the pod that owns it.
 #[must_use]
-pub fn request(object: &crd::CapacityRequest) -> Option<Observation> {
+pub fn request(object: &crd::CapacityRequest) -> Option<Input> {
     let request = crd::convert::capacity_request(object).ok()?;
     let mut owners = object.metadata.owner_references.iter().flatten();
     let pod = owners.find(|owner| owner.kind == "Pod" && owner.api_version == "v1");
-    Some(Observation::Request(Arc::new(request), pod.map(|owner| owner.uid.as_str().into())))
+    Some(Input::Request(Arc::new(request), pod.map(|owner| owner.uid.as_str().into())))
 }
 
 /// A PodDisruptionBudget. It allows no disruption until its controller has seen the current spec, as in the Eviction API.

@@ -13,8 +13,8 @@ use bigfleet_net::admin::{Addr, BuildInfo, Pages, Readiness, supervise};
 use bigfleet_net::clock::SystemClock;
 use bigfleet_net::metrics::{Buckets, histogram};
 use bigfleet_operator::io::{Render, Rendered};
+use bigfleet_operator::service;
 use bigfleet_operator::template::bootstrap::Bootstrap;
-use bigfleet_operator::{placement, service};
 use bigfleet_proto::v1alpha1::BootstrapRequest;
 use kube::Client;
 use prometheus_client::metrics::histogram::Histogram;
@@ -25,10 +25,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::client::{self, Limits};
-use crate::default_pool::DefaultPool;
-use crate::disruption_file::DisruptionFile;
 use crate::lease::{self, Elector, Leadership};
-use crate::pods::direct::PodDemand;
 use crate::shell::{self, KubernetesShell};
 pub use endpoint::external_endpoint;
 use metrics::Running;
@@ -61,26 +58,9 @@ pub struct Options {
     pub metrics_addr: Addr,
     /// Renders bootstrap data.
     pub bootstrap: Bootstrap,
-}
-
-/// Optional features for [`run_with`]. [`Features::default`] enables none, which is equivalent to [`run`].
-#[derive(Debug, Clone, Default)]
-pub struct Features {
-    /// As in [`run_with_placement`].
-    pub placement: Option<placement::Config>,
     /// Mints bootstrap tokens for `.Token` while this replica is the leader.
     pub tokens: Option<Minting>,
-    /// Takes demand from pods directly. It has no effect without `placement`.
-    pub pod_demand: Option<PodDemand>,
-    /// The file from which the disruption policy of `placement` is reloaded.
-    pub disruption_file: Option<DisruptionFile>,
-    /// Whether `placement` serves CapacityBuffers.
-    pub capacity_buffers: bool,
-    /// Whether `placement` serves ProvisioningRequests.
-    pub provisioning_requests: bool,
-    /// The pool that `placement` gives a new cluster.
-    pub default_pool: Option<DefaultPool>,
-    /// Whether `placement` steers only if the operator may patch pods when it becomes the leader.
+    /// Whether placement steers only if the operator may patch pods when it becomes the leader.
     pub steers_if_permitted: bool,
 }
 
@@ -106,47 +86,17 @@ pub enum Error {
     WatchEnded,
 }
 
-/// Runs the operator with plain roll-ups until `stop` is cancelled.
+/// Runs the operator until `stop` is cancelled.
 ///
 /// It acquires the lease, lists the cluster's objects and connects to the shard. `client` must have its own
 /// retries disabled. `listening` is called with the metrics address once that is bound. Returns within 10 s
-/// after `stop`.
+/// after `stop`. Placement saves its state in a ConfigMap in the default namespace of `client`.
 ///
 /// # Errors
 /// See [`Error`]; the cluster is left as it is.
 pub async fn run(
     client: Client,
     options: Options,
-    listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
-    stop: CancellationToken,
-) -> Result<(), Error> {
-    run_with(client, options, Features::default(), listening, stop).await
-}
-
-/// Like [`run`], but roll-ups list the pods that need a machine and report on every node. Placement saves its state in
-/// a ConfigMap in the default namespace of `client`.
-///
-/// # Errors
-/// See [`Error`]; the cluster is left as it is.
-pub async fn run_with_placement(
-    client: Client,
-    options: Options,
-    placement: placement::Config,
-    listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
-    stop: CancellationToken,
-) -> Result<(), Error> {
-    run_with(client, options, Features { placement: Some(placement), ..Features::default() }, listening, stop)
-        .await
-}
-
-/// Like [`run`], with more features.
-///
-/// # Errors
-/// See [`Error`]; the cluster is left as it is.
-pub async fn run_with(
-    client: Client,
-    options: Options,
-    features: Features,
     listening: impl FnOnce(std::net::SocketAddr) + Send + 'static,
     stop: CancellationToken,
 ) -> Result<(), Error> {
@@ -200,8 +150,18 @@ pub async fn run_with(
     };
     let elector =
         options.lease.as_ref().map(|lease| Elector::new(client.clone(), lease.clone(), clock.clone()));
-    let leader =
-        Leader { client, shell, running, readiness, halt, clock, rendering, features, stop: stop.clone() };
+    let leader = Leader {
+        client,
+        shell,
+        running,
+        readiness,
+        halt,
+        clock,
+        rendering,
+        tokens: options.tokens,
+        steers_if_permitted: options.steers_if_permitted,
+        stop: stop.clone(),
+    };
     let result = leader.run(elector, options.service, options.bootstrap).await;
     let result = result.map_err(|end| match end {
         End::Error(error) => error,
@@ -245,7 +205,8 @@ struct Leader {
     halt: CancellationToken,
     clock: Arc<SystemClock>,
     rendering: Histogram,
-    features: Features,
+    tokens: Option<Minting>,
+    steers_if_permitted: bool,
     stop: CancellationToken,
 }
 
@@ -297,18 +258,17 @@ impl Leader {
 
     async fn lead(
         &self,
-        options: service::Options,
+        mut options: service::Options,
         bootstrap: Bootstrap,
         lost: &CancellationToken,
     ) -> Result<(), End> {
-        let (mut token, _minter) =
-            self.features.tokens.clone().map(|minting| self.start_minting(minting)).unzip();
+        let (mut token, _minter) = self.tokens.clone().map(|minting| self.start_minting(minting)).unzip();
         let prepare = async {
             self.shell.prime().await;
             if let Some(token) = &mut token {
                 let _ = timeout(FIRST_TOKEN_WITHIN, token.wait_for(tokens::Current::is_known)).await;
             }
-            !self.features.steers_if_permitted || steering::is_permitted(&self.client).await
+            !self.steers_if_permitted || steering::is_permitted(&self.client).await
         };
         let may_steer = tokio::select! {
             may_steer = prepare => may_steer,
@@ -323,23 +283,11 @@ impl Leader {
         });
         // A separate token, because `Leader::run` ends the session only after writes have stopped.
         let (shell, clock, stop) = (Arc::clone(&self.shell), self.clock.clone(), CancellationToken::new());
-        let handle = match self.features.placement.clone() {
-            Some(mut config) => {
-                config.steering &= may_steer;
-                shell.use_pools(config.pools, self.features.default_pool.clone());
-                if let Some(demand) = &self.features.pod_demand {
-                    demand.configure(&mut config);
-                    shell.take_demand_from_pods(demand.clone());
-                }
-                shell.serve_reservations(self.features.capacity_buffers, self.features.provisioning_requests);
-                if let Some(file) = &self.features.disruption_file {
-                    shell.disruption_file.get_or_init(|| file.clone());
-                }
-                service::start_with_placement(options, config, render, shell, clock, &stop)
-            }
-            None => service::start(options, render, shell, clock, &stop),
+        if let Some(placement) = &mut options.core.placement {
+            placement.steering &= may_steer;
         }
-        .map_err(|error| End::Error(error.into()))?;
+        let handle =
+            service::start(options, render, shell, clock, &stop).map_err(|error| End::Error(error.into()))?;
         self.running.set(handle);
         tokio::select! {
             () = self.stop.cancelled() => Ok(()),

@@ -1,7 +1,7 @@
 //! The operator's I/O layer for Kubernetes: watches become inputs, and writes become API calls.
 //!
 //! * Call [`KubernetesShell::new`], then [`KubernetesShell::prime`], which lists Nodes, UpcomingNodes and
-//!   AvailableCapacities, then `bigfleet_operator::service::start` or `start_with_placement`. Placement saves its
+//!   AvailableCapacities, then `bigfleet_operator::service::start`. Placement saves its
 //!   state in the client's default namespace.
 //! * A broken watch resumes from its last version, or relists; the cache is replaced only when the list is
 //!   complete. A refused list (403, 404) is never treated as empty.
@@ -22,13 +22,13 @@ mod write;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bigfleet_net::admin::Readiness;
 use bigfleet_operator::io::{Input, Write, WriteError};
-use bigfleet_operator::placement::{Observation, PoolMode};
+use bigfleet_operator::placement::Effect;
 use bigfleet_operator::service::{ClusterShell, Note};
 use bigfleet_types::Clock;
 use futures::future::BoxFuture;
@@ -66,6 +66,18 @@ pub struct Options {
     pub own_pod: Option<(String, String)>,
     /// Whether to list `DaemonSet` objects, which needs an additional RBAC permission.
     pub daemon_sets: bool,
+    /// Adds their demand to the observations of pods. Placement's settings must come from [`PodDemand::configure`].
+    pub pod_demand: Option<PodDemand>,
+    /// The file from which placement's disruption policy is reloaded.
+    pub disruption_file: Option<DisruptionFile>,
+    /// Whether placement serves CapacityBuffers. Another autoscaler may serve them.
+    pub capacity_buffers: bool,
+    /// Whether placement serves ProvisioningRequests. Another autoscaler may serve them.
+    pub provisioning_requests: bool,
+    /// Whether placement can do without the pools.
+    pub ignores_pools: bool,
+    /// The pool that a new cluster gets.
+    pub default_pool: Option<DefaultPool>,
 }
 
 /// The operator's connection to a Kubernetes cluster. Dropping it ends its watches.
@@ -75,11 +87,9 @@ pub struct KubernetesShell {
     primed: Mutex<Option<small::Small>>,
     first: Mutex<Vec<Input>>,
     cluster_uid: Mutex<String>,
-    /// The nodes among `first`, with the fields that only placement reads.
-    primed_nodes: Mutex<Vec<Observation>>,
+    /// Whether the first lists showed machines of the fleet.
+    has_machines: AtomicBool,
     writers: OnceLock<placement::Writers>,
-    wanted: Mutex<placement::optional::Wanted>,
-    pub(crate) disruption_file: OnceLock<DisruptionFile>,
     tasks: Mutex<Vec<AbortOnDropHandle<()>>>,
     pods: Mutex<BTreeMap<String, AbortOnDropHandle<()>>>,
 }
@@ -165,6 +175,7 @@ impl KubernetesShell {
                 options.daemon_sets.then_some(daemon_sets::KIND),
             ),
             unreadable: Unreadable::new(metrics.invalid_objects.clone(), events.clone()),
+            pod_demand: watch::Sender::new(options.pod_demand.clone()),
             client,
             clock,
             options,
@@ -179,38 +190,17 @@ impl KubernetesShell {
             ended: CancellationToken::new(),
             sender: Mutex::default(),
             version: watch::Sender::new(None),
-            pod_demand: watch::Sender::new(None),
         };
         Self {
             inner: Arc::new(inner),
             primed: Mutex::default(),
             first: Mutex::default(),
             cluster_uid: Mutex::default(),
-            primed_nodes: Mutex::default(),
+            has_machines: AtomicBool::new(false),
             writers: OnceLock::new(),
-            wanted: Mutex::default(),
-            disruption_file: OnceLock::new(),
             tasks: Mutex::default(),
             pods: Mutex::default(),
         }
-    }
-
-    /// Makes placement serve CapacityBuffers, ProvisioningRequests or both. Call it before the operator starts.
-    pub fn serve_reservations(&self, buffers: bool, requests: bool) {
-        let mut wanted = lock(&self.wanted);
-        (wanted.buffers, wanted.requests) = (buffers, requests);
-    }
-
-    /// Sets whether placement needs the pools, and the pool that a new cluster gets. Call it before the operator starts.
-    pub fn use_pools(&self, mode: PoolMode, default_pool: Option<DefaultPool>) {
-        let mut wanted = lock(&self.wanted);
-        (wanted.ignores_pools, wanted.default_pool) = (mode == PoolMode::Off, default_pool);
-    }
-
-    /// Adds their demand to the observations of pods. Call it before the operator starts, with placement's settings
-    /// from [`PodDemand::configure`].
-    pub fn take_demand_from_pods(&self, demand: PodDemand) {
-        self.inner.pod_demand.send_replace(Some(demand));
     }
 
     /// Reads the API server's version, the cluster's identity, the nodes, and BigFleet's `UpcomingNode` and `AvailableCapacity`
@@ -223,10 +213,9 @@ impl KubernetesShell {
         let mut small = small::Small::new(&self.inner);
         self.inner.synced.publish();
         let primed = small.prime(&self.inner).await;
-        *lock(&self.primed_nodes) =
-            primed.iter().filter(|one| matches!(one, Observation::Node(..))).cloned().collect();
+        self.has_machines.store(placement::has_machines(&self.inner, &primed), Ordering::Relaxed);
         let mut first = vec![Input::ServerVersion(version)];
-        first.extend(primed.into_iter().filter_map(sink::plain));
+        first.extend(primed);
         *lock(&self.first) = first;
         let cluster_uid = identity::cluster_uid(&self.inner.client).await;
         *lock(&self.cluster_uid) = cluster_uid;
@@ -308,7 +297,7 @@ async fn follow_version(inner: Arc<Inner>, sender: Sink) {
             *known = Some(version.clone());
             changed
         });
-        if changed && sender.send_input(Input::ServerVersion(version)).await.is_err() {
+        if changed && sender.send(Input::ServerVersion(version)).await.is_err() {
             return;
         }
     }
@@ -323,10 +312,14 @@ impl ClusterShell for KubernetesShell {
         lock(&self.cluster_uid).clone()
     }
 
-    fn inputs(&self) -> mpsc::Receiver<Input> {
+    fn inputs(&self, for_placement: bool) -> mpsc::Receiver<Input> {
         let (sender, reader) = mpsc::channel(INPUTS);
-        *lock(&self.primed_nodes) = Vec::new();
-        self.spawn(self.watches(&Sink::Inputs(sender)));
+        let sink = Sink(sender);
+        let mut watches = self.watches(&sink);
+        if for_placement {
+            watches.extend(placement::watches(&self.inner, &sink, self.has_machines.load(Ordering::Relaxed)));
+        }
+        self.spawn(watches);
         reader
     }
 
@@ -346,6 +339,11 @@ impl ClusterShell for KubernetesShell {
     async fn write(&self, write: Write) -> Result<(), WriteError> {
         self.inner.check_leading()?;
         write::execute(&self.inner, write).await
+    }
+
+    async fn apply(&self, effect: Effect) -> Result<(), WriteError> {
+        self.inner.check_leading()?;
+        self.writers.get_or_init(|| placement::Writers::start(&self.inner)).apply(&self.inner, effect).await
     }
 
     fn note(&self, note: Note) {

@@ -17,7 +17,7 @@ use bigfleet_proto::v1alpha1::{CapacityNeed, PenaltyBucket};
 use bigfleet_types::{Group, Profile};
 use hashbrown::HashMap;
 
-use crate::io::{CapacityRequest, Uid};
+use crate::objects::{CapacityRequest, Uid};
 
 pub(crate) use canonical::requirements;
 pub use canonical::{Skip, SkipReason, gang_group, kinds_group};

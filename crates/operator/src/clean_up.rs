@@ -1,11 +1,11 @@
 //! What a stopped operator has left on Nodes that keeps pods or traffic away from them.
 
-use crate::io::{Node, Phase, UpcomingNode};
 use crate::node_annotations::{
     ADOPTED, CORDONED_BY, DEADLINE, INSTRUCTION, KEEP_UNTIL, NO_LOAD_BALANCERS, OUR_EXCLUSION, is_excluded,
     is_our_cordon, is_our_exclusion,
 };
 use crate::node_labels;
+use crate::objects::{Node, Phase, UpcomingNode};
 use crate::placement::{CANDIDATE_TAINT, SHUTDOWN_TAINT, STEERING_TAINT};
 
 /// The operator's marks on one Node. Those of users and of pools are not among them.

@@ -110,7 +110,7 @@ pub struct Core {
     housekeeping: UnixNanos,
     /// Why the last session ended or could not be opened.
     session_error: Arc<str>,
-    /// `None` if placement is disabled, in which case roll-ups are plain aggregates.
+    /// `None` in aggregate mode.
     placement: Option<placement::State>,
     background: Background,
 }
@@ -141,6 +141,7 @@ impl Core {
     pub fn new(config: Config, render: Arc<dyn Render>) -> Self {
         Self {
             chance: Seeded::new(config.seed),
+            placement: placement::State::new(&config),
             config,
             render,
             counters: Counters::default(),
@@ -173,7 +174,6 @@ impl Core {
             large_sweep: None,
             housekeeping: UnixNanos(i64::MIN),
             session_error: "it has not answered".into(),
-            placement: None,
             background: Background::default(),
         }
     }
@@ -182,10 +182,10 @@ impl Core {
     pub fn handle(&mut self, now: UnixNanos, input: Input) {
         let now = self.advance(now);
         if self.background.defers(&input) {
-            return self.background.defer(input.into());
+            return self.background.defer(input);
         }
         match input {
-            Input::Request(request) => self.on_request(now, &request, false),
+            Input::Request(request, owner) => self.on_owned_request(now, &request, owner),
             Input::RequestUnreadable(uid) => self.on_request_unreadable(&uid),
             Input::RequestGone(uid) => self.on_request_gone(&uid),
             Input::Listing => self.on_listing(),
@@ -206,7 +206,7 @@ impl Core {
                 self.with_placement(|placement| placement.set_server_version(&version));
                 self.server_version = Some(version);
             }
-            Input::Node(node) => {
+            Input::Node(node, status) => {
                 let name = node.name.clone();
                 if self.nodes.get(&name).is_some_and(|known| known.uid != node.uid) {
                     // The Node was recreated under the same name, so discard the state of the old one.
@@ -215,11 +215,13 @@ impl Core {
                 if self.nodes.get(&name).is_none() {
                     self.on_new_node(now, &node);
                 }
-                if self.nodes.put(node) {
+                if self.nodes.put(node.clone()) {
                     self.invalidate_links(&name);
                     self.uncordoned.remove(&name);
                     self.leftovers.node_changed(&name);
                 }
+                self.with_placement(|placement| placement.observe_node(now, node, status));
+                self.take_pod_demand(now);
             }
             Input::NodeGone(name) => self.on_node_gone(&name),
             Input::Pod(pod) => {
@@ -235,6 +237,7 @@ impl Core {
                 }
                 self.on_leftover_listed(now, &node);
             }
+            Input::Observed(observation) => self.on_observation(now, observation),
             Input::Connected => self.on_connected(now),
             Input::Disconnected => self.on_disconnected(now),
             Input::Frame(frame) => self.on_frame(now, *frame),
@@ -316,23 +319,28 @@ impl Core {
         if self.background.is_planning() {
             return self.turns.next_wake();
         }
-        let mut wakes = [None; 9];
-        wakes[0] = self.next_drain_wake();
-        wakes[1] = self.nodes_changed.then_some(now);
-        wakes[3] = self.writes.next_wake().filter(|_| self.may_write());
-        wakes[6] = self.turns.next_wake();
-        wakes[7] = self.next_placement_wake(now);
-        if let Some(session) = &self.session {
-            wakes[2] = self.demand_is_known().then(|| session.cadence.next_wake());
-            wakes[4] = self.demand.acks.next_wake(self.config.ack_concurrency);
-            wakes[5] = Some(self.housekeeping);
-            wakes[8] = self.leftovers.next_wake();
-        }
-        wakes.into_iter().flatten().min()
+        let in_session = self.session.as_ref().map(|session| {
+            [
+                self.demand_is_known().then(|| session.cadence.next_wake()),
+                self.demand.acks.next_wake(self.config.ack_concurrency),
+                Some(self.housekeeping),
+                self.leftovers.next_wake(),
+            ]
+        });
+        let always = [
+            self.next_drain_wake(),
+            self.nodes_changed.then_some(now),
+            self.writes.next_wake().filter(|_| self.may_write()),
+            self.turns.next_wake(),
+            self.next_placement_wake(now),
+        ];
+        always.into_iter().chain(in_session.into_iter().flatten()).flatten().min()
     }
 
     /// Removes and returns the queued outputs, which must be executed in order.
     pub fn drain_outputs(&mut self) -> Vec<Output> {
+        let effects = self.placement.iter_mut().flat_map(|placement| placement.model.drain_effects());
+        self.outputs.list.extend(effects.map(Output::Effect));
         std::mem::take(&mut self.outputs.list)
     }
 

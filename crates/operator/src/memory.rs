@@ -1,8 +1,7 @@
 //! An in-memory cluster for the demo and for tests.
 //!
 //! * [`Store`]: the objects and their controllers, advanced by explicit time steps.
-//! * [`MemoryCluster`]: runs the store on a clock, as a [`crate::service::ClusterShell`] and a
-//!   [`crate::service::PlacementShell`].
+//! * [`MemoryCluster`]: runs the store on a clock, as a [`crate::service::ClusterShell`] and a.
 //! * [`blob`]: the bootstrap blob that its nodes join with.
 //!
 //! It models deployments, disruption budgets, nodes, one CapacityRequest per pod, a bin-packing scheduler and

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
-use crate::io::{Node, Write};
+use crate::io::Write;
+use crate::objects::Node;
 
 /// The ID of the instruction that started the drain.
 pub(crate) const INSTRUCTION: &str = "bigfleet.lucy.sh/drain-instruction";

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use bigfleet_types::{HostNotice, keys, provider};
 
-use crate::io::Node;
+use crate::objects::Node;
 
 /// The maximum length of a DNS-1123 subdomain, in bytes.
 const MAX_NAME: usize = 253;

@@ -54,8 +54,8 @@ use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};
 pub(crate) use self::model::matching;
 pub use self::model::objects::{
-    Budget, Claim, HostPort, Labels, NodeStatus, Owner, Pod, PodSpec, PodTerm, Readiness, Scale, Spread,
-    StorageClass, Volume,
+    Budget, Claim, HostPort, Labels, Owner, Pod, PodSpec, PodTerm, Readiness, Scale, Spread, StorageClass,
+    Volume,
 };
 use self::model::outages::Outages;
 use self::model::pod_demand::{self, PodDemand};
@@ -76,7 +76,7 @@ use self::report::node_report::Report;
 use self::report::saved::Saved;
 use self::report::workloads::Workloads;
 use self::reservation::Reserver;
-use crate::io::Uid;
+use crate::objects::Uid;
 use bigfleet_types::keys;
 
 /// The minimum time between two plans.

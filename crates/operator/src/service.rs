@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::core::{Config, Core, Counters};
 use crate::io::{Input, Render, Write, WriteError};
-use crate::placement::{self, Effect, Observation};
+use crate::placement::{self, Effect};
 use crate::session;
 
 /// A Kubernetes Event to record on an object.
@@ -45,8 +45,8 @@ pub trait ClusterShell: Send + Sync + 'static {
     }
 
     /// Starts watching: sends every object, then [`Input::Synced`], then changes. A later call ends the
-    /// earlier watch.
-    fn inputs(&self) -> mpsc::Receiver<Input>;
+    /// earlier watch. `for_placement` adds pods and everything else that affects scheduling.
+    fn inputs(&self, for_placement: bool) -> mpsc::Receiver<Input>;
 
     /// Sends the pods of a node, then [`Input::PodsListed`], then their changes, as inputs.
     fn watch_pods(&self, node: &str);
@@ -59,6 +59,13 @@ pub trait ClusterShell: Send + Sync + 'static {
     /// # Errors
     /// Returns the API server's error.
     fn write(&self, write: Write) -> impl Future<Output = Result<(), WriteError>> + Send;
+
+    /// Executes one effect. Only those that patch an object may wait for the API server. The others must only be queued,
+    /// because they are applied in order.
+    ///
+    /// # Errors
+    /// Returns the API server's error.
+    fn apply(&self, effect: Effect) -> impl Future<Output = Result<(), WriteError>> + Send;
 
     /// Records an Event, without waiting.
     fn note(&self, note: Note);
@@ -82,20 +89,6 @@ pub trait ClusterShell: Send + Sync + 'static {
     fn upcoming_unchanged(&self, frames: u64) {
         let _ = frames;
     }
-}
-
-/// A cluster that also provides its pods and their scheduling constraints.
-pub trait PlacementShell: ClusterShell {
-    /// Replaces [`ClusterShell::inputs`]. It carries every input, including those of
-    /// [`ClusterShell::watch_pods`]. A later call ends the earlier watch.
-    fn observations(&self) -> mpsc::Receiver<Observation>;
-
-    /// Executes one effect. Only those that patch an object may wait for the API server.
-    /// The others must only be queued, because they are applied in order.
-    ///
-    /// # Errors
-    /// Returns the API server's error.
-    fn apply(&self, effect: Effect) -> impl Future<Output = Result<(), WriteError>> + Send;
 }
 
 /// The configuration of an operator.
@@ -188,53 +181,21 @@ pub fn start<S: ClusterShell>(
     clock: Arc<dyn Clock>,
     stop: &CancellationToken,
 ) -> Result<Handle, StartError> {
-    let providers = render.providers();
+    let (providers, for_placement) = (render.providers(), options.core.placement.is_some());
     let core = Core::new(options.core.clone(), render);
-    launch(options, core, providers, shell, clock, stop, (S::inputs, mpsc::unbounded_channel().0))
-}
-
-/// [`start`] with placement: roll-ups carry units and node reports, if the shard supports them.
-///
-/// # Errors
-/// Fails without starting anything if the shard's address is invalid.
-pub fn start_with_placement<S: PlacementShell>(
-    options: Options,
-    config: placement::Config,
-    render: Arc<dyn Render>,
-    shell: Arc<S>,
-    clock: Arc<dyn Clock>,
-    stop: &CancellationToken,
-) -> Result<Handle, StartError> {
-    let providers = render.providers();
-    let mut core = Core::new(options.core.clone(), render);
-    core.enable_placement(config);
-    // The channel can be unbounded because the core limits the rate of effects.
-    let (effects, queue) = mpsc::unbounded_channel();
-    let handle =
-        launch(options, core, providers, Arc::clone(&shell), clock, stop, (S::observations, effects))?;
-    // The task ends when the core's task drops the sender.
-    tokio::spawn(run::apply_effects(shell, queue));
-    Ok(handle)
-}
-
-fn launch<S: ClusterShell, I: Into<Observation> + Send + 'static>(
-    options: Options,
-    core: Core,
-    providers: Vec<String>,
-    shell: Arc<S>,
-    clock: Arc<dyn Clock>,
-    stop: &CancellationToken,
-    (watch_cluster, effects): (run::Watch<S, I>, mpsc::UnboundedSender<Effect>),
-) -> Result<Handle, StartError> {
     let stop = stop.child_token();
     let (session, events, session_task) =
-        session::start_as(options.session, (shell.cluster_uid(), providers), stop.clone())?;
+        session::start(options.session, (shell.cluster_uid(), providers), stop.clone())?;
     let (publish, counters) = watch::channel(Counters::default());
     let ack_concurrency = options.core.ack_concurrency;
     let (stats, placement) = watch::channel(placement::Stats::default());
+    // The channel can be unbounded because the core limits the rate of effects.
+    let (effects, queue) = mpsc::unbounded_channel();
+    // The task ends when the core's task drops the sender.
+    tokio::spawn(run::apply_effects(Arc::clone(&shell), queue));
     let outlets = run::Publishers { counters: publish, stats, effects };
     let runner = run::Runner::new(core, session.clone(), shell, clock, outlets)
         .with_concurrency(ack_concurrency, options.write_concurrency);
-    let task = tokio::spawn(runner.run(watch_cluster, events, stop.clone()));
+    let task = tokio::spawn(runner.run(for_placement, events, stop.clone()));
     Ok(Handle { session, counters, placement, stop, tasks: vec![session_task, task] })
 }

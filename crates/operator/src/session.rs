@@ -234,19 +234,12 @@ impl Handle {
     }
 }
 
-/// Spawns a task that maintains a session until `stop` is cancelled or the event receiver is dropped.
+/// Spawns a task that maintains a session until `stop` is cancelled or the event receiver is dropped. The cluster's UID
+/// and the providers go into each Hello.
 ///
 /// # Errors
 /// Fails if the shard's address is invalid.
 pub fn start(
-    options: Options,
-    stop: CancellationToken,
-) -> Result<(Handle, mpsc::Receiver<Event>, tokio::task::JoinHandle<()>), channel::Error> {
-    start_as(options, (String::new(), Vec::new()), stop)
-}
-
-/// [`start`], with the optional fields of Hello.
-pub(crate) fn start_as(
     options: Options,
     (cluster_uid, providers): (String, Vec<String>),
     stop: CancellationToken,

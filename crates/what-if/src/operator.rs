@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use bigfleet_operator::core::{Config, Core};
 use bigfleet_operator::io::{self, Input, Output, Render, Rendered};
-use bigfleet_operator::placement::{self, Effect, NodeStatus, Observation, PodSpec, PoolMode};
+use bigfleet_operator::objects;
+use bigfleet_operator::objects::NodeStatus;
+use bigfleet_operator::placement::{self, Effect, Observation, PodSpec, PoolMode};
 use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_proto::v1alpha1::{Acknowledgement, BootstrapRequest, PlacementUpdate, PriceList, ShardMessage};
 use bigfleet_proto::validate::rollup::{Ingest, Report, Row, RowKey, row_key};
@@ -37,7 +39,7 @@ impl Render for NoBootstrap {
 }
 
 struct Node {
-    object: Arc<io::Node>,
+    object: Arc<objects::Node>,
     status: NodeStatus,
     /// The number of its DaemonSet and static pods.
     daemons: usize,
@@ -64,13 +66,13 @@ pub(crate) struct Operator {
 impl Operator {
     /// An operator that has a session and an empty cluster with these CapacityPools; `None` for one that uses no pools.
     pub(crate) fn start(cluster: ClusterId, pools: Option<Vec<Observation>>) -> Self {
-        let config = Config { rollup_interval: STEP, ..Config::new(cluster.clone()) };
-        let mut core = Core::new(config, Arc::new(NoBootstrap));
         let mut config = placement::Config::default();
         (config.pod_demand, config.report_names) = (true, false);
         config.reservation_timeout = Duration::MAX;
         config.pools = if pools.is_some() { PoolMode::Required } else { PoolMode::Off };
-        core.enable_placement(config);
+        let config =
+            Config { rollup_interval: STEP, placement: Some(config), ..Config::new(cluster.clone()) };
+        let core = Core::new(config, Arc::new(NoBootstrap));
         let mut this = Self {
             cluster,
             core,
@@ -86,8 +88,8 @@ impl Operator {
             binds_like_scheduler: false,
         };
         pools.into_iter().flatten().for_each(|pool| this.observe(pool));
-        for observation in [Input::Synced.into(), Observation::Synced, Input::Connected.into()] {
-            this.observe(observation);
+        for input in [Input::Synced, Observation::Synced.into(), Input::Connected] {
+            this.observe(input);
         }
         for echo in ["hello", "resync"] {
             this.acknowledge(echo, 0);
@@ -98,9 +100,12 @@ impl Operator {
         this
     }
 
-    pub(crate) fn observe(&mut self, observation: Observation) {
-        self.pods.observe(&observation);
-        self.core.observe(self.now, observation);
+    pub(crate) fn observe(&mut self, input: impl Into<Input>) {
+        let input = input.into();
+        if let Input::Observed(observation) = &input {
+            self.pods.observe(observation);
+        }
+        self.core.handle(self.now, input);
         self.pace.cluster_changed();
     }
 
@@ -136,13 +141,13 @@ impl Operator {
         }
         let mut taints = self.core.complete_node(&mut labels);
         taints.extend(taint.map(|key| (key.to_owned(), String::new(), "NoSchedule".to_owned())));
-        let object = io::Node {
+        let object = objects::Node {
             name: name.to_owned(),
             uid: name.into(),
             labels,
             ready: true,
             taints,
-            ..io::Node::default()
+            ..objects::Node::default()
         };
         let mut status = NodeStatus::default();
         (status.allocatable, status.created) = (allocatable, self.now);
@@ -176,12 +181,12 @@ impl Operator {
         self.observe(Observation::Pod(pod));
     }
 
-    fn edit_node(&mut self, name: &str, edit: impl FnOnce(&mut io::Node)) {
+    fn edit_node(&mut self, name: &str, edit: impl FnOnce(&mut objects::Node)) {
         let Some(node) = self.nodes.get_mut(name) else { return };
         edit(Arc::make_mut(&mut node.object));
-        let observation = Observation::Node(node.object.clone(), node.status.clone());
+        let input = Input::Node(node.object.clone(), node.status.clone());
         self.pods.retry();
-        self.observe(observation);
+        self.observe(input);
     }
 
     /// Removes a node. Its pods become pending.
@@ -190,7 +195,7 @@ impl Operator {
         let Some(node) = self.nodes.remove(name) else { return };
         self.pods.evict(&mut self.core, self.now, name);
         (0..node.daemons).for_each(|number| self.observe(Observation::PodGone(daemon_uid(name, number))));
-        self.observe(Input::NodeGone(name.to_owned()).into());
+        self.observe(Input::NodeGone(name.to_owned()));
         self.send(Payload::NodeStateUpdate(frames::node_update(&self.cluster, machine, MachineState::Idle)));
     }
 
@@ -215,7 +220,7 @@ impl Operator {
         fit
     }
 
-    fn choose_nodes(&mut self) -> Vec<(io::Uid, Arc<str>)> {
+    fn choose_nodes(&mut self) -> Vec<(objects::Uid, Arc<str>)> {
         if self.binds_like_scheduler {
             self.core.choose_nodes_like_scheduler()
         } else {
@@ -223,7 +228,7 @@ impl Operator {
         }
     }
 
-    fn bind(&mut self, choices: Vec<(io::Uid, Arc<str>)>) {
+    fn bind(&mut self, choices: Vec<(objects::Uid, Arc<str>)>) {
         for (uid, name) in choices {
             let zone = self.nodes.get(&name).and_then(|node| node.object.labels.get(keys::ZONE));
             self.pods.bind(&mut self.core, self.now, &uid, name, zone.map(String::as_str));
@@ -259,23 +264,22 @@ impl Operator {
         self.now = self.now.after(STEP);
         self.core.poll(self.now);
         self.now = self.now.after(STEP);
-        for effect in self.core.drain_effects() {
-            if let Effect::PodEvent(event) = effect {
-                self.pods.tell(event);
-            }
-        }
-        let is_changed = self.receive_rollup()?;
+        let is_changed = self.receive_outputs()?;
         self.pace.stepped(is_changed);
         Ok(is_changed)
     }
 
-    fn receive_rollup(&mut self) -> Result<bool, String> {
-        let rollups = self.core.drain_outputs().into_iter().filter_map(|output| match output {
-            Output::Rollup(rollup) => Some(rollup),
-            _ => None,
-        });
+    fn receive_outputs(&mut self) -> Result<bool, String> {
         let mut is_changed = false;
-        for rollup in rollups {
+        for output in self.core.drain_outputs() {
+            let rollup = match output {
+                Output::Rollup(rollup) => rollup,
+                Output::Effect(Effect::PodEvent(event)) => {
+                    self.pods.tell(event);
+                    continue;
+                }
+                _ => continue,
+            };
             let update = self.ingest.accept(&self.cluster, &rollup.encode_to_vec());
             let update = update.map_err(|refused| format!("{refused:?}"))?;
             self.acknowledge("rollup", rollup.timestamp_unix_nanos);
@@ -319,6 +323,6 @@ impl Operator {
     }
 }
 
-fn daemon_uid(node: &str, number: usize) -> io::Uid {
+fn daemon_uid(node: &str, number: usize) -> objects::Uid {
     format!("{node}/{number}").into()
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_kubernetes::observe;
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_operator::aggregate::Aggregate;
-use bigfleet_operator::io::{NodeCondition, NodeTerm};
+use bigfleet_operator::objects::{NodeCondition, NodeTerm};
 use bigfleet_operator::placement::{Observation, PodSpec};
 use bigfleet_types::Need;
 use k8s_openapi::api::core::v1::Pod;

@@ -215,10 +215,7 @@ impl Run {
     }
 
     fn observe(&mut self, objects: &[Object]) {
-        objects
-            .iter()
-            .filter_map(Object::observation)
-            .for_each(|observation| self.driver.observe(observation));
+        objects.iter().filter_map(Object::input).for_each(|input| self.driver.observe(input));
     }
 
     fn pending(&self, state: &str) -> u64 {

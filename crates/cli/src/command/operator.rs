@@ -8,7 +8,7 @@ use std::time::Duration;
 use bigfleet_kubernetes::client::Limits;
 use bigfleet_kubernetes::default_pool::DefaultPool;
 use bigfleet_kubernetes::disruption_file::DisruptionFile;
-use bigfleet_kubernetes::operator::{self, Features, Options};
+use bigfleet_kubernetes::operator::{self, Options};
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::{connect, crd, lease, shell};
 use bigfleet_net::tls::{Expect, Role};
@@ -212,9 +212,18 @@ fn service_options(flags: &Flags) -> Result<service::Options, Failure> {
 }
 
 /// The settings of pod placement, which aggregate roll-ups do without.
-fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
-    let mut features = Features::default();
-    (features.tokens, features.pod_demand) = (joining.tokens.clone(), pod_demand(flags)?);
+fn placement(
+    flags: &Flags,
+    joining: &Joining,
+) -> Result<(Option<placement::Config>, shell::Options), Failure> {
+    let mut shell = shell::Options {
+        pod_demand: pod_demand(flags)?,
+        default_pool: default_pool(flags)?,
+        capacity_buffers: flags.capacity_buffers,
+        provisioning_requests: flags.provisioning_requests,
+        ignores_pools: flags.pools == PoolMode::Off,
+        ..shell::Options::default()
+    };
     let mut config = placement::Config::default();
     config.scheduler_timeout = flags.scheduler_timeout;
     config.startup_taint_timeout = flags.startup_taint_timeout;
@@ -223,8 +232,6 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
     config.replace_after = flags.replace_after;
     config.report_names = flags.report_names;
     (config.steering, config.pools) = (flags.steering != Some(false), flags.pools);
-    features.steers_if_permitted = flags.steering.is_none() && flags.rollup_mode == RollupMode::Pods;
-    features.default_pool = default_pool(flags)?;
     config.excluded_namespaces = flags.demand.exclude_namespaces.iter().cloned().collect();
     config.set_bootstrap(joining.template_source(), &flags.joining.node_taints);
     config.bootstrap_revision = flags.bootstrap_revision.clone().unwrap_or_default();
@@ -233,10 +240,8 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
             return Err(Failure::Usage("--disruption-file: needs --rollup-mode=pods".to_owned()));
         }
         let (file, policy) = DisruptionFile::open(path).map_err(|error| Failure::Usage(error.to_string()))?;
-        (features.disruption_file, config.disruption) = (Some(file), policy);
+        (shell.disruption_file, config.disruption) = (Some(file), policy);
     }
-    (features.capacity_buffers, features.provisioning_requests) =
-        (flags.capacity_buffers, flags.provisioning_requests);
     let switches = [
         ("--capacity-buffers", flags.capacity_buffers),
         ("--provisioning-requests", flags.provisioning_requests),
@@ -248,8 +253,10 @@ fn features(flags: &Flags, joining: &Joining) -> Result<Features, Failure> {
     {
         return Err(Failure::Usage(format!("{flag}: needs --rollup-mode=pods")));
     }
-    features.placement = (flags.rollup_mode == RollupMode::Pods).then_some(config);
-    Ok(features)
+    if let Some(demand) = &shell.pod_demand {
+        demand.configure(&mut config);
+    }
+    Ok(((flags.rollup_mode == RollupMode::Pods).then_some(config), shell))
 }
 
 /// The settings of `--pod-demand`; `None` if it is off.
@@ -318,11 +325,13 @@ async fn start_renewal(flags: &Flags, session: &session::Options, client: &kube:
 
 fn run(flags: &Flags) -> Outcome {
     flags.log.start();
-    let service = service_options(flags)?;
+    let mut service = service_options(flags)?;
     let limits = Limits { qps: flags.qps, burst: flags.burst, timeout: CALL_TIMEOUT };
     let metrics_addr = flags.metrics_addr.clone();
     let joining = Joining::read(&flags.joining)?;
-    let features = features(flags, &joining)?;
+    let (placement, shell) = placement(flags, &joining)?;
+    service.core.placement = placement;
+    let tokens = joining.tokens.clone();
     block_on(async {
         let mut signals = Signals::listen()?;
         // Report a typo before the wait for the Lease.
@@ -350,13 +359,15 @@ fn run(flags: &Flags) -> Outcome {
             tracing::info!(signal, "stopping");
             stopping.cancel();
         });
-        let shell = shell::Options { own_pod, daemon_sets: service.core.daemonset_overhead };
-        let options = Options { service, limits, lease, shell, metrics_addr, bootstrap };
+        let shell = shell::Options { own_pod, daemon_sets: service.core.daemonset_overhead, ..shell };
+        let steers_if_permitted = flags.steering.is_none() && flags.rollup_mode == RollupMode::Pods;
+        let options =
+            Options { service, limits, lease, shell, metrics_addr, bootstrap, tokens, steers_if_permitted };
         let listening = |addr| {
             if ready("operator-metrics", addr).is_err() {
                 tracing::warn!("standard output is closed; the metrics address was not printed");
             }
         };
-        Ok(operator::run_with(client, options, features, listening, stop).await?)
+        Ok(operator::run(client, options, listening, stop).await?)
     })
 }

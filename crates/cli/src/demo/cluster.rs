@@ -114,10 +114,11 @@ impl Cluster {
             Template::parse(blob::TEMPLATE).context("the bootstrap template of simulated machines")?;
         let bootstrap = Bootstrap::new(id.clone(), Some(template), Statics::default(), BLOB_TTL)
             .with_providers(providers);
-        let options = service::Options::new(id, shard);
+        let mut options = service::Options::new(id, shard);
         let (mut config, shell) = (placement::Config::default(), Arc::new(self.memory.clone()));
         config.pod_demand = true;
-        Ok(service::start_with_placement(options, config, Arc::new(bootstrap), shell, clock, stop)?)
+        options.core.placement = Some(config);
+        Ok(service::start(options, Arc::new(bootstrap), shell, clock, stop)?)
     }
 
     pub(crate) fn name(&self) -> &str {

@@ -76,8 +76,9 @@ fn operate(memory: &MemoryCluster, shard: u16, stop: &CancellationToken) -> serv
     options.core.rollup_interval = Duration::from_secs(1);
     options.session.initial_backoff = Duration::from_millis(100);
     options.session.max_backoff = Duration::from_millis(400);
-    let (config, shell) = (placement::Config::default(), Arc::new(memory.clone()));
-    service::start_with_placement(options, config, Arc::new(blobs), shell, clock, stop).unwrap()
+    options.core.placement = Some(placement::Config::default());
+    let shell = Arc::new(memory.clone());
+    service::start(options, Arc::new(blobs), shell, clock, stop).unwrap()
 }
 
 /// Simulates the hosts of `clusters`, each with 4 cores. Returns the provider's `--boot-command`.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_operator::io;
+use bigfleet_operator::objects;
 use bigfleet_types::{MachineId, UnixNanos};
 use k8s_openapi::api::core::v1::{ObjectReference, Taint};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -74,8 +74,8 @@ fn requirements(all: &[(String, String, Vec<String>)]) -> Vec<Requirement> {
     all.iter().map(one).collect()
 }
 
-pub(crate) fn selector(selector: &LabelSelector) -> io::LabelSelector {
-    io::LabelSelector {
+pub(crate) fn selector(selector: &LabelSelector) -> objects::LabelSelector {
+    objects::LabelSelector {
         match_labels: selector.match_labels.clone().unwrap_or_default(),
         match_expressions: selector
             .match_expressions
@@ -90,13 +90,13 @@ pub(crate) fn selector(selector: &LabelSelector) -> io::LabelSelector {
 ///
 /// # Errors
 /// [`Error::NoUid`].
-pub fn capacity_request(object: &CapacityRequest) -> Result<io::CapacityRequest, Error> {
+pub fn capacity_request(object: &CapacityRequest) -> Result<objects::CapacityRequest, Error> {
     let meta = &object.metadata;
     let name = meta.name.clone().unwrap_or_default();
     let uid =
         meta.uid.as_deref().ok_or_else(|| Error::NoUid { kind: "CapacityRequest", name: name.clone() })?;
     let phase = object.status.as_ref().and_then(|status| status.phase);
-    Ok(io::CapacityRequest {
+    Ok(objects::CapacityRequest {
         uid: uid.into(),
         name,
         deleting: meta.deletion_timestamp.is_some(),
@@ -106,9 +106,9 @@ pub fn capacity_request(object: &CapacityRequest) -> Result<io::CapacityRequest,
 }
 
 /// Converts the spec of a `CapacityRequest`. The result has no uid or name.
-pub(crate) fn request_spec(namespace: String, spec: &CapacityRequestSpec) -> io::CapacityRequest {
+pub(crate) fn request_spec(namespace: String, spec: &CapacityRequestSpec) -> objects::CapacityRequest {
     let text = |penalty: &Option<Quantity>| penalty.as_ref().map(|quantity| quantity.0.clone());
-    io::CapacityRequest {
+    objects::CapacityRequest {
         namespace,
         requirements: spec.requirements.iter().map(requirement).collect(),
         resources: amounts(&spec.resources),
@@ -120,18 +120,18 @@ pub(crate) fn request_spec(namespace: String, spec: &CapacityRequestSpec) -> io:
             .iter()
             .map(|one| (one.topology_key.clone(), one.max_skew, one.when_unsatisfiable.clone()))
             .collect(),
-        co_location: spec.co_location.as_ref().map(|one| io::CoLocation {
+        co_location: spec.co_location.as_ref().map(|one| objects::CoLocation {
             topology_key: one.topology_key.clone(),
             selector: one.label_selector.as_ref().map(selector),
         }),
-        ..io::CapacityRequest::default()
+        ..objects::CapacityRequest::default()
     }
 }
 
 /// Builds the `UpcomingNode` object; `None` if `node` has no machine. Its status must be written through the
 /// status subresource.
 #[must_use]
-pub fn upcoming_node(node: &io::UpcomingNode) -> Option<UpcomingNode> {
+pub fn upcoming_node(node: &objects::UpcomingNode) -> Option<UpcomingNode> {
     let machine = node.machine.as_ref()?;
     let mut labels = managed();
     if names::is_label_value(machine.as_str()) {
@@ -174,7 +174,7 @@ pub fn upcoming_node(node: &io::UpcomingNode) -> Option<UpcomingNode> {
 ///
 /// # Errors
 /// [`Error::Machine`].
-pub fn read_upcoming_node(object: &UpcomingNode) -> Result<io::UpcomingNode, Error> {
+pub fn read_upcoming_node(object: &UpcomingNode) -> Result<objects::UpcomingNode, Error> {
     let name = object.metadata.name.clone().unwrap_or_default();
     let id = object.spec.machine_id.clone().unwrap_or_default();
     let machine =
@@ -182,7 +182,7 @@ pub fn read_upcoming_node(object: &UpcomingNode) -> Result<io::UpcomingNode, Err
     let status = object.status.clone().unwrap_or_default();
     let taint =
         |taint: &Taint| (taint.key.clone(), taint.value.clone().unwrap_or_default(), taint.effect.clone());
-    Ok(io::UpcomingNode {
+    Ok(objects::UpcomingNode {
         machine: Some(machine),
         labels: object.spec.labels.clone(),
         resources: amounts(&object.spec.resources),
@@ -191,7 +191,7 @@ pub fn read_upcoming_node(object: &UpcomingNode) -> Result<io::UpcomingNode, Err
             .provisioning_start_time
             .and_then(|time| i64::try_from(time.0.as_nanosecond()).ok().map(UnixNanos)),
         provider_id: status.provider_id.unwrap_or_default(),
-        phase: status.phase.map_or(io::Phase::Provisioning, read_phase),
+        phase: status.phase.map_or(objects::Phase::Provisioning, read_phase),
         node: status.node_ref.and_then(|node| node.name),
         last_error: status.last_error.unwrap_or_default(),
     })
@@ -199,7 +199,7 @@ pub fn read_upcoming_node(object: &UpcomingNode) -> Result<io::UpcomingNode, Err
 
 /// Builds the `AvailableCapacity` object for a hint.
 #[must_use]
-pub fn available_capacity(hint: &io::AvailableCapacity) -> AvailableCapacity {
+pub fn available_capacity(hint: &objects::AvailableCapacity) -> AvailableCapacity {
     AvailableCapacity {
         metadata: ObjectMeta {
             name: Some(names::available_capacity(&hint.key)),
@@ -227,7 +227,7 @@ pub fn available_capacity(hint: &io::AvailableCapacity) -> AvailableCapacity {
 ///
 /// # Errors
 /// [`Error::Key`]: the key annotation is missing or does not match the object's name.
-pub fn read_available_capacity(object: &AvailableCapacity) -> Result<io::AvailableCapacity, Error> {
+pub fn read_available_capacity(object: &AvailableCapacity) -> Result<objects::AvailableCapacity, Error> {
     let name = object.metadata.name.clone().unwrap_or_default();
     let key = object.metadata.annotations.as_ref().and_then(|all| all.get(names::SUPERSEDES_KEY)).cloned();
     let key = match key {
@@ -238,7 +238,7 @@ pub fn read_available_capacity(object: &AvailableCapacity) -> Result<io::Availab
         Some(key) => key,
     };
     let spec = &object.spec;
-    Ok(io::AvailableCapacity {
+    Ok(objects::AvailableCapacity {
         key,
         requirements: spec.requirements.iter().map(requirement).collect(),
         count: u32::try_from(spec.available_count).unwrap_or(0),
@@ -255,27 +255,27 @@ pub fn read_available_capacity(object: &AvailableCapacity) -> Result<io::Availab
 
 /// Converts the operator core's phase into the API's.
 #[must_use]
-pub fn phase(phase: io::Phase) -> UpcomingNodePhase {
+pub fn phase(phase: objects::Phase) -> UpcomingNodePhase {
     match phase {
-        io::Phase::Provisioning => UpcomingNodePhase::Provisioning,
-        io::Phase::Launched => UpcomingNodePhase::Launched,
-        io::Phase::Registered => UpcomingNodePhase::Registered,
-        io::Phase::Ready => UpcomingNodePhase::Ready,
-        io::Phase::Draining => UpcomingNodePhase::Draining,
-        io::Phase::Drained => UpcomingNodePhase::Drained,
-        io::Phase::Failed => UpcomingNodePhase::Failed,
+        objects::Phase::Provisioning => UpcomingNodePhase::Provisioning,
+        objects::Phase::Launched => UpcomingNodePhase::Launched,
+        objects::Phase::Registered => UpcomingNodePhase::Registered,
+        objects::Phase::Ready => UpcomingNodePhase::Ready,
+        objects::Phase::Draining => UpcomingNodePhase::Draining,
+        objects::Phase::Drained => UpcomingNodePhase::Drained,
+        objects::Phase::Failed => UpcomingNodePhase::Failed,
     }
 }
 
-fn read_phase(phase: UpcomingNodePhase) -> io::Phase {
+fn read_phase(phase: UpcomingNodePhase) -> objects::Phase {
     match phase {
-        UpcomingNodePhase::Provisioning | UpcomingNodePhase::Unknown => io::Phase::Provisioning,
-        UpcomingNodePhase::Launched => io::Phase::Launched,
-        UpcomingNodePhase::Registered => io::Phase::Registered,
-        UpcomingNodePhase::Ready => io::Phase::Ready,
-        UpcomingNodePhase::Draining => io::Phase::Draining,
-        UpcomingNodePhase::Drained => io::Phase::Drained,
-        UpcomingNodePhase::Failed => io::Phase::Failed,
+        UpcomingNodePhase::Provisioning | UpcomingNodePhase::Unknown => objects::Phase::Provisioning,
+        UpcomingNodePhase::Launched => objects::Phase::Launched,
+        UpcomingNodePhase::Registered => objects::Phase::Registered,
+        UpcomingNodePhase::Ready => objects::Phase::Ready,
+        UpcomingNodePhase::Draining => objects::Phase::Draining,
+        UpcomingNodePhase::Drained => objects::Phase::Drained,
+        UpcomingNodePhase::Failed => objects::Phase::Failed,
     }
 }
 

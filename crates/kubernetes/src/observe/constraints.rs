@@ -1,6 +1,6 @@
 //! The scheduling constraints in a pod's spec.
 
-use bigfleet_operator::io::{NodeCondition, NodeTerm, Toleration};
+use bigfleet_operator::objects::{NodeCondition, NodeTerm, Toleration};
 use bigfleet_operator::placement::{HostPort, Labels, PodTerm, Spread};
 use k8s_openapi::api::core::v1::{
     ContainerPort, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, PodAffinityTerm, PodSpec,

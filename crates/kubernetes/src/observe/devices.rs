@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bigfleet_operator::io::Toleration;
+use bigfleet_operator::objects::Toleration;
 use bigfleet_operator::placement::{
     Attribute, Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice, SliceDevice,
 };

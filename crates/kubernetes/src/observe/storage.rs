@@ -1,6 +1,6 @@
 //! Claims, volumes and storage classes: the nodes on which a pod's volumes can be mounted.
 
-use bigfleet_operator::io::NodeTerm;
+use bigfleet_operator::objects::NodeTerm;
 use bigfleet_operator::placement::{Claim, Observation, StorageClass, Volume};
 use bigfleet_types::keys::{REGION, ZONE};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, TopologySelectorTerm};

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use bigfleet_operator::io::{NodeTerm, Toleration};
+use bigfleet_operator::objects::{NodeTerm, Toleration};
 use bigfleet_operator::placement::{ClaimSource, Observation, Owner, Pod, PodSpec, Readiness, Scale};
 use bigfleet_types::{Quantity, ResourceName, Resources, Rounding, family};
 use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use bigfleet_operator::io;
+use bigfleet_operator::objects;
 use bigfleet_operator::placement::{Config, Observation};
 use k8s_openapi::api::core::v1::Pod;
 
@@ -22,7 +22,7 @@ pub struct Error(String);
 #[derive(Debug, Clone, Default)]
 pub struct PodDemand {
     rules: Rules,
-    unmanaged_nodes: Option<io::LabelSelector>,
+    unmanaged_nodes: Option<objects::LabelSelector>,
     defaults_file: Option<DefaultsFile>,
 }
 
@@ -62,7 +62,7 @@ impl PodDemand {
         }
     }
 
-    fn request(&self, object: &Pod) -> Option<io::CapacityRequest> {
+    fn request(&self, object: &Pod) -> Option<objects::CapacityRequest> {
         let facts = Facts::of(object)?;
         if facts.exempt.is_some() || self.rules.excluded_namespaces.contains(&facts.namespace) {
             return None;

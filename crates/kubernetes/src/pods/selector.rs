@@ -1,6 +1,6 @@
 //! Parses a label selector in the syntax of `kubectl --selector`. The `kube` crate can only print one.
 
-use bigfleet_operator::io::LabelSelector;
+use bigfleet_operator::objects::LabelSelector;
 
 use crate::crd::names::is_label_value;
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_operator::io::{self, Input};
+use bigfleet_operator::io::Input;
+use bigfleet_operator::objects;
 use k8s_openapi::api::apps::v1::DaemonSet;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::ListParams;
@@ -29,7 +30,7 @@ const PAGE: u32 = 500;
 const LOG_EVERY_FAILURES: u32 = 12;
 
 /// The last valid version of each set, by uid. It stays in use if the set becomes unparseable.
-type Known = BTreeMap<String, io::DaemonSet>;
+type Known = BTreeMap<String, objects::DaemonSet>;
 
 /// Lists the sets periodically until the receiver is dropped.
 pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
@@ -43,7 +44,7 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
                 inner.synced.set(KIND, true);
                 let sets = all.values().cloned().collect();
                 known = all;
-                if sender.send_input(Input::DaemonSets(sets)).await.is_err() {
+                if sender.send(Input::DaemonSets(sets)).await.is_err() {
                     return;
                 }
             }
@@ -94,12 +95,12 @@ async fn list(inner: &Inner, api: &Api<DeserializeGuard<DaemonSet>>, known: &Kno
     }
 }
 
-fn read(object: &DeserializeGuard<DaemonSet>) -> Result<io::DaemonSet, String> {
+fn read(object: &DeserializeGuard<DaemonSet>) -> Result<objects::DaemonSet, String> {
     let object = object.0.as_ref().map_err(|invalid| invalid.error.clone())?;
     let spec = object.spec.template.spec.as_ref().ok_or("spec.template.spec is missing")?;
     let pod = Pod { spec: Some(spec.clone()), ..Pod::default() };
     let taken = request::of(&pod).map_err(|error| error.to_string())?;
-    Ok(io::DaemonSet {
+    Ok(objects::DaemonSet {
         requests: amounts(&taken)?,
         node: spec.node_name.clone().filter(|name| !name.is_empty()),
         selector: spec.node_selector.clone().unwrap_or_default(),

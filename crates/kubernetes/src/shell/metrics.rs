@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bigfleet_net::metrics::{Buckets, Labels, counters, gauge, gauges, histogram, histograms};
-use bigfleet_operator::io::Phase;
+use bigfleet_operator::objects::Phase;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

@@ -7,7 +7,7 @@ mod kinds;
 mod lean_pod;
 mod new_cluster;
 mod node_patch;
-pub(super) mod optional;
+mod optional;
 mod pod_events;
 mod progress;
 mod restart;
@@ -21,23 +21,22 @@ use std::sync::Arc;
 
 use bigfleet_operator::io::WriteError;
 use bigfleet_operator::placement::{Effect, Observation};
-use bigfleet_operator::service::PlacementShell;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use k8s_openapi::api::apps::v1::{DaemonSet, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::StorageClass;
-use tokio::sync::mpsc;
 
 use self::kinds::Watched;
+pub(super) use self::new_cluster::has_machines;
 use self::pod_events::PodEvents;
 use self::progress::{Progress, Stage};
 use self::saved_state::StateWriter;
 use self::status::StatusWriter;
 use self::toleration::TolerationWriter;
+use super::Inner;
 use super::sink::Sink;
-use super::{INPUTS, Inner, KubernetesShell, lock};
 use crate::disruption_file::DisruptionFile;
 
 /// The tasks that carry out queued effects. Dropping this ends them.
@@ -48,63 +47,23 @@ pub(super) struct Writers {
     tolerations: TolerationWriter,
 }
 
-impl PlacementShell for KubernetesShell {
-    fn observations(&self) -> mpsc::Receiver<Observation> {
-        let (sender, reader) = mpsc::channel(INPUTS);
-        let sink = Sink::Observations(sender);
-        let inner = &self.inner;
-        let progress = Progress::new(inner);
-        let mut watches = self.watches(&sink);
-        watches.extend([
-            follow::<Pod>(inner, &progress, &sink),
-            follow::<DaemonSet>(inner, &progress, &sink),
-            follow::<ReplicaSet>(inner, &progress, &sink),
-            follow::<StatefulSet>(inner, &progress, &sink),
-            follow::<PodDisruptionBudget>(inner, &progress, &sink),
-            follow::<PersistentVolumeClaim>(inner, &progress, &sink),
-            follow::<PersistentVolume>(inner, &progress, &sink),
-            follow::<StorageClass>(inner, &progress, &sink),
-            follow::<Namespace>(inner, &progress, &sink),
-        ]);
-        let (nodes, mut wanted) =
-            (std::mem::take(&mut *lock(&self.primed_nodes)), lock(&self.wanted).clone());
-        wanted.default_pool = wanted.default_pool.filter(|_| !new_cluster::has_machines(inner, &nodes));
-        watches.extend(optional::watches(inner, &progress, &sink, wanted));
-        watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
-        watches.push(reload_pod_demand(Arc::clone(inner)).boxed());
-        let file = self.disruption_file.get().cloned();
-        watches.extend(file.map(|file| reload_disruption_file(file, sink.clone()).boxed()));
-
-        // Send the primed nodes first, so that their updates and `Synced` arrive after them.
-        let replay = async move {
-            for node in nodes {
-                if sink.send(node).await.is_err() {
-                    return;
-                }
-            }
-        };
-        let replay = replay.boxed().shared();
-        self.spawn(watches.into_iter().map(|watch| replay.clone().then(|()| watch).boxed()));
-        reader
+impl Writers {
+    pub(super) fn start(inner: &Arc<Inner>) -> Self {
+        Self {
+            pod_events: PodEvents::start(inner),
+            state: StateWriter::start(inner),
+            status: StatusWriter::default(),
+            tolerations: TolerationWriter::default(),
+        }
     }
 
-    async fn apply(&self, effect: Effect) -> Result<(), WriteError> {
-        let inner = &self.inner;
-        inner.check_leading()?;
-        let writers = || {
-            self.writers.get_or_init(|| Writers {
-                pod_events: PodEvents::start(inner),
-                state: StateWriter::start(inner),
-                status: StatusWriter::default(),
-                tolerations: TolerationWriter::default(),
-            })
-        };
+    pub(super) async fn apply(&self, inner: &Arc<Inner>, effect: Effect) -> Result<(), WriteError> {
         match effect {
-            Effect::PodEvent(event) => writers().pod_events.enqueue(inner, "Pod", &event),
-            Effect::ReservationEvent(kind, event) => writers().pod_events.enqueue(inner, kind, &event),
-            Effect::SetStatus(_, object) => writers().status.write(inner, &object).await,
-            Effect::SetPoolStatus(name, status) => writers().status.write_pool(inner, &name, &status).await,
-            Effect::Tolerate(toleration) => writers().tolerations.write(inner, &toleration).await,
+            Effect::PodEvent(event) => self.pod_events.enqueue(inner, "Pod", &event),
+            Effect::ReservationEvent(kind, event) => self.pod_events.enqueue(inner, kind, &event),
+            Effect::SetStatus(_, object) => self.status.write(inner, &object).await,
+            Effect::SetPoolStatus(name, status) => self.status.write_pool(inner, &name, &status).await,
+            Effect::Tolerate(toleration) => self.tolerations.write(inner, &toleration).await,
             Effect::PatchNode(patch) => node_patch::apply(inner, &patch).await,
             Effect::RestartDeployment(deployment) => restart::apply(inner, &deployment).await,
             Effect::UndoRestart(deployment) => restart::undo(inner, &deployment).await,
@@ -112,11 +71,34 @@ impl PlacementShell for KubernetesShell {
                 super::write::evict(inner, &pod.uid, &pod.namespace, &pod.name, None).await
             }
             Effect::SaveState(text) => {
-                writers().state.save(text);
+                self.state.save(text);
                 Ok(())
             }
         }
     }
+}
+
+/// The watches that only placement needs. A cluster that `has_machines` gets no default pool.
+pub(super) fn watches(inner: &Arc<Inner>, sink: &Sink, has_machines: bool) -> Vec<BoxFuture<'static, ()>> {
+    let progress = Progress::new(inner);
+    let mut watches = vec![
+        follow::<Pod>(inner, &progress, sink),
+        follow::<DaemonSet>(inner, &progress, sink),
+        follow::<ReplicaSet>(inner, &progress, sink),
+        follow::<StatefulSet>(inner, &progress, sink),
+        follow::<PodDisruptionBudget>(inner, &progress, sink),
+        follow::<PersistentVolumeClaim>(inner, &progress, sink),
+        follow::<PersistentVolume>(inner, &progress, sink),
+        follow::<StorageClass>(inner, &progress, sink),
+        follow::<Namespace>(inner, &progress, sink),
+    ];
+    let default_pool = inner.options.default_pool.clone().filter(|_| !has_machines);
+    watches.extend(optional::watches(inner, &progress, sink, default_pool));
+    watches.push(progress.report(Arc::clone(inner), sink.clone()).map(drop).boxed());
+    watches.push(reload_pod_demand(Arc::clone(inner)).boxed());
+    let file = inner.options.disruption_file.clone();
+    watches.extend(file.map(|file| reload_disruption_file(file, sink.clone()).boxed()));
+    watches
 }
 
 fn follow<K: Watched>(inner: &Arc<Inner>, progress: &Progress, sink: &Sink) -> BoxFuture<'static, ()> {

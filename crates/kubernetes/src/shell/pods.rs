@@ -114,7 +114,7 @@ pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
             }
         }
         for input in inputs {
-            if sender.send_input(input).await.is_err() {
+            if sender.send(input).await.is_err() {
                 return;
             }
         }
@@ -122,7 +122,7 @@ pub(super) async fn follow(inner: Arc<Inner>, node: String, sender: Sink) {
 }
 
 /// Converts a pod. An unparseable pod still runs on the node, and its metadata is enough to evict it.
-fn read(inner: &Inner, node: &str, object: DeserializeGuard<v1::Pod>) -> bigfleet_operator::io::Pod {
+fn read(inner: &Inner, node: &str, object: DeserializeGuard<v1::Pod>) -> bigfleet_operator::objects::Pod {
     let own = inner.options.own_pod.as_ref();
     match object.0 {
         Ok(pod) => {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bigfleet_operator::io::Input;
-use bigfleet_operator::placement::Observation;
 use kube::Api;
 use kube::runtime::watcher::{Config, Event};
 
@@ -23,12 +22,12 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
         let input = match follower.next().await {
             Change::Denied => {
                 inner.synced.set(KIND, false);
-                Some(Observation::Input(Input::Unsynced))
+                Some(Input::Unsynced)
             }
-            Change::Event(Event::Init) => Some(Observation::Input(Input::Listing)),
+            Change::Event(Event::Init) => Some(Input::Listing),
             Change::Event(Event::InitDone) => {
                 // Queued before the kind counts as listed, so that `Observation::Synced` follows it.
-                if sender.send_input(Input::Synced).await.is_err() {
+                if sender.send(Input::Synced).await.is_err() {
                     return;
                 }
                 inner.synced.set(KIND, true);
@@ -38,7 +37,7 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
             Change::Event(Event::Delete(object)) => {
                 let meta = kube::Resource::meta(&object);
                 inner.unreadable.forget(KIND, meta);
-                meta.uid.as_deref().map(|uid| Observation::Input(Input::RequestGone(uid.into())))
+                meta.uid.as_deref().map(|uid| Input::RequestGone(uid.into()))
             }
         };
         if let Some(input) = input
@@ -53,16 +52,12 @@ pub(super) async fn follow(inner: Arc<Inner>, sender: Sink) {
 fn read(
     inner: &Inner,
     object: Result<CapacityRequest, kube::core::error_boundary::InvalidObject>,
-) -> Option<Observation> {
+) -> Option<Input> {
     let object = match object {
         Ok(object) => object,
         Err(invalid) => {
             inner.unreadable.report(KIND, &invalid.metadata, &invalid.error);
-            return invalid
-                .metadata
-                .uid
-                .as_deref()
-                .map(|uid| Observation::Input(Input::RequestUnreadable(uid.into())));
+            return invalid.metadata.uid.as_deref().map(|uid| Input::RequestUnreadable(uid.into()));
         }
     };
     let request = observe::request(&object);

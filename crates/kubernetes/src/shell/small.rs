@@ -6,7 +6,6 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use bigfleet_operator::io::Input;
-use bigfleet_operator::placement::Observation;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1;
@@ -28,8 +27,8 @@ pub(super) struct Small {
     available: Tracked<AvailableCapacity>,
 }
 
-/// Converts an object into its observation and the input to send when it is deleted.
-type Read<K> = fn(&Inner, &K) -> Result<(Observation, Input), String>;
+/// Converts an object into its input, and the one to send when it is deleted.
+type Read<K> = fn(&Inner, &K) -> Result<(Input, Input), String>;
 
 struct Tracked<K> {
     kind: &'static str,
@@ -56,7 +55,7 @@ impl Small {
     }
 
     /// Lists each kind once.
-    pub(super) async fn prime(&mut self, inner: &Inner) -> Vec<Observation> {
+    pub(super) async fn prime(&mut self, inner: &Inner) -> Vec<Input> {
         let (mut inputs, upcoming, available) =
             futures::join!(self.nodes.prime(inner), self.upcoming.prime(inner), self.available.prime(inner));
         inputs.extend(upcoming);
@@ -91,7 +90,7 @@ where
         Self { kind, follower, read, forget, known: BTreeMap::new(), listing: Listing::default() }
     }
 
-    async fn prime(&mut self, inner: &Inner) -> Vec<Observation> {
+    async fn prime(&mut self, inner: &Inner) -> Vec<Input> {
         let mut inputs = Vec::new();
         while !self.step(inner, &mut inputs).await {}
         inner.synced.set(self.kind, true);
@@ -115,7 +114,7 @@ where
     }
 
     /// Handles one change. Returns whether it completes a list.
-    async fn step(&mut self, inner: &Inner, inputs: &mut Vec<Observation>) -> bool {
+    async fn step(&mut self, inner: &Inner, inputs: &mut Vec<Input>) -> bool {
         match self.follower.next().await {
             Change::Denied => inner.synced.set(self.kind, false),
             Change::Event(Event::Init) => self.listing.begin(),
@@ -140,7 +139,7 @@ where
         false
     }
 
-    fn apply(&mut self, inner: &Inner, object: &DeserializeGuard<K>) -> Option<Observation> {
+    fn apply(&mut self, inner: &Inner, object: &DeserializeGuard<K>) -> Option<Input> {
         let name = object.meta().name.clone().unwrap_or_default();
         self.listing.names(&name);
         let error = match &object.0 {
@@ -159,20 +158,20 @@ where
         None
     }
 
-    fn gone(&mut self, inner: &Inner, name: &str) -> Option<Observation> {
+    fn gone(&mut self, inner: &Inner, name: &str) -> Option<Input> {
         (self.forget)(inner, name);
-        self.known.remove(name).map(Observation::Input)
+        self.known.remove(name)
     }
 }
 
-fn node(inner: &Inner, object: &v1::Node) -> Result<(Observation, Input), String> {
+fn node(inner: &Inner, object: &v1::Node) -> Result<(Input, Input), String> {
     let node = observe::node(object).ok_or("metadata.name is missing")?;
     let name = object.metadata.name.clone().unwrap_or_default();
     lock(&inner.uids).nodes.insert(name.clone(), object.metadata.uid.clone().unwrap_or_default());
     Ok((node, Input::NodeGone(name)))
 }
 
-fn upcoming_node(inner: &Inner, object: &UpcomingNode) -> Result<(Observation, Input), String> {
+fn upcoming_node(inner: &Inner, object: &UpcomingNode) -> Result<(Input, Input), String> {
     let node = crds::read_upcoming_node(object).map_err(|error| error.to_string())?;
     let name = object.metadata.name.clone().unwrap_or_default();
     let machine = node.machine.clone().ok_or("spec.machineID is missing")?;
@@ -183,11 +182,11 @@ fn upcoming_node(inner: &Inner, object: &UpcomingNode) -> Result<(Observation, I
         ));
     }
     lock(&inner.upcoming).insert(name, write::Stored::of(object));
-    Ok((Observation::Input(Input::UpcomingNode(Box::new(node))), Input::UpcomingNodeGone(machine)))
+    Ok((Input::UpcomingNode(Box::new(node)), Input::UpcomingNodeGone(machine)))
 }
 
-fn available_capacity(_: &Inner, object: &AvailableCapacity) -> Result<(Observation, Input), String> {
+fn available_capacity(_: &Inner, object: &AvailableCapacity) -> Result<(Input, Input), String> {
     let hint = crds::read_available_capacity(object).map_err(|error| error.to_string())?;
     let gone = Input::AvailableCapacityGone(hint.key.clone());
-    Ok((Observation::Input(Input::AvailableCapacity(Box::new(hint))), gone))
+    Ok((Input::AvailableCapacity(Box::new(hint)), gone))
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_operator::io::{self, Write, WriteError};
+use bigfleet_operator::io::{Write, WriteError};
+use bigfleet_operator::objects;
 use bigfleet_types::MachineId;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::api::policy::v1::Eviction;
@@ -157,7 +158,7 @@ fn names_uid_precondition(message: &str) -> bool {
     message.contains("UID in the precondition") || message.contains("UID in precondition")
 }
 
-async fn put_upcoming(inner: &Inner, node: &io::UpcomingNode) -> Result<(), WriteError> {
+async fn put_upcoming(inner: &Inner, node: &objects::UpcomingNode) -> Result<(), WriteError> {
     let Some(object) = convert::upcoming_node(node) else {
         return Err(WriteError::Other("cannot write an UpcomingNode without a machine id".to_owned()));
     };
@@ -276,14 +277,14 @@ pub(super) fn write_error(error: kube::Error) -> WriteError {
 }
 
 /// The label of a phase in metrics.
-pub(super) fn phase_label(phase: io::Phase) -> &'static str {
+pub(super) fn phase_label(phase: objects::Phase) -> &'static str {
     match phase {
-        io::Phase::Provisioning => "Provisioning",
-        io::Phase::Launched => "Launched",
-        io::Phase::Registered => "Registered",
-        io::Phase::Ready => "Ready",
-        io::Phase::Draining => "Draining",
-        io::Phase::Drained => "Drained",
-        io::Phase::Failed => "Failed",
+        objects::Phase::Provisioning => "Provisioning",
+        objects::Phase::Launched => "Launched",
+        objects::Phase::Registered => "Registered",
+        objects::Phase::Ready => "Ready",
+        objects::Phase::Draining => "Draining",
+        objects::Phase::Drained => "Drained",
+        objects::Phase::Failed => "Failed",
     }
 }

@@ -45,7 +45,7 @@ async fn a_throttled_page_is_repeated_without_restarting_the_list() {
     shell.prime().await;
     let pages = fake.calls("list", "nodes").into_iter().filter(|call| call.path == "nodes").count();
     assert_eq!((pages, began.elapsed().as_secs()), (5, 6), "three pages, and two repeats after 3 s each");
-    assert_eq!(shell.first_inputs().iter().filter(|input| matches!(input, Input::Node(_))).count(), 1001);
+    assert_eq!(shell.first_inputs().iter().filter(|input| matches!(input, Input::Node(_, _))).count(), 1001);
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,7 +53,7 @@ async fn a_throttled_watch_waits_as_long_as_the_server_asks() {
     let fake = Fake::default();
     fake.script("watch", "capacityrequests", Answer::Throttle(20), 1);
     let shell = limited_shell(&fake).shell;
-    let _inputs = shell.inputs();
+    let _inputs = shell.inputs(false);
     let began = Instant::now();
     fake.called("watch", "capacityrequests", 2).await;
     assert_eq!(began.elapsed().as_secs(), 20);
@@ -64,7 +64,7 @@ async fn a_silent_watch_is_resumed_within_45_seconds_without_a_list() {
     let fake = Fake::default();
     put_request(&fake, "x", false);
     let shell = limited_shell(&fake).shell;
-    let _inputs = shell.inputs();
+    let _inputs = shell.inputs(false);
     let began = Instant::now();
     fake.called("watch", "capacityrequests", 2).await;
     assert_eq!((began.elapsed().as_secs(), fake.calls("list", "capacityrequests").len()), (45, 1));

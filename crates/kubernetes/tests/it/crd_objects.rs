@@ -4,6 +4,7 @@ use bigfleet_kubernetes::crd::{
     AvailableCapacity, CapacityRequest, CapacityRequestPhase, UpcomingNode, UpcomingNodePhase, convert, names,
 };
 use bigfleet_operator::io;
+use bigfleet_operator::objects;
 use bigfleet_types::{MachineId, UnixNanos};
 use kube::api::ObjectList;
 use serde::Serialize;
@@ -129,7 +130,7 @@ fn unknown_enum_values_and_an_empty_status_do_not_fail_a_list() {
 #[test]
 fn a_request_reads_as_the_operator_core_takes_it() {
     let request = convert::capacity_request(&read(REQUEST)).unwrap();
-    let expected = io::CapacityRequest {
+    let expected = objects::CapacityRequest {
         uid: "11111111-2222-3333-4444-555555555555".into(),
         namespace: "training".to_owned(),
         name: "cr-pod-trainer-worker-42-7d18762248".to_owned(),
@@ -146,9 +147,9 @@ fn a_request_reads_as_the_operator_core_takes_it() {
         interruption_penalty: Some("8000".to_owned()),
         reclamation_penalty: Some("0".to_owned()),
         topology_spread: vec![("topology.kubernetes.io/zone".to_owned(), 1, "DoNotSchedule".to_owned())],
-        co_location: Some(io::CoLocation {
+        co_location: Some(objects::CoLocation {
             topology_key: "topology.bigfleet/rack".to_owned(),
-            selector: Some(io::LabelSelector {
+            selector: Some(objects::LabelSelector {
                 match_labels: [("job".to_owned(), "trainer-7".to_owned())].into(),
                 match_expressions: Vec::new(),
             }),
@@ -236,8 +237,10 @@ fn patches_are_exactly_what_is_published() {
         json!({ "status": { "acknowledgedAt": "2026-04-30T12:00:00Z", "phase": "Acknowledged" } })
             .to_string()
     );
-    let node =
-        io::UpcomingNode { machine: Some(MachineId::parse("m").unwrap()), ..io::UpcomingNode::default() };
+    let node = objects::UpcomingNode {
+        machine: Some(MachineId::parse("m").unwrap()),
+        ..objects::UpcomingNode::default()
+    };
     let patch = convert::upcoming_node_status_patch(&convert::upcoming_node(&node).unwrap());
     assert_eq!(patch["status"]["lastError"], Value::Null);
     assert!(

@@ -1,22 +1,26 @@
 //! Which clusters get the default pool from their operator.
 
 use bigfleet_kubernetes::default_pool::DefaultPool;
+use bigfleet_kubernetes::shell::Options;
+use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{Observation, PoolMode};
-use bigfleet_operator::service::PlacementShell as _;
+use bigfleet_operator::service::ClusterShell as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
 
 use crate::fake_api::{Fake, status};
 use crate::placement_watch::{STATE, forbid, until_verdict};
-use crate::shell_watch::{Shell, limited_shell};
+use crate::shell_watch::{Shell, limited_shell, limited_shell_with};
 
 const POOL: &str = "capacitypools/default";
 
-async fn start(fake: &Fake) -> (Shell, Receiver<Observation>) {
-    let shell = limited_shell(fake);
-    shell.shell.use_pools(PoolMode::Auto, Some(DefaultPool::read(None).unwrap()));
+async fn start(fake: &Fake) -> (Shell, Receiver<Input>) {
+    let shell = limited_shell_with(
+        fake,
+        Options { default_pool: Some(DefaultPool::read(None).unwrap()), ..Options::default() },
+    );
     shell.shell.prime().await;
-    let observations = shell.shell.observations();
+    let observations = shell.shell.inputs(true);
     (shell, observations)
 }
 

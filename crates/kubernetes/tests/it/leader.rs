@@ -182,6 +182,8 @@ pub(crate) fn options() -> operator::Options {
         limits: Limits::default(),
         lease: Some(Options { retry: S / 10, ..Options::new("sys", "op", "me") }),
         shell: shell::Options::default(),
+        tokens: None,
+        steers_if_permitted: false,
         metrics_addr: Addr::On("127.0.0.1:0".parse().unwrap()),
         bootstrap: Bootstrap::new(cluster, None, statics, 600 * S),
     }
@@ -277,12 +279,12 @@ async fn an_operator_deletes_the_expired_tokens_of_its_predecessor_and_records_i
     for name in ["bootstrap-token-oldold", "bootstrap-token-active", "other"] {
         fake.put(&secret(name), json!({ "metadata": {} }), false);
     }
-    let features = operator::Features {
+    let options = operator::Options {
         tokens: Some(operator::Minting::new(600 * S, "system:bootstrappers:test").unwrap()),
-        ..operator::Features::default()
+        ..options()
     };
     let stop = CancellationToken::new();
-    let running = tokio::spawn(operator::run_with(fake.client(), options(), features, |_| {}, stop.clone()));
+    let running = tokio::spawn(operator::run(fake.client(), options, |_| {}, stop.clone()));
     let saved = fake.called("PATCH", "configmaps/bigfleet-operator-state", 1).await;
     let saved = saved[0].body["data"]["tokens"].as_str().unwrap();
     assert!(saved.matches("bootstrap-token-").count() == 2 && saved.contains("active"), "{saved}");

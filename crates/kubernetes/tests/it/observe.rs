@@ -3,7 +3,8 @@
 use std::assert_matches;
 
 use bigfleet_kubernetes::observe;
-use bigfleet_operator::io::NodeTerm;
+use bigfleet_operator::io::Input;
+use bigfleet_operator::objects::NodeTerm;
 use bigfleet_operator::placement::{Observation, Pod, PodSpec};
 use bigfleet_types::{PenaltyBucket, Quantity, UnixNanos};
 use serde::de::DeserializeOwned;
@@ -236,7 +237,7 @@ fn a_node_keeps_readable_amounts_and_protecting_annotations() {
         "status": { "allocatable": { "cpu": "7920m", "pods": "110", "example.com/x": "many" },
                     "conditions": [{ "type": "Ready", "status": "True", "lastTransitionTime": "1970-01-01T00:00:03Z" }] },
     })));
-    let Some(Observation::Node(node, status)) = observed else { panic!("{observed:?}") };
+    let Some(Input::Node(node, status)) = observed else { panic!("{observed:?}") };
     assert_eq!(Vec::from_iter(node.annotations.keys()), ["karpenter.sh/do-not-disrupt"]);
     assert_eq!(
         (status.allocatable.get("cpu"), status.allocatable.get("pods"), status.allocatable.len()),

@@ -7,7 +7,7 @@ use bigfleet_operator::io::WriteError;
 use bigfleet_operator::placement::{
     CANDIDATE_TAINT, DeploymentRestart, Effect, NodePatch, PodEvent, PodEviction, PoolStatus,
 };
-use bigfleet_operator::service::{ClusterShell as _, Note, PlacementShell as _};
+use bigfleet_operator::service::{ClusterShell as _, Note};
 use serde_json::json;
 
 use crate::fake_api::{Answer, Fake, status};

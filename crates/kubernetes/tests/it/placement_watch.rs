@@ -5,27 +5,35 @@ use std::time::Duration;
 use bigfleet_kubernetes::operator;
 use bigfleet_kubernetes::pods::core::Rules;
 use bigfleet_kubernetes::pods::direct::PodDemand;
+use bigfleet_kubernetes::shell::Options;
 use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{Config, Observation, PoolMode};
-use bigfleet_operator::service::{ClusterShell as _, PlacementShell as _};
+use bigfleet_operator::service::ClusterShell as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 
 use crate::fake_api::{Answer, Fake, status};
 use crate::leader;
-use crate::shell_watch::{Shell, limited_shell, metrics, put_node, request};
+use crate::shell_watch::{Shell, limited_shell, limited_shell_with, metrics, put_node, request};
 
 pub(crate) const STATE: &str = "namespaces/default/configmaps/bigfleet-operator-state";
 const APPLY: &str = "; grant that with `kubectl apply -f deploy/rbac/operator.yaml`";
 
-fn word(observation: &Observation) -> String {
+fn word(input: &Input) -> String {
+    match input {
+        Input::Synced => "requests synced".to_owned(),
+        Input::PodsListed(node) => format!("pods listed {node}"),
+        Input::Request(request, pod) => format!("request {} of {pod:?}", request.name),
+        Input::Node(node, _) => format!("node {}", node.name),
+        Input::Observed(observation) => describe(observation),
+        other => format!("{other:?}"),
+    }
+}
+
+fn describe(observation: &Observation) -> String {
     let state = |present: bool| if present { "" } else { " gone" };
     match observation {
-        Observation::Input(Input::Synced) => "requests synced".to_owned(),
-        Observation::Input(Input::PodsListed(node)) => format!("pods listed {node}"),
-        Observation::Request(request, pod) => format!("request {} of {pod:?}", request.name),
-        Observation::Node(node, _) => format!("node {}", node.name),
         Observation::Pod(pod) => {
             format!("pod {}{}", pod.name, if pod.operator_itself { " (self)" } else { "" })
         }
@@ -45,12 +53,12 @@ fn word(observation: &Observation) -> String {
     }
 }
 
-async fn next(observations: &mut Receiver<Observation>) -> String {
+async fn next(observations: &mut Receiver<Input>) -> String {
     word(&timeout(Duration::from_secs(300), observations.recv()).await.expect("nothing came").unwrap())
 }
 
 /// Everything up to and including the next `Synced` or `Forbidden`.
-pub(crate) async fn until_verdict(observations: &mut Receiver<Observation>) -> Vec<String> {
+pub(crate) async fn until_verdict(observations: &mut Receiver<Input>) -> Vec<String> {
     let mut all = Vec::new();
     while !all.last().is_some_and(|last: &String| last == "synced" || last.starts_with("forbidden")) {
         all.push(next(observations).await);
@@ -60,11 +68,11 @@ pub(crate) async fn until_verdict(observations: &mut Receiver<Observation>) -> V
     all
 }
 
-async fn start(fake: &Fake) -> (Shell, Receiver<Observation>) {
+async fn start(fake: &Fake) -> (Shell, Receiver<Input>) {
     let shell = limited_shell(fake);
     shell.shell.prime().await;
     shell.shell.first_inputs();
-    let observations = shell.shell.observations();
+    let observations = shell.shell.inputs(true);
     (shell, observations)
 }
 
@@ -258,10 +266,12 @@ async fn objects_that_keep_nodes_or_limit_purchases_are_waited_for_unless_their_
         for code in [403, 404] {
             let fake = Fake::default();
             fake.answer("list", resource, code, status(code, "Failure", "no"), usize::MAX);
-            let shell = limited_shell(&fake);
-            shell.shell.serve_reservations(true, true);
+            let shell = limited_shell_with(
+                &fake,
+                Options { capacity_buffers: true, provisioning_requests: true, ..Options::default() },
+            );
             shell.shell.prime().await;
-            let mut observations = shell.shell.observations();
+            let mut observations = shell.shell.inputs(true);
             let mut verdict = until_verdict(&mut observations).await.pop().unwrap();
             if code == 403 {
                 assert!(verdict.contains(&format!("cannot list {resource}.")), "{verdict}");
@@ -278,10 +288,9 @@ async fn objects_that_keep_nodes_or_limit_purchases_are_waited_for_unless_their_
 async fn pools_that_are_off_need_no_permission() {
     let fake = Fake::default();
     forbid(&fake, "list", "capacitypools", usize::MAX);
-    let shell = limited_shell(&fake);
-    shell.shell.use_pools(PoolMode::Off, None);
+    let shell = limited_shell_with(&fake, Options { ignores_pools: true, ..Options::default() });
     shell.shell.prime().await;
-    assert_eq!(until_verdict(&mut shell.shell.observations()).await.last().unwrap(), "synced");
+    assert_eq!(until_verdict(&mut shell.shell.inputs(true)).await.last().unwrap(), "synced");
 }
 
 #[tokio::test(start_paused = true)]
@@ -318,14 +327,19 @@ async fn pods_carry_their_demand_and_get_new_penalties_when_the_file_changes() {
     for path in ["namespaces/a/pods/counted", "namespaces/theirs/pods/excluded"] {
         put(&fake, path, object.clone(), false);
     }
-    let shell = limited_shell(&fake);
-    shell.shell.take_demand_from_pods(PodDemand::new(rules, "", Some(file.path())).unwrap());
+    let shell = limited_shell_with(
+        &fake,
+        Options {
+            pod_demand: Some(PodDemand::new(rules, "", Some(file.path())).unwrap()),
+            ..Options::default()
+        },
+    );
     shell.shell.prime().await;
-    let mut observations = shell.shell.observations();
+    let mut observations = shell.shell.inputs(true);
     let mut two_pods = async || {
         let mut pods = Vec::new();
         while pods.len() < 2 {
-            if let Observation::Pod(pod) = observations.recv().await.unwrap() {
+            if let Input::Observed(Observation::Pod(pod)) = observations.recv().await.unwrap() {
                 let demand = pod.spec.demand.as_ref();
                 pods.push(
                     demand.map(|one| format!("{} {:?}", one.resources["cpu"], one.interruption_penalty)),
@@ -345,10 +359,11 @@ async fn an_operator_with_placement_becomes_ready_and_exports_its_stats() {
     let fake = Fake::default();
     let stop = tokio_util::sync::CancellationToken::new();
     let (send_addr, addr) = tokio::sync::oneshot::channel();
-    let running = tokio::spawn(operator::run_with_placement(
+    let mut options = leader::options();
+    options.service.core.placement = Some(Config::default());
+    let running = tokio::spawn(operator::run(
         fake.client(),
-        leader::options(),
-        Config::default(),
+        options,
         |addr| send_addr.send(addr).unwrap(),
         stop.clone(),
     ));
@@ -377,10 +392,12 @@ async fn a_missing_api_or_permission_turns_off_only_its_feature_until_it_appears
     forbid(&fake, "list", "resourceslices", 1000);
     fake.answer("list", "provisioningrequests", 404, status(404, "NotFound", "no such kind"), 1000);
     fake.script("list", "capacitybuffers", Answer::Throttle(5), 2);
-    let shell = limited_shell(&fake);
-    shell.shell.serve_reservations(true, true);
+    let shell = limited_shell_with(
+        &fake,
+        Options { capacity_buffers: true, provisioning_requests: true, ..Options::default() },
+    );
     shell.shell.prime().await;
-    let mut observations = shell.shell.observations();
+    let mut observations = shell.shell.inputs(true);
 
     let seen = until_verdict(&mut observations).await.join("\n");
     for expected in ["DevicesWatched(false)", "AttachLimits(\"n\", Some", "Reservation(\"spare\", Some"] {

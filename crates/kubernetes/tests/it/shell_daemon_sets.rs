@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use bigfleet_kubernetes::shell::KubernetesShell;
-use bigfleet_operator::io::{Amounts, DaemonSet, Input, NodeCondition, NodeTerm, Toleration};
+use bigfleet_operator::io::Input;
+use bigfleet_operator::objects::{Amounts, DaemonSet, NodeCondition, NodeTerm, Toleration};
 use bigfleet_operator::service::ClusterShell as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
@@ -41,7 +42,7 @@ async fn listed(inputs: &mut Receiver<Input>) -> Vec<DaemonSet> {
 
 async fn begun(shell: &KubernetesShell) -> Receiver<Input> {
     shell.prime().await;
-    shell.inputs()
+    shell.inputs(false)
 }
 
 #[tokio::test(start_paused = true)]

@@ -29,16 +29,20 @@ pub(crate) fn shell(fake: &Fake) -> Shell {
 
 /// Like `shell`, but optionally lists `DaemonSet` objects.
 pub(crate) fn shell_with(fake: &Fake, daemon_sets: bool) -> Shell {
-    shell_over(fake.client(), daemon_sets)
+    shell_over(fake.client(), Options { daemon_sets, ..Options::default() })
 }
 
 /// A shell behind the rate limit, time-out and retries that the operator gives it.
 pub(crate) fn limited_shell(fake: &Fake) -> Shell {
-    shell_over(limited(fake.client(), Limits::default(), Calls::default()), false)
+    limited_shell_with(fake, Options::default())
 }
 
-fn shell_over(client: kube::Client, daemon_sets: bool) -> Shell {
-    let options = Options { own_pod: Some(("sys".to_owned(), "operator".to_owned())), daemon_sets };
+pub(crate) fn limited_shell_with(fake: &Fake, options: Options) -> Shell {
+    shell_over(limited(fake.client(), Limits::default(), Calls::default()), options)
+}
+
+fn shell_over(client: kube::Client, options: Options) -> Shell {
+    let options = Options { own_pod: Some(("sys".to_owned(), "operator".to_owned())), ..options };
     let mut registry = Registry::default();
     let readiness = Readiness::settable("starting");
     let halt = CancellationToken::new();
@@ -75,13 +79,13 @@ pub(crate) fn put_node(fake: &Fake, name: &str, tell: bool) {
 /// Summarises an input as a short string, so that sequences can be compared.
 fn word(input: &Input) -> String {
     match input {
-        Input::Request(request) => format!("request {}", request.name),
+        Input::Request(request, _) => format!("request {}", request.name),
         Input::RequestUnreadable(uid) => format!("unreadable {uid}"),
         Input::RequestGone(uid) => format!("request gone {uid}"),
         Input::Listing => "listing".to_owned(),
         Input::Synced => "synced".to_owned(),
         Input::Unsynced => "unsynced".to_owned(),
-        Input::Node(node) => format!("node {}", node.name),
+        Input::Node(node, _) => format!("node {}", node.name),
         Input::NodeGone(name) => format!("node gone {name}"),
         Input::UpcomingNode(node) => format!("upcoming {}", node.machine.as_ref().unwrap()),
         Input::UpcomingNodeGone(machine) => format!("upcoming gone {machine}"),
@@ -112,7 +116,7 @@ async fn take(inputs: &mut Receiver<Input>, count: usize) -> Vec<String> {
 async fn began(fake: &Fake, expected: &[&str]) -> (Shell, Receiver<Input>) {
     let shell = shell(fake);
     shell.shell.prime().await;
-    let mut inputs = shell.shell.inputs();
+    let mut inputs = shell.shell.inputs(false);
     assert_eq!(take(&mut inputs, expected.len()).await, expected);
     (shell, inputs)
 }
@@ -133,7 +137,7 @@ async fn the_initial_list_is_followed_by_watch_events() {
     let first: Vec<String> = shell.shell.first_inputs().iter().map(word).collect();
     assert_eq!(first, ["version v1.33.1", "node n1"]);
     assert_eq!(shell.readiness.reason().as_deref(), Some("not read yet: CapacityRequest"));
-    let mut inputs = shell.shell.inputs();
+    let mut inputs = shell.shell.inputs(false);
     assert_eq!(take(&mut inputs, 4).await, ["listing", "request x", "request y", "synced"]);
     assert!(shell.readiness.is_ready());
     watching(&fake, "capacityrequests", 1).await;
@@ -155,7 +159,7 @@ async fn a_watch_gap_is_listed_and_withdraws_nothing_in_between() {
     }
     let shell = shell(&fake);
     shell.shell.prime().await;
-    let mut inputs = shell.shell.inputs();
+    let mut inputs = shell.shell.inputs(false);
     assert_eq!(take(&mut inputs, 4).await.last().unwrap(), "synced");
     watching(&fake, "capacityrequests", 1).await;
     watching(&fake, "nodes", 1).await;
@@ -177,7 +181,7 @@ async fn a_watch_that_may_not_begin_is_begun_with_a_list() {
     let shell = shell(&fake);
     shell.shell.prime().await;
     fake.answer("watch", "capacityrequests", 410, status(410, "Expired", "too old resource version"), 3);
-    let mut inputs = shell.shell.inputs();
+    let mut inputs = shell.shell.inputs(false);
     assert_eq!(take(&mut inputs, 3).await, ["listing", "request x", "synced"]);
     put_request(&fake, "y", false);
     assert_eq!(take(&mut inputs, 4).await, ["listing", "request x", "request y", "synced"]);
@@ -262,7 +266,7 @@ async fn an_unparseable_request_is_reported_once_and_others_still_count() {
     fake.put(&path, bad.clone(), false);
     let shell = shell(&fake);
     shell.shell.prime().await;
-    let mut inputs = shell.shell.inputs();
+    let mut inputs = shell.shell.inputs(false);
     let all = take(&mut inputs, 4).await;
     assert_eq!(all, ["listing", "unreadable uid-bad", "request good", "synced"]);
     watching(&fake, "capacityrequests", 1).await;
@@ -306,7 +310,7 @@ async fn an_upcoming_node_with_the_wrong_name_is_ignored() {
     shell.shell.prime().await;
     let first: Vec<String> = shell.shell.first_inputs().iter().map(word).collect();
     assert_eq!(first, ["version v1.33.1", "upcoming m1"]);
-    let mut inputs = shell.shell.inputs();
+    let mut inputs = shell.shell.inputs(false);
     assert_eq!(take(&mut inputs, 2).await, ["listing", "synced"]);
     watching(&fake, "upcomingnodes", 1).await;
     fake.remove("upcomingnodes/un-copy", true);

@@ -4,7 +4,8 @@ use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_operator::io::{AvailableCapacity, Phase, UpcomingNode, Write, WriteError};
+use bigfleet_operator::io::{Write, WriteError};
+use bigfleet_operator::objects::{AvailableCapacity, Phase, UpcomingNode};
 use bigfleet_operator::service::{ClusterShell as _, Note};
 use bigfleet_types::MachineId;
 use serde_json::{Value, json};

@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 
 use super::RowKey;
 use super::shape::{Shape, ShapeError};
-use crate::io::{CapacityRequest, CoLocation, LabelSelector};
+use crate::objects::{CapacityRequest, CoLocation, LabelSelector};
 
 /// The maximum number of resource names in a request, equal to the shard's limit for a row.
 const MAX_RESOURCES: usize = 32;

@@ -11,7 +11,7 @@ use hashbrown::{DefaultHashBuilder, HashMap, HashSet, HashTable};
 use super::canonical::{self, Skip};
 use super::shape::Shape;
 use super::{RowKey, ShapesByRow};
-use crate::io::{CapacityRequest, CoLocation, LabelSelector};
+use crate::objects::{CapacityRequest, CoLocation, LabelSelector};
 
 /// The next sweep runs when the cache has this many entries more than twice its size after the last one.
 const SPARE: usize = 1024;

@@ -6,7 +6,8 @@ use bigfleet_types::UnixNanos;
 use bigfleet_types::chance::Rng;
 
 use super::retry;
-use crate::io::{CapacityRequest, Uid, Write, WriteError, WriteId};
+use crate::io::{Write, WriteError, WriteId};
+use crate::objects::{CapacityRequest, Uid};
 
 /// Requests whose status does not yet show them as acknowledged.
 #[derive(Debug, Default)]

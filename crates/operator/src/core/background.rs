@@ -7,7 +7,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use super::Core;
 use crate::io::Input;
-use crate::placement::{Observation, Placement};
+use crate::placement::Placement;
 
 /// One plan of placement, from [`Core::begin_plan`]. It owns the model of the cluster until [`Core::end_plan`].
 #[derive(Debug)]
@@ -28,7 +28,7 @@ impl Plan {
 
 #[derive(Debug)]
 enum Deferred {
-    Observation(Box<Observation>),
+    Input(Box<Input>),
     /// This machine has got bootstrap data that registers a new Node.
     NewNode(MachineId),
 }
@@ -52,10 +52,9 @@ impl Background {
         self.is_planning() && (!is_bootstrap || self.is_session_over)
     }
 
-    pub(super) fn defer(&mut self, observation: Observation) {
-        self.is_session_over |=
-            matches!(observation, Observation::Input(Input::Connected | Input::Disconnected));
-        self.deferred.get_or_insert_default().push(Deferred::Observation(Box::new(observation)));
+    pub(super) fn defer(&mut self, input: Input) {
+        self.is_session_over |= matches!(input, Input::Connected | Input::Disconnected);
+        self.deferred.get_or_insert_default().push(Deferred::Input(Box::new(input)));
     }
 }
 
@@ -89,7 +88,7 @@ impl Core {
         self.conclude_plan(now, plan.is_urgent == Some(true));
         for deferred in deferred.into_iter().flatten() {
             match deferred {
-                Deferred::Observation(observation) => self.observe(now, *observation),
+                Deferred::Input(input) => self.handle(now, *input),
                 Deferred::NewNode(id) => self.replace_previous_node(now, &id),
             }
         }

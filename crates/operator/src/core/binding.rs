@@ -1,11 +1,11 @@
 //! What a driver without a scheduler and a DaemonSet controller needs to bind pods itself. Every answer is empty without
-//! [`Core::enable_placement`].
+//! placement.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Core;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::{PodSpec, Shortage};
 
 impl Core {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bigfleet_types::ClusterId;
 
 use super::bootstrap;
+use crate::placement;
 
 /// The core's configuration. [`Config::new`] gives the defaults.
 #[derive(Debug, Clone)]
@@ -31,10 +32,13 @@ pub struct Config {
     pub bootstrap_limit: bootstrap::Limit,
     /// Seeds the jitter of retries.
     pub seed: u64,
+    /// With it, roll-ups carry units and node reports for shards that understand them, and none is sent before
+    /// [`placement::Observation::Synced`]. `None` is aggregate mode.
+    pub placement: Option<placement::Config>,
 }
 
 impl Config {
-    /// The defaults, for one cluster.
+    /// The defaults for one cluster, in aggregate mode.
     #[must_use]
     pub fn new(cluster: ClusterId) -> Self {
         Self {
@@ -48,6 +52,7 @@ impl Config {
             daemonset_overhead: false,
             bootstrap_limit: bootstrap::Limit::default(),
             seed: 0,
+            placement: None,
         }
     }
 }

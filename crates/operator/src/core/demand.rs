@@ -15,7 +15,8 @@ use super::cadence::{Cadence, Due};
 use super::counters::bump;
 use super::evidence::Evidence;
 use crate::aggregate::{Aggregate, Skip, SkipReason};
-use crate::io::{CapacityRequest, Output, Uid};
+use crate::io::Output;
+use crate::objects::{CapacityRequest, Uid};
 use crate::placement::Placement;
 
 /// The session is considered dead after this many consecutive unanswered roll-ups.

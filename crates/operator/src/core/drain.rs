@@ -8,7 +8,8 @@ use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, Protection, Protections, UnixNanos};
 
 use super::retry;
-use crate::io::{Pod, Uid, Write, WriteError, WriteId};
+use crate::io::{Write, WriteError, WriteId};
+use crate::objects::{Pod, Uid};
 use crate::placement::DrainState;
 
 /// The sentinel deadline of a proposal, which never expires.

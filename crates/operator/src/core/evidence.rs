@@ -9,9 +9,10 @@ use bigfleet_types::{MachineId, MachineState, UnixNanos, keys};
 
 use super::Core;
 use super::phase::Verdict;
-use crate::io::{Node, Output, Phase};
+use crate::io::Output;
 use crate::node_annotations::{self, is_our_cordon};
 use crate::node_labels::is_control_plane;
+use crate::objects::{Node, Phase};
 
 /// The state of a session with a shard that takes evidence.
 #[derive(Debug)]

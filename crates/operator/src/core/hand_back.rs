@@ -5,7 +5,8 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::Core;
 use super::writes::Key;
 use crate::clean_up::{Marks, membership};
-use crate::io::{Node, Write};
+use crate::io::Write;
+use crate::objects::Node;
 use crate::placement::NodePatch;
 use crate::{node_annotations, node_labels};
 

@@ -10,7 +10,8 @@ use bigfleet_types::{Quantity, UnixNanos};
 use super::Core;
 use super::counters::bump;
 use super::writes::Key;
-use crate::io::{AvailableCapacity, Write};
+use crate::io::Write;
+use crate::objects::AvailableCapacity;
 
 /// The connected time after which a hint expires. A shard that refreshes hints does so every five minutes.
 const STALE: Duration = Duration::from_secs(15 * 60);

@@ -18,9 +18,10 @@ use bigfleet_types::{MachineId, MachineState, UnixNanos, keys, provider};
 use super::Core;
 use super::drain::counts;
 use super::writes::Key;
-use crate::io::{Node, Output, Pod, Write};
+use crate::io::{Output, Write};
 use crate::node_annotations::{self, is_our_cordon};
 use crate::node_labels::{self, MachineLabel, machine_label};
+use crate::objects::{Node, Pod};
 
 /// The interval between questions to the shard about one host.
 const ASK_EVERY: Duration = Duration::from_secs(10);

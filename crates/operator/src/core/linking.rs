@@ -9,9 +9,10 @@ use super::machines::Machine;
 use super::nodes::Resolution;
 use super::phase::Verdict;
 use super::writes::Key;
-use crate::io::{Node, Phase, Write};
+use crate::io::Write;
 use crate::node_annotations::is_our_cordon;
 use crate::node_labels;
+use crate::objects::{Node, Phase};
 
 impl Core {
     /// The Node that a machine matches by itself. The provider's own id is tried last.

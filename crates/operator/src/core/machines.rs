@@ -14,8 +14,9 @@ use super::counters::bump;
 use super::drain::{DEADLINE_EXCEEDED, Outcome};
 use super::phase::{Belongs, Verdict, verdict};
 use super::writes::Key;
-use crate::io::{Phase, UpcomingNode, Write};
+use crate::io::Write;
 use crate::node_labels;
+use crate::objects::{Phase, UpcomingNode};
 
 /// Error messages are truncated to this many bytes.
 const ERROR_BYTES: usize = 1024;

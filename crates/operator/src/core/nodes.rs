@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use bigfleet_types::MachineId;
 
-use crate::io::Node;
 use crate::node_annotations;
 use crate::node_labels::{self, MachineLabel, machine_label};
+use crate::objects::Node;
 
 /// The provider id schemes whose host references are always a suffix of the id.
 const CLOUDS: [&str; 3] = ["aws://", "azure://", "gce://"];

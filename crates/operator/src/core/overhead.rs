@@ -7,8 +7,8 @@ use bigfleet_types::UnixNanos;
 
 use super::Core;
 use crate::aggregate::Raise;
-use crate::io::{Amounts, DaemonSet, Node};
 use crate::node_labels::machine_label;
+use crate::objects::{Amounts, DaemonSet, Node};
 use crate::placement::matching::{Taint, admits, meets_any};
 
 /// Taints that the DaemonSet controller makes its pods tolerate.
@@ -107,7 +107,7 @@ fn runs_on(set: &DaemonSet, node: &Node) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::io::{NodeCondition, NodeTerm, Toleration};
+    use crate::objects::{NodeCondition, NodeTerm, Toleration};
 
     #[test]
     fn a_share_is_rounded_up_to_whole_percents_and_falls_with_slack() {

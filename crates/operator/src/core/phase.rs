@@ -3,7 +3,7 @@
 
 use bigfleet_types::MachineState;
 
-use crate::io::Phase;
+use crate::objects::Phase;
 
 /// What to do with a machine's `UpcomingNode` after a state update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

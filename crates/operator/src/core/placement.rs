@@ -1,6 +1,7 @@
 //! Connects placement to the rest of the core: observations, machines, proposals and the choice of roll-up.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::operator_message::Payload;
 use bigfleet_proto::v1alpha1::{
@@ -12,8 +13,9 @@ use super::Core;
 use super::counters::bump;
 use super::drain::Drain;
 use super::phase::Verdict;
-use crate::io::{Input, Output, Phase, Uid};
-use crate::placement::{Binding, Command, Config, Effect, MachineView, Observation, Placement, Stats};
+use crate::io::Output;
+use crate::objects::{CapacityRequest, Phase, Uid};
+use crate::placement::{Binding, Command, Config, MachineView, Observation, Placement, Stats};
 
 /// The state of the watches that placement needs.
 #[derive(Debug, PartialEq, Eq)]
@@ -40,6 +42,18 @@ pub(super) struct State {
 }
 
 impl State {
+    pub(super) fn new(core: &super::Config) -> Option<Self> {
+        let config = Config { deletes_at_deadline: core.force_delete_at_deadline, ..core.placement.clone()? };
+        Some(Self {
+            model: Placement::new(config),
+            watches: Watches::Listing,
+            plain_shard: false,
+            has_ignored_request: false,
+            changed_machines: BTreeSet::new(),
+            cancelled: BTreeSet::new(),
+        })
+    }
+
     fn plans(&self) -> bool {
         // Pods are told why a shard without pools gives them no machine.
         self.watches == Watches::Synced && (!self.plain_shard || self.model.uses_pools())
@@ -47,47 +61,29 @@ impl State {
 }
 
 impl Core {
-    /// Makes the core send units and node reports to shards that understand them. Call it before the first input; from
-    /// then on, no roll-up is sent before [`Observation::Synced`].
-    pub fn enable_placement(&mut self, config: Config) {
-        let config = Config { deletes_at_deadline: self.config.force_delete_at_deadline, ..config };
-        self.placement = Some(State {
-            model: Placement::new(config),
-            watches: Watches::Listing,
-            plain_shard: false,
-            has_ignored_request: false,
-            changed_machines: BTreeSet::new(),
-            cancelled: BTreeSet::new(),
-        });
+    pub(super) fn on_observation(&mut self, now: UnixNanos, observation: Observation) {
+        match observation {
+            Observation::Synced => self.on_watches(now, Watches::Synced),
+            Observation::Forbidden(missing) => self.on_watches(now, Watches::Blocked(missing)),
+            change => self.with_placement(|placement| placement.observe(now, change)),
+        }
+        self.take_pod_demand(now);
     }
 
-    /// Handles one change in the cluster. Without [`Core::enable_placement`], only observations that
-    /// correspond to an [`Input`] have an effect.
-    pub fn observe(&mut self, now: UnixNanos, observation: Observation) {
-        let now = self.advance(now);
-        if let Observation::Input(input) = observation {
-            return self.handle(now, input);
+    /// `owner` is the uid of the request's pod.
+    pub(super) fn on_owned_request(
+        &mut self,
+        now: UnixNanos,
+        request: &Arc<CapacityRequest>,
+        owner: Option<Uid>,
+    ) {
+        // The pod itself is the demand, so a pod controller that still runs must not add to it.
+        if owner.is_some() && self.has_pod_demand() {
+            self.warn_of_pod_controller();
+            return self.on_request_gone(&request.uid);
         }
-        if self.background.is_planning() {
-            return self.background.defer(observation);
-        }
-        match &observation {
-            // The pod itself is the demand, so a pod controller that still runs must not add to it.
-            Observation::Request(request, Some(_)) if self.has_pod_demand() => {
-                self.warn_of_pod_controller();
-                return self.on_request_gone(&request.uid);
-            }
-            Observation::Request(request, pod) => {
-                self.on_request(now, request, pod.is_some() && self.placement.is_some())
-            }
-            Observation::Node(node, _) => self.handle(now, Input::Node(node.clone())),
-            Observation::Synced => self.on_watches(now, Watches::Synced),
-            Observation::Forbidden(missing) => self.on_watches(now, Watches::Blocked(missing.clone())),
-            _ => {}
-        }
-        if let Some(placement) = &mut self.placement {
-            placement.model.observe(now, observation);
-        }
+        self.on_request(now, request, owner.is_some() && self.placement.is_some());
+        self.with_placement(|placement| placement.observe_request(now, request, owner));
         self.take_pod_demand(now);
     }
 
@@ -113,7 +109,7 @@ impl Core {
         self.placement.as_ref().is_some_and(|placement| placement.model.replaces_drifted())
     }
 
-    fn take_pod_demand(&mut self, now: UnixNanos) {
+    pub(super) fn take_pod_demand(&mut self, now: UnixNanos) {
         let Some(placement) = &mut self.placement else { return };
         let (aggregate, mut grew) = (&mut self.demand.aggregate, false);
         for (uid, request) in placement.model.drain_pod_demand(now) {
@@ -132,11 +128,6 @@ impl Core {
     /// others.
     pub fn planned_nodes(&self) -> impl Iterator<Item = (&Uid, &str)> {
         self.placement.iter().flat_map(|placement| placement.model.planned_nodes())
-    }
-
-    /// Removes and returns placement's queued writes, which must be executed in order.
-    pub fn drain_effects(&mut self) -> Vec<Effect> {
-        self.placement.as_mut().map(|placement| placement.model.drain_effects()).unwrap_or_default()
     }
 
     /// The gauges and counters of placement, as of its last plan.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, MachineState, UnixNanos};
 
 use super::Core;
-use crate::io::Node;
 use crate::node_labels::{is_control_plane, machine_label};
+use crate::objects::Node;
 
 /// How long a new Node may take to get its provider ID from a cloud controller.
 const SETTLE: Duration = Duration::from_secs(15);

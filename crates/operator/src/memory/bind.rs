@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bigfleet_types::{Resources, UnixNanos};
 
 use super::store::{NodeRecord, PodRecord, Store};
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::CANDIDATE_TAINT;
 
 /// A node and the resources in use on it.

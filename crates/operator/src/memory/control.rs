@@ -8,17 +8,12 @@ use bigfleet_types::UnixNanos;
 use super::object::DisruptionReason;
 use super::store::{PodRecord, Store};
 use super::watch::Key;
-use crate::io::{CapacityRequest, Input, Uid};
-use crate::placement::Observation;
+use crate::io::Input;
+use crate::objects::{CapacityRequest, Uid};
 
 impl Store {
     /// Runs the controllers at `now` and returns the watch events that are due.
     pub fn step(&mut self, now: UnixNanos) -> Vec<Input> {
-        self.step_observed(now).into_iter().filter_map(plain_input).collect()
-    }
-
-    /// Like [`Self::step`], with the events for placement.
-    pub(super) fn step_observed(&mut self, now: UnixNanos) -> Vec<Observation> {
         self.end_pods(now);
         self.make_nodes_ready(now);
         self.run_deployments(now);
@@ -151,15 +146,8 @@ impl Store {
             let Some(pod) = self.pods.get(&pod_uid) else { continue };
             let request = Arc::new(request_of(uid.clone(), pod));
             self.requests.insert(pod_uid.clone(), Arc::clone(&request));
-            self.watch.publish(now, Key::Request(uid), self.request_event(&pod_uid, request));
+            self.watch.publish(now, Key::Request(uid), Input::Request(request, Some(pod_uid.clone())));
         }
-    }
-}
-
-pub(super) fn plain_input(event: Observation) -> Option<Input> {
-    match event {
-        Observation::Input(input) => Some(input),
-        _ => None,
     }
 }
 

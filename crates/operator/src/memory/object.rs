@@ -6,7 +6,7 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use crate::core::Order;
-use crate::io::{CoLocation, Uid};
+use crate::objects::{CoLocation, Uid};
 
 /// The latencies and injected faults of the in-memory cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,33 +12,23 @@ use super::control::request_of;
 use super::object::EventNote;
 use super::store::{NodeRecord, PodRecord, Store};
 use super::watch::Key;
-use crate::io::{CapacityRequest, Input, Node, NodeCondition, NodeTerm, Uid, WriteError};
-use crate::placement::{Effect, NodePatch, NodeStatus, Observation, Owner, Pod, PodSpec};
+use crate::io::{Input, WriteError};
+use crate::objects::{CapacityRequest, Node, NodeCondition, NodeStatus, NodeTerm, Uid};
+use crate::placement::{Effect, NodePatch, Observation, Owner, Pod, PodSpec};
 
 /// The suffix of each Deployment's ReplicaSet, by which the operator recognises the Deployment.
 const TEMPLATE_HASH: &str = "6dd6";
 
 impl Store {
-    pub(super) fn request_event(&self, pod: &Uid, request: Arc<CapacityRequest>) -> Observation {
-        if self.shows_pods {
-            Observation::Request(request, Some(pod.clone()))
-        } else {
-            Input::Request(request).into()
-        }
-    }
-
-    pub(super) fn node_event(&self, record: &NodeRecord) -> Observation {
+    pub(super) fn node_event(&self, record: &NodeRecord) -> Input {
         let node = Arc::new(record.node.clone());
-        if !self.shows_pods {
-            return Input::Node(node).into();
-        }
         let status = NodeStatus {
             allocatable: record.allocatable.clone(),
             created: record.created,
             ready_changed: Some(if node.ready { record.ready_at } else { record.created }),
             ..NodeStatus::default()
         };
-        Observation::Node(node, status)
+        Input::Node(node, status)
     }
 
     pub(super) fn apply_effect(&mut self, now: UnixNanos, effect: Effect) -> Result<(), WriteError> {

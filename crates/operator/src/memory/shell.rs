@@ -10,13 +10,12 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::blob::{Blob, BlobError};
-use super::control::plain_input;
 use super::object::{Budget, Config, Deployment, Disruption, EventNote};
 use super::store::{ApplyError, Store};
 use super::view::View;
 use crate::io::{Input, Write, WriteError};
-use crate::placement::{CapacityPool, Effect, Observation};
-use crate::service::{ClusterShell, Note, PlacementShell};
+use crate::placement::{CapacityPool, Effect};
+use crate::service::{ClusterShell, Note};
 
 /// The capacity of the channel that carries watch events to the operator.
 const INPUTS: usize = 4096;
@@ -56,32 +55,12 @@ pub enum JoinError {
     },
 }
 
-/// The operator's end of the watch, by its roll-up mode.
-#[derive(Clone)]
-enum Subscriber {
-    Aggregate(mpsc::Sender<Input>),
-    Pods(mpsc::Sender<Observation>),
-}
-
-impl Subscriber {
-    /// Returns `false` if the operator is gone.
-    async fn send(&self, event: Observation) -> bool {
-        match self {
-            Self::Pods(sender) => sender.send(event).await.is_ok(),
-            Self::Aggregate(sender) => match plain_input(event) {
-                Some(input) => sender.send(input).await.is_ok(),
-                None => true,
-            },
-        }
-    }
-}
-
 struct Inner {
     cluster: ClusterId,
     clock: Arc<dyn Clock>,
     store: Mutex<Store>,
     /// The channel for watch events. Only the most recent subscriber receives them.
-    inputs: Mutex<Option<Subscriber>>,
+    inputs: Mutex<Option<mpsc::Sender<Input>>>,
     /// The step counter. Waiters recheck their condition when it changes.
     steps: watch::Receiver<u64>,
     poke: tokio::sync::Notify,
@@ -269,7 +248,7 @@ impl Inner {
     }
 
     /// Lock order: the store first, then this.
-    fn reader(&self) -> MutexGuard<'_, Option<Subscriber>> {
+    fn reader(&self) -> MutexGuard<'_, Option<mpsc::Sender<Input>>> {
         self.inputs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -279,7 +258,7 @@ async fn run(inner: Arc<Inner>, stepped: watch::Sender<u64>, stop: CancellationT
         let now = inner.clock.now();
         let (due, wake, reader) = {
             let mut store = inner.lock();
-            let due = store.step_observed(now);
+            let due = store.step(now);
             // Read the subscriber under the store lock, so that events for an earlier one do not reach a
             // later one.
             (due, store.next_wake(now), inner.reader().clone())
@@ -289,7 +268,7 @@ async fn run(inner: Arc<Inner>, stepped: watch::Sender<u64>, stop: CancellationT
             for event in due {
                 // If the subscriber is gone, its replacement receives a full list.
                 if tokio::select! {
-                    sent = reader.send(event) => !sent,
+                    sent = reader.send(event) => sent.is_err(),
                     () = stop.cancelled() => true,
                 } {
                     break;
@@ -306,11 +285,11 @@ async fn run(inner: Arc<Inner>, stepped: watch::Sender<u64>, stop: CancellationT
 }
 
 impl ClusterShell for MemoryCluster {
-    fn inputs(&self) -> mpsc::Receiver<Input> {
+    fn inputs(&self, for_placement: bool) -> mpsc::Receiver<Input> {
         let (sender, reader) = mpsc::channel(INPUTS);
         self.with(|store, now| {
-            store.start_watch(now);
-            *self.inner.reader() = Some(Subscriber::Aggregate(sender));
+            store.start_watch(now, for_placement);
+            *self.inner.reader() = Some(sender);
         });
         reader
     }
@@ -339,18 +318,6 @@ impl ClusterShell for MemoryCluster {
                 message: note.message,
             });
         });
-    }
-}
-
-#[doc(hidden)]
-impl PlacementShell for MemoryCluster {
-    fn observations(&self) -> mpsc::Receiver<Observation> {
-        let (sender, reader) = mpsc::channel(INPUTS);
-        self.with(|store, now| {
-            store.restart_watch(now, true);
-            *self.inner.reader() = Some(Subscriber::Pods(sender));
-        });
-        reader
     }
 
     fn apply(&self, effect: Effect) -> impl Future<Output = Result<(), WriteError>> + Send {

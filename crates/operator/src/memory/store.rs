@@ -11,7 +11,8 @@ use super::object::{
 };
 use super::watch::{Key, Watch};
 use crate::core::Order;
-use crate::io::{AvailableCapacity, CapacityRequest, Input, Node, Pod, Uid, UpcomingNode};
+use crate::io::Input;
+use crate::objects::{AvailableCapacity, CapacityRequest, Node, Pod, Uid, UpcomingNode};
 use crate::placement::{CapacityPool, Observation};
 
 /// The maximum number of Events, and of disruptions, that are kept.
@@ -242,13 +243,9 @@ impl Store {
         self.conflicts_ahead = count;
     }
 
-    /// Starts a new watch, which delivers all existing objects and then `Input::Synced`.
-    pub fn start_watch(&mut self, now: UnixNanos) {
-        self.restart_watch(now, false);
-    }
-
-    /// Like [`Self::start_watch`]. With `shows_pods`, the watch also delivers what placement needs.
-    pub(super) fn restart_watch(&mut self, now: UnixNanos, shows_pods: bool) {
+    /// Starts a new watch, which delivers all existing objects and then `Input::Synced`. With `shows_pods`, it also
+    /// delivers what placement needs.
+    pub fn start_watch(&mut self, now: UnixNanos, shows_pods: bool) {
         self.shows_pods = shows_pods;
         self.watch.restart();
         self.watched.clear();
@@ -275,11 +272,11 @@ impl Store {
         }
     }
 
-    fn request_events(&self) -> Vec<(Key, Observation)> {
+    fn request_events(&self) -> Vec<(Key, Input)> {
         let requests = self.requests.iter();
         requests
             .map(|(pod, request)| {
-                (Key::Request(request.uid.clone()), self.request_event(pod, Arc::clone(request)))
+                (Key::Request(request.uid.clone()), Input::Request(Arc::clone(request), Some(pod.clone())))
             })
             .collect()
     }

@@ -4,7 +4,7 @@ use bigfleet_types::{MachineId, Resources, UnixNanos};
 
 use super::object::{Disruption, Disruptions, EventNote};
 use super::store::{PodRecord, Store};
-use crate::io::{AvailableCapacity, Uid, UpcomingNode};
+use crate::objects::{AvailableCapacity, Uid, UpcomingNode};
 
 /// The lifecycle phase of a pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -7,7 +7,8 @@ use std::time::Duration;
 use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{MachineId, UnixNanos};
 
-use crate::io::{Input, Uid};
+use crate::io::Input;
+use crate::objects::Uid;
 use crate::placement::Observation;
 
 /// An object that is watched.
@@ -31,26 +32,27 @@ pub(super) enum Key {
 
 impl Key {
     /// The deletion event for the object, or `None` if its kind has none.
-    pub(super) fn gone(&self) -> Option<Observation> {
+    pub(super) fn gone(&self) -> Option<Input> {
         match self {
-            Self::Request(uid) => Some(Input::RequestGone(uid.clone()).into()),
-            Self::Node(name) => Some(Input::NodeGone(name.clone()).into()),
-            Self::Pod(uid) => Some(Input::PodGone(uid.clone()).into()),
-            Self::PlacementPod(uid) => Some(Observation::PodGone(uid.clone())),
-            Self::Upcoming(machine) => Some(Input::UpcomingNodeGone(machine.clone()).into()),
+            Self::Request(uid) => Some(Input::RequestGone(uid.clone())),
+            Self::Node(name) => Some(Input::NodeGone(name.clone())),
+            Self::Pod(uid) => Some(Input::PodGone(uid.clone())),
+            Self::PlacementPod(uid) => Some(Observation::PodGone(uid.clone()).into()),
+            Self::Upcoming(machine) => Some(Input::UpcomingNodeGone(machine.clone())),
             Self::Version | Self::Available(_) | Self::PodsListed(_) | Self::Synced => None,
         }
     }
 }
 
 /// Whether [`Key::gone`] makes events of this kind.
-fn is_deletion(event: &Observation) -> bool {
+fn is_deletion(event: &Input) -> bool {
     matches!(
         event,
-        Observation::PodGone(_)
-            | Observation::Input(
-                Input::RequestGone(_) | Input::NodeGone(_) | Input::PodGone(_) | Input::UpcomingNodeGone(_)
-            )
+        Input::Observed(Observation::PodGone(_))
+            | Input::RequestGone(_)
+            | Input::NodeGone(_)
+            | Input::PodGone(_)
+            | Input::UpcomingNodeGone(_)
     )
 }
 
@@ -60,7 +62,7 @@ pub(super) struct Watch {
     jitter: Duration,
     chance: Seeded,
     /// Keyed by due time, then sequence number.
-    queue: BTreeMap<(UnixNanos, u64), (Key, Observation)>,
+    queue: BTreeMap<(UnixNanos, u64), (Key, Input)>,
     arrivals: u64,
     /// The due time of each object's last queued event. Later events for the object must not be delivered
     /// earlier.
@@ -88,7 +90,7 @@ impl Watch {
     }
 
     /// Queues an event, unless the watch is broken.
-    pub(super) fn publish(&mut self, now: UnixNanos, key: Key, event: impl Into<Observation>) {
+    pub(super) fn publish(&mut self, now: UnixNanos, key: Key, event: impl Into<Input>) {
         if self.broken_until.is_some() {
             return;
         }
@@ -98,7 +100,7 @@ impl Watch {
         self.push(due, key, event);
     }
 
-    fn push(&mut self, due: UnixNanos, key: Key, event: impl Into<Observation>) {
+    fn push(&mut self, due: UnixNanos, key: Key, event: impl Into<Input>) {
         self.last.insert(key.clone(), due);
         self.arrivals += 1;
         self.queue.insert((due, self.arrivals), (key, event.into()));
@@ -112,7 +114,7 @@ impl Watch {
     }
 
     /// Queues an event behind everything that is queued, unless the watch is broken.
-    pub(super) fn publish_last(&mut self, now: UnixNanos, key: Key, event: impl Into<Observation>) {
+    pub(super) fn publish_last(&mut self, now: UnixNanos, key: Key, event: impl Into<Input>) {
         if self.broken_until.is_none() {
             let due = self.queue.last_key_value().map_or(now, |((due, _), _)| *due).max(now);
             self.push(due, key, event);
@@ -120,7 +122,7 @@ impl Watch {
     }
 
     /// Queues a relist of the requests, which is delivered as one batch and replaces all known requests.
-    pub(super) fn publish_list(&mut self, now: UnixNanos, requests: Vec<(Key, Observation)>) {
+    pub(super) fn publish_list(&mut self, now: UnixNanos, requests: Vec<(Key, Input)>) {
         let due = now.after(self.latency).max(self.floor);
         self.floor = due;
         self.published_keys.retain(|key| !matches!(key, Key::Request(_)));
@@ -132,7 +134,7 @@ impl Watch {
     }
 
     /// The events that are due.
-    pub(super) fn due(&mut self, now: UnixNanos) -> Vec<Observation> {
+    pub(super) fn due(&mut self, now: UnixNanos) -> Vec<Input> {
         let mut out = Vec::new();
         while let Some(entry) = self.queue.first_entry()
             && entry.key().0 <= now

@@ -8,7 +8,8 @@ use bigfleet_types::UnixNanos;
 use super::object::DisruptionReason;
 use super::store::Store;
 use super::watch::Key;
-use crate::io::{Input, Uid, Write, WriteError};
+use crate::io::{Input, Write, WriteError};
+use crate::objects::Uid;
 
 /// The retry delay for a throttled eviction.
 const THROTTLED: Duration = Duration::from_millis(100);
@@ -42,7 +43,11 @@ impl Store {
                 if !request.acknowledged {
                     Arc::make_mut(request).acknowledged = true;
                     let (pod, request) = (pod.clone(), Arc::clone(request));
-                    self.watch.publish(now, Key::Request(uid.clone()), self.request_event(&pod, request));
+                    self.watch.publish(
+                        now,
+                        Key::Request(uid.clone()),
+                        Input::Request(request, Some(pod.clone())),
+                    );
                 }
                 Ok(())
             }
@@ -100,7 +105,7 @@ impl Store {
         now: UnixNanos,
         name: &str,
         uid: &Uid,
-        patch: impl FnOnce(&mut crate::io::Node),
+        patch: impl FnOnce(&mut crate::objects::Node),
     ) -> Result<(), WriteError> {
         let record =
             self.nodes.get_mut(name).filter(|record| record.node.uid == *uid).ok_or(WriteError::Gone)?;

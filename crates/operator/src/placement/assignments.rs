@@ -13,7 +13,7 @@ use hashbrown::HashMap;
 use super::model::cluster::{Cluster, INDEXED, NodeState, PodState};
 use super::model::requests::Importance;
 use super::model::templates::PODS;
-use crate::io::Uid;
+use crate::objects::Uid;
 
 /// For whom room is held, in the order of precedence.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -297,8 +297,8 @@ mod tests {
     use bigfleet_types::{ResourceName, UnixNanos};
 
     use super::*;
-    use crate::io::Node;
-    use crate::placement::model::objects::NodeStatus;
+    use crate::objects::Node;
+    use crate::objects::NodeStatus;
 
     fn cpus(count: i64) -> Resources {
         Resources::from_amounts([(ResourceName::new("cpu"), 1000 * count)])

@@ -15,7 +15,7 @@ use super::scheduling::search::Search;
 use super::scheduling::simulation::Simulation;
 use super::scheduling::topology::{is_anchor, is_follower};
 use super::{Placement, PodSpec, Shortage};
-use crate::io::Uid;
+use crate::objects::Uid;
 
 /// Finding the emptiest node visits every node for every pod, so it is skipped above this many pairs.
 const MAX_PAIRS: usize = 1_000_000;

@@ -11,7 +11,7 @@ use super::model::listing::{Listing, Row, UnitKey};
 use super::model::machines::Machines;
 use super::model::supply::Supply;
 use super::scheduling::choices::Choice;
-use crate::io::Uid;
+use crate::objects::Uid;
 
 /// For whom machines are ordered.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -21,7 +21,7 @@ use super::model::io::Effect;
 use super::model::reservations::Asked;
 use super::orders::Orders;
 use super::scheduling::simulation::Simulation;
-use crate::io::Uid;
+use crate::objects::Uid;
 
 #[derive(Debug, Default)]
 pub(super) struct Reserver {

@@ -9,19 +9,16 @@ use tokio::task::JoinError;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{ClusterShell, Note, PlacementShell};
+use super::{ClusterShell, Note};
 use crate::core::{Core, Counters, Plan};
 use crate::io::{Input, Output, Write, WriteError, WriteId};
-use crate::placement::{Effect, Observation, Stats};
+use crate::placement::{Effect, Stats};
 use crate::session;
 
 /// The maximum number of inputs read from each channel before outputs are executed.
 const BATCH: usize = 512;
 /// The maximum sleep, so that a jump of a test clock is noticed.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
-
-/// Starts the watches of a shell.
-pub(super) type Watch<S, I> = fn(&S) -> mpsc::Receiver<I>;
 
 /// The channels for the core's counters and effects.
 pub(super) struct Publishers {
@@ -32,7 +29,7 @@ pub(super) struct Publishers {
 
 /// Applies effects in order until the sender is dropped. Patches run concurrently, because they wait for
 /// the API server.
-pub(super) async fn apply_effects<S: PlacementShell>(
+pub(super) async fn apply_effects<S: ClusterShell>(
     shell: Arc<S>,
     mut effects: mpsc::UnboundedReceiver<Effect>,
 ) {
@@ -110,9 +107,9 @@ impl<S: ClusterShell> Runner<S> {
         self
     }
 
-    pub(super) async fn run<I: Into<Observation>>(
+    pub(super) async fn run(
         mut self,
-        watch: Watch<S, I>,
+        for_placement: bool,
         mut events: mpsc::Receiver<session::Event>,
         stop: CancellationToken,
     ) {
@@ -122,12 +119,12 @@ impl<S: ClusterShell> Runner<S> {
         if self.shell.plans_in_background() {
             self.core.plan_in_background();
         }
-        let mut inputs = watch(&self.shell);
+        let mut inputs = self.shell.inputs(for_placement);
         loop {
             let sleep = self.time_to_sleep();
             tokio::select! {
                 input = inputs.recv() => match input {
-                    Some(input) => self.core.observe(self.clock.now(), input.into()),
+                    Some(input) => self.core.handle(self.clock.now(), input),
                     None => {
                         tracing::error!("the watch of the cluster ended; stopping the operator");
                         stop.cancel();
@@ -209,9 +206,9 @@ impl<S: ClusterShell> Runner<S> {
         }
     }
 
-    fn drain_pending_inputs<I: Into<Observation>>(
+    fn drain_pending_inputs(
         &mut self,
-        inputs: &mut mpsc::Receiver<I>,
+        inputs: &mut mpsc::Receiver<Input>,
         events: &mut mpsc::Receiver<session::Event>,
         most: usize,
     ) {
@@ -222,7 +219,7 @@ impl<S: ClusterShell> Runner<S> {
                 any = true;
             }
             if let Ok(input) = inputs.try_recv() {
-                self.core.observe(self.clock.now(), input.into());
+                self.core.handle(self.clock.now(), input);
                 any = true;
             }
             if let Ok((write, result)) = self.answers.try_recv() {
@@ -248,7 +245,7 @@ impl<S: ClusterShell> Runner<S> {
         self.core.handle(self.clock.now(), event.input);
     }
 
-    /// Executes the core's outputs and effects. Returns the time spent queueing roll-ups.
+    /// Executes the core's outputs. Returns the time spent queueing roll-ups.
     fn execute_outputs(&mut self) -> Duration {
         let mut queueing = Duration::ZERO;
         for output in self.core.drain_outputs() {
@@ -260,6 +257,8 @@ impl<S: ClusterShell> Runner<S> {
                 }
                 Output::Send(frame) => self.queued(self.session.send(self.session_number, *frame)),
                 Output::Write { id, write } => self.write(id, write),
+                // The receiver lives as long as this sender.
+                Output::Effect(effect) => drop(self.outlets.effects.send(effect)),
                 Output::WatchPods { node } => self.shell.watch_pods(&node),
                 Output::UnwatchPods { node } => self.shell.unwatch_pods(&node),
                 Output::Event { about, warning, reason, message } => {
@@ -267,10 +266,6 @@ impl<S: ClusterShell> Runner<S> {
                 }
                 Output::DropSession { reason } => self.session.drop_session(self.session_number, &reason),
             }
-        }
-        for effect in self.core.drain_effects() {
-            // The receiver lives as long as this sender.
-            let _ = self.outlets.effects.send(effect);
         }
         queueing
     }

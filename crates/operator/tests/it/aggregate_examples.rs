@@ -1,7 +1,7 @@
 //! Worked examples of demand aggregation.
 
 use bigfleet_operator::aggregate::{Aggregate, SkipReason, gang_group, kinds_group};
-use bigfleet_operator::io::{CapacityRequest, CoLocation, LabelSelector};
+use bigfleet_operator::objects::{CapacityRequest, CoLocation, LabelSelector};
 use bigfleet_proto::v1alpha1::CapacityNeed;
 
 use crate::core_kit::{request, strings};

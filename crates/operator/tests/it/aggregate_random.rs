@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bigfleet_operator::aggregate::Aggregate;
-use bigfleet_operator::io::{CapacityRequest, CoLocation};
+use bigfleet_operator::objects::{CapacityRequest, CoLocation};
 use bigfleet_proto::v1alpha1::ClusterCapacityNeeds;
 use bigfleet_types::Quantity;
 use proptest::prelude::*;

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_operator::io::{CapacityRequest, Input, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::objects::CapacityRequest;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{Acknowledgement, MachineState};
 use bigfleet_types::UnixNanos;
@@ -132,11 +133,11 @@ fn the_good_ones_are_acknowledged_and_a_request_for_nothing_too() {
         requirements: vec![("generation".to_owned(), "Gt".to_owned(), vec!["4".to_owned()])],
         ..request("odd", &[("cpu", "1")])
     };
-    rig.input(Input::Request(Arc::new(odd.clone())));
-    rig.input(Input::Request(Arc::new(CapacityRequest { deleting: true, ..request("gone", &[]) })));
-    rig.input(Input::Request(Arc::new(request("nothing", &[]))));
-    rig.input(Input::Request(Arc::new(CapacityRequest { acknowledged: true, ..request("old", &[]) })));
-    rig.input(Input::Request(Arc::new(odd)));
+    rig.input(Input::Request(Arc::new(odd.clone()), None));
+    rig.input(Input::Request(Arc::new(CapacityRequest { deleting: true, ..request("gone", &[]) }), None));
+    rig.input(Input::Request(Arc::new(request("nothing", &[])), None));
+    rig.input(Input::Request(Arc::new(CapacityRequest { acknowledged: true, ..request("old", &[]) }), None));
+    rig.input(Input::Request(Arc::new(odd), None));
     rig.input(Input::Synced);
     rig.connect();
     assert_eq!(total_cpu(&rig), Some("9"));
@@ -173,10 +174,10 @@ fn an_acknowledgement_names_what_it_is_for() {
     assert_eq!(acknowledged(&mut rig), ["b"]);
     // Once the watch shows the acknowledgement, it is never written again.
     for name in ["a", "b"] {
-        rig.input(Input::Request(Arc::new(CapacityRequest {
-            acknowledged: true,
-            ..request(name, &[("cpu", "1")])
-        })));
+        rig.input(Input::Request(
+            Arc::new(CapacityRequest { acknowledged: true, ..request(name, &[("cpu", "1")]) }),
+            None,
+        ));
     }
     rig.seconds(30);
     rig.confirm();
@@ -347,7 +348,7 @@ fn a_rollup_above_the_limits_is_not_sent() {
     rig.connect();
     for i in 0..100 {
         let request = CapacityRequest { priority: i, ..request(&i.to_string(), &[("cpu", "1")]) };
-        rig.input(Input::Request(Arc::new(request)));
+        rig.input(Input::Request(Arc::new(request), None));
     }
     rig.seconds(20);
     let counters = rig.core.counters();
@@ -416,7 +417,7 @@ fn a_list_that_shows_a_written_acknowledgement_lost_has_it_written_again() {
         rig.input(Input::Listing);
         rig.input(cpu("a", "1"));
         let there = CapacityRequest { acknowledged: true, ..request("b", &[("cpu", "1")]) };
-        rig.input(Input::Request(Arc::new(there)));
+        rig.input(Input::Request(Arc::new(there), None));
         rig.input(Input::Synced);
     };
     relist(&mut rig);
@@ -483,7 +484,7 @@ fn a_shard_that_stops_answering_is_dead() {
 #[test]
 fn demand_reads_like_the_requests() {
     let mut rig = Rig::running();
-    rig.input(Input::Request(Arc::new(request("a", &[("memory", "1536Mi"), ("cpu", "0.5")]))));
+    rig.input(Input::Request(Arc::new(request("a", &[("memory", "1536Mi"), ("cpu", "0.5")])), None));
     rig.seconds(1);
     let need = &rig.rollups[1].1.needs[0];
     assert_eq!(need.aggregate_resources, strings(&[("cpu", "500m"), ("memory", "1536Mi")]));

@@ -3,11 +3,12 @@
 use std::assert_matches;
 use std::sync::Arc;
 
-use bigfleet_operator::io::{Input, Node, Pod, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::objects::{Node, Pod};
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate};
 
-use crate::core_kit::{frame, node, pod, state_update, uid};
+use crate::core_kit::{frame, node, node_input, pod, state_update, uid};
 use crate::core_reclaim::{evictions, instruct, refuse, rig};
 
 #[test]
@@ -88,7 +89,7 @@ fn a_node_that_took_a_drained_nodes_name_is_not_emptied() {
         let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);
         instruct(&mut rig, "i", &["m-1"], 600);
         rig.take_writes();
-        rig.input(Input::Node(Arc::new(Node { uid: "another".into(), ..node("n-1", machine) })));
+        rig.input(node_input(Node { uid: "another".into(), ..node("n-1", machine) }));
         rig.input(Input::Pod(Arc::new(pod("theirs", "n-1"))));
         rig.seconds(700);
         assert_eq!(evictions(&rig.take_writes()), [], "{machine}");

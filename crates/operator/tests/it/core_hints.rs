@@ -2,7 +2,8 @@
 
 use std::assert_matches;
 
-use bigfleet_operator::io::{AvailableCapacity, Input, Write};
+use bigfleet_operator::io::{Input, Write};
+use bigfleet_operator::objects::AvailableCapacity;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{AvailableCapacityUpdate, NodeSelectorRequirement, Resources};
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_operator::core::{Config, Core};
-use bigfleet_operator::io::{Input, Node, Output, Pod, Write, WriteError, WriteId};
+use bigfleet_operator::io::{Input, Output, Write, WriteError, WriteId};
+use bigfleet_operator::objects::{Node, Pod};
 use bigfleet_proto::v1alpha1::operator_message::Payload as Up;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{
@@ -14,7 +15,7 @@ use bigfleet_proto::v1alpha1::{
 use bigfleet_types::{ClusterId, UnixNanos};
 use proptest::prelude::*;
 
-use crate::core_kit::{TestRender, frame, node, pod, request, state_update};
+use crate::core_kit::{TestRender, frame, node, node_input, pod, request, state_update};
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -135,6 +136,7 @@ impl Judge {
 
     fn judge(&mut self, output: Output) {
         match output {
+            Output::Effect(effect) => panic!("aggregate mode has no placement: {effect:?}"),
             Output::Rollup(rollup) => {
                 assert!(self.connected && self.synced, "unknown demand or no session: nothing is sent");
                 assert!(rollup.timestamp_unix_nanos > self.last_timestamp);
@@ -203,8 +205,8 @@ impl Judge {
                 let acknowledged = self.acknowledged.contains(&uid);
                 let amount = cpu.to_string();
                 let request = request(&uid, &[("cpu", &amount)]);
-                let request = bigfleet_operator::io::CapacityRequest { acknowledged, ..request };
-                self.input(Input::Request(Arc::new(request)));
+                let request = bigfleet_operator::objects::CapacityRequest { acknowledged, ..request };
+                self.input(Input::Request(Arc::new(request), None));
             }
             Step::RequestGone(uid) => {
                 if let Some(listed) = &mut self.listed {
@@ -232,7 +234,7 @@ impl Judge {
             }
             Step::Node { machine: m, unschedulable, ready } => {
                 let node = Node { unschedulable, ready, ..node(&format!("n-{m}"), &machine(m)) };
-                self.input(Input::Node(Arc::new(node)));
+                self.input(node_input(node));
             }
             Step::NodeGone(m) => self.input(Input::NodeGone(format!("n-{m}"))),
             Step::Pod { uid, machine, deleting } => {

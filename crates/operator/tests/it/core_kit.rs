@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_operator::core::{Config, Core};
-use bigfleet_operator::io::{
-    CapacityRequest, Input, Node, Output, Pod, Render, Rendered, Uid, UpcomingNode, Write, WriteError,
-    WriteId,
-};
+use bigfleet_operator::io::{Input, Output, Render, Rendered, Write, WriteError, WriteId};
+use bigfleet_operator::objects::{CapacityRequest, Node, NodeStatus, Pod, Uid, UpcomingNode};
+use bigfleet_operator::placement::Effect;
 use bigfleet_proto::v1alpha1::operator_message::Payload as Up;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{
@@ -49,6 +48,7 @@ pub(crate) struct Rig {
     pub(crate) sent: Vec<(UnixNanos, Up)>,
     pub(crate) writes: Vec<(UnixNanos, WriteId, Write)>,
     pub(crate) events: Vec<Event>,
+    pub(crate) effects: Vec<Effect>,
     pub(crate) dropped: Vec<String>,
     pub(crate) watched: Vec<String>,
     /// Whether roll-ups are immediately reported as written to the stream.
@@ -73,6 +73,7 @@ impl Rig {
             sent: Vec::new(),
             writes: Vec::new(),
             events: Vec::new(),
+            effects: Vec::new(),
             dropped: Vec::new(),
             watched: Vec::new(),
             writes_rollups: true,
@@ -176,6 +177,7 @@ impl Rig {
                     self.core.handle(self.now, Input::PodsListed(node));
                 }
             }
+            Output::Effect(effect) => self.effects.push(effect),
             Output::UnwatchPods { node } => self.watched.retain(|watched| *watched != node),
         }
     }
@@ -204,7 +206,7 @@ impl Rig {
     }
 
     /// The `UpcomingNode` writes since the last call, as machine and phase. `None` is a deletion.
-    pub(crate) fn phases(&mut self) -> Vec<(String, Option<bigfleet_operator::io::Phase>)> {
+    pub(crate) fn phases(&mut self) -> Vec<(String, Option<bigfleet_operator::objects::Phase>)> {
         let of = |write| match write {
             Write::PutUpcomingNode(object) => {
                 let UpcomingNode { machine, phase, .. } = *object;
@@ -245,7 +247,7 @@ pub(crate) fn request(uid: &str, resources: &[(&str, &str)]) -> CapacityRequest 
 }
 
 pub(crate) fn cpu(uid: &str, amount: &str) -> Input {
-    Input::Request(Arc::new(request(uid, &[("cpu", amount)])))
+    Input::Request(Arc::new(request(uid, &[("cpu", amount)])), None)
 }
 
 pub(crate) fn strings(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -276,4 +278,8 @@ pub(crate) fn pod(uid: &str, node: &str) -> Pod {
 
 pub(crate) fn uid(text: &str) -> Uid {
     text.into()
+}
+
+pub(crate) fn node_input(node: Node) -> Input {
+    Input::Node(Arc::new(node), NodeStatus::default())
 }

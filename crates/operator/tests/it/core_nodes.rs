@@ -3,11 +3,12 @@
 use std::assert_matches;
 use std::sync::Arc;
 
-use bigfleet_operator::io::{Input, Node, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::objects::Node;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate, ReclaimInstruction};
 
-use crate::core_kit::{Rig, node, pod, state_update, strings};
+use crate::core_kit::{Rig, node, node_input, pod, state_update, strings};
 
 /// The node that the operator finds for a host reference, among nodes given as name and provider id.
 fn resolved(host: &str, nodes: &[(&str, &str)]) -> Option<String> {
@@ -15,7 +16,7 @@ fn resolved(host: &str, nodes: &[(&str, &str)]) -> Option<String> {
     for (name, provider_id) in nodes {
         let node =
             Node { name: (*name).to_owned(), provider_id: (*provider_id).to_owned(), ..Node::default() };
-        rig.input(Input::Node(Arc::new(node)));
+        rig.input(node_input(node));
     }
     let update = state_update("pool/slot-1", MachineState::Configured);
     rig.frame(Down::NodeStateUpdate(NodeStateUpdate { provider_id: host.to_owned(), ..update }));
@@ -49,7 +50,7 @@ fn an_instance_of_the_same_name_in_another_zone_is_not_the_node() {
 fn draining() -> Rig {
     let mut rig = Rig::running();
     rig.pods = Some(vec![Arc::new(pod("a", "n-1"))]);
-    rig.input(Input::Node(Arc::new(node("n-1", "m-1"))));
+    rig.input(node_input(node("n-1", "m-1")));
     rig.state("m-1", MachineState::Configured);
     rig
 }
@@ -83,11 +84,7 @@ fn a_node_that_was_left_behind_is_uncordoned_as_soon_as_its_machine_is_configure
         Write::Cordon { annotations, .. } => Some(annotations),
         _ => None,
     });
-    rig.input(Input::Node(Arc::new(Node {
-        unschedulable: true,
-        annotations: cordon.unwrap(),
-        ..node("n-1", "m-1")
-    })));
+    rig.input(node_input(Node { unschedulable: true, annotations: cordon.unwrap(), ..node("n-1", "m-1") }));
     let uncordons =
         |rig: &mut Rig| rig.take_writes().iter().any(|write| matches!(write, Write::Uncordon { .. }));
     for state in [MachineState::Draining, MachineState::Idle, MachineState::Configuring] {
@@ -102,7 +99,7 @@ fn a_node_that_was_left_behind_is_uncordoned_as_soon_as_its_machine_is_configure
 #[test]
 fn the_operator_adds_the_labels_that_a_kubelet_may_not_set() {
     let mut rig = Rig::running();
-    rig.input(Input::Node(Arc::new(node("n-1", "m-1"))));
+    rig.input(node_input(node("n-1", "m-1")));
     let rack = ("topology.kubernetes.io/rack", "r1");
     let labels = strings(&[rack, ("pool", "a"), ("node-role.kubernetes.io/control-plane", "")]);
     rig.frame(Down::NodeStateUpdate(NodeStateUpdate {
@@ -136,15 +133,15 @@ fn unmatched(rig: &Rig) -> Vec<&str> {
 #[test]
 fn a_joined_node_that_matches_no_machine_is_reported_once_within_a_minute() {
     let mut rig = Rig::running();
-    let unlabelled = |name: &str| Input::Node(Arc::new(Node { labels: strings(&[]), ..node(name, "") }));
+    let unlabelled = |name: &str| node_input(Node { labels: strings(&[]), ..node(name, "") });
     rig.input(unlabelled("unmanaged"));
     rig.ack("resync");
     rig.seconds(1);
     rig.state("m-1", MachineState::Configured);
     rig.state("m-2", MachineState::Configured);
     rig.input(unlabelled("anonymous"));
-    rig.input(Input::Node(Arc::new(node("mislabelled", "m-9"))));
-    rig.input(Input::Node(Arc::new(node("linked", "m-2"))));
+    rig.input(node_input(node("mislabelled", "m-9")));
+    rig.input(node_input(node("linked", "m-2")));
     rig.seconds(60);
     assert_eq!(unmatched(&rig), ["Node anonymous", "Node mislabelled"]);
     rig.seconds(60);
@@ -154,19 +151,19 @@ fn a_joined_node_that_matches_no_machine_is_reported_once_within_a_minute() {
 #[test]
 fn an_idle_host_that_registers_again_is_cordoned() {
     let mut rig = Rig::running();
-    rig.input(Input::Node(Arc::new(node("n-1", "m-1"))));
+    rig.input(node_input(node("n-1", "m-1")));
     rig.state("m-1", MachineState::Configured);
     rig.state("m-1", MachineState::Idle);
     rig.input(Input::NodeGone("n-1".to_owned()));
     rig.take_writes();
-    rig.input(Input::Node(Arc::new(Node { uid: "second".into(), ready: false, ..node("n-1", "m-1") })));
+    rig.input(node_input(Node { uid: "second".into(), ready: false, ..node("n-1", "m-1") }));
     assert_matches!(&rig.take_writes()[..], [Write::Cordon { uid, .. }] if &**uid == "second");
 }
 
 #[test]
 fn a_node_with_pods_is_deleted_only_when_the_shard_says_that_its_host_has_stopped() {
     let mut rig = draining();
-    rig.input(Input::Node(Arc::new(Node { ready: false, ..node("n-1", "m-1") })));
+    rig.input(node_input(Node { ready: false, ..node("n-1", "m-1") }));
     rig.state("m-1", MachineState::Idle);
     rig.seconds(120);
     let deletes =
@@ -186,7 +183,7 @@ fn an_uncordon_leaves_a_load_balancer_exclusion_that_is_not_the_operators() {
     excluded
         .labels
         .insert("node.kubernetes.io/exclude-from-external-load-balancers".to_owned(), String::new());
-    rig.input(Input::Node(Arc::new(excluded.clone())));
+    rig.input(node_input(excluded.clone()));
     rig.frame(reclaim());
     let mut writes = rig.take_writes();
     let Some(Write::Cordon { annotations, .. }) =
@@ -194,11 +191,7 @@ fn an_uncordon_leaves_a_load_balancer_exclusion_that_is_not_the_operators() {
     else {
         panic!("no cordon")
     };
-    rig.input(Input::Node(Arc::new(Node {
-        unschedulable: true,
-        annotations: annotations.clone(),
-        ..excluded
-    })));
+    rig.input(node_input(Node { unschedulable: true, annotations: annotations.clone(), ..excluded }));
     rig.state("m-1", MachineState::Draining);
     rig.state("m-1", MachineState::Configured);
     writes.extend(rig.take_writes());

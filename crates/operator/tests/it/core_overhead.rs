@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use bigfleet_operator::io::{Amounts, DaemonSet, Input, Node};
+use bigfleet_operator::io::Input;
+use bigfleet_operator::objects::{Amounts, DaemonSet, Node};
 
-use crate::core_kit::{Rig, node, request, strings};
+use crate::core_kit::{Rig, node, node_input, request, strings};
 
 const CORE: i128 = 1_000_000_000;
 const GIB: i128 = (1 << 30) * 1_000_000_000;
@@ -15,7 +16,7 @@ fn rig() -> Rig {
 
 fn sized(name: &str, machine: &str, cores: i128) -> Input {
     let allocatable = Amounts { cpu: cores * CORE, memory: 10 * GIB };
-    Input::Node(Arc::new(Node { allocatable, ..node(name, machine) }))
+    node_input(Node { allocatable, ..node(name, machine) })
 }
 
 /// Two `DaemonSet`s: one that runs on every node and one that runs on none.
@@ -34,7 +35,10 @@ fn sums(rig: &Rig) -> (&str, &str, &str) {
 
 fn demand(rig: &mut Rig) {
     for uid in ["a", "b"] {
-        rig.input(Input::Request(Arc::new(request(uid, &[("cpu", "2"), ("memory", "1Gi"), ("x/y", "1")]))));
+        rig.input(Input::Request(
+            Arc::new(request(uid, &[("cpu", "2"), ("memory", "1Gi"), ("x/y", "1")])),
+            None,
+        ));
     }
     rig.input(Input::Synced);
 }
@@ -46,7 +50,7 @@ fn the_share_of_daemon_sets_is_added_to_the_sums_and_to_nothing_else() {
     // An unmanaged node: neither its capacity nor its `DaemonSet` pods count.
     let foreign = Node { labels: strings(&[]), ..node("foreign", "") };
     let allocatable = Amounts { cpu: 1_000 * CORE, memory: GIB };
-    rig.input(Input::Node(Arc::new(Node { allocatable, ..foreign })));
+    rig.input(node_input(Node { allocatable, ..foreign }));
     demand(&mut rig);
     rig.input(sets(1_000));
     rig.connect();

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_operator::io::{Input, Node, Render as _, Write};
+use bigfleet_operator::io::{Input, Render as _, Write};
+use bigfleet_operator::objects::Node;
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{BootstrapRequest, MachineState, NodeStateUpdate};
 use bigfleet_types::{ClusterId, keys};
 
-use crate::core_kit::{Rig, state_update, strings};
+use crate::core_kit::{Rig, node_input, state_update, strings};
 use crate::placement_kit::spec;
 
 /// Every provider calls its machine `m-1`, its host `host-1` and its type `big`.
@@ -40,7 +41,7 @@ fn a_node_is_matched_by_a_bare_id_or_a_host_only_if_that_is_unambiguous() {
             let (mut rig, mut node) = (Rig::running(), node.clone());
             providers.iter().for_each(|provider| rig.frame(Down::NodeStateUpdate(configured(provider))));
             node.labels.extend(label.map(|name| (keys::PROVIDER.to_owned(), name.to_owned())));
-            rig.input(Input::Node(Arc::new(node.clone())));
+            rig.input(node_input(node.clone()));
             rig.seconds(5);
             let written = rig.take_writes().into_iter().find_map(|write| match write {
                 Write::LabelNode { mut labels, .. } => labels.remove(keys::MACHINE_ID),

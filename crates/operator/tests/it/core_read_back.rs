@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use bigfleet_operator::core::names;
 use bigfleet_operator::core::phase::{Belongs, Verdict, verdict};
-use bigfleet_operator::io::{Input, Node, Phase, UpcomingNode, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::objects::{Node, Phase, UpcomingNode};
 use bigfleet_proto::v1alpha1::operator_message::Payload as Up;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{BootstrapRequest, MachineState, NodeStateUpdate, Resources};
 use bigfleet_types::MachineId;
 
-use crate::core_kit::{Rig, frame, node, state_frame, state_update, strings};
+use crate::core_kit::{Rig, frame, node, node_input, state_frame, state_update, strings};
 
 fn stored(machine: &str, phase: Phase, last_error: &str) -> Input {
     Input::UpcomingNode(Box::new(UpcomingNode {
@@ -275,12 +276,12 @@ fn a_storm_of_frames() {
 #[test]
 fn identity_goes_by_label_name_provider_id_and_id() {
     let plain = |name: &str, provider_id: &str| {
-        Input::Node(Arc::new(Node {
+        node_input(Node {
             name: name.to_owned(),
             uid: name.into(),
             provider_id: provider_id.to_owned(),
             ..Default::default()
-        }))
+        })
     };
     let of = |rig: &mut Rig| {
         rig.take_writes().into_iter().rev().find_map(|write| match write {
@@ -305,11 +306,11 @@ fn identity_goes_by_label_name_provider_id_and_id() {
     assert_eq!(rig.core.counters().identity_conflicts, 1);
     rig.input(plain("by-name", ""));
     assert_eq!(of(&mut rig), Some(Some("by-name".to_owned())));
-    rig.input(Input::Node(Arc::new(node("by-label", "m"))));
+    rig.input(node_input(node("by-label", "m")));
     assert_eq!(of(&mut rig), Some(Some("by-label".to_owned())));
     rig.input(Input::NodeGone("by-label".to_owned()));
     assert_eq!(of(&mut rig), Some(Some("by-name".to_owned())));
-    rig.input(Input::Node(Arc::new(Node { provider_id: String::new(), ..node("by-name", "another") })));
+    rig.input(node_input(Node { provider_id: String::new(), ..node("by-name", "another") }));
     assert_eq!(of(&mut rig), Some(None), "a node of another machine is never it");
 }
 
@@ -327,10 +328,10 @@ fn node_on(host: &str, machine: &str) -> Node {
 #[test]
 fn the_node_of_the_present_host_wins_over_a_ready_one_with_the_label() {
     let mut rig = Rig::running();
-    rig.input(Input::Node(Arc::new(node_on("old", "m"))));
+    rig.input(node_input(node_on("old", "m")));
     rig.input(on_host("m", MachineState::Configured, "new"));
     rig.take_writes();
-    rig.input(Input::Node(Arc::new(Node { labels: strings(&[]), ..node_on("new", "m") })));
+    rig.input(node_input(Node { labels: strings(&[]), ..node_on("new", "m") }));
     let is_linked = |write: &Write| matches!(write, Write::LabelNode { node, .. } if node == "new");
     assert!(rig.take_writes().iter().any(is_linked));
 }
@@ -342,8 +343,8 @@ fn a_restarted_operator_deletes_a_ready_node_only_if_its_host_is_known_to_be_rep
     {
         let mut rig = Rig::with(|config| config.delete_node_on_release = true);
         let annotations = strings(&[("bigfleet.lucy.sh/cordoned-by", "bigfleet-operator")]);
-        rig.input(Input::Node(Arc::new(Node { unschedulable: true, annotations, ..node_on("old", "m") })));
-        rig.input(Input::Node(Arc::new(node_on("b", "other"))));
+        rig.input(node_input(Node { unschedulable: true, annotations, ..node_on("old", "m") }));
+        rig.input(node_input(node_on("b", "other")));
         rig.connect();
         rig.input(on_host("other", MachineState::Configured, host_of_other));
         rig.ack("resync");
@@ -360,10 +361,10 @@ fn a_node_gets_the_label_of_its_machine() {
     rig.state("m", MachineState::Configured);
     rig.take_writes();
     let bare = Node { name: "m".to_owned(), uid: "u".into(), ready: true, ..Default::default() };
-    rig.input(Input::Node(Arc::new(bare)));
+    rig.input(node_input(bare));
     let labels = strings(&[("bigfleet.lucy.sh/machine-id", "m")]);
     assert!(rig.take_writes().contains(&Write::LabelNode { node: "m".to_owned(), uid: "u".into(), labels }));
-    rig.input(Input::Node(Arc::new(node("m", "m"))));
+    rig.input(node_input(node("m", "m")));
     rig.seconds(60);
     assert_eq!(rig.take_writes(), []);
 }
@@ -389,7 +390,7 @@ fn an_empty_replay_sweeps_nothing_at_once() {
     for i in 0..20 {
         rig.input(stored(&format!("m-{i}"), Phase::Ready, ""));
         if i < 15 {
-            rig.input(Input::Node(Arc::new(node(&format!("n-{i}"), &format!("m-{i}")))));
+            rig.input(node_input(node(&format!("n-{i}"), &format!("m-{i}"))));
         }
     }
     rig.input(Input::Synced);
@@ -412,14 +413,14 @@ fn an_empty_replay_sweeps_nothing_at_once() {
 fn a_node_whose_machine_left_is_deleted_when_asked_for() {
     for (flag, ready, expected) in [(false, false, 0), (true, true, 0), (true, false, 1)] {
         let mut rig = Rig::with(|config| config.delete_node_on_release = flag);
-        rig.input(Input::Node(Arc::new(Node { ready, ..node("n", "m") })));
+        rig.input(node_input(Node { ready, ..node("n", "m") }));
         rig.connect();
         rig.state("m", MachineState::Configured);
         rig.state("m", MachineState::Idle);
         let delete = |write: &Write| matches!(write, Write::DeleteNode { node, uid } if node == "n" && &**uid == "uid-n");
         assert_eq!(rig.take_writes().iter().filter(|w| delete(w)).count(), expected, "{flag} {ready}");
         if flag && ready {
-            rig.input(Input::Node(Arc::new(Node { ready: false, ..node("n", "m") })));
+            rig.input(node_input(Node { ready: false, ..node("n", "m") }));
             assert_eq!(rig.take_writes().iter().filter(|w| delete(w)).count(), 1, "once it is not Ready");
         }
     }

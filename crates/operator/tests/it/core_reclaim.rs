@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_operator::io::{Input, Node, Phase, Pod, UpcomingNode, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::objects::{Node, Phase, Pod, UpcomingNode};
 use bigfleet_proto::v1alpha1::operator_message::Payload as Up;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{MachineState, ReclaimInstruction};
 use bigfleet_types::UnixNanos;
 
-use crate::core_kit::{Answer, Rig, node, pod, strings, uid};
+use crate::core_kit::{Answer, Rig, node, node_input, pod, strings, uid};
 
 const DEADLINE: &str = "bigfleet.lucy.sh/drain-deadline";
 const CORDONED_BY: &str = "bigfleet.lucy.sh/cordoned-by";
@@ -30,7 +31,7 @@ fn rig_with(
     rig.input(Input::Synced);
     rig.connect();
     for machine in machines {
-        rig.input(Input::Node(Arc::new(node(&node_of(machine), machine))));
+        rig.input(node_input(node(&node_of(machine), machine)));
         rig.state(machine, MachineState::Configured);
     }
     rig.take_writes();
@@ -282,7 +283,7 @@ fn a_restart_in_the_middle_of_a_drain() {
     let mut rig = Rig::new();
     rig.pods = Some(vec![Arc::new(pod("a", "n-1"))]);
     let deadline = rig.now.after(Duration::from_secs(300));
-    rig.input(Input::Node(Arc::new(Node {
+    rig.input(node_input(Node {
         unschedulable: true,
         annotations: strings(&[
             ("bigfleet.lucy.sh/drain-instruction", "i-7"),
@@ -290,7 +291,7 @@ fn a_restart_in_the_middle_of_a_drain() {
             (CORDONED_BY, "bigfleet-operator"),
         ]),
         ..node("n-1", "m-1")
-    })));
+    }));
     rig.input(Input::Synced);
     rig.seconds(10);
     rig.connect();
@@ -312,7 +313,7 @@ fn a_drain_without_an_instruction_gets_thirty_seconds() {
     for node_first in [true, false] {
         let mut rig = Rig::running();
         rig.pods = Some(vec![Arc::new(pod("a", "n-1"))]);
-        let appears = Input::Node(Arc::new(node("n-1", "m-1")));
+        let appears = node_input(node("n-1", "m-1"));
         if node_first {
             rig.input(appears.clone());
         }
@@ -338,7 +339,7 @@ fn a_drain_without_an_instruction_gets_thirty_seconds() {
 fn a_node_with_only_the_legacy_master_role_is_not_drained() {
     let mut rig = rig(&[], Vec::new());
     let labels = strings(&[("node-role.kubernetes.io/master", ""), ("bigfleet.lucy.sh/machine-id", "m-cp")]);
-    rig.input(Input::Node(Arc::new(Node { labels, ..node("n-cp", "") })));
+    rig.input(node_input(Node { labels, ..node("n-cp", "") }));
     instruct(&mut rig, "i", &["m-cp"], 30);
     assert!(cordons(&rig.take_writes()).is_empty());
     assert_eq!(rig.core.counters().reclaim_unresolved, [("protected", 1)].into());
@@ -354,11 +355,11 @@ fn entries_that_are_not_acted_on() {
         ]),
         ..node("n-cp", "")
     };
-    rig.input(Input::Node(Arc::new(protected)));
-    let bare = |name: &str| Input::Node(Arc::new(Node { labels: BTreeMap::new(), ..node(name, "") }));
+    rig.input(node_input(protected));
+    let bare = |name: &str| node_input(Node { labels: BTreeMap::new(), ..node(name, "") });
     rig.input(bare("foreign"));
-    rig.input(Input::Node(Arc::new(node("n-x", "m-twice"))));
-    rig.input(Input::Node(Arc::new(node("n-y", "m-twice"))));
+    rig.input(node_input(node("n-x", "m-twice")));
+    rig.input(node_input(node("n-y", "m-twice")));
     let start = rig.now;
     instruct(&mut rig, "i", &["nowhere", "foreign", "m-cp", "n-cp", "m-twice", "m-1", "m-1"], -5);
     assert_eq!(acks(&rig, start), [("i", 1, 0)]);
@@ -370,7 +371,7 @@ fn entries_that_are_not_acted_on() {
     assert_eq!(acks(&rig, start)[1], ("none", 0, 0));
 
     // A node name also works if the Node is linked to a machine. `machine_ids` takes precedence over `nodes`.
-    rig.input(Input::Node(Arc::new(node("n-2", "m-2"))));
+    rig.input(node_input(node("n-2", "m-2")));
     rig.frame(Down::ReclaimInstruction(ReclaimInstruction {
         instruction_id: "by-name".to_owned(),
         nodes: vec!["m-1".to_owned()],

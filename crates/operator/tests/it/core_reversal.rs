@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use bigfleet_operator::io::{Input, Node, Phase, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::objects::{Node, Phase};
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{Acknowledgement, MachineState};
 
-use crate::core_kit::{Rig, node, pod};
+use crate::core_kit::{Rig, node, node_input, pod};
 use crate::core_reclaim::{cordons, instruct, last_put, rig};
 
 const CORDONED_BY: &str = "bigfleet.lucy.sh/cordoned-by";
@@ -33,7 +34,7 @@ fn drained() -> Rig {
 
 fn shows_cordon(rig: &mut Rig) {
     let annotations = cordons(&rig.take_writes())[0].1.clone();
-    rig.input(Input::Node(Arc::new(Node { unschedulable: true, annotations, ..node("n-1", "m-1") })));
+    rig.input(node_input(Node { unschedulable: true, annotations, ..node("n-1", "m-1") }));
 }
 
 #[test]
@@ -41,13 +42,13 @@ fn our_cordon_is_removed_when_the_machine_stays() {
     for (ours, expected) in [(true, 1), (false, 0)] {
         let mut rig = rig(&["m-1"], vec![pod("a", "n-1")]);
         if !ours {
-            rig.input(Input::Node(Arc::new(Node { unschedulable: true, ..node("n-1", "m-1") })));
+            rig.input(node_input(Node { unschedulable: true, ..node("n-1", "m-1") }));
         }
         instruct(&mut rig, "i", &["m-1"], 30);
         let writes = rig.take_writes();
         let annotations = cordons(&writes)[0].1.clone();
         assert_eq!(annotations.contains_key(CORDONED_BY), ours);
-        rig.input(Input::Node(Arc::new(Node { unschedulable: true, annotations, ..node("n-1", "m-1") })));
+        rig.input(node_input(Node { unschedulable: true, annotations, ..node("n-1", "m-1") }));
         rig.seconds(90);
         assert_eq!(uncordons(&rig.take_writes()), 0, "not before 60 s after the deadline");
         rig.seconds(1);

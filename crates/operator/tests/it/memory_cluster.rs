@@ -91,18 +91,18 @@ async fn a_second_watch_ends_the_first_and_starts_from_nothing() {
     let cluster = cluster(&stop);
     cluster.join_node(&MachineId::trusted("m-1"), labels(), &cpu("4")).await.unwrap();
     for _ in 0..2 {
-        let mut inputs = cluster.inputs();
+        let mut inputs = cluster.inputs(false);
         let mut nodes = 0;
         loop {
             match tokio::time::timeout(PATIENCE, inputs.recv()).await.unwrap().unwrap() {
-                Input::Node(_) => nodes += 1,
+                Input::Node(_, _) => nodes += 1,
                 Input::Synced => break,
                 _ => {}
             }
         }
         assert_eq!(nodes, 1);
     }
-    let mut first = cluster.inputs();
-    let _second = cluster.inputs();
+    let mut first = cluster.inputs(false);
+    let _second = cluster.inputs(false);
     tokio::time::timeout(PATIENCE, async { while first.recv().await.is_some() {} }).await.unwrap();
 }

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_operator::core::Order;
-use bigfleet_operator::io::{Input, Uid, UpcomingNode, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
 use bigfleet_operator::memory::{
     ApplyError, Budget, Config, Deployment, DisruptionReason, PodPhase, PodSpec, Store,
 };
+use bigfleet_operator::objects::{Uid, UpcomingNode};
 use bigfleet_types::{MachineId, UnixNanos};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -349,7 +350,7 @@ impl Belief {
     fn take(&mut self, inputs: Vec<Input>) {
         for input in inputs {
             match input {
-                Input::Request(r) => {
+                Input::Request(r, _) => {
                     self.staged.as_mut().unwrap_or(&mut self.requests).insert(r.uid.to_string());
                 }
                 Input::RequestGone(uid) => {
@@ -362,7 +363,7 @@ impl Belief {
                         self.requests = staged;
                     }
                 }
-                Input::Node(n) => drop(self.nodes.insert(n.name.clone())),
+                Input::Node(n, _) => drop(self.nodes.insert(n.name.clone())),
                 Input::NodeGone(name) => drop(self.nodes.remove(&name)),
                 Input::Pod(p) => drop(self.pods.insert(p.uid.to_string())),
                 Input::PodGone(uid) => drop(self.pods.remove(&*uid)),
@@ -379,7 +380,7 @@ fn the_watch_is_delayed_and_reordered_but_converges() {
     let rude = Config { watch_latency: SECOND, watch_jitter: SECOND * 5, ..quick() };
     let mut store = Store::new(rude);
     let mut belief = Belief::default();
-    store.start_watch(T0);
+    store.start_watch(T0, false);
     join(&mut store, T0, "a", "100");
     store.apply_deployment(deployment("web", 40, "1")).unwrap();
     assert!(
@@ -390,7 +391,7 @@ fn the_watch_is_delayed_and_reordered_but_converges() {
     for second in 1..=6 {
         let inputs = settle(&mut store, at(second));
         for input in &inputs {
-            if let Input::Request(request) = input {
+            if let Input::Request(request, _) = input {
                 order.push(request.uid.to_string());
             }
         }
@@ -422,7 +423,7 @@ fn the_watch_is_delayed_and_reordered_but_converges() {
 fn a_broken_watch_is_relisted() {
     let mut store = Store::new(Config { watch_latency: SECOND, watch_jitter: SECOND * 3, ..quick() });
     let mut belief = Belief::default();
-    store.start_watch(T0);
+    store.start_watch(T0, false);
     join(&mut store, T0, "a", "100");
     join(&mut store, T0, "b", "100");
     store.apply_deployment(deployment("web", 20, "1")).unwrap();
@@ -462,7 +463,7 @@ fn a_broken_watch_is_relisted() {
 #[test]
 fn watched_pods_end_with_their_list_and_unwatched_ones_are_silent() {
     let mut store = Store::new(quick());
-    store.start_watch(T0);
+    store.start_watch(T0, false);
     join(&mut store, T0, "a", "10");
     store.apply_deployment(deployment("web", 3, "1")).unwrap();
     settle(&mut store, T0);

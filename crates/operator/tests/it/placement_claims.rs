@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_operator::io::{NodeCondition, NodeTerm};
+use bigfleet_operator::objects::{NodeCondition, NodeTerm};
 use bigfleet_operator::placement::{
     Attribute, Buffer, Claim, ClaimSource, DeviceClaim, DeviceClass, DeviceRequest, Effect, Observation,
     PodSpec, PodTemplate, Reservation, ResourceSlice, SliceDevice, Volume,
@@ -212,7 +212,7 @@ fn buffers_share_what_is_left_of_their_namespace_s_quota() {
         rig.rows_with_units().iter().flat_map(|row| &row.units).map(|unit| unit.count).sum::<i64>(),
         2
     );
-    let warnings = rig.core.drain_effects().into_iter().filter_map(|effect| match effect {
+    let warnings = std::mem::take(&mut rig.effects).into_iter().filter_map(|effect| match effect {
         Effect::ReservationEvent(_, event) if event.reason == "LimitedByQuota" => Some(event.name),
         _ => None,
     });
@@ -227,7 +227,7 @@ fn a_request_buys_only_once_its_status_can_be_written_and_keeps_its_name_to_itse
             object.pod_sets = vec![("t".to_owned(), pods)];
         });
         assert!(rig.rows_with_units().is_empty());
-        for effect in rig.core.drain_effects() {
+        for effect in std::mem::take(&mut rig.effects) {
             if let Effect::SetStatus(uid, object) = effect {
                 rig.observe(Observation::Reservation(uid, Some(object)));
             }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use bigfleet_operator::io::{Input, Node};
-use bigfleet_operator::placement::{Config, Effect, NodeStatus, Observation, Owner, Pod, PodSpec};
+use bigfleet_operator::io::Input;
+use bigfleet_operator::objects::{Node, NodeStatus};
+use bigfleet_operator::placement::{Config, Effect, Observation, Owner, Pod, PodSpec};
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{
@@ -43,9 +44,7 @@ pub(crate) fn pod(name: &str, spec: &PodSpec, node: Option<&str>) -> Pod {
 impl Rig {
     /// Placement is enabled, and nothing is synced or connected.
     pub(crate) fn with_placement() -> Self {
-        let mut rig = Self::new();
-        rig.core.enable_placement(Config::default());
-        rig
+        Self::with(|core| core.placement = Some(Config::default()))
     }
 
     /// Synced, and connected to a shard with placement.
@@ -54,9 +53,9 @@ impl Rig {
     }
 
     pub(crate) fn placing_with(change: impl FnOnce(&mut Config)) -> Self {
-        let (mut rig, mut config) = (Self::new(), Config::default());
+        let mut config = Config::default();
         change(&mut config);
-        rig.core.enable_placement(config);
+        let mut rig = Self::with(|core| core.placement = Some(config));
         rig.input(Input::Synced);
         rig.observe(Observation::Synced);
         rig.connect_placing();
@@ -77,8 +76,8 @@ impl Rig {
         }));
     }
 
-    pub(crate) fn observe(&mut self, observation: Observation) {
-        self.core.observe(self.now, observation);
+    pub(crate) fn observe(&mut self, input: impl Into<Input>) {
+        self.core.handle(self.now, input.into());
         self.seconds(0);
     }
 
@@ -87,8 +86,8 @@ impl Rig {
         let pod = pod(name, spec, node);
         let mut request = request(&format!("request-{name}"), &[]);
         (request.resources, request.acknowledged) = (spec.requests.to_strings(), true);
-        self.core.observe(self.now, Observation::Pod(pod));
-        self.observe(Observation::Request(Arc::new(request), Some(name.into())));
+        self.core.handle(self.now, Observation::Pod(pod).into());
+        self.observe(Input::Request(Arc::new(request), Some(name.into())));
         if let Some(node) = node {
             self.pods.get_or_insert_default().push(Arc::new(crate::core_kit::pod(name, node)));
         }
@@ -111,7 +110,7 @@ impl Rig {
         let mut status = NodeStatus::default();
         (status.allocatable, status.ready_changed) =
             (resources(&[("cpu", "8"), ("pods", "110")]), Some(self.now));
-        self.observe(Observation::Node(Arc::new(node), status));
+        self.observe(Input::Node(Arc::new(node), status));
     }
 
     /// The newest roll-up, which the shard's validation must accept.
@@ -136,7 +135,7 @@ impl Rig {
 
     /// The newest saved state among the effects since the last call.
     pub(crate) fn saved_state(&mut self) -> Option<String> {
-        self.core.drain_effects().into_iter().rev().find_map(|effect| match effect {
+        std::mem::take(&mut self.effects).into_iter().rev().find_map(|effect| match effect {
             Effect::SaveState(text) => Some(text),
             _ => None,
         })

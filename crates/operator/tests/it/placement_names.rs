@@ -31,7 +31,7 @@ fn large_cluster(count: u32, prefix: &str) -> Rig {
         spec.labels.insert("pod-template-hash".to_owned(), "6dd6".to_owned());
         for replica in 0..2 {
             let (name, node) = (format!("{prefix}-{number}-6dd6-{replica}"), format!("n-{}", number % 125));
-            rig.core.observe(rig.now, Observation::Pod(pod(&name, &spec, Some(&node))));
+            rig.core.handle(rig.now, Observation::Pod(pod(&name, &spec, Some(&node))).into());
         }
     }
     let mut waiting = spec("zz-waiting", "1");

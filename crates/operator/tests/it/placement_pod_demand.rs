@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_operator::io::{Input, LabelSelector, Phase, Write};
+use bigfleet_operator::io::{Input, Write};
+use bigfleet_operator::objects::{LabelSelector, Phase};
 use bigfleet_operator::placement::{Config, Observation};
 use bigfleet_proto::v1alpha1::MachineState;
 
@@ -21,7 +22,7 @@ fn totals(rig: &mut Rig) -> Vec<String> {
 fn other_requests_count_beside_pods_also_after_a_relist() {
     let mut rig = Rig::placing_with(|config| config.pod_demand = true);
     rig.observe(Observation::Pod(pod("p", &spec("web", "2"), None)));
-    let owned = Observation::Request(Arc::new(request("of-p", &[("cpu", "2")])), Some("p".into()));
+    let owned = Input::Request(Arc::new(request("of-p", &[("cpu", "2")])), Some("p".into()));
     rig.observe(owned.clone());
     rig.input(cpu("reservation", "5"));
     assert_eq!(totals(&mut rig), ["5", "2"]);
@@ -65,9 +66,9 @@ fn pods_stop_counting_on_an_unmanaged_node_and_long_after_their_grace_period() {
 #[test]
 fn no_rollup_is_sent_while_pods_cannot_be_read() {
     for supports_placement in [true, false] {
-        let (mut rig, mut config) = (Rig::new(), Config::default());
+        let mut config = Config::default();
         config.pod_demand = true;
-        rig.core.enable_placement(config);
+        let mut rig = Rig::with(|core| core.placement = Some(config));
         rig.input(Input::Synced);
         if supports_placement {
             rig.connect_placing()
@@ -96,7 +97,7 @@ fn a_pod_that_a_running_pod_controller_passes_over_is_not_unreported() {
     assert_eq!(rig.core.placement_stats().unreported_pods, 0);
     rig.seconds(20);
     assert_eq!(rig.core.placement_stats().unreported_pods, 1);
-    rig.observe(Observation::Request(Arc::new(request("of-later", &[("cpu", "2")])), Some("later".into())));
+    rig.observe(Input::Request(Arc::new(request("of-later", &[("cpu", "2")])), Some("later".into())));
     rig.observe(created(pod("later", &spec("b", "2"), None), rig.now));
     rig.pass(Duration::from_secs(120));
     assert_eq!(rig.core.placement_stats().unreported_pods, 0);

@@ -152,11 +152,11 @@ fn an_empty_node_is_drained_once_its_volumes_are_detached_or_after_a_minute() {
             if let Some(Write::Cordon { annotations, .. }) = cordon {
                 (node.unschedulable, node.annotations) = (true, annotations.clone());
             }
-            let status = bigfleet_operator::placement::NodeStatus {
+            let status = bigfleet_operator::objects::NodeStatus {
                 volumes,
-                ..bigfleet_operator::placement::NodeStatus::default()
+                ..bigfleet_operator::objects::NodeStatus::default()
             };
-            rig.observe(Observation::Node(node.into(), status));
+            rig.observe(Input::Node(node.into(), status));
         };
         put_volumes(&mut rig, 1, None);
         let machine_ids = vec!["m-1".to_owned()];

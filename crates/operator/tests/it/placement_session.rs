@@ -121,11 +121,10 @@ fn instance_type_facts_survive_a_restart_and_expire_after_a_day() {
 #[test]
 fn a_saved_state_that_is_read_late_is_not_overwritten_and_still_outdates_the_nodes() {
     let start = |revision: &str| {
-        let (mut rig, mut config) = (Rig::new(), Config::default());
+        let mut config = Config::default();
         config.disruption = DisruptionPolicy::parse("drift: true").unwrap().into();
         config.bootstrap_revision = revision.to_owned();
-        rig.core.enable_placement(config);
-        rig
+        Rig::with(|core| core.placement = Some(config))
     };
     let sync = |rig: &mut Rig| {
         rig.input(Input::Synced);

@@ -36,7 +36,7 @@ fn options(addr: &str) -> Options {
 
 fn start(options: Options) -> Client {
     let stop = CancellationToken::new();
-    let (handle, events, task) = session::start(options, stop.clone()).unwrap();
+    let (handle, events, task) = session::start(options, Default::default(), stop.clone()).unwrap();
     Client { handle, events, stop, task }
 }
 
@@ -262,7 +262,7 @@ async fn a_stream_that_never_opens_is_given_up() {
 async fn a_wrong_address_is_refused_at_the_start() {
     let stop = CancellationToken::new();
     for list in ["nowhere", "127.0.0.1:1,nowhere", "127.0.0.1:1,", ""] {
-        assert!(session::start(options(list), stop.clone()).is_err(), "{list}");
+        assert!(session::start(options(list), Default::default(), stop.clone()).is_err(), "{list}");
     }
 }
 

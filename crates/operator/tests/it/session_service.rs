@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::clock::SystemClock;
-use bigfleet_operator::io::Phase;
 use bigfleet_operator::memory::{Budget, Config, Deployment, MemoryCluster, PodSpec, View, blob};
+use bigfleet_operator::objects::Phase;
 use bigfleet_operator::service::{self, Handle, Options};
 use bigfleet_operator::template::Template;
 use bigfleet_operator::template::bootstrap::{Bootstrap, Statics};

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use bigfleet_shard::io::Input;
 use bigfleet_types::MachineState::{Configured, Idle};
 use bigfleet_types::{CapacityType, Machine, UnixNanos};
 

@@ -1,6 +1,5 @@
 //! Demand that arrives while a restarted shard holds its Idle hosts for a cluster that has not reconnected.
 
-use bigfleet_proto::v1alpha1::NodeEvidence;
 use bigfleet_types::Machine;
 use bigfleet_types::MachineState::{Configured, Idle, Speculative};
 

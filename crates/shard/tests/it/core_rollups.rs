@@ -6,7 +6,7 @@ use std::time::Duration;
 use bigfleet_proto::v1alpha1::node_selector_requirement::Operator;
 use bigfleet_proto::v1alpha1::{CapacityNeed, ClusterCapacityNeeds, NodeSelectorRequirement};
 use bigfleet_proto::validate::rollup;
-use bigfleet_shard::io::{CloseReason, Ingest, Input, SessionId, Update};
+use bigfleet_shard::io::{CloseReason, Ingest, SessionId, Update};
 use bigfleet_types::MachineState;
 use proptest::prelude::*;
 use prost::Message as _;

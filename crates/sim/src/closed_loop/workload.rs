@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_operator::aggregate::Aggregate;
-use bigfleet_operator::io::{CapacityRequest, CoLocation, LabelSelector};
+use bigfleet_operator::objects::{CapacityRequest, CoLocation, LabelSelector};
 use bigfleet_proto::v1alpha1::ClusterCapacityNeeds;
 use bigfleet_proto::validate::rollup;
 use bigfleet_types::{ClusterId, Machine, Need, keys};

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bigfleet_operator::core::Core;
-use bigfleet_operator::io::Uid;
+use bigfleet_operator::objects::Uid;
 use bigfleet_operator::placement::{Claim, Observation, Pod, PodEvent, PodSpec, Shortage, Volume};
 use bigfleet_types::{UnixNanos, keys};
 
@@ -120,7 +120,7 @@ impl Pods {
         let mut pod = Pod { uid: uid(number), ..Pod::default() };
         (pod.name, pod.spec) = (pod.uid.clone(), self.entries[*entry].workload.spec.clone());
         (pod.node, pod.unschedulable) = (node.clone(), node.is_none());
-        core.observe(now, Observation::Pod(pod));
+        core.handle(now, Observation::Pod(pod).into());
     }
 
     fn number(&self, uid: &str) -> Option<usize> {
@@ -147,8 +147,8 @@ impl Pods {
             let volume_name = format!("{}/{}", name.0, name.1);
             claim.volume = Some(volume_name.clone());
             volume.node_terms = zone.map(|zone| with_label(keys::ZONE, zone));
-            core.observe(now, Observation::Volume(volume_name, Some(volume)));
-            core.observe(now, Observation::Claim(name, Some(claim)));
+            core.handle(now, Observation::Volume(volume_name, Some(volume)).into());
+            core.handle(now, Observation::Claim(name, Some(claim)).into());
         }
         self.bindings.push((node, spec));
         // A bound pod can satisfy the affinity or the spread of another.
@@ -160,7 +160,7 @@ impl Pods {
         let numbers = self.by_node.remove(node).unwrap_or_default();
         for &number in &numbers {
             self.all[number].1 = None;
-            core.observe(now, Observation::PodGone(uid(number)));
+            core.handle(now, Observation::PodGone(uid(number)).into());
             self.publish(core, now, number);
             self.retry();
         }

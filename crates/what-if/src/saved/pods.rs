@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bigfleet_operator::io::{CapacityRequest, LabelSelector, NodeCondition, NodeTerm, Toleration};
+use bigfleet_operator::objects::{CapacityRequest, LabelSelector, NodeCondition, NodeTerm, Toleration};
 use bigfleet_operator::placement::{Labels, Owner, PodSpec, PodTerm, Spread};
 use bigfleet_types::placement::{ATTACHABLE_VOLUMES, Unit};
 use bigfleet_types::{Need, Operator, Requirement, Resources, WhenUnsatisfiable, keys, pool};

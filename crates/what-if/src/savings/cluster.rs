@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bigfleet_input::{Limits, ParseError, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io;
+use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{
     Budget, CapacityPool, Claim, Conversion, Labels, Observation, Volume, volume_protections,
 };
@@ -23,7 +24,7 @@ pub(super) type Name = (String, String);
 
 #[derive(Debug)]
 pub(super) struct Node {
-    pub(super) object: Arc<io::Node>,
+    pub(super) object: Arc<bigfleet_operator::objects::Node>,
     pub(super) allocatable: Resources,
 }
 
@@ -138,7 +139,7 @@ impl Cluster {
     fn add_node(&mut self, node: &v1::Node) -> Result<(), Refused> {
         objects::check_amounts(node.status.as_ref().and_then(|status| status.allocatable.as_ref()))
             .map_err(|refused| refused.within("allocatable").within("status"))?;
-        let Some(Observation::Node(object, status)) = observe::node(node) else { return Err(no_name()) };
+        let Some(Input::Node(object, status)) = observe::node(node) else { return Err(no_name()) };
         self.nodes.insert(object.name.clone(), Node { object, allocatable: status.allocatable });
         match self.nodes.len() {
             ..=MAX_NODES => Ok(()),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use bigfleet_kubernetes::{crd, observe};
+use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{CapacityPool, Observation};
 use bigfleet_proto::v1alpha1::{MachineState, NodeStateUpdate, PriceList, PricedOffering};
 use bigfleet_types::{attributes, keys};
@@ -39,14 +40,14 @@ pub(super) enum Object {
 
 impl Object {
     /// The conversion that the operator's watches make.
-    pub(super) fn observation(&self) -> Option<Observation> {
+    pub(super) fn input(&self) -> Option<Input> {
         match self {
-            Self::Pod(pod) => observe::pod(pod),
+            Self::Pod(pod) => observe::pod(pod).map(Input::from),
             Self::Request(request) => observe::request(request),
             Self::Node(node) => observe::node(node),
-            Self::ReplicaSet(set) => observe::replica_set(set),
-            Self::DaemonSet(set) => observe::daemon_set(set),
-            Self::Budget(budget) => observe::budget(budget),
+            Self::ReplicaSet(set) => observe::replica_set(set).map(Input::from),
+            Self::DaemonSet(set) => observe::daemon_set(set).map(Input::from),
+            Self::Budget(budget) => observe::budget(budget).map(Input::from),
         }
     }
 }

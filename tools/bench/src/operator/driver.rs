@@ -47,8 +47,8 @@ pub(crate) struct Driver {
 
 impl Driver {
     pub(crate) fn new() -> Self {
-        let mut core = Core::new(Config::new(cluster(0)), Arc::new(NoBootstrap));
-        core.enable_placement(placement::Config::default());
+        let config = Config { placement: Some(placement::Config::default()), ..Config::new(cluster(0)) };
+        let core = Core::new(config, Arc::new(NoBootstrap));
         Self {
             core,
             now: START,
@@ -61,9 +61,10 @@ impl Driver {
         }
     }
 
-    pub(crate) fn observe(&mut self, observation: Observation) {
-        self.has_pools |= matches!(observation, Observation::Pool(..));
-        self.core.observe(self.now, observation);
+    pub(crate) fn observe(&mut self, input: impl Into<Input>) {
+        let input = input.into();
+        self.has_pools |= matches!(input, Input::Observed(Observation::Pool(..)));
+        self.core.handle(self.now, input);
     }
 
     pub(super) fn frame(&mut self, payload: Payload) {
@@ -108,9 +109,6 @@ impl Driver {
         loop {
             let ((), took) = cpu::timed(|| self.core.poll(self.now))?;
             self.longest_poll = self.longest_poll.max(took);
-            let effects = self.core.drain_effects();
-            self.node_patches +=
-                effects.iter().filter(|effect| matches!(effect, Effect::PatchNode(_))).count() as u64;
             let outputs = self.core.drain_outputs();
             if outputs.is_empty() {
                 return Ok(());
@@ -121,6 +119,7 @@ impl Driver {
                     Output::Write { id, .. } => {
                         self.core.handle(self.now, Input::Done { write: id, result: Ok(()) })
                     }
+                    Output::Effect(Effect::PatchNode(_)) => self.node_patches += 1,
                     Output::DropSession { reason } => bail!("the operator drops its session: {reason}"),
                     _ => {}
                 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use bigfleet_engine::{Decisions, Engine, Event, Policy};
-use bigfleet_operator::io::{CapacityRequest, CoLocation, LabelSelector, Uid};
+use bigfleet_operator::objects::{CapacityRequest, CoLocation, LabelSelector, Uid};
 use bigfleet_proto::v1alpha1::ClusterCapacityNeeds;
 use bigfleet_proto::validate;
 use bigfleet_types::{ClusterId, MachineState, keys};

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use bigfleet_operator::aggregate::{Aggregate, Rows};
-use bigfleet_operator::io::{CapacityRequest, CoLocation, LabelSelector, Uid};
+use bigfleet_operator::objects::{CapacityRequest, CoLocation, LabelSelector, Uid};
 
 use super::{Made, Run};
 use crate::catalogue::RACK_KEY;

@@ -45,7 +45,6 @@ fn like_kubeadm(cluster: usize) -> Arc<dyn Render> {
 }
 
 enum Message {
-    Observed(Observation),
     Input(Input),
     Session(u64, ToOperator),
 }
@@ -95,15 +94,16 @@ impl Operator {
     ) -> Self {
         let now = cluster.now;
         let force_delete_at_deadline = flags.force_delete_at_deadline;
-        let config = Config { seed: rng.bits(), force_delete_at_deadline, ..Config::new(cluster_id(id)) };
+        let mut placement = flags.operator.clone();
+        pod_demand.iter().for_each(|demand| demand.configure(&mut placement));
+        let placement = (mode != Mode::Aggregate).then_some(placement);
+        let config =
+            Config { seed: rng.bits(), force_delete_at_deadline, placement, ..Config::new(cluster_id(id)) };
         let mut core =
             Core::new(config, if real_hosts { like_kubeadm(id) } else { Arc::new(LabelsAndTaints) });
         if mode != Mode::Aggregate {
-            let mut placement = flags.operator.clone();
-            pod_demand.iter().for_each(|demand| demand.configure(&mut placement));
-            core.enable_placement(placement);
-            core.observe(now, Observation::DevicesWatched(true));
-            core.observe(now, Observation::AttachLimitsWatched(true));
+            core.handle(now, Observation::DevicesWatched(true).into());
+            core.handle(now, Observation::AttachLimitsWatched(true).into());
         }
         if !flags.plan_time.is_zero() {
             core.plan_in_background();
@@ -147,26 +147,25 @@ impl Operator {
                 .chain([Observation::Synced])
                 .collect(),
         };
-        last.into_iter().for_each(|observation| this.inbox.send_last(now, Message::Observed(observation)));
+        last.into_iter()
+            .for_each(|observation| this.inbox.send_last(now, Message::Input(observation.into())));
         this
     }
 
     pub(crate) fn watch(&mut self, cluster: &Cluster, change: &Change) {
         let stream = watch::stream(change);
-        let mut observation = watch::observation(cluster, change);
+        let mut input = watch::input(cluster, change);
         if let (Some(demand), Change::Put(Kind::Pod, name)) = (&self.pod_demand, change)
-            && let Some((pod, observation)) = cluster.pods.get(name).zip(observation.as_mut())
+            && let (Some(pod), Some(Input::Observed(observation))) = (cluster.pods.get(name), &mut input)
         {
             demand.attach(&pod.object, observation);
         }
-        let message = observation.and_then(|observation| match (self.mode, observation) {
-            (_, Observation::Input(input)) => Some(Message::Input(input)),
-            (Mode::Aggregate, Observation::Request(request, _)) => {
-                Some(Message::Input(Input::Request(request)))
-            }
-            (Mode::Aggregate, Observation::Node(node, _)) => Some(Message::Input(Input::Node(node))),
-            (Mode::Aggregate, _) | (Mode::Forbidden, Observation::Budget(..)) => None,
-            (_, observation) => Some(Message::Observed(observation)),
+        input.take_if(|input| {
+            matches!(
+                (self.mode, input),
+                (Mode::Aggregate, Input::Observed(_))
+                    | (Mode::Forbidden, Input::Observed(Observation::Budget(..)))
+            )
         });
         let for_drain = match change {
             _ if self.drained_nodes.is_empty() => None,
@@ -179,15 +178,17 @@ impl Operator {
             _ => None,
         };
         let follow_up = watch::follow_up(cluster, change).filter(|_| self.mode != Mode::Aggregate);
-        for message in
-            message.into_iter().chain(follow_up.map(Message::Observed)).chain(for_drain.map(Message::Input))
-        {
-            self.inbox.send(cluster.now, stream, message);
+        for input in input.into_iter().chain(follow_up.map(Input::from)).chain(for_drain) {
+            self.inbox.send(cluster.now, stream, Message::Input(input));
         }
     }
 
     pub(crate) fn reload(&mut self, now: UnixNanos, policy: Option<Arc<DisruptionPolicy>>) {
-        self.inbox.send(now, Stream::OtherObjects, Message::Observed(Observation::DisruptionFile(policy)));
+        self.inbox.send(
+            now,
+            Stream::OtherObjects,
+            Message::Input(Observation::DisruptionFile(policy).into()),
+        );
     }
 
     pub(crate) fn send(&mut self, now: UnixNanos, session: u64, message: ToOperator) {
@@ -220,7 +221,6 @@ impl Operator {
         }
         while let Some(message) = self.inbox.receive(now) {
             match message {
-                Message::Observed(observation) => self.core.observe(now, observation),
                 Message::Input(input) => self.core.handle(now, input),
                 Message::Session(session, _) if self.session != Some(session) => {}
                 Message::Session(_, ToOperator::Frame(frame)) => {
@@ -241,9 +241,6 @@ impl Operator {
         self.core.poll(now);
         for output in self.core.drain_outputs() {
             self.carry_out(cluster, shard.as_deref_mut(), output);
-        }
-        for effect in self.core.drain_effects() {
-            self.request(now, Request::Effect(effect));
         }
         self.core_wake = self.core.next_wake(now);
     }
@@ -267,6 +264,7 @@ impl Operator {
                 }
             }
             Output::Write { id, write } => self.request(now, Request::Write(id, write)),
+            Output::Effect(effect) => self.request(now, Request::Effect(effect)),
             Output::WatchPods { node } => {
                 let pods = cluster.pods_on(&node).map(watch::drained_pod);
                 for input in pods.chain([Input::PodsListed(node.clone())]) {

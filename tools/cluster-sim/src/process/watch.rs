@@ -1,7 +1,8 @@
 //! Converts simulated watch events into the operator core's inputs, using the real shell's conversions.
 
 use bigfleet_kubernetes::observe;
-use bigfleet_operator::io::{self, Input};
+use bigfleet_operator::io::Input;
+use bigfleet_operator::objects;
 use bigfleet_operator::placement::Observation;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -23,12 +24,12 @@ pub(super) fn stream(change: &Change) -> Stream {
 }
 
 /// `None` for an object that has been deleted since; its deletion follows.
-pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observation> {
-    match change {
+pub(super) fn input(cluster: &Cluster, change: &Change) -> Option<Input> {
+    let observation = match change {
         Change::Put(kind, name) => match kind {
             Kind::Pod => observe::pod(&cluster.pods.get(name)?.object),
-            Kind::Node => observe::node(&cluster.nodes.get(name)?.object),
-            Kind::Request => observe::request(cluster.requests.get(name)?),
+            Kind::Node => return observe::node(&cluster.nodes.get(name)?.object),
+            Kind::Request => return observe::request(cluster.requests.get(name)?),
             Kind::DaemonSet => observe::daemon_set(cluster.daemon_sets.get(name)?),
             Kind::ReplicaSet => observe::replica_set(cluster.replica_sets.get(name)?),
             Kind::StatefulSet => observe::stateful_set(cluster.stateful_sets.get(name)?),
@@ -54,8 +55,8 @@ pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observat
             let (name, uid) = (name.clone(), uid.as_str().into());
             Some(match kind {
                 Kind::Pod => Observation::PodGone(uid),
-                Kind::Node => Observation::Input(Input::NodeGone(name)),
-                Kind::Request => Observation::Input(Input::RequestGone(uid)),
+                Kind::Node => return Some(Input::NodeGone(name)),
+                Kind::Request => return Some(Input::RequestGone(uid)),
                 Kind::DaemonSet => Observation::DaemonSet(uid, None),
                 Kind::ReplicaSet | Kind::StatefulSet => Observation::Controller(uid, None),
                 Kind::Budget => Observation::Budget((namespace.clone(), name), None),
@@ -66,7 +67,8 @@ pub(super) fn observation(cluster: &Cluster, change: &Change) -> Option<Observat
                 Kind::Other(kind) => observe::optional_gone(kind, &meta)?,
             })
         }
-    }
+    };
+    observation.map(Input::from)
 }
 
 /// The observation that follows that of a pod, ReplicaSet or StatefulSet.
@@ -82,7 +84,7 @@ pub(super) fn follow_up(cluster: &Cluster, change: &Change) -> Option<Observatio
 /// A pod of a node that is being drained.
 pub(super) fn drained_pod(pod: &Pod) -> Input {
     Input::Pod(
-        io::Pod {
+        objects::Pod {
             uid: pod.uid().into(),
             namespace: pod.namespace().to_owned(),
             name: pod.name().to_owned(),

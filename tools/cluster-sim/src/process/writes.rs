@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use bigfleet_kubernetes::crd::CapacityRequestPhase;
 use bigfleet_kubernetes::observe::restart_obstacle;
-use bigfleet_operator::io::{AvailableCapacity, Input, UpcomingNode, Write, WriteError};
+use bigfleet_operator::io::{Input, Write, WriteError};
+use bigfleet_operator::objects::{AvailableCapacity, UpcomingNode};
 use bigfleet_operator::placement::{Effect, STEERING_TAINT};
 use bigfleet_types::MachineId;
 use k8s_openapi::api::apps::v1::Deployment;

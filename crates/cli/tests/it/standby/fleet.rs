@@ -250,6 +250,7 @@ fn operate(
         // Only a session of 30 s resets the back-off, and faults come more often here.
         session.max_backoff = lease / 5;
     }
-    let (config, shell) = (placement::Config::default(), Arc::new(memory.clone()));
-    service::start_with_placement(options, config, Arc::new(blobs), shell, clock, stop).unwrap()
+    options.core.placement = Some(placement::Config::default());
+    let shell = Arc::new(memory.clone());
+    service::start(options, Arc::new(blobs), shell, clock, stop).unwrap()
 }

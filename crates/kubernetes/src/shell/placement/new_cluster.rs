@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_net::backoff::Backoff;
-use bigfleet_operator::placement::Observation;
+use bigfleet_operator::io::Input;
 
 use super::progress::{Progress, Stage};
 use super::{rights, saved_state};
@@ -18,8 +18,9 @@ const NAME: &str = "the default pool";
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 
 /// Whether the objects of the first lists show machines of the fleet.
-pub(super) fn has_machines(inner: &Inner, nodes: &[Observation]) -> bool {
-    let is_ours = |one: &Observation| matches!(one, Observation::Node(node, _) if node.labels.contains_key(names::MACHINE_ID));
+pub(in crate::shell) fn has_machines(inner: &Inner, nodes: &[Input]) -> bool {
+    let is_ours =
+        |one: &Input| matches!(one, Input::Node(node, _) if node.labels.contains_key(names::MACHINE_ID));
     !lock(&inner.upcoming).is_empty() || nodes.iter().any(is_ours)
 }
 

@@ -23,16 +23,6 @@ use crate::shell::sink::{Closed, Sink};
 /// How long the first roll-up waits for an API that neither answers nor refuses, unless placement needs it.
 const LONGEST_WAIT: Duration = Duration::from_secs(120);
 
-/// The features that the operator's flags decide.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Wanted {
-    /// Off unless asked for, like `requests`, because another autoscaler may serve their objects.
-    pub(crate) buffers: bool,
-    pub(crate) requests: bool,
-    pub(crate) ignores_pools: bool,
-    pub(crate) default_pool: Option<DefaultPool>,
-}
-
 /// Declares kinds whose objects are converted as they are read.
 macro_rules! kinds {
     ($($kind:ident: $api:literal = $group:literal $version:literal $plural:literal,)*) => {$(
@@ -207,18 +197,23 @@ const BUFFERS: Feature = Feature {
 };
 
 /// `required` does not become synced until each feature is listed or off, so that a restart releases no reserved room.
-pub(super) fn watches(inner: &Arc<Inner>, required: &Progress, sink: &Sink, wanted: Wanted) -> Vec<Task> {
+pub(super) fn watches(
+    inner: &Arc<Inner>,
+    required: &Progress,
+    sink: &Sink,
+    mut default_pool: Option<DefaultPool>,
+) -> Vec<Task> {
     let features =
         [ATTACH_LIMITS, DEVICES, DEVICE_TAINTS, LOAD_BALANCERS, POOLS, KARPENTER, GANGS, LIMIT_RANGES]
             .into_iter()
-            .chain(wanted.requests.then_some(REQUESTS))
-            .chain([BUFFERS, QUOTAS].into_iter().filter(|_| wanted.buffers));
-    let (mut tasks, mut default_pool) = (Vec::new(), wanted.default_pool);
+            .chain(inner.options.provisioning_requests.then_some(REQUESTS))
+            .chain([BUFFERS, QUOTAS].into_iter().filter(|_| inner.options.capacity_buffers));
+    let mut tasks = Vec::new();
     for feature in features {
         let is_pools = feature.name == POOLS.name;
         // Planning without these objects would release the nodes that they keep, or buy past their limits.
-        let is_needed =
-            (is_pools && !wanted.ignores_pools) || [BUFFERS.name, REQUESTS.name].contains(&feature.name);
+        let is_needed = (is_pools && !inner.options.ignores_pools)
+            || [BUFFERS.name, REQUESTS.name].contains(&feature.name);
         let own = Progress::optional(if is_needed { rights::RETRY } else { rights::OPTIONAL_RETRY });
         required.await_feature(feature.name, Stage::Listing);
         for follow in feature.kinds {

@@ -24,7 +24,7 @@ use super::protection;
 use super::record::{Disruption, Move, Stage};
 use super::revision_watch::RevisionWatch;
 use super::successors::Evicted;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::io::{Effect, Stats};
 use crate::placement::model::reason::Reason;

@@ -16,7 +16,7 @@ use super::rollouts;
 use super::rounds::{READY_TIMEOUTS, Rounds};
 use super::shutdown::Shutdown;
 use super::successors::Successors;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::assignments::{Owner, PodKey};
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::DeploymentRestart;

@@ -19,7 +19,7 @@ use super::relocation::{Moves, assignments};
 use super::rollouts;
 use super::rounds::Rounds;
 use super::shutdown::{self, Shutdown};
-use crate::io::{Node, Uid};
+use crate::objects::{Node, Uid};
 use crate::placement::assignments::{Assignment, Owner, Tier};
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::Effect;

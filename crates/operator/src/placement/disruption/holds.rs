@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::context::DisruptionContext;
 use super::obstacle::Obstacle;
 use super::protection;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::reason::Rollout;
 use crate::placement::model::workloads::serves;

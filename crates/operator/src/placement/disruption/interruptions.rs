@@ -8,8 +8,8 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use super::context::DisruptionContext;
 use super::evacuation::Command;
-use crate::io::Node;
 use crate::node_annotations::interruption_deadline;
+use crate::objects::Node;
 use crate::placement::model::cluster::ByNode;
 
 const GRACE: Duration = Duration::from_secs(120);

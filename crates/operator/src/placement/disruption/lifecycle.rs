@@ -31,7 +31,7 @@ use super::packing::Packings;
 use super::purchase::{Answer, Purchase};
 use super::record::{Disruption, Move, Stage};
 use super::replacement_request::ReplacementRequest;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::model::supply::Supply;

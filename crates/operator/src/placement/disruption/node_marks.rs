@@ -10,10 +10,10 @@ use super::context::DisruptionContext;
 use super::offers::Offers;
 use super::protection::{REPLACE, is_requested};
 use super::shutdown;
-use crate::io::Node;
 use crate::node_annotations::{
     self, EXCLUDED_BY_US, KEEP_UNTIL, NO_LOAD_BALANCERS, OUR_EXCLUSION, is_excluded, is_our_exclusion,
 };
+use crate::objects::Node;
 use crate::placement::assignments::Tier;
 use crate::placement::model::cluster::{ByNode, Cluster};
 use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch};

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bigfleet_types::{PenaltyBucket, UnixNanos, keys};
 
 use super::rollouts;
-use crate::io::Node;
 use crate::node_annotations::KEEP_UNTIL;
+use crate::objects::{Node, NodeStatus};
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::matching::{selects, tolerates_cordon};
-use crate::placement::model::objects::{Budget, Claim, NodeStatus, PodSpec, Readiness, Volume};
+use crate::placement::model::objects::{Budget, Claim, PodSpec, Readiness, Volume};
 use crate::placement::model::workloads::serves;
 use crate::placement::scheduling::device_needs::DeviceNeeds;
 

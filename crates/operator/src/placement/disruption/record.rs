@@ -8,7 +8,7 @@ use bigfleet_types::UnixNanos;
 use super::context::DisruptionContext;
 use super::evacuation::Evacuation;
 use super::purchase::Purchase;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::ByNode;
 use crate::placement::model::reason::{Cause, Reason, Rollout};
 use crate::placement::orders::{Buyer, Orders};

@@ -10,7 +10,7 @@ use super::holds::{Demand, Scope};
 use super::protection::has_failed_before;
 use super::relocation::pods_to_move;
 use super::split::split;
-use crate::io::{NodeCondition, NodeTerm};
+use crate::objects::{NodeCondition, NodeTerm};
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::matching::{holds, selects};

@@ -7,7 +7,7 @@ use bigfleet_types::UnixNanos;
 use super::context::DisruptionContext;
 use super::holds::{Harm, Holds};
 use super::protection;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::workloads::{Replicas, serves};
 

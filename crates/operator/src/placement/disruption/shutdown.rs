@@ -10,8 +10,8 @@ use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
 use super::rounds::READY_TIMEOUTS;
-use crate::io::{Node, Uid};
 use crate::node_annotations::{is_excluded, is_our_exclusion};
+use crate::objects::{Node, Uid};
 use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::io::{PodEviction, SHUTDOWN_TAINT};
 use crate::placement::model::matching::{admits, tolerates_cordon};

@@ -12,7 +12,7 @@ use super::context::DisruptionContext;
 use super::holds::Harm;
 use super::obstacle::Obstacle;
 use super::rounds::{READY_TIMEOUTS, Rounds};
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::reason::{Reason, Rollout};
 use crate::placement::model::workloads::serves;

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-use super::objects::{NodeStatus, Pod};
+use super::objects::Pod;
+use crate::objects::NodeStatus;
 
 /// A time as another clock has it, and as this process has it.
 #[derive(Debug, Clone, Copy)]

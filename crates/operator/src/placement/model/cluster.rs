@@ -16,13 +16,13 @@ use super::device_objects::SliceDevice;
 use super::devices::Devices;
 use super::node_state::has_same_access;
 pub(crate) use super::node_state::{INDEXED, NodeState};
-use super::objects::{Budget, Labels, NodeStatus, Pod, PodSpec};
+use super::objects::{Budget, Labels, Pod, PodSpec};
 pub(crate) use super::pod_state::PodState;
 use super::requests::Requests;
 use super::templates::Templates;
 use super::volumes::Storage;
 use super::workloads::Workloads;
-use crate::io::{Node, Uid};
+use crate::objects::{Node, NodeStatus, Uid};
 
 /// The most bindings that are kept for the next plan.
 const MAX_BINDINGS: usize = 100_000;

@@ -13,7 +13,7 @@ use super::namespace_limits::NamespaceLimits;
 use super::objects::{Pod, PodSpec};
 use super::quantities::parse;
 use super::templates::{PODS, with_slot};
-use crate::io::{Node, Uid};
+use crate::objects::{Node, Uid};
 
 /// The newest pod of a DaemonSet.
 #[derive(Debug, Default)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::io::{NodeTerm, Toleration, Uid};
+use crate::objects::{NodeTerm, Toleration, Uid};
 
 /// An entry of a pod's `spec.resourceClaims`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

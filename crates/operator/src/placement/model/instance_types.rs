@@ -20,10 +20,10 @@ use super::pool::REVISION;
 use super::quantities::parse;
 use super::volumes::{self, Attachment};
 use super::zones::{self, Zones};
-use crate::io::Node;
 use crate::node_annotations::NO_LOAD_BALANCERS;
 use crate::node_labels::KUBELET_LABELS;
 use crate::node_labels::type_key;
+use crate::objects::Node;
 
 /// Taints that an agent removes once a new node is usable; a trailing `/` matches every key of that prefix.
 const STARTUP_TAINTS: [&str; 12] = [

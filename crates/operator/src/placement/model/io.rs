@@ -1,4 +1,4 @@
-//! The inputs and outputs of placement, in addition to those in [`crate::io`].
+//! What only placement reads and writes, its settings and its statistics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,24 +7,18 @@ use std::time::Duration;
 use bigfleet_types::Resources;
 
 use super::device_objects::{DeviceClaim, DeviceClass, DeviceTaintRule, ResourceSlice};
-use super::objects::{Budget, Claim, Labels, NodeStatus, Pod, PodSpec, Scale, StorageClass, Volume};
+use super::objects::{Budget, Claim, Labels, Pod, PodSpec, Scale, StorageClass, Volume};
 use super::policy::DisruptionPolicy;
 use super::pool::{CapacityPool, PoolStatus};
 use super::reason::Reason;
 use super::reservation_objects::{PodTemplate, PriorityClass, Reservation};
-use crate::io::{CapacityRequest, Input, LabelSelector, Node, Uid};
 use crate::node_labels::short_hash;
 use crate::node_taints::NodeTaints;
+use crate::objects::{LabelSelector, Uid};
 
-/// A change in the cluster. A `None` value means that the object is gone.
+/// A change in the cluster that only placement reads. A `None` value means that the object is gone.
 #[derive(Debug, Clone)]
 pub enum Observation {
-    /// An ordinary input. It travels in the same queue so that its order among observations is kept.
-    Input(Input),
-    /// Replaces [`Input::Request`]: the request, and the uid of the pod that owns it.
-    Request(Arc<CapacityRequest>, Option<Uid>),
-    /// Replaces [`Input::Node`]. A deleted node is still [`Input::NodeGone`].
-    Node(Arc<Node>, NodeStatus),
     /// A pod of any namespace, bound or not, appeared or changed.
     Pod(Pod),
     /// A pod is gone or has finished.
@@ -99,12 +93,6 @@ pub enum Observation {
     /// Follows [`Self::Pod`] for an Unschedulable pod: a hash of the scheduler's message. That counts the nodes by their
     /// obstacle, so a new hash shows that the scheduler has tried the pod again. Without it, only time shows that.
     SchedulingFailure(Uid, u64),
-}
-
-impl From<Input> for Observation {
-    fn from(input: Input) -> Self {
-        Self::Input(input)
-    }
 }
 
 /// A write whose result the core does not need. Placement repeats a node patch until the watch shows it, and

@@ -9,7 +9,7 @@ use bigfleet_types::keys;
 use super::cluster::{Cluster, NodeState};
 use super::matching::{NODE_NAME_FIELD, meets_any};
 use super::objects::{Claim, Volume};
-use crate::io::Node;
+use crate::objects::Node;
 
 /// The words in the name of a topology key that mark a domain or a kind of node. A volume in a zone is not local, even if
 /// that zone has only one node.

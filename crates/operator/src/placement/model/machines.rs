@@ -22,8 +22,8 @@ use super::pool::REVISION;
 use super::pools::Pools;
 use super::prices::effective_cost;
 use super::quantities::parse;
-use crate::io::{Node, UpcomingNode};
 use crate::node_labels::{host_notice, type_key};
+use crate::objects::{Node, UpcomingNode};
 
 /// A provider announces an interruption by raising a machine's probability to this, in billionths, or more.
 const NOTICE: u32 = 900_000_000;

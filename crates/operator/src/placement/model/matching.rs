@@ -1,9 +1,9 @@
 //! Kubernetes' rules for label selectors, node selectors and tolerations.
 
 use super::objects::{HostPort, Labels, PodSpec};
-use crate::io::{LabelSelector, Node, NodeCondition, NodeTerm, Toleration};
 pub(crate) use crate::node_taints::EFFECTS;
 use crate::node_taints::parse_taint;
+use crate::objects::{LabelSelector, Node, NodeCondition, NodeTerm, Toleration};
 
 /// Key, value and effect.
 pub(crate) type Taint = (String, String, String);

@@ -7,11 +7,10 @@ use bigfleet_types::{Resources, UnixNanos};
 
 use super::clocks::Transitions;
 use super::matching::is_enforced;
-use super::objects::NodeStatus;
 use super::recent_jobs::RecentJobs;
 use super::templates::{PODS, Template};
-use crate::io::{Node, Uid};
 use crate::node_annotations::is_our_cordon;
+use crate::objects::{Node, NodeStatus, Uid};
 
 /// The resources by which nodes with room are indexed.
 pub(crate) const INDEXED: [&str; 2] = ["cpu", "memory"];

@@ -1,6 +1,4 @@
 //! The Kubernetes objects that placement reads, reduced to the fields that affect scheduling.
-//!
-//! Every struct is non-exhaustive: start from `Default::default()` and set fields.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +7,7 @@ use std::time::Duration;
 use bigfleet_types::{PenaltyBucket, Resources, UnixNanos};
 
 use super::device_objects::ClaimSource;
-use crate::io::{CapacityRequest, LabelSelector, NodeTerm, Toleration, Uid};
+use crate::objects::{CapacityRequest, LabelSelector, NodeTerm, Toleration, Uid};
 
 /// Labels by key.
 pub type Labels = BTreeMap<String, String>;
@@ -216,27 +214,6 @@ pub struct Spread {
     pub ignore_node_affinity: bool,
     /// `nodeTaintsPolicy: Honor`.
     pub honor_taints: bool,
-}
-
-/// The node fields that placement needs in addition to [`crate::io::Node`].
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct NodeStatus {
-    /// All of `status.allocatable`.
-    pub allocatable: Resources,
-    /// `metadata.creationTimestamp`.
-    pub created: UnixNanos,
-    /// When its Ready condition last changed; `None` without that condition.
-    pub ready_changed: Option<UnixNanos>,
-    /// Whether the Node object is being deleted.
-    pub deleting: bool,
-    /// The number of volumes that are attached or mounted.
-    pub volumes: usize,
-    /// The kubelet's version, such as `v1.35.2`.
-    pub kubelet_version: String,
-    /// The conditions other than Ready: type, status, and since when it has had that status.
-    pub conditions: Vec<(String, String, UnixNanos)>,
-    /// The latest heartbeat of any condition, by the host's clock.
-    pub heartbeat: Option<UnixNanos>,
 }
 
 /// A PodDisruptionBudget.

@@ -9,7 +9,7 @@ use super::cluster::Cluster;
 use super::io::Config;
 use super::matching::selects;
 use super::objects::Pod;
-use crate::io::{CapacityRequest, Uid};
+use crate::objects::{CapacityRequest, Uid};
 
 /// A pod's new demand, or `None` if it has stopped counting.
 pub(crate) type Change = (Uid, Option<Arc<CapacityRequest>>);

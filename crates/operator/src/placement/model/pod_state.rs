@@ -7,7 +7,7 @@ use bigfleet_types::UnixNanos;
 
 use super::objects::Pod;
 use super::templates::Template;
-use crate::io::Uid;
+use crate::objects::Uid;
 
 /// A terminating pod's resources count as free if its grace period ends within this time, because waiting is
 /// faster than adding a machine.

@@ -15,9 +15,9 @@ use super::matching::{Taint, holds};
 use super::objects::{Labels, PodSpec};
 use super::policy::DisruptionPolicy;
 use super::reason::Reason;
-use crate::io::NodeCondition;
 use crate::node_annotations::parse_time;
 use crate::node_labels::KUBELET_LABELS;
+use crate::objects::NodeCondition;
 
 /// The label that tells which version of its pool's template a node has.
 pub(crate) const REVISION: &str = "bigfleet.lucy.sh/pool-revision";

@@ -19,8 +19,8 @@ use super::pool::{
 use super::prices::Prices;
 use super::supply::Supply;
 use super::zones::Zones;
-use crate::io::{Node, NodeCondition};
 use crate::node_taints::NodeTaints;
+use crate::objects::{Node, NodeCondition};
 
 /// The cache of estimates is emptied at this size.
 const MAX_ESTIMATES: usize = 10_000;

@@ -13,7 +13,7 @@ use super::matching::holds;
 use super::pool::implied_value;
 use super::quantities::parse;
 use super::zones::{self, Zones};
-use crate::io::NodeCondition;
+use crate::objects::NodeCondition;
 
 /// The hourly effective cost for pods with this interruption penalty, or `None` if it is infinite.
 pub(crate) fn effective_cost(

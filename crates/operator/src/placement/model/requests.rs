@@ -4,7 +4,7 @@ use bigfleet_types::{PenaltyBucket, Quantity};
 use hashbrown::{HashMap, HashSet};
 
 use super::objects::Pod;
-use crate::io::{CapacityRequest, Uid};
+use crate::objects::{CapacityRequest, Uid};
 
 /// The interruption and reclamation penalty of a pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bigfleet_types::UnixNanos;
 
 use super::objects::PodSpec;
-use crate::io::Uid;
+use crate::objects::Uid;
 
 /// A CapacityBuffer or a ProvisioningRequest.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -13,7 +13,7 @@ use super::objects::{Owner, PodSpec, PodTerm};
 use super::reservation_objects::{Buffer, PodTemplate, PriorityClass, Reservation};
 use super::templates::{Template, with_slot};
 use super::window::Window;
-use crate::io::{LabelSelector, Uid};
+use crate::objects::{LabelSelector, Uid};
 
 const ACTIVE_CAPACITY: &str = "buffer.x-k8s.io/active-capacity";
 const CHECK_CAPACITY: &str = "check-capacity.autoscaling.x-k8s.io";

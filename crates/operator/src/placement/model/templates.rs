@@ -8,7 +8,7 @@ use bigfleet_types::{ResourceName, Resources};
 use hashbrown::HashMap;
 
 use super::objects::PodSpec;
-use crate::io::LabelSelector;
+use crate::objects::LabelSelector;
 
 /// The resource that limits the number of pods on a node.
 pub(crate) const PODS: &str = "pods";

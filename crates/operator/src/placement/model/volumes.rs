@@ -7,7 +7,7 @@ use bigfleet_types::{ResourceName, Resources, keys};
 
 use super::local_volumes::{ClaimName, LocalVolumes};
 use super::objects::{Claim, PodSpec, StorageClass, Volume};
-use crate::io::NodeTerm;
+use crate::objects::NodeTerm;
 
 /// Claims, volumes and storage classes.
 #[derive(Debug, Default)]

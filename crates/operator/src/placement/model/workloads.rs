@@ -6,7 +6,7 @@ use bigfleet_types::Resources;
 use hashbrown::HashMap;
 
 use super::objects::{Owner, Pod, Readiness, Scale};
-use crate::io::Uid;
+use crate::objects::Uid;
 
 /// The pods of one controller, bound or not.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::confirmed::Confirmed;
 use super::matching::holds;
 use super::objects::Labels;
-use crate::io::NodeCondition;
+use crate::objects::NodeCondition;
 
 /// The last segments of the label keys whose value is the same throughout a zone.
 const ZONAL_NAMES: [&str; 4] = ["zone", "zone-id", "location", "region"];

@@ -9,9 +9,9 @@ use bigfleet_proto::v1alpha1::{self as wire, BootstrapRequest};
 use bigfleet_types::attributes::Hardware;
 use bigfleet_types::{MachineId, UnixNanos, keys};
 
-use crate::io::Node;
 use crate::node_annotations::{ADOPTED, print_time};
 use crate::node_labels;
+use crate::objects::Node;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::instance_types::InstanceTypes;
 use crate::placement::model::io::{Effect, NodePatch, STEERING_TAINT};

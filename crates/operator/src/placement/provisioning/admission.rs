@@ -5,7 +5,7 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 use hashbrown::{HashMap, HashSet};
 
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::supply::RETRY_AFTER;
 

@@ -8,7 +8,7 @@ use bigfleet_net::backoff::exponential;
 use bigfleet_types::UnixNanos;
 use serde::{Deserialize, Serialize};
 
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::orders::Order;
 
 /// Buying stops after this many rounds without a binding.

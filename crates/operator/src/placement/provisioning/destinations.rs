@@ -7,7 +7,7 @@ use hashbrown::HashMap;
 
 use super::assign::{Outcome, Outcomes};
 use super::drains::RoomAhead;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::listing::UnitKey;
 use crate::placement::model::machines::Machines;

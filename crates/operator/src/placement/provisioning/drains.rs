@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bigfleet_types::{Resources, UnixNanos};
 
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, INDEXED, NodeState, PodState};
 use crate::placement::model::templates::{PODS, is_exclusive};
 

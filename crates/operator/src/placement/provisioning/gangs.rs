@@ -8,8 +8,8 @@ use hashbrown::HashSet;
 
 use super::admission::Admission;
 use super::assign::{Outcome, Outcomes};
-use crate::io::Uid;
 use crate::node_labels::short_hash;
+use crate::objects::Uid;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::objects::PodSpec;
 

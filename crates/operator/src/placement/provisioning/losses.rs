@@ -7,8 +7,8 @@ use std::time::Duration;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::attempts::Failures;
-use crate::io::Uid;
 use crate::node_annotations::is_our_cordon;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Bound, Cluster};
 use crate::placement::model::machines::{Binding, Health, Machine, Machines};
 

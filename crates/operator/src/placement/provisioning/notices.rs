@@ -8,7 +8,7 @@ use hashbrown::{HashMap, HashSet};
 
 use super::assign::{Outcome, Outcomes};
 use super::explanation::{Explainer, Wait, truncated};
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::PodState;
 use crate::placement::model::io::PodEvent;
 

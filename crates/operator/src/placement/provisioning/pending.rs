@@ -23,7 +23,7 @@ use super::scale_up;
 use super::steering::Steering;
 use super::unreported::{Absence, Unreported};
 use super::vacancies;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::assignments::{Assignment, Assignments, Owner};
 use crate::placement::model::cluster::{Cluster, INDEXED, NodeState, PodState};
 use crate::placement::model::io::{Config, PodEvent};

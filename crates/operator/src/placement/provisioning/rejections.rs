@@ -10,7 +10,7 @@ use hashbrown::{HashMap, HashSet};
 
 use super::assign::{Outcome, UNATTENDED_AFTER};
 use super::attempts::Attempts;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::io::Config;
 use crate::placement::scheduling::topology::repel_across_nodes;

@@ -13,7 +13,7 @@ use super::destinations::Destinations;
 use super::gangs;
 use super::losses::Losses;
 use super::shapes::Shapes;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::cluster::{INDEXED, PodState};
 use crate::placement::model::listing::UnitKey;
 use crate::placement::model::objects::{Labels, PodSpec};

@@ -13,8 +13,8 @@ use hashbrown::HashMap;
 
 use super::destinations::Destinations;
 use super::rejections::Retries;
-use crate::io::{Node, Uid};
 use crate::node_labels::of_machine;
+use crate::objects::{Node, Uid};
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState};
 use crate::placement::model::io::{Config, Effect, NodePatch, PodToleration, STEERING_TAINT};
 use crate::placement::model::machines::Machines;

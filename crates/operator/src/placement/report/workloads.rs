@@ -10,7 +10,7 @@ use hashbrown::HashMap;
 
 use super::budget::{self, Group, Key, Workload};
 use super::names;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::assignments::{Assignment, Assignments, Owner, PodKey};
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::device_objects::ClaimSource;

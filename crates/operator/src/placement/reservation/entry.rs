@@ -6,7 +6,7 @@ use bigfleet_proto::v1alpha1::PendingState;
 use bigfleet_types::{MachineId, Resources, UnixNanos};
 
 use super::status::Status;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::reservation_objects::Reservation;
 use crate::placement::model::reservations::PROVISIONED;
 use crate::placement::provisioning::attempts::Attempt;

@@ -9,7 +9,7 @@ use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, UnixNanos};
 use super::entry::{COMING, Entry, Lack, NOT_FOUND};
 use super::layout::{Part, Planner, missing};
 use super::purchase::Terms;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::assignments::{Assignment, Owner};
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::listing::ANY_COST;

@@ -10,7 +10,7 @@ use bigfleet_types::UnixNanos;
 use super::entry::{COMING, Entry, Lack, NOT_FOUND};
 use super::layout::{Part, Planner, missing};
 use super::purchase::Terms;
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::assignments::Owner;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::reservation_objects::Reservation;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::model::io::{Effect, PodEvent};
 use crate::placement::model::reservation_objects::{Condition, Reservation, ReservationStatus};
 

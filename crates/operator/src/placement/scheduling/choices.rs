@@ -17,7 +17,7 @@ use super::simulation::Simulation;
 use super::target::{Purpose, wants_accelerator};
 use super::topology::Topology;
 use crate::aggregate::{gang_group, kinds_group, pods_group};
-use crate::io::{CoLocation, NodeCondition};
+use crate::objects::{CoLocation, NodeCondition};
 use crate::placement::model::listing::{Row, UnitKey};
 use crate::placement::model::objects::{Labels, PodSpec};
 use crate::placement::model::requests::Penalties;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bigfleet_types::{ResourceName, Resources, is_extended};
 
-use crate::io::NodeTerm;
+use crate::objects::NodeTerm;
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::device_objects::{ClaimSource, Device, DeviceRequest, SliceDevice};
 use crate::placement::model::devices::Devices;

@@ -7,7 +7,7 @@ use bigfleet_types::{PenaltyBucket, is_extended};
 use super::requirements::{Conditions, RequirementBuilder};
 use super::search::Search;
 use super::target::{requests_device, wants_accelerator};
-use crate::io::NodeCondition;
+use crate::objects::NodeCondition;
 use crate::placement::model::objects::PodSpec;
 use crate::placement::model::pool::Accelerators;
 use crate::placement::model::pools::PoolState;

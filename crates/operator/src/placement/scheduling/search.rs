@@ -10,7 +10,7 @@ use hashbrown::HashSet;
 use super::device_needs::DeviceNeeds;
 use super::simulation::{Simulation, Site, Use};
 use super::topology::Topology;
-use crate::io::{Node, NodeTerm};
+use crate::objects::{Node, NodeTerm};
 use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
 use crate::placement::model::matching;
 use crate::placement::model::templates::Template;

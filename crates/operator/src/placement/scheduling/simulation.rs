@@ -7,7 +7,7 @@ use std::rc::Rc;
 use bigfleet_types::Resources;
 use hashbrown::HashMap;
 
-use crate::io::LabelSelector;
+use crate::objects::LabelSelector;
 use crate::placement::model::cluster::{Cluster, INDEXED, NodeState};
 use crate::placement::model::matching;
 use crate::placement::model::objects::{Labels, PodSpec};

@@ -10,7 +10,7 @@ use bigfleet_types::{Group, Operator, Profile, Requirement, Resources, attribute
 
 use super::requirements::{Conditions, RequirementBuilder, condition, fixed_labels};
 use crate::aggregate::{self, SkipReason};
-use crate::io::NodeCondition;
+use crate::objects::NodeCondition;
 use crate::placement::model::listing::Row;
 use crate::placement::model::matching::{self, holds, parse_taints, print_taint};
 use crate::placement::model::objects::{Labels, PodSpec};

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_types::keys;
 
 use super::simulation::{Occupant, Simulation, Site};
-use crate::io::Node;
+use crate::objects::Node;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::matching::{ports_conflict, selects, selects_node, tolerates, tolerates_cordon};
 use crate::placement::model::objects::{PodSpec, PodTerm, Spread};

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use bigfleet_engine::{Decisions, Event};
 use bigfleet_kubernetes::observe;
+use bigfleet_operator::io::Input;
 use bigfleet_proto::validate::rollup::Ingest;
 use bigfleet_types::keys;
 use serde_json::json;
@@ -28,7 +29,7 @@ pub(super) fn decide(pods: u64) -> Result<(Run, Decisions)> {
     for number in 0..pods {
         let template = template(Pod::numbered(number), number / 5 % 30)?;
         let pod = template.pod(number, None);
-        observations.extend(observe::pod(&pod));
+        observations.extend(observe::pod(&pod).map(Input::from));
         observations.extend(observe::request(&Template::request(&pod, true)?));
     }
     let mut driver = Driver::new();

@@ -4,7 +4,7 @@ use bigfleet_types::attributes::{self, Hardware};
 use bigfleet_types::{Resources, keys};
 
 use super::{Pool, canonical, choose_value, describe, implied_value, is_machine_key};
-use crate::io::NodeCondition;
+use crate::objects::NodeCondition;
 use crate::placement::model::matching::{self, holds};
 use crate::placement::model::objects::PodSpec;
 

@@ -8,8 +8,8 @@ use bigfleet_proto::validate::rollup::{MAX_POOL_LIMITS, MAX_VALUES};
 use bigfleet_types::{Quantity, Resources, Rounding, attributes, is_resource_name, keys, pool};
 
 use super::{Accelerators, CapacityPool, Pool, REVISION, canonical, choose_value, is_machine_key};
-use crate::io::NodeCondition;
 use crate::node_labels::{self, short_hash};
+use crate::objects::NodeCondition;
 use crate::placement::model::matching::{EFFECTS, Taint};
 use crate::placement::model::objects::Labels;
 use crate::placement::model::policy::{DisruptionPolicy, expiry, missing, positive_duration};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_types::{PenaltyBucket, ResourceName, Resources};
 
 use super::member::{Member, Menus, planned};
-use crate::io::Uid;
+use crate::objects::Uid;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::packing::Problem;
 use crate::placement::disruption::protection::has_failed_before;
