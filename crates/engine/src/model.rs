@@ -6,6 +6,7 @@ pub(crate) mod commitments;
 pub(crate) mod cost;
 pub(crate) mod decision;
 pub(crate) mod event;
+pub(crate) mod list_prices;
 pub(crate) mod matching;
 pub(crate) mod measure;
 pub(crate) mod place;

@@ -35,6 +35,8 @@ use crate::time::seconds;
 
 /// How long the clusters must be quiet before their state is checked. It exceeds the failure timeout.
 const QUIET: Duration = seconds(690);
+/// How long a node stays after its first cancelled scale-down. Each further one doubles that.
+const HOLD: Duration = seconds(3660);
 
 /// A guarantee.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

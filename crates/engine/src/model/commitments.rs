@@ -1,15 +1,11 @@
 //! Prepaid capacity, and how much of it some hosts use. Coverage belongs to the total of the hosts, not to any one of them.
 
-mod price_check;
-
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_types::{CapacityType, Machine, NanoDollars, Requirement, Resources, UnixNanos, keys, provider};
 
-pub use self::price_check::PriceCheck;
-pub(crate) use self::price_check::check_prices;
 use super::measure::Measure;
 use super::requirement::meets;
 use super::shape::MachineShape;
@@ -71,7 +67,7 @@ pub(crate) struct Consumption {
     /// One bit for each of those commitments.
     pub(crate) matched: u64,
     /// Each with its position in the policy, in that order. All are positive.
-    amounts: Box<[(usize, i64)]>,
+    pub(super) amounts: Box<[(usize, i64)]>,
 }
 
 impl Consumption {
@@ -338,6 +334,61 @@ mod tests {
             let billed = hosts.iter().map(|host| coverage.billed(host));
             let sum: i64 = billed.chain(coverage.uses().map(|one| one.waste)).map(NanoDollars::nano).sum();
             assert!((sum - dollars * DOLLAR).abs() < 10, "{sum}");
+        }
+    }
+}
+
+/// Whether the price of a commitment can be believed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PriceCheck {
+    /// It is plausible or confirmed, or there is no list price to compare it with.
+    Accepted,
+    /// The policy gives none. The commitment counts in decisions, and its hosts are billed at list prices.
+    Missing,
+    /// The price or the amount is probably mistyped. Nothing is bought for the commitment, its hosts are not replaced
+    /// because of that, and they are billed at list prices.
+    Implausible {
+        /// The hourly list price of what it covers.
+        list: NanoDollars,
+    },
+}
+
+impl PriceCheck {
+    /// Whether it is [`Self::Implausible`].
+    #[must_use]
+    pub fn is_implausible(self) -> bool {
+        matches!(self, Self::Implausible { .. })
+    }
+
+    /// What is wrong with the price of the commitment, if anything is.
+    #[must_use]
+    pub fn problem(self, commitment: &Commitment) -> Option<String> {
+        let list = match self {
+            Self::Accepted => return None,
+            Self::Missing => return Some("it has no dollarsPerHour, so its price is unknown".to_owned()),
+            Self::Implausible { list } => list.dollars(),
+        };
+        let price = commitment.price.unwrap_or_default().dollars();
+        let ratio = match price / list {
+            part if part < 1.0 => format!("a discount of {:.1} %", 100.0 * (1.0 - part)),
+            part => format!("{part:.1} times as much"),
+        };
+        let covers = commitment.measure.describe(commitment.amount);
+        Some(format!(
+            "it covers {covers} with a list price of ${list:.2} an hour, and its dollarsPerHour of ${price:.2} is {ratio}"
+        ))
+    }
+
+    /// What to do about [`Self::problem`].
+    #[must_use]
+    pub fn remedy(self) -> &'static str {
+        match self {
+            Self::Accepted => "",
+            Self::Missing => "add its dollarsPerHour to the fleet policy",
+            Self::Implausible { .. } => {
+                "correct its covers, requirements or dollarsPerHour, which includes any upfront payment spread over \
+                 the term; if they are right, set priceConfirmed: true"
+            }
         }
     }
 }

@@ -12,7 +12,8 @@ use crate::base::hash::Map;
 use crate::base::index::{ClassIx, ClusterIx, Slot};
 use crate::demand::Demand;
 use crate::fleet::Fleet;
-use crate::model::commitments::{Coverage, check_prices};
+use crate::model::commitments::Coverage;
+use crate::model::list_prices::check_prices;
 use crate::model::symbols::Symbols;
 
 /// Parts of list prices.

@@ -15,6 +15,7 @@ pub(super) mod due;
 pub(super) mod evacuation;
 mod evictions;
 mod grace;
+mod grace_periods;
 mod growth;
 pub(super) mod holds;
 mod interruptions;

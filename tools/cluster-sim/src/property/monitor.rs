@@ -15,11 +15,11 @@ use self::purchases::Replacement;
 use super::awkward::PERIODIC;
 use super::offer::seems_to_hold;
 use super::pools::Pool;
-use super::preferences;
 use super::renewals::Renewals;
 use super::replicas::Evictions;
 use super::reservations::{self, Room};
 use super::scenario::HOPELESS;
+use super::{HOLD, preferences};
 use super::{Rule, Violation, violated};
 use crate::coverage;
 use crate::history::{Call, Event};
@@ -34,8 +34,6 @@ const STALENESS: Duration = seconds(30);
 const RACE: Duration = seconds(3);
 /// How long an empty node may stay: the shard's `--reclaim-after`, its rate limit and some slack.
 const EMPTY_LIMIT: Duration = seconds(180);
-/// How long a node stays after its first cancelled scale-down. Each further one doubles that.
-pub(super) const HOLD: Duration = seconds(3660);
 
 const ANNOTATED: &str = "an annotation protects it";
 const NO_HOLD: &str = "a removal needs no second attempt";

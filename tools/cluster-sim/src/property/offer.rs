@@ -1,9 +1,13 @@
 //! The machines that a cluster could get.
 
+use std::time::Duration;
+
 use bigfleet_types::keys;
 
+use super::HOLD;
 use super::pools::Pool;
 use crate::class::MachineClass;
+use crate::history::{Entry, Event};
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::objects::{GPU, Labels, Node, Pod};
@@ -115,4 +119,30 @@ pub(super) fn offers<'a>(world: &'a World, at: usize, available: &[&'a Slot]) ->
         }
     }
     offers
+}
+
+/// Whether another cluster drains a machine on an order of the last `within`, and it would hold the pod in a pool with limits.
+pub(super) fn may_await_preemption(world: &World, at: usize, pod: &Pod, within: Duration) -> bool {
+    let limited = Pool::all(&world.sites[at].cluster).into_iter().flatten().filter(|pool| pool.is_limited());
+    let limited = Vec::from_iter(limited);
+    let holds = |slot: &Slot| {
+        limited.iter().any(|pool| pool.allows(slot) && seems_to_hold(world, at, (slot, Some(pool.name)), pod))
+    };
+    let is_ordered = |entry: &Entry| match &entry.event {
+        Event::Instructed { machine, proposal: false } => {
+            let slot = world.provider.slots.get(machine.as_str());
+            entry.cluster != Some(at)
+                && slot.is_some_and(|slot| slot.cluster() == entry.cluster && holds(slot))
+        }
+        _ => false,
+    };
+    world.history().iter().rev().take_while(|entry| entry.at + within > world.elapsed()).any(is_ordered)
+}
+
+/// Whether the shard may still avoid a slot's offering, because a host of it did not boot.
+pub(super) fn is_avoided(world: &World, slot: &Slot) -> bool {
+    let offering = world.provider.slots.values().filter(|other| other.class.name == slot.class.name);
+    let failures =
+        offering.filter(|other| other.machine.zone == slot.machine.zone).filter_map(|one| one.boot_failed);
+    failures.max().is_some_and(|at| world.now.since(at) <= HOLD)
 }

@@ -7,7 +7,6 @@ use bigfleet_types::{MachineState, keys};
 use k8s_openapi::api::core::v1::Taint;
 use serde_json::Value;
 
-use super::offer::seems_to_hold;
 use super::scenario::Step;
 use super::{Rule, Violation};
 use crate::coverage::Excuse;
@@ -190,24 +189,6 @@ pub(super) fn name_of<'a>(world: &'a World, slot: &'a Slot) -> Option<&'a str> {
     let labelled = node.and_then(|node| node.label(keys::POOL));
     // A host that is about to join again may have left a Node with the label of an earlier pool.
     if slot.joined_node().is_some() { labelled.or(bought_for) } else { bought_for.or(labelled) }
-}
-
-/// Whether another cluster drains a machine on an order of the last `within`, and it would hold the pod in a pool with limits.
-pub(super) fn may_await_preemption(world: &World, at: usize, pod: &Pod, within: Duration) -> bool {
-    let limited = Pool::all(&world.sites[at].cluster).into_iter().flatten().filter(|pool| pool.is_limited());
-    let limited = Vec::from_iter(limited);
-    let holds = |slot: &Slot| {
-        limited.iter().any(|pool| pool.allows(slot) && seems_to_hold(world, at, (slot, Some(pool.name)), pod))
-    };
-    let is_ordered = |entry: &Entry| match &entry.event {
-        Event::Instructed { machine, proposal: false } => {
-            let slot = world.provider.slots.get(machine.as_str());
-            entry.cluster != Some(at)
-                && slot.is_some_and(|slot| slot.cluster() == entry.cluster && holds(slot))
-        }
-        _ => false,
-    };
-    world.history().iter().rev().take_while(|entry| entry.at + within > world.elapsed()).any(is_ordered)
 }
 
 /// Whether a machine's pool has been deleted.

@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use bigfleet_types::MachineState;
 use serde_json::json;
 
-use super::offer::offers;
-use super::settled;
+use super::offer::{is_avoided, offers};
 use crate::kube::Cluster;
 use crate::kube::filter::{NodeView, View};
 use crate::kube::matching::{preferred_anti_affinity, soft_spread};
@@ -72,7 +71,7 @@ pub(super) fn can_be_bought(world: &World, at: usize, pod: &Pod) -> bool {
     let slots = world.provider.slots.values().filter(|slot| slot.machine.state == MachineState::Speculative);
     let is_near =
         |slot: &&Slot| soft_spread(pod).next().is_none() || Some(&*slot.machine.zone) == node.label(ZONE);
-    let slots = Vec::from_iter(slots.filter(is_near).filter(|slot| !settled::is_avoided(world, slot)));
+    let slots = Vec::from_iter(slots.filter(is_near).filter(|slot| !is_avoided(world, slot)));
     let (view, offers) = (View::of(cluster), offers(world, at, &slots));
     offers.iter().filter(|offer| offer.is_for(pod)).any(|offer| {
         let (mut view, new) = offer.added_to(&view);

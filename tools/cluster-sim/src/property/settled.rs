@@ -7,13 +7,13 @@ use bigfleet_types::MachineState;
 use bigfleet_types::chance::{Rng as _, Seeded};
 
 use super::awkward::PERIODIC;
-use super::monitor::{HOLD, Monitor, protection};
-use super::offer::{Offer, offers};
+use super::monitor::{Monitor, protection};
+use super::offer::{Offer, is_avoided, offers};
 use super::pools::{self, Pool};
 use super::preferences::has_preference;
-use super::replicas;
 use super::reservations::Room;
 use super::scenario::HOPELESS;
+use super::{HOLD, replicas};
 use super::{QUIET, Rule, Violation, violated};
 use crate::coverage;
 use crate::history::Event;
@@ -135,14 +135,6 @@ pub(super) fn check(
         check_merges(cluster, &view, &movable, &offers)?;
     }
     Ok(is_final)
-}
-
-/// Whether the shard may still avoid a slot's offering, because a host of it did not boot.
-pub(super) fn is_avoided(world: &World, slot: &Slot) -> bool {
-    let offering = world.provider.slots.values().filter(|other| other.class.name == slot.class.name);
-    let failures =
-        offering.filter(|other| other.machine.zone == slot.machine.zone).filter_map(|one| one.boot_failed);
-    failures.max().is_some_and(|at| world.now.since(at) <= HOLD)
 }
 
 /// A node whose pods may be evicted: its position, its hourly price, those pods, and its pool.

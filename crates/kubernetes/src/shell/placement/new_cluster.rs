@@ -7,7 +7,7 @@ use std::time::Duration;
 use bigfleet_net::backoff::Backoff;
 use bigfleet_operator::io::Input;
 
-use super::progress::{Progress, Stage};
+use super::progress::{Progress, RETRY, Stage};
 use super::{rights, saved_state};
 use crate::crd::names;
 use crate::default_pool::DefaultPool;
@@ -27,7 +27,7 @@ pub(in crate::shell) fn has_machines(inner: &Inner, nodes: &[Input]) -> bool {
 /// Retries until the cluster has the pool or does not need it. Meanwhile `required` says what is missing. The caller has
 /// found no machines, so the cluster is new unless an operator has saved its state.
 pub(super) async fn bound(inner: Arc<Inner>, required: Progress, pool: DefaultPool) {
-    let mut backoff = Backoff::new(FIRST_RETRY, rights::RETRY);
+    let mut backoff = Backoff::new(FIRST_RETRY, RETRY);
     for attempt in 0_u64.. {
         let is_new = saved_state::exists(&inner).await.map(|exists| !exists);
         match pool.ensure(&inner.client, is_new).await {

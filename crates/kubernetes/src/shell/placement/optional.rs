@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::kinds::Watched;
-use super::progress::{Progress, Stage};
+use super::progress::{Progress, RETRY, Stage};
 use super::{follow, new_cluster, rights};
 use crate::default_pool::DefaultPool;
 use crate::observe;
@@ -214,7 +214,7 @@ pub(super) fn watches(
         // Planning without these objects would release the nodes that they keep, or buy past their limits.
         let is_needed = (is_pools && !inner.options.ignores_pools)
             || [BUFFERS.name, REQUESTS.name].contains(&feature.name);
-        let own = Progress::optional(if is_needed { rights::RETRY } else { rights::OPTIONAL_RETRY });
+        let own = Progress::optional(if is_needed { RETRY } else { rights::OPTIONAL_RETRY });
         required.await_feature(feature.name, Stage::Listing);
         for follow in feature.kinds {
             let watch = follow(inner, &own, sink);

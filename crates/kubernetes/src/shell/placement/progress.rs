@@ -9,9 +9,12 @@ use bigfleet_operator::placement::Observation;
 use k8s_openapi::api::core::v1::Node;
 use tokio::sync::watch;
 
-use super::{rights, saved_state};
+use super::saved_state;
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
+
+/// The delay between checks of a missing permission.
+pub(super) const RETRY: Duration = Duration::from_secs(10);
 
 /// The delay before a change in the missing permissions is reported.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -55,7 +58,7 @@ impl Progress {
     /// Keeps the operator unready until [`Self::report`] runs.
     pub(super) fn new(inner: &Inner) -> Self {
         inner.synced.set_placement(Some("the watches for placement have not started".to_owned()));
-        Self { stages: watch::Sender::default(), is_optional: false, retry: rights::RETRY }
+        Self { stages: watch::Sender::default(), is_optional: false, retry: RETRY }
     }
 
     pub(super) fn optional(retry: Duration) -> Self {

@@ -6,14 +6,12 @@ use kube::Api;
 use kube::api::{ListParams, WatchParams};
 
 use super::kinds::Watched;
-use super::progress::{Progress, Stage, describe_rights};
+use super::progress::{Progress, RETRY, Stage, describe_rights};
 use crate::api_error;
 use crate::shell::Inner;
 
 /// The delay before the first retry of a failed check.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
-/// The delay between later checks.
-pub(super) const RETRY: Duration = Duration::from_secs(10);
 
 /// A feature may stay off for the life of its cluster.
 pub(super) const OPTIONAL_RETRY: Duration = Duration::from_secs(60);

@@ -10,7 +10,7 @@ use kube::core::DeserializeGuard;
 use kube::runtime::watcher::Event;
 
 use super::kinds::Watched;
-use super::progress::{Progress, Stage, describe_rights};
+use super::progress::{Progress, RETRY, Stage, describe_rights};
 use super::rights;
 use crate::shell::Inner;
 use crate::shell::sink::{Closed, Sink};
@@ -58,7 +58,7 @@ pub(super) async fn follow<K: Watched>(
         }
         progress.set(&inner, K::KIND, Stage::Forbidden(describe_rights::<K>(&[follower.denied_verb()])));
         // The check may pass although the watch is refused, for example when the kind is no longer served.
-        tokio::time::sleep(rights::RETRY).await;
+        tokio::time::sleep(RETRY).await;
     }
 }
 

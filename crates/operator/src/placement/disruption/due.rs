@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bigfleet_types::{HostNotice, UnixNanos};
 
-use super::grace::GracePeriods;
+use super::grace_periods::GracePeriods;
 use super::protection::{self, is_requested};
 use super::too_small;
 use crate::node_annotations::interruption_deadline;

@@ -3,60 +3,14 @@
 //! It begins no earlier than in Karpenter, which counts from the deletion of a node. That deletion comes at the node's
 //! expiry, and for drift only when a budget has room. A platform's early notice of an expiry begins nothing.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
-
-use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
 use super::obstacle::Obstacle;
 use super::offers::Offers;
 use super::protection;
-use crate::placement::model::cluster::{ByNode, NodeState, PodState};
+use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::reason::Reason;
-
-#[derive(Debug, Default)]
-pub(crate) struct GracePeriods {
-    began: ByNode<UnixNanos>,
-    ended: BTreeSet<Arc<str>>,
-}
-
-impl GracePeriods {
-    pub(super) fn has_ended(&self, node: &str) -> bool {
-        self.ended.contains(node)
-    }
-
-    /// Begins the periods of the nodes that [`turns`] has returned.
-    pub(crate) fn begin(&mut self, now: UnixNanos, nodes: Vec<Arc<str>>) {
-        self.began.extend(nodes.into_iter().map(|node| (node, now)));
-    }
-
-    /// Follows a node, which has a `period` only while it is due. Returns whether [`Self::has_ended`] has changed.
-    pub(super) fn update(
-        &mut self,
-        now: UnixNanos,
-        node: &Arc<str>,
-        period: Option<Duration>,
-        begins: bool,
-    ) -> bool {
-        if period.is_none() {
-            self.began.remove(node);
-        } else if begins {
-            self.began.entry(node.clone()).or_insert(now);
-        }
-        if self.began.get(node).zip(period).is_some_and(|(began, period)| now.since(*began) >= period) {
-            self.ended.insert(node.clone())
-        } else {
-            self.ended.remove(node)
-        }
-    }
-
-    pub(super) fn retain(&mut self, is_due: impl Fn(&str) -> bool) {
-        self.began.retain(|node, _| is_due(node));
-        self.ended.retain(|node| is_due(node));
-    }
-}
 
 /// The protected, drifted nodes whose periods begin now, because the budgets have room for them.
 pub(super) fn turns(context: DisruptionContext<'_>, offers: &Offers) -> Vec<Arc<str>> {
@@ -65,7 +19,7 @@ pub(super) fn turns(context: DisruptionContext<'_>, offers: &Offers) -> Vec<Arc<
         *reason == Reason::Drifted && context.policy(name).termination_grace.is_some()
     });
     let (begun, waiting): (Vec<_>, Vec<_>) =
-        drifted.map(|(name, _)| name).partition(|name| due.grace.began.contains_key(*name));
+        drifted.map(|(name, _)| name).partition(|name| due.grace.has_begun(name));
     // A node that something else keeps after its period must not keep all others too.
     let takes_room = |name: &&Arc<str>| {
         !due.is_overdue(name) || offers.disruptions.of(name).is_some() || offers.is_queued(name)

@@ -9,6 +9,7 @@ use bigfleet_types::keys;
 use super::cluster::{Cluster, NodeState};
 use super::matching::{NODE_NAME_FIELD, meets_any};
 use super::objects::{Claim, Volume};
+use super::volumes::ClaimName;
 use crate::objects::Node;
 
 /// The words in the name of a topology key that mark a domain or a kind of node. A volume in a zone is not local, even if
@@ -35,20 +36,8 @@ const SHARED: [&str; 19] = [
     "arch",
 ];
 
-/// A claim's namespace and name.
-pub(crate) type ClaimName = (String, String);
-
 /// A node's label or name field, and its value.
 type Mark = (String, String);
-
-/// Indexes of the claims whose data must be kept.
-#[derive(Debug, Default)]
-pub(crate) struct LocalVolumes {
-    /// By the name of their volume.
-    claims: BTreeMap<String, BTreeSet<ClaimName>>,
-    /// By key and value: those whose volume may be on a node with that mark.
-    by_mark: BTreeMap<String, BTreeMap<String, BTreeSet<ClaimName>>>,
-}
 
 fn is_shared(key: &str) -> bool {
     let name = key.rsplit('/').next().unwrap_or(key).to_ascii_lowercase();

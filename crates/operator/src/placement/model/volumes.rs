@@ -5,9 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_types::placement::ATTACHABLE_VOLUMES;
 use bigfleet_types::{ResourceName, Resources, keys};
 
-use super::local_volumes::{ClaimName, LocalVolumes};
 use super::objects::{Claim, PodSpec, StorageClass, Volume};
 use crate::objects::NodeTerm;
+
+/// A claim's namespace and name.
+pub(crate) type ClaimName = (String, String);
+
+/// Indexes of the claims whose data must be kept.
+#[derive(Debug, Default)]
+pub(crate) struct LocalVolumes {
+    /// By the name of their volume.
+    pub(super) claims: BTreeMap<String, BTreeSet<ClaimName>>,
+    /// By key and value: those whose volume may be on a node with that mark.
+    pub(super) by_mark: BTreeMap<String, BTreeMap<String, BTreeSet<ClaimName>>>,
+}
 
 /// Claims, volumes and storage classes.
 #[derive(Debug, Default)]

@@ -7,7 +7,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 use super::Run;
 use crate::coverage;
 use crate::kube::objects::Pod;
-use crate::property::offer::seems_to_hold;
+use crate::property::offer::{may_await_preemption, seems_to_hold};
 use crate::property::{Rule, Violation, pools, settled};
 use crate::provider::Slot;
 use crate::time::seconds;
@@ -117,7 +117,7 @@ impl Run {
             ),
             (
                 is_within(&|| PREEMPTION_GRACE)
-                    && pools::may_await_preemption(world, at, pod, WAIT_LIMIT + PREEMPTION_GRACE),
+                    && may_await_preemption(world, at, pod, WAIT_LIMIT + PREEMPTION_GRACE),
                 "a pool's last room is for its machine, which is leaving another cluster",
             ),
         ];

@@ -5,68 +5,13 @@ use std::sync::Arc;
 
 use bigfleet_types::{Machine, NanoDollars};
 
-use super::{Commitment, Consumption};
-use crate::model::measure::Measure;
+use super::commitments::{Commitment, Consumption, PriceCheck};
+use super::measure::Measure;
 
 /// The least plausible part of the list price. The clouds' deepest discounts are a little over 70 %.
 const LEAST_PART: f64 = 0.2;
 /// The greatest one. It allows for licences and regions that the list prices leave out.
 const GREATEST_PART: f64 = 2.0;
-
-/// Whether the price of a commitment can be believed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PriceCheck {
-    /// It is plausible or confirmed, or there is no list price to compare it with.
-    Accepted,
-    /// The policy gives none. The commitment counts in decisions, and its hosts are billed at list prices.
-    Missing,
-    /// The price or the amount is probably mistyped. Nothing is bought for the commitment, its hosts are not replaced
-    /// because of that, and they are billed at list prices.
-    Implausible {
-        /// The hourly list price of what it covers.
-        list: NanoDollars,
-    },
-}
-
-impl PriceCheck {
-    /// Whether it is [`Self::Implausible`].
-    #[must_use]
-    pub fn is_implausible(self) -> bool {
-        matches!(self, Self::Implausible { .. })
-    }
-
-    /// What is wrong with the price of the commitment, if anything is.
-    #[must_use]
-    pub fn problem(self, commitment: &Commitment) -> Option<String> {
-        let list = match self {
-            Self::Accepted => return None,
-            Self::Missing => return Some("it has no dollarsPerHour, so its price is unknown".to_owned()),
-            Self::Implausible { list } => list.dollars(),
-        };
-        let price = commitment.price.unwrap_or_default().dollars();
-        let ratio = match price / list {
-            part if part < 1.0 => format!("a discount of {:.1} %", 100.0 * (1.0 - part)),
-            part => format!("{part:.1} times as much"),
-        };
-        let covers = commitment.measure.describe(commitment.amount);
-        Some(format!(
-            "it covers {covers} with a list price of ${list:.2} an hour, and its dollarsPerHour of ${price:.2} is {ratio}"
-        ))
-    }
-
-    /// What to do about [`Self::problem`].
-    #[must_use]
-    pub fn remedy(self) -> &'static str {
-        match self {
-            Self::Accepted => "",
-            Self::Missing => "add its dollarsPerHour to the fleet policy",
-            Self::Implausible { .. } => {
-                "correct its covers, requirements or dollarsPerHour, which includes any upfront payment spread over \
-                 the term; if they are right, set priceConfirmed: true"
-            }
-        }
-    }
-}
 
 impl Commitment {
     /// Checks its price against those of these machines to which it applies.
