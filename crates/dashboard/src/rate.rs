@@ -3,43 +3,38 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use bigfleet_types::{TokenBucket, UnixNanos};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A client may use this much of its allowance in advance, as a page does when it opens.
-const BURST: Duration = Duration::from_secs(5);
+/// A client may use this many seconds of its allowance in advance, as a page does when it opens.
+const BURST_SECONDS: u32 = 5;
 /// From this many clients on, those with their whole allowance left are forgotten.
 const CLIENTS: usize = 4096;
 
 #[derive(Debug)]
 pub(crate) struct RateLimit {
-    /// The share of a second that one request uses; zero for no limit.
-    cost: Duration,
-    /// By client: until when its allowance is used.
-    used_until: Mutex<HashMap<String, Instant>>,
+    /// That of a new client.
+    bucket: TokenBucket,
+    clients: Mutex<HashMap<String, TokenBucket>>,
+    start: Instant,
 }
 
 impl RateLimit {
     /// 0 is no limit.
     pub(crate) fn per_second(requests: u32) -> Self {
-        Self {
-            cost: Duration::from_secs(1).checked_div(requests).unwrap_or_default(),
-            used_until: Mutex::default(),
-        }
+        let interval = Duration::from_secs(1).checked_div(requests).unwrap_or_default();
+        let bucket = TokenBucket::new(interval, requests.saturating_mul(BURST_SECONDS));
+        Self { bucket, clients: Mutex::default(), start: Instant::now() }
     }
 
     pub(crate) fn allows(&self, client: String) -> bool {
-        let (now, mut clients) = (Instant::now(), self.used_until.lock());
+        let mut clients = self.clients.lock();
+        let now = UnixNanos(0).after(self.start.elapsed());
         if clients.len() >= CLIENTS {
-            clients.retain(|_, until| *until > now);
+            clients.retain(|_, bucket| !bucket.is_full(now));
         }
-        let until = clients.entry(client).or_insert(now);
-        let next = now.max(*until) + self.cost;
-        let is_allowed = next <= now + BURST;
-        if is_allowed {
-            *until = next;
-        }
-        is_allowed
+        clients.entry(client).or_insert(self.bucket).try_take(now)
     }
 }
 

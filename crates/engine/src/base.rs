@@ -4,6 +4,5 @@ pub(crate) mod bits;
 pub(crate) mod buffers;
 pub(crate) mod dictionary;
 pub(crate) mod hash;
-pub(crate) mod hash_index;
 pub(crate) mod index;
 pub(crate) mod sorted;

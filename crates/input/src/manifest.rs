@@ -19,7 +19,6 @@ pub fn manifests(text: &str, limits: Limits) -> Result<Vec<Value>, ParseError> {
     if text.len() > limits.file_bytes {
         return Err(Refused::here(limits.too_large()).into());
     }
-    let text = text.trim_start_matches('\u{feff}');
     let read = |json: &str| value(Node::parse(json)?, 0);
     let stream = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
     if let Ok(values) = stream.collect::<Result<Vec<_>, _>>() {
@@ -48,7 +47,6 @@ pub fn each_manifest(
     if text.len() > limits.file_bytes {
         return Err(Refused::here(limits.too_large()).into());
     }
-    let text = text.trim_start_matches('\u{feff}');
     // `source` is one document, and `before` the number of lines above it.
     let locate = |refused: Refused, source: &str, before: usize| {
         let mut position = position::find(source, &refused.path);

@@ -142,6 +142,7 @@ impl Core {
         Self {
             chance: Seeded::new(config.seed),
             placement: placement::State::new(&config),
+            turns: bootstrap::RateLimiter::new(config.bootstrap_limit),
             config,
             render,
             counters: Counters::default(),
@@ -167,7 +168,6 @@ impl Core {
             drain_writes: HashMap::new(),
             pending_acks: Vec::new(),
             evicting_acks: Vec::new(),
-            turns: bootstrap::RateLimiter::default(),
             uncordoned: BTreeSet::new(),
             called_off: BTreeSet::new(),
             interruptions: BTreeMap::new(),

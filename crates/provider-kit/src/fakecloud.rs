@@ -44,7 +44,6 @@ mod options;
 mod platform;
 mod public;
 mod receipts;
-mod throttle;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

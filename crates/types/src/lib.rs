@@ -16,6 +16,7 @@ mod quantity;
 mod resources;
 mod state;
 mod time;
+mod token_bucket;
 
 pub mod attributes;
 pub mod chance;
@@ -37,3 +38,4 @@ pub use quantity::{Family, Quantity, QuantityError};
 pub use resources::{ResourceName, Resources, Rounding, family, is_extended, is_resource_name};
 pub use state::{IllegalTransition, MachineState, Observed, Rollback};
 pub use time::{Clock, ManualClock, UnixNanos};
+pub use token_bucket::TokenBucket;

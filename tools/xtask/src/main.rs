@@ -86,14 +86,11 @@ enum Command {
     },
     /// Runs the whole conformance suite on every built-in provider.
     Certify(certify::Options),
-    /// Applies mutations to the engine's phases and reports those that no test detects (needs cargo-mutants).
+    /// Applies mutations to the lines that this branch changes, and reports those that no test detects (needs cargo-mutants).
     Mutants {
-        /// The number of mutations.
-        #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..))]
-        sample: u32,
-        /// Seeds the selection of mutations.
-        #[arg(long, default_value_t = 1)]
-        seed: u64,
+        /// The branch or commit to compare with.
+        #[arg(long, default_value = "main")]
+        base: String,
     },
     /// Checks the invariants of decisions on many random fleets; `cargo xtask test` uses 256 for each.
     Properties {
@@ -167,7 +164,7 @@ fn main() -> ExitCode {
         Command::Traces => traces::run(),
         Command::Kill9 { points, seed, provider } => kill9::run(points, seed, provider),
         Command::Certify(options) => certify::run(&options),
-        Command::Mutants { sample, seed } => mutants::run(sample as usize, seed),
+        Command::Mutants { base } => mutants::run(&base),
         Command::Properties { cases, packages } => properties::run(cases, &packages),
         Command::Fuzz(options) => fuzz::run(&options),
         Command::Sim(options) => sim::run(&options),
@@ -201,7 +198,6 @@ mod tests {
     fn a_count_of_zero_is_refused_because_it_would_test_nothing() {
         for line in [
             "kill9 --points",
-            "mutants --sample",
             "properties --cases",
             "sim --seeds",
             "sim --soak",

@@ -7,6 +7,7 @@ use std::process::Command;
 use crate::process::{bigfleet, finish, run, stderr};
 
 const TOO_LARGE: &str = "is larger than the limit of 16 MiB";
+const DEVICE: &str = "is a device";
 const NO_WRITER: &str = "is a pipe that nothing writes to";
 
 /// Creates a file of 3 GiB that takes no space.
@@ -48,7 +49,7 @@ fn tls_files_are_refused_by_size() {
     };
     for flag in ["tls-cert", "tls-key", "tls-ca", "tls-crl", "identity-denylist"] {
         refused(flag, &huge, TOO_LARGE);
-        refused(flag, "/dev/zero", if flag.starts_with("tls") { TOO_LARGE } else { "is binary" });
+        refused(flag, "/dev/zero", DEVICE);
     }
     refused("tls-crl", &pipe(folder.path()), NO_WRITER);
 }
@@ -58,17 +59,20 @@ fn a_kubeconfig_and_the_files_that_it_names_are_refused_by_size() {
     let folder = tempfile::tempdir().unwrap();
     let (huge, naming) = (huge(folder.path()), folder.path().join("naming").display().to_string());
     std::fs::write(&naming, "users: [{name: u, user: {client-key: huge}}]").unwrap();
-    for (file, culprit) in [(&*huge, &*huge), ("/dev/zero", "/dev/zero"), (&naming, &huge)] {
-        assert_refused(&["crds", "install", "--kubeconfig", file], &[culprit, TOO_LARGE]);
+    for (file, culprit, why) in
+        [(&*huge, &*huge, TOO_LARGE), ("/dev/zero", "/dev/zero", DEVICE), (&naming, &huge, TOO_LARGE)]
+    {
+        assert_refused(&["crds", "install", "--kubeconfig", file], &[culprit, why]);
         let mut inferring = bigfleet(&["crds", "install"]);
         inferring.env("KUBECONFIG", file);
-        assert!(stderr(&finish(inferring)).contains(TOO_LARGE), "KUBECONFIG={file}");
+        assert!(stderr(&finish(inferring)).contains(why), "KUBECONFIG={file}");
     }
 }
 
 #[test]
 fn an_audit_log_without_an_end_is_refused() {
-    assert_refused(&["ctl", "audit", "/dev/zero"], &["/dev/zero:1: is longer than the limit of 256 MiB"]);
+    let folder = tempfile::tempdir().unwrap();
+    assert_refused(&["ctl", "audit", &huge(folder.path())], &[":1: is longer than the limit of 256 MiB"]);
 }
 
 #[test]

@@ -115,11 +115,11 @@ fn decide_and_what_if_read_a_policy_file_and_refuse_an_invalid_one_at_its_line()
 }
 
 #[test]
-fn an_oversized_or_binary_file_is_refused_by_name() {
+fn an_oversized_file_or_a_device_is_refused_by_name() {
     let file = tempfile::NamedTempFile::new().unwrap();
     file.as_file().set_len(3 << 30).unwrap();
     for (path, problem) in
-        [(file.path().to_str().unwrap(), "larger than the limit"), ("/dev/zero", "is binary")]
+        [(file.path().to_str().unwrap(), "larger than the limit"), ("/dev/zero", "is a device")]
     {
         for command in [
             &["decide"][..],

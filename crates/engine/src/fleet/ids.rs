@@ -3,10 +3,10 @@
 use std::hash::BuildHasher;
 
 use bigfleet_types::MachineId;
+use hashbrown::HashTable;
 
 use super::id_order::Order;
 use crate::base::hash::Keyed;
-use crate::base::hash_index::Index;
 use crate::base::index::Slot;
 
 /// The location of an id in the buffer: its start in the high bits and its length in the low bits.
@@ -61,7 +61,7 @@ impl Names {
 #[derive(Debug, Default)]
 pub(crate) struct Ids {
     names: Names,
-    index: Index,
+    index: HashTable<Slot>,
     /// The bytes of the buffer that belong to removed ids.
     garbage: usize,
     order: Order,
@@ -83,19 +83,21 @@ impl Ids {
 
     /// The slot of an id.
     pub(crate) fn find(&self, id: &str) -> Option<Slot> {
-        self.index.find(hash(id), |slot| self.text(slot.into()) == id).map(Slot::from)
+        self.index.find(hash(id), |slot| self.text(*slot) == id).copied()
     }
 
     /// Assigns an id to the next slot, or to one that was vacated before the last [`Self::settle`].
     pub(crate) fn name(&mut self, slot: Slot, id: &str) {
         self.names.set(slot, Some(id));
         self.fresh.push(slot);
-        self.index.insert(hash(id), slot.into());
+        self.index.insert_unique(hash(id), slot, |slot| hash(self.names.text(*slot).unwrap_or_default()));
     }
 
     /// Removes the id of a slot.
     pub(crate) fn vacate(&mut self, slot: Slot) {
-        self.index.remove(hash(self.text(slot)), slot.into());
+        if let Ok(entry) = self.index.find_entry(hash(self.text(slot)), |other| *other == slot) {
+            entry.remove();
+        }
         self.garbage += self.text(slot).len();
         self.names.spans[slot.at()] = Span::VACANT;
         self.order.remove(slot);

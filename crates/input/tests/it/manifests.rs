@@ -15,7 +15,7 @@ fn scalars_have_the_types_that_kubectl_gives_them() {
 
 #[test]
 fn every_document_that_is_not_empty_is_read() {
-    for text in ["\u{feff}---\na: 1\n---\n# none\n---\n<<: {b: 2}\n---\n", "{\"a\": 1}\n{\n\t\"b\": 2\n}\n"] {
+    for text in ["---\na: 1\n---\n# none\n---\n<<: {b: 2}\n---\n", "{\"a\": 1}\n{\n\t\"b\": 2\n}\n"] {
         assert_eq!(manifests(text, Limits::MANIFEST).unwrap(), [json!({"a": 1}), json!({"b": 2})]);
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use bigfleet_types::{TokenBucket, UnixNanos};
 use tokio::time::Instant;
 
 use super::Class;
@@ -10,15 +11,9 @@ use super::Class;
 /// A token bucket that refills at a constant rate.
 #[derive(Debug)]
 pub struct Bucket {
-    rate: f64,
-    burst: f64,
-    state: Mutex<State>,
-}
-
-#[derive(Debug)]
-struct State {
-    tokens: f64,
-    at: Instant,
+    burst: u32,
+    tokens: Mutex<TokenBucket>,
+    start: Instant,
 }
 
 impl Bucket {
@@ -26,9 +21,8 @@ impl Bucket {
     /// both.
     #[must_use]
     pub fn new(rate: u32, burst: u32) -> Self {
-        let burst = f64::from(burst.max(1));
-        let state = State { tokens: burst, at: Instant::now() };
-        Self { rate: f64::from(rate.max(1)), burst, state: Mutex::new(state) }
+        let tokens = TokenBucket::new(Duration::from_secs(1) / rate.max(1), burst);
+        Self { burst, tokens: Mutex::new(tokens), start: Instant::now() }
     }
 
     /// Waits until a token is available to `class`, and takes it.
@@ -43,19 +37,15 @@ impl Bucket {
     /// # Errors
     /// Returns the time until a token is available, assuming that no other caller takes it.
     pub fn try_take(&self, class: Class) -> Result<(), Duration> {
-        let now = Instant::now();
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        let back = now.saturating_duration_since(state.at).as_secs_f64() * self.rate;
-        state.tokens = (state.tokens + back).min(self.burst);
-        state.at = now;
-        // A bucket with a single token cannot reserve any.
-        let floor = (class.reserve() * self.burst).min(self.burst - 1.0);
-        let missing = floor + 1.0 - state.tokens;
-        if missing <= 0.0 {
-            state.tokens -= 1.0;
-            return Ok(());
+        let mut tokens = self.tokens.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = UnixNanos(0).after(self.start.elapsed());
+        match tokens.wait(now, self.burst.saturating_mul(class.reserved_percent()) / 100) {
+            Duration::ZERO => {
+                tokens.take(now);
+                Ok(())
+            }
+            wait => Err(wait),
         }
-        Err(Duration::from_secs_f64(missing / self.rate).max(Duration::from_millis(1)))
     }
 }
 

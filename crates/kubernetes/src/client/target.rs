@@ -18,15 +18,15 @@ pub enum Class {
 }
 
 impl Class {
-    /// The fraction of the bucket that is reserved for higher classes.
+    /// The percentage of the bucket that is reserved for higher classes.
     #[must_use]
-    pub fn reserve(self) -> f64 {
+    pub fn reserved_percent(self) -> u32 {
         match self {
-            Self::Urgent => 0.0,
-            Self::UpcomingNode => 0.2,
-            Self::Acknowledgement => 0.25,
-            Self::Hint => 0.3,
-            Self::Event => 0.4,
+            Self::Urgent => 0,
+            Self::UpcomingNode => 20,
+            Self::Acknowledgement => 25,
+            Self::Hint => 30,
+            Self::Event => 40,
         }
     }
 }

@@ -14,7 +14,7 @@ use bigfleet_proto::v1alpha1::{
 };
 use bigfleet_proto::validate::session::MAX_BLOB_BYTES;
 
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{MachineId, TokenBucket, UnixNanos};
 
 use super::Core;
 use super::counters::bump;
@@ -54,10 +54,9 @@ impl Default for Limit {
 }
 
 /// A token bucket with a queue of delayed requests.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct RateLimiter {
-    /// When the bucket will be full again.
-    full_at: UnixNanos,
+    bucket: TokenBucket,
     /// Delayed requests, ordered by the time at which they may be answered.
     waiting: VecDeque<(UnixNanos, BootstrapRequest)>,
     /// The requests that wait for tolerations, and since when. The oldest first.
@@ -67,18 +66,16 @@ pub(super) struct RateLimiter {
 }
 
 impl RateLimiter {
+    pub(super) fn new(limit: Limit) -> Self {
+        let bucket = TokenBucket::new(Duration::from_secs(1) / limit.rate.get(), limit.burst.get());
+        Self { bucket, waiting: VecDeque::new(), steered: Vec::new(), checked: UnixNanos::default() }
+    }
+
     /// Reserves a token and returns when it is available, or `None` if the wait would be too long.
-    fn take(&mut self, now: UnixNanos, limit: Limit) -> Option<UnixNanos> {
-        let interval = Duration::from_secs(1) / limit.rate.get();
-        let full_at = self.full_at.max(now);
-        // The bucket has a token as long as at most `burst - 1` are missing.
-        let rest = interval.saturating_mul(limit.burst.get() - 1);
-        let turn = now.after(full_at.since(now).saturating_sub(rest));
-        if turn.since(now) > MAX_QUEUE_WAIT {
-            return None;
-        }
-        self.full_at = full_at.after(interval);
-        Some(turn)
+    fn take(&mut self, now: UnixNanos) -> Option<UnixNanos> {
+        let wait = Some(self.bucket.wait(now, 0)).filter(|wait| *wait <= MAX_QUEUE_WAIT)?;
+        self.bucket.take(now);
+        Some(now.after(wait))
     }
 
     /// Drops the queued requests when the session ends. Their tokens are not refunded.
@@ -105,7 +102,7 @@ impl RateLimiter {
 impl Core {
     pub(super) fn on_bootstrap_request(&mut self, now: UnixNanos, request: BootstrapRequest) {
         let limit = self.config.bootstrap_limit;
-        match self.turns.take(now, limit) {
+        match self.turns.take(now) {
             Some(turn) if turn <= now => self.steer_bootstrap(now, now, request),
             Some(turn) => self.turns.waiting.push_back((turn, request)),
             None => {

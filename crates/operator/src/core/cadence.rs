@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{TokenBucket, UnixNanos};
 
 /// The delay between the first increase in demand and the roll-up that reports it.
 const DEBOUNCE: Duration = Duration::from_millis(250);
@@ -34,14 +34,19 @@ pub(super) struct Cadence {
     first: Option<UnixNanos>,
     tick: UnixNanos,
     growth: Option<UnixNanos>,
-    /// When the token bucket for early roll-ups will be full again.
-    full_at: UnixNanos,
+    early_rollups: TokenBucket,
 }
 
 impl Cadence {
     pub(super) fn new(connected: UnixNanos, interval: Duration, placement: bool) -> Self {
         let first = connected.after(if placement { PLACEMENT_HELLO_TIMEOUT } else { HELLO_TIMEOUT });
-        Self { interval, first: Some(first), tick: connected, growth: None, full_at: connected }
+        Self {
+            interval,
+            first: Some(first),
+            tick: connected,
+            growth: None,
+            early_rollups: TokenBucket::new(REFILL, BURST),
+        }
     }
 
     /// Makes the first roll-up due, because the shard acknowledged the hello.
@@ -53,9 +58,7 @@ impl Cadence {
 
     /// Schedules an early roll-up, because demand grew.
     pub(super) fn grew(&mut self, now: UnixNanos) {
-        // The bucket has a token once it is within `BURST - 1` refills of being full.
-        let token = UnixNanos(self.full_at.0.saturating_sub(nanos(REFILL * (BURST - 1))));
-        let at = now.after(DEBOUNCE).max(token);
+        let at = now.after(self.early_rollups.wait(now, 0).max(DEBOUNCE));
         self.growth.get_or_insert(at);
     }
 
@@ -81,7 +84,7 @@ impl Cadence {
                 let interval = nanos(self.interval).max(1);
                 self.tick = UnixNanos(self.tick.0.saturating_add(interval * (late / interval + 1)));
             }
-            Due::Growth => self.full_at = self.full_at.max(now).after(REFILL),
+            Due::Growth => self.early_rollups.take(now),
         }
     }
 

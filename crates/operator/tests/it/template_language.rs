@@ -242,7 +242,7 @@ fn files_are_loaded_with_errors_that_name_them() {
     std::fs::write(&path, "\u{feff}\n").unwrap();
     assert!(shown(&path).contains("it is empty"), "{}", shown(&path));
     std::fs::write(&path, [b'a', 0xff]).unwrap();
-    assert!(shown(&path).contains("not UTF-8 (byte 1)"), "{}", shown(&path));
+    assert!(shown(&path).contains("not UTF-8 text on line 1"), "{}", shown(&path));
     std::fs::write(&path, vec![b'a'; 1024 * 1024 + 1]).unwrap();
     assert!(shown(&path).contains("at most 1048576"), "{}", shown(&path));
     std::fs::write(&path, "{{ .ClusterID }}").unwrap();

@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use bigfleet_proto::v1alpha1 as pb;
-use bigfleet_types::MachineId;
 use bigfleet_types::chance::{Rng as _, Seeded};
+use bigfleet_types::{MachineId, TokenBucket, UnixNanos};
 use tokio::sync::Notify;
 use tonic::Status;
 
@@ -21,7 +21,6 @@ use super::instances::Instances;
 use super::knobs::{Knobs, take_next};
 use super::options::{Dwell, Options};
 use super::receipts::Receipts;
-use super::throttle::Throttle;
 use crate::backend::{Backend, Created, Error, Operation};
 use crate::blob::Blob;
 use crate::faults::{Faults, Method};
@@ -40,7 +39,8 @@ pub(super) struct Cloud {
     resumes: bool,
     dwell: Dwell,
     seed: u64,
-    throttle: Option<Throttle>,
+    /// With the time from which it counts.
+    throttle: Option<(Mutex<TokenBucket>, Instant)>,
     past: History,
     lags: bool,
     knobs: Mutex<Knobs>,
@@ -62,6 +62,13 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// A bucket with a second's worth of calls. `None` for a rate of 0, which means no limit.
+fn throttle(calls_per_second: f64) -> Option<TokenBucket> {
+    let interval = Duration::try_from_secs_f64(calls_per_second.recip()).ok()?;
+    let burst = Duration::from_secs(1).as_nanos() / interval.as_nanos().max(1);
+    Some(TokenBucket::new(interval, u32::try_from(burst).unwrap_or(u32::MAX)))
+}
+
 impl Cloud {
     pub(super) fn new(
         options: &Options,
@@ -79,7 +86,7 @@ impl Cloud {
             resumes: options.resume,
             dwell: options.dwell,
             seed: options.random_seed,
-            throttle: Throttle::new(options.calls_per_second, Instant::now()),
+            throttle: throttle(options.calls_per_second).map(|bucket| (Mutex::new(bucket), Instant::now())),
             past: History::default(),
             lags: options.list_lag_ms > 0,
             knobs: Mutex::new(Knobs::new(options.can_delete, options.latency)),
@@ -302,7 +309,12 @@ impl Faults for Cloud {
         }
         self.until(|knobs| (!knobs.hanging.contains(&method)).then_some(())).await;
         let mutates = !matches!(method, Method::Get | Method::List);
-        if mutates && self.throttle.as_ref().is_some_and(|throttle| !throttle.passes(Instant::now())) {
+        if mutates
+            && self
+                .throttle
+                .as_ref()
+                .is_some_and(|(bucket, start)| !lock(bucket).try_take(UnixNanos(0).after(start.elapsed())))
+        {
             return Err(Status::unavailable("throttled: too many calls per second; try again later"));
         }
         lock(&self.knobs).refusal(method, machine).map_or(Ok(()), Err)
