@@ -431,7 +431,7 @@ impl Core {
                     session.evidence = ack.node_evidence.then(evidence::Evidence::new);
                     session.cadence.hello(now);
                 }
-                self.on_shard_placement(ack.placement, ack.pools);
+                self.on_shard_placement(ack.placement);
             }
             "rollup" => self.on_rollup_acked(now, ack),
             "rollup_rejected" => self.on_rollup_rejected(ack),

@@ -114,12 +114,7 @@ impl Operator {
     }
 
     fn acknowledge(&mut self, echo: &str, rollup_timestamp_unix_nanos: i64) {
-        let ack = Acknowledgement {
-            echo: echo.to_owned(),
-            placement: true,
-            pools: true,
-            ..Acknowledgement::default()
-        };
+        let ack = Acknowledgement { echo: echo.to_owned(), placement: true, ..Acknowledgement::default() };
         self.send(Payload::Ack(Acknowledgement { rollup_timestamp_unix_nanos, ..ack }));
     }
 

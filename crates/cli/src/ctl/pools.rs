@@ -65,7 +65,7 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     }
     list.finish()?;
     if is_empty {
-        context.hint("no cluster reports a CapacityPool, or the shard is older than 0.4.0; see `kubectl get capacitypools`");
+        context.hint("no cluster reports a CapacityPool; see `kubectl get capacitypools`");
     }
     Ok(())
 }

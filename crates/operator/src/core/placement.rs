@@ -167,9 +167,9 @@ impl Core {
     }
 
     /// Records whether the shard supports placement.
-    pub(super) fn on_shard_placement(&mut self, understood: bool, has_pools: bool) {
+    pub(super) fn on_shard_placement(&mut self, understood: bool) {
         let Some(placement) = &mut self.placement else { return };
-        placement.model.set_shard_has_pools(has_pools);
+        placement.model.set_shard_supports_placement(understood);
         placement.model.adjust_prices(PriceAdjustments::default());
         if !understood && !placement.plain_shard && !placement.model.uses_pools() {
             tracing::warn!(
@@ -178,7 +178,7 @@ impl Core {
             );
         }
         placement.plain_shard = !understood;
-        if !has_pools && placement.model.uses_pools() {
+        if !understood && placement.model.uses_pools() {
             tracing::error!(
                 "the shard does not support CapacityPools, so no machine is requested; upgrade the shard, or \
                  set --pools=off"

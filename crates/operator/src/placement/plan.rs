@@ -24,9 +24,9 @@ const MIN_TICK: Duration = Duration::from_millis(250);
 const WARNINGS_PER_TICK: usize = 100;
 
 impl Placement {
-    pub(crate) fn set_shard_has_pools(&mut self, has_pools: bool) {
-        // A plan assumes that a shard has pools until it knows better.
-        if self.supply.has_pools.replace(has_pools).unwrap_or(true) != has_pools {
+    pub(crate) fn set_shard_supports_placement(&mut self, supports: bool) {
+        // A plan assumes that a shard supports it until it knows better.
+        if self.supply.supports_placement.replace(supports).unwrap_or(true) != supports {
             (self.is_outdated, self.pools.changed) = (true, true);
             self.invalidate();
         }
@@ -63,7 +63,7 @@ impl Placement {
             || pools_changed
             || !settled.is_empty()
         {
-            let types = self.types.report(&self.cluster, self.supply.has_pools != Some(false));
+            let types = self.types.report(&self.cluster);
             self.awaits_rollup |= self.report.set_types(types);
         }
         if tick {

@@ -8,7 +8,8 @@ use bigfleet_operator::placement::{Config, Effect, Observation, Owner, Pod, PodS
 use bigfleet_proto::v1alpha1::node_usage::Use;
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;
 use bigfleet_proto::v1alpha1::{
-    Acknowledgement, CapacityNeed, ClusterCapacityNeeds, MachineState, NodeReport, NodeStateUpdate,
+    Acknowledgement, CapacityNeed, ClusterCapacityNeeds, LabelValues, MachineState, NodeReport,
+    NodeStateUpdate, PlacementUpdate,
 };
 use bigfleet_proto::validate::rollup;
 use bigfleet_types::{ClusterId, Resources, Rounding, keys};
@@ -74,6 +75,9 @@ impl Rig {
             placement: true,
             ..Default::default()
         }));
+        // Every pod waits for the taints that the fleet's machines declare.
+        let labels = vec![LabelValues { key: keys::TAINTS.to_owned(), ..Default::default() }];
+        self.frame(Down::PlacementUpdate(PlacementUpdate { labels, ..Default::default() }));
     }
 
     pub(crate) fn observe(&mut self, input: impl Into<Input>) {

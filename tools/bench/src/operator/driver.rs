@@ -41,7 +41,6 @@ pub(crate) struct Driver {
     pub(super) node_patches: u64,
     /// The most CPU time that one poll has taken. It includes the plan, if one was due.
     pub(super) longest_poll: Duration,
-    has_pools: bool,
     update: PlacementUpdate,
 }
 
@@ -56,14 +55,12 @@ impl Driver {
             listed_pods: 0,
             node_patches: 0,
             longest_poll: Duration::ZERO,
-            has_pools: false,
             update: PlacementUpdate::default(),
         }
     }
 
     pub(crate) fn observe(&mut self, input: impl Into<Input>) {
         let input = input.into();
-        self.has_pools |= matches!(input, Input::Observed(Observation::Pool(..)));
         self.core.handle(self.now, input);
     }
 
@@ -73,14 +70,8 @@ impl Driver {
 
     /// Ends the initial lists and opens a session, in which the shard replays the cluster's machines.
     pub(crate) fn connect(&mut self, machines: impl IntoIterator<Item = NodeStateUpdate>) -> Result<()> {
-        let pools = self.has_pools;
         let ack = |echo: &str| {
-            Payload::Ack(Acknowledgement {
-                echo: echo.to_owned(),
-                placement: true,
-                pools,
-                ..Default::default()
-            })
+            Payload::Ack(Acknowledgement { echo: echo.to_owned(), placement: true, ..Default::default() })
         };
         self.core.handle(self.now, Input::Synced);
         self.observe(Observation::Synced);

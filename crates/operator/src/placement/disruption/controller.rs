@@ -166,7 +166,7 @@ impl DisruptionController {
 
     /// The movable and the empty nodes.
     pub(crate) fn offered(&self) -> Offered<'_> {
-        [self.lifecycle.offers.disruptions.offered(), &self.lifecycle.offers.empty]
+        Offered { movable: self.lifecycle.offers.disruptions.offered(), empty: &self.lifecycle.offers.empty }
     }
 
     /// Whether a node's pods have a place to go to, so that at most its pool's minimum keeps it.

@@ -133,7 +133,7 @@ pub(super) struct Disruptions {
     records: BTreeMap<Id, Disruption>,
     last: Id,
     by_source: ByNode<Id>,
-    /// The number of records of each target. A shard of release 0.2.0 may give two small requests one machine.
+    /// The number of records of each target.
     targets: ByNode<usize>,
     offered: BTreeSet<Arc<str>>,
 }

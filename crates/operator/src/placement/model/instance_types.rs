@@ -344,17 +344,6 @@ impl InstanceTypes {
         }
     }
 
-    /// For a shard without conditional overhead: the `DaemonSet` requests on any new node with these labels. A `DaemonSet` that
-    /// selects a known type is reported with that type instead.
-    pub(crate) fn overhead(&self, cluster: &Cluster, labels: Labels) -> Resources {
-        let (plain, labelled) = (plain_node(Labels::new()), plain_node(labels));
-        let of_known_type =
-            |set: &PodSpec| self.types.values().any(|facts| matching::allows(set, &facts.sample_node()));
-        cluster.daemon_sets.requests(|set| {
-            matching::allows(set, &labelled) && (matching::allows(set, &plain) || !of_known_type(set))
-        })
-    }
-
     /// What volumes request in a unit. Drivers without a known limit are left out.
     pub(crate) fn attach_requests<'v>(&self, volumes: impl IntoIterator<Item = Attachment<'v>>) -> Resources {
         let is_limited =
@@ -401,17 +390,17 @@ impl InstanceTypes {
             .any(|key| cluster.pending_pods().any(|pod| matching::selects_by(&pod.pod.spec, key)))
     }
 
-    /// The types for the node report. With `is_exact`, rows have all the overhead that declared labels and taints imply.
-    pub(crate) fn report(&self, cluster: &Cluster, is_exact: bool) -> Vec<TypeAllocatable> {
+    /// The types for the node report. Rows have all the overhead that declared labels and taints imply.
+    pub(crate) fn report(&self, cluster: &Cluster) -> Vec<TypeAllocatable> {
         let report = |facts: &Facts| {
             let node = facts.sample_node();
-            let plain = if is_exact { facts.predicted_node() } else { plain_node(Labels::new()) };
+            let plain = facts.predicted_node();
             let sets = &cluster.daemon_sets;
             let own = sets.requests(|set| matching::allows(set, &node) && !matching::allows(set, &plain));
             // Every row subtracts these, so they are added back for a type whose nodes keep them off.
             let repelled =
                 sets.requests(|set| matching::allows(set, &plain) && !matching::allows(set, &node));
-            let class = facts.label(keys::NODE_CLASS).filter(|_| is_exact).unwrap_or_default();
+            let class = facts.label(keys::NODE_CLASS).unwrap_or_default();
             // Facts come from a ConfigMap too, and a malformed one must not get the roll-up refused.
             Some(TypeAllocatable {
                 instance_type: provider::type_in_class(facts.name(), class).into_owned(),
@@ -463,12 +452,4 @@ fn label_facts(sample: &Sample<'_>, wanted: impl Fn(&str) -> bool) -> Facts {
     let mut declared_labels = sample.labels.clone();
     declared_labels.retain(|key, _| !is_derived(key));
     Facts { declared_labels, declared_taints: sample.taints.clone(), node_labels, ..Facts::default() }
-}
-
-/// An untainted node with the kubelet's labels and these.
-fn plain_node(mut labels: Labels) -> Node {
-    for (key, value) in KUBELET_LABELS {
-        labels.entry(key.to_owned()).or_insert_with(|| value.to_owned());
-    }
-    Node { labels, ..Node::default() }
 }

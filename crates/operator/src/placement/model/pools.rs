@@ -203,7 +203,7 @@ pub(crate) struct Pools {
     pub(crate) valid_specs: BTreeMap<String, String>,
     /// The pools that have just been created, and when each is no longer taken for a renamed one.
     new_until: BTreeMap<String, UnixNanos>,
-    /// Those of them that buy nothing until then.
+    /// The new pools that have the spec of an older one. They buy nothing while that may still be deleted.
     awaiting_rename: BTreeSet<String>,
     /// Karpenter's NodePools that buy machines.
     pub(crate) node_pools: BTreeMap<String, CapacityPool>,
@@ -260,7 +260,7 @@ impl Pools {
         (self.valid, self.of_karpenter) =
             (valid.into_iter().map(state).collect(), foreign.into_iter().map(state).collect());
         self.hold_renamed_pools();
-        for pool in self.valid.iter_mut().filter(|_| supply.has_pools == Some(false)) {
+        for pool in self.valid.iter_mut().filter(|_| supply.supports_placement == Some(false)) {
             pool.problem = Some(("ShardTooOld", "the shard does not support pools; upgrade it".to_owned()));
         }
         true
@@ -337,7 +337,9 @@ impl Pools {
 
     /// Whether the shard has yet to send the catalogue that the pools need.
     pub(crate) fn await_catalogue(&self, supply: &Supply) -> bool {
-        self.were_used && supply.has_pools != Some(false) && !supply.prices.has_keys(&self.catalogue_keys)
+        self.were_used
+            && supply.supports_placement != Some(false)
+            && !supply.prices.has_keys(&self.catalogue_keys)
     }
 
     pub(crate) fn get(&self, name: Option<&str>) -> Option<&PoolState> {

@@ -69,8 +69,8 @@ pub(crate) struct Supply {
     /// The label keys that the node report asks for.
     pub(crate) asked: BTreeSet<String>,
     pub(crate) prices: Prices,
-    /// Whether the shard supports pools, attributes and conditional overhead; `None` before the first session.
-    pub(crate) has_pools: Option<bool>,
+    /// Whether the shard supports placement, which the Go shard does not; `None` before the first session.
+    pub(crate) supports_placement: Option<bool>,
     /// Since when there is no session with the shard, and the last error.
     pub(crate) outage: Option<(UnixNanos, Arc<str>)>,
 }

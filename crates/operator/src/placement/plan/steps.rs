@@ -109,7 +109,7 @@ impl Placement {
         let Self { supply, orders, report, .. } = self;
         supply.expire_limits(now, orders.avoided.iter().map(|key| &**key));
         // Every pod needs this answer, so the first one must not wait for it.
-        if supply.has_pools == Some(true) {
+        if supply.supports_placement == Some(true) {
             orders.label_keys.insert(keys::TAINTS.to_owned());
         }
         let is_new = supply.ask(&orders.label_keys);
@@ -183,7 +183,7 @@ impl<'a> Steps<'a> {
             config,
             machines,
             outcomes,
-            movable: self.disruption.offered()[0],
+            movable: self.disruption.offered().movable,
             is_replacing: self.disruption.is_replacing(),
             is_due: &|node| due.reason(node).is_some(),
             stays_for_minimum: &|node| self.context.stays_for_minimum(node),

@@ -51,8 +51,13 @@ impl Outcome {
 /// Pending pods with their outcomes, highest priority first, then largest first.
 pub(crate) type Outcomes<'a> = Vec<(&'a PodState, Outcome)>;
 
-/// Sets of nodes that are offered for removal.
-pub(crate) type Offered<'a> = [&'a BTreeSet<Arc<str>>; 2];
+/// The nodes that are offered to the shard for removal.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Offered<'a> {
+    /// Those whose pods fit elsewhere.
+    pub(crate) movable: &'a BTreeSet<Arc<str>>,
+    pub(crate) empty: &'a BTreeSet<Arc<str>>,
+}
 
 /// The state that determines which nodes a pod may be assigned to.
 #[derive(Debug, Clone, Copy)]
@@ -171,11 +176,12 @@ fn search_for_replicas<'a>(
     let Some(&(first, _)) = replicas.iter().find(|(_, outcome)| *outcome == Outcome::Waiting) else { return };
     let is_ready = scope.usable(first);
     let usable = |node: &NodeState| is_ready(node) && !(guidance.is_kept_off)(first, node);
+    let Offered { movable, empty } = scope.offered;
     // The scheduler places a new pod within moments. Expecting it on an offered node would withdraw the offer, and
     // so restart the shard's timer, whenever the cluster creates a pod.
-    if !first.pod.unschedulable && scope.offered.iter().any(|nodes| !nodes.is_empty()) {
+    if !first.pod.unschedulable && !(movable.is_empty() && empty.is_empty()) {
         assign_replicas(simulation, scope, replicas, |node| {
-            usable(node) && !scope.offered.iter().any(|nodes| nodes.contains(&node.name))
+            usable(node) && !movable.contains(&node.name) && !empty.contains(&node.name)
         });
     }
     assign_replicas(simulation, scope, replicas, usable);

@@ -100,7 +100,7 @@ impl<'a> RequirementBuilder<'a> {
         let own = numeric_keys(spec).chain(spread).chain(anti_affinity);
         let all = own.chain(self.cluster.daemon_sets.templates().flat_map(numeric_keys)).map(String::as_str);
         let all = all.chain(preferences::is_about_zones(spec).then_some(keys::ZONE));
-        let all = all.chain((self.supply.has_pools == Some(true)).then_some(keys::TAINTS));
+        let all = all.chain((self.supply.supports_placement == Some(true)).then_some(keys::TAINTS));
         let mut is_known = !self.pools.await_catalogue(self.supply);
         for key in all.filter(|key| *key != keys::HOSTNAME) {
             is_known &= self.values(key).is_some();
@@ -335,7 +335,7 @@ impl<'a> RequirementBuilder<'a> {
             || one.key.ends_with("kubernetes.io/arch") && attributes::canonical(&one.key) == attributes::ARCH;
         if self.is_set_by_pool(&one.key) {
             out.push(one.clone());
-        } else if is_arch() && self.supply.has_pools != Some(false) {
+        } else if is_arch() {
             out.push(canonical(one));
         } else if attributes::is_key(&one.key) && !self.pools.were_used {
             return Err(format!(

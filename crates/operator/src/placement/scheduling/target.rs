@@ -160,9 +160,6 @@ impl RequirementBuilder<'_> {
 
     /// What DaemonSets request on all machines of a row, and on some. `chosen` are the labels that its pool has chosen.
     fn overhead(self, labels: &Labels, chosen: &Labels) -> (Resources, Vec<ConditionalOverhead>) {
-        if self.supply.has_pools == Some(false) {
-            return (self.types.overhead(self.cluster, labels.clone()), Vec::new());
-        }
         let (mut everywhere, mut by_terms, mut room) =
             (Resources::EMPTY, BTreeMap::new(), MAX_OVERHEAD_TERMS);
         for (set, size) in self.cluster.daemon_sets.sizes() {
