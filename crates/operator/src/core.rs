@@ -13,7 +13,6 @@ mod cadence;
 mod config;
 mod counters;
 mod demand;
-mod drain;
 mod evidence;
 mod hand_back;
 mod hints;
@@ -27,7 +26,7 @@ pub mod phase;
 mod placement;
 mod preemption;
 mod reclaim;
-mod retry;
+mod reclaim_acks;
 mod reversal;
 mod unmatched;
 mod writes;
@@ -47,15 +46,15 @@ pub use config::Config;
 pub use counters::Counters;
 use counters::bump;
 use demand::{Demand, Session};
-use drain::Drain;
 use hints::Hint;
 use leftovers::Leftovers;
 use machines::Machine;
 use nodes::Nodes;
 use overhead::Overhead;
-use reclaim::PendingAck;
+use reclaim_acks::PendingAck;
 use writes::Writes;
 
+use crate::drain::{Cordon, Drains};
 use crate::io::{Input, Output, Render, Write, WriteId};
 pub use crate::node_annotations::Order;
 
@@ -93,7 +92,7 @@ pub struct Core {
     unmatched: unmatched::Unmatched,
     hints: BTreeMap<String, Hint>,
     writes: Writes,
-    drains: BTreeMap<String, Drain>,
+    drains: Drains,
     drain_writes: HashMap<WriteId, String>,
     pending_acks: Vec<PendingAck>,
     /// Instructions whose second acknowledgement is due when their drains end, in whichever session.
@@ -164,7 +163,7 @@ impl Core {
             unmatched: unmatched::Unmatched::default(),
             hints: BTreeMap::new(),
             writes: Writes::default(),
-            drains: BTreeMap::new(),
+            drains: Drains::new(),
             drain_writes: HashMap::new(),
             pending_acks: Vec::new(),
             evicting_acks: Vec::new(),
@@ -255,7 +254,7 @@ impl Core {
         self.forget_leftover(name);
         self.unmatched.forget(name);
         if let Some(drain) = self.drains.get_mut(name) {
-            drain.cordon = drain::Cordon::Gone;
+            drain.cordon = Cordon::Gone;
         }
     }
 
@@ -286,7 +285,7 @@ impl Core {
             self.update_links(now);
         }
         self.poll_drains(now);
-        self.sync_proposals();
+        self.review_proposals();
         self.poll_bootstraps(now);
         if self.session.is_some() && self.housekeeping <= now {
             self.housekeeping = now.after(HOUSEKEEPING);

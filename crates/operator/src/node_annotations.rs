@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
-use crate::io::Write;
 use crate::objects::Node;
+use crate::write::Write;
 
 /// The ID of the instruction that started the drain.
 pub(crate) const INSTRUCTION: &str = "bigfleet.lucy.sh/drain-instruction";

@@ -29,6 +29,7 @@ mod report;
 mod reservation;
 mod scheduling;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,7 +38,7 @@ use bigfleet_types::{MachineId, UnixNanos};
 
 use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
-pub(crate) use self::disruption::evacuation::{Command, DrainState};
+pub(crate) use self::disruption::evacuation::Command;
 pub use self::disruption::protection::{lasting_protection, volume_protections};
 use self::model::adjustments::Adjustments;
 use self::model::cluster::Cluster;
@@ -76,6 +77,7 @@ use self::report::node_report::Report;
 use self::report::saved::Saved;
 use self::report::workloads::Workloads;
 use self::reservation::Reserver;
+use crate::drain::{Drain, Drains};
 use crate::objects::Uid;
 use bigfleet_types::keys;
 
@@ -285,12 +287,21 @@ impl Placement {
         self.dirty = true;
     }
 
-    /// Updates the drain state of each proposed node. `state` returns `None` if the core has ended the drain.
-    pub(crate) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) {
-        for node in self.disruption.sync_drains(state) {
+    /// Ends the evacuations whose drain is gone or has got a deadline, and plans again for those whose drain has advanced.
+    pub(crate) fn review_drains(&mut self, drains: &mut Drains) {
+        let mut changed =
+            self.disruption.end_evacuations(|node| !drains.get(node).is_some_and(Drain::is_proposal));
+        let has_advanced = |node: &&Arc<str>| drains.get_mut(&***node).is_some_and(Drain::has_advanced);
+        changed.extend(self.disruption.evacuating().filter(has_advanced).cloned());
+        for node in changed {
             self.machines.touch(&node);
             self.invalidate();
         }
+    }
+
+    /// The pods that may be evicted so far from a node that is being emptied.
+    pub(crate) fn permitted(&self, node: &str) -> Option<&BTreeSet<Uid>> {
+        self.disruption.permitted(node)
     }
 
     /// Discards the session's proposals and verdicts. Returns the machines whose nodes were not yet reported

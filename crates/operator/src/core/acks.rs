@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 use bigfleet_types::UnixNanos;
 use bigfleet_types::chance::Rng;
 
-use super::retry;
 use crate::io::{Write, WriteError, WriteId};
 use crate::objects::{CapacityRequest, Uid};
+use crate::retry;
 
 /// Requests whose status does not yet show them as acknowledged.
 #[derive(Debug, Default)]

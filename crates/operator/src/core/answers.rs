@@ -4,8 +4,8 @@ use bigfleet_types::UnixNanos;
 
 use super::Core;
 use super::counters::bump;
-use super::drain::{Drain, Notice};
 use super::writes::Key;
+use crate::drain::{Drain, Notice};
 use crate::io::{Write, WriteError, WriteId};
 
 impl Core {

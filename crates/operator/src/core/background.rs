@@ -6,14 +6,16 @@ use bigfleet_proto::v1alpha1::shard_message::Payload;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::Core;
+use crate::drain::Drains;
 use crate::io::Input;
 use crate::placement::Placement;
 
-/// One plan of placement, from [`Core::begin_plan`]. It owns the model of the cluster until [`Core::end_plan`].
+/// One plan of placement, from [`Core::begin_plan`]. It owns the model of the cluster and the drains until [`Core::end_plan`].
 #[derive(Debug)]
 #[must_use = "the core waits until the plan is returned to `Core::end_plan`"]
 pub struct Plan {
     model: Box<Placement>,
+    drains: Drains,
     began: UnixNanos,
     /// Set once it has run: whether the shard should get a roll-up soon.
     is_urgent: Option<bool>,
@@ -22,7 +24,7 @@ pub struct Plan {
 impl Plan {
     /// Computes the plan, unless that is done. It does no I/O, and can take seconds in a large cluster.
     pub fn run(&mut self) {
-        self.is_urgent.get_or_insert_with(|| self.model.plan(self.began));
+        self.is_urgent.get_or_insert_with(|| self.model.plan(self.began, &self.drains));
     }
 }
 
@@ -71,9 +73,10 @@ impl Core {
         if !self.background.is_enabled || self.background.is_planning() || !self.prepare_placement(now) {
             return None;
         }
-        let model = Box::new(self.model_for_plan(now)?.lend());
+        let (model, drains) = self.model_for_plan(now)?;
+        let (model, drains) = (Box::new(model.lend()), std::mem::take(drains));
         (self.background.deferred, self.background.is_session_over) = (Some(Vec::new()), false);
-        Some(Plan { model, began: now, is_urgent: None })
+        Some(Plan { model, drains, began: now, is_urgent: None })
     }
 
     /// Takes a plan back, runs it if that is not done, and handles the queued inputs. Returns how long it was away.
@@ -84,6 +87,7 @@ impl Core {
         plan.run();
         let (now, deferred) = (self.advance(now), self.background.deferred.take());
         let duration = now.since(plan.began);
+        self.drains = plan.drains;
         self.with_placement(|placement| placement.take_back(*plan.model, duration));
         self.conclude_plan(now, plan.is_urgent == Some(true));
         for deferred in deferred.into_iter().flatten() {

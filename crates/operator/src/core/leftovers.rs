@@ -16,8 +16,8 @@ use bigfleet_proto::v1alpha1::{NodeObservation, NodeStateUpdate, OperatorMessage
 use bigfleet_types::{MachineId, MachineState, UnixNanos, keys, provider};
 
 use super::Core;
-use super::drain::counts;
 use super::writes::Key;
+use crate::drain::counts;
 use crate::io::{Output, Write};
 use crate::node_annotations::{self, is_our_cordon};
 use crate::node_labels::{self, MachineLabel, machine_label};

@@ -11,9 +11,9 @@ use bigfleet_types::{
 
 use super::Core;
 use super::counters::bump;
-use super::drain::{DEADLINE_EXCEEDED, Outcome};
 use super::phase::{Belongs, Verdict, verdict};
 use super::writes::Key;
+use crate::drain::{DEADLINE_EXCEEDED, Outcome};
 use crate::io::Write;
 use crate::node_labels;
 use crate::objects::{Phase, UpcomingNode};

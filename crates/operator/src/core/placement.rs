@@ -11,8 +11,8 @@ use bigfleet_types::{MachineId, MachineState, UnixNanos};
 
 use super::Core;
 use super::counters::bump;
-use super::drain::Drain;
 use super::phase::Verdict;
+use crate::drain::Drains;
 use crate::io::Output;
 use crate::objects::{CapacityRequest, Phase, Uid};
 use crate::placement::{Binding, Command, Config, MachineView, Observation, Placement, Stats};
@@ -282,23 +282,25 @@ impl Core {
     /// Runs a plan if one is due and they do not run in the background, and starts the last plan's evictions.
     pub(super) fn poll_placement(&mut self, now: UnixNanos) {
         let is_due = self.prepare_placement(now) && !self.background.is_enabled;
-        if let Some(model) = is_due.then(|| self.model_for_plan(now)).flatten() {
-            let is_urgent = model.plan(now);
+        if let Some((model, drains)) = is_due.then(|| self.model_for_plan(now)).flatten() {
+            let is_urgent = model.plan(now, drains);
             self.conclude_plan(now, is_urgent);
         }
-        self.with_placement(|model| model.confirm(now));
+        if let Some(placement) = &mut self.placement {
+            placement.model.confirm(now, &self.drains);
+        }
         self.execute_commands(now);
     }
 
     /// Brings the model up to date. Returns whether a plan is due.
     pub(super) fn prepare_placement(&mut self, now: UnixNanos) -> bool {
         self.take_pod_demand(now);
-        self.sync_proposals();
+        self.review_proposals();
         self.next_placement_wake(now).is_some_and(|at| at <= now)
     }
 
-    /// The model, after it has read the machines that have changed.
-    pub(super) fn model_for_plan(&mut self, now: UnixNanos) -> Option<&mut Placement> {
+    /// The model, after it has read the machines that have changed, and the drains that its plan reads.
+    pub(super) fn model_for_plan(&mut self, now: UnixNanos) -> Option<(&mut Placement, &mut Drains)> {
         if std::mem::take(&mut self.nodes_changed) {
             self.update_links(now);
         }
@@ -308,7 +310,7 @@ impl Core {
         }
         let has_shard = self.session.as_ref().is_some_and(|session| session.placement);
         placement.model.set_outage(now, (!has_shard).then_some(&self.session_error));
-        Some(&mut self.placement.insert(placement).model)
+        Some((&mut self.placement.insert(placement).model, &mut self.drains))
     }
 
     pub(super) fn conclude_plan(&mut self, now: UnixNanos, is_urgent: bool) {
@@ -323,19 +325,16 @@ impl Core {
         commands.into_iter().flatten().for_each(|command| self.execute(now, command));
     }
 
-    /// Passes the progress of proposal drains to placement.
-    pub(super) fn sync_proposals(&mut self) {
+    /// Lets placement react to the drains that have advanced or ended.
+    pub(super) fn review_proposals(&mut self) {
         if let Some(placement) = &mut self.placement {
-            placement.model.sync_drains(|node| self.drains.get(node).and_then(Drain::proposal_state));
+            placement.model.review_drains(&mut self.drains);
         }
     }
 
     fn execute(&mut self, now: UnixNanos, command: Command) {
         match command {
             Command::Answer { instruction, accepted } => self.begin_proposal(now, instruction, accepted),
-            Command::Evict { node, pods } => {
-                self.drains.get_mut(&*node).into_iter().for_each(|drain| drain.permit(&pods))
-            }
             Command::Delete { node, pod } => {
                 if let Some(write) = self.drains.get(&*node).and_then(|drain| drain.deletion(&pod)) {
                     // The result is ignored: the evacuation repeats the command if the pod stays.

@@ -1,18 +1,19 @@
-//! Starts drains for reclaim instructions, acknowledges them, and resumes drains after a restart.
+//! Starts drains for reclaim instructions, runs their steps, and resumes drains after a restart.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_proto::v1alpha1::operator_message::Payload;
-use bigfleet_proto::v1alpha1::{OperatorMessage, ReclaimAck, ReclaimInstruction};
+use bigfleet_proto::v1alpha1::ReclaimInstruction;
 use bigfleet_types::{MachineId, Protections, UnixNanos, keys};
 
 use super::Core;
 use super::counters::bump;
-use super::drain::{Cordon, Drain, NO_DEADLINE, Notice, Outcome, Step};
 use super::nodes::Resolution;
+use super::placement::State;
+use super::reclaim_acks::PendingAck;
 use super::writes::Key;
+use crate::drain::{Cordon, Drain, NO_DEADLINE, Notice, Outcome, Permit, Step};
 use crate::io::{Output, Write};
 use crate::node_annotations;
 use crate::node_labels;
@@ -20,11 +21,9 @@ use crate::node_labels;
 /// The grace period for an instruction that specifies none, and for a drain without an instruction.
 const DEFAULT_GRACE: Duration = Duration::from_secs(30);
 const MAX_GRACE: Duration = Duration::from_secs(24 * 3600);
-/// The maximum delay before an instruction is acknowledged.
-const ACK_WITHIN: Duration = Duration::from_secs(5);
 /// How long a cordon is postponed while an uncordon of the same node is in flight.
 const UNCORDON_WAIT: Duration = Duration::from_millis(100);
-/// The nominal deadline written to a proposal's annotation. An older operator uncordons the node after it.
+/// The nominal deadline written to a proposal's annotation. The annotation's format requires one.
 const PROPOSAL_ANNOTATION: Duration = Duration::from_secs(600);
 /// The maximum number of drains that evict concurrently.
 const PARALLEL: usize = 64;
@@ -40,33 +39,6 @@ struct Begin {
     notice: Notice,
     /// See [`Drain::refusable`].
     refusable: Option<Protections>,
-}
-
-/// An instruction that is not acknowledged yet.
-#[derive(Debug)]
-pub(super) struct PendingAck {
-    instruction: String,
-    nodes: Vec<String>,
-    due: UnixNanos,
-    /// Whether the shard waits for a second acknowledgement at the end of the evictions.
-    is_awaited: bool,
-    /// Whether it is not sent before it is due.
-    is_deferred: bool,
-    /// Whether the instruction was refused before any drain began.
-    is_refused: bool,
-}
-
-impl PendingAck {
-    fn new(now: UnixNanos, instruction: String, nodes: Vec<String>, is_awaited: bool) -> Self {
-        Self {
-            instruction,
-            nodes,
-            due: now.after(ACK_WITHIN),
-            is_awaited,
-            is_deferred: false,
-            is_refused: false,
-        }
-    }
 }
 
 impl Core {
@@ -117,7 +89,7 @@ impl Core {
             }
         }
         self.pending_acks
-            .push(PendingAck { is_refused, ..PendingAck::new(now, id, nodes, instruction.awaits_evictions) });
+            .push(PendingAck::new(now, id, nodes, instruction.awaits_evictions).refusing(is_refused));
     }
 
     /// Cordons the accepted nodes of a proposal. Placement decides which of their pods are evicted, and when.
@@ -144,15 +116,6 @@ impl Core {
         }
         let nodes = accepted.iter().map(|(node, ..)| node.to_string()).collect();
         self.pending_acks.push(PendingAck::new(now, instruction, nodes, false));
-    }
-
-    /// Refuses the proposal that a node's cancelled drain had accepted. The node report normally does that first, with the
-    /// reason, but the node may be movable again before the next report is sent.
-    pub(super) fn withdraw_acceptance(&mut self, now: UnixNanos, node: &str) {
-        let proposal =
-            self.drains.get(node).and_then(|drain| node_annotations::proposal_id(&drain.instruction));
-        let ack = proposal.map(|id| PendingAck::new(now, id.to_owned(), Vec::new(), false));
-        self.pending_acks.extend(ack.map(|ack| PendingAck { is_deferred: true, ..ack }));
     }
 
     /// Drains a node whose machine the provider is about to take back.
@@ -341,7 +304,6 @@ impl Core {
         let evicting = self.evicting();
         let names: Vec<String> = self.drains.keys().cloned().collect();
         for name in names {
-            let evict = evicting.contains(&name);
             let force = self.config.force_delete_at_deadline;
             let has_volumes = self.has_volumes_to_detach(&name);
             let stuck = self.active_placement().map(|model| model.stuck_pods(&name).cloned().collect());
@@ -352,7 +314,7 @@ impl Core {
             (drain.has_volumes, drain.stuck) = (has_volumes, stuck.unwrap_or_default());
             let steps = match protection {
                 Some(why) => drain.refuse(why),
-                None => drain.step(now, evict, force),
+                None => drain.step(now, permit(drain, &evicting, self.placement.as_ref()), force),
             };
             for step in steps {
                 self.drain_step(now, &name, step);
@@ -362,15 +324,12 @@ impl Core {
         self.uncordon_due_nodes(now);
     }
 
-    /// The nodes whose drains may evict: those with the earliest deadlines, and all proposals.
+    /// The nodes whose drains have the earliest deadlines.
     fn evicting(&self) -> BTreeSet<String> {
         let mut active: Vec<_> =
             self.drains.values().filter(|d| d.is_active()).map(|d| (d.deadline, &d.node)).collect();
         active.sort_unstable();
-        // Placement paces the evictions of proposals.
-        let allowed =
-            active.into_iter().enumerate().filter(|(at, (end, _))| *at < PARALLEL || *end == NO_DEADLINE);
-        allowed.map(|(_, (_, node))| node.clone()).collect()
+        active.into_iter().take(PARALLEL).map(|(_, node)| node.clone()).collect()
     }
 
     fn drain_step(&mut self, now: UnixNanos, node: &str, step: Step) {
@@ -450,39 +409,26 @@ impl Core {
         }
     }
 
-    /// Acknowledges instructions whose nodes are all cordoned (or gone), or that have waited long enough, and
-    /// again those whose evictions have ended.
-    fn poll_reclaim_acks(&mut self, now: UnixNanos) {
-        let is_cordoning = |drain: &Drain| matches!(drain.cordon, Cordon::Due { .. } | Cordon::Asked { .. });
-        let any = |ack: &PendingAck, test: &dyn Fn(&Drain) -> bool| {
-            ack.nodes.iter().filter_map(|node| self.drains.get(node)).any(test)
-        };
-        let connected = self.session.is_some();
-        let ended = self.evicting_acks.extract_if(.., |ack| connected && !any(ack, &Drain::is_active));
-        let begun = self
-            .pending_acks
-            .extract_if(.., |ack| now >= ack.due || !(ack.is_deferred || any(ack, &is_cordoning)));
-        for ack in begun.chain(ended).collect::<Vec<_>>() {
-            let drains = ack.nodes.iter().filter_map(|node| self.drains.get(node));
-            let started = drains.filter(|drain| drain.cordon == Cordon::Done).count();
-            let evicting = ack.is_awaited && any(&ack, &Drain::is_active);
-            let payload = Some(Payload::ReclaimAck(ReclaimAck {
-                instruction_id: ack.instruction.clone(),
-                nodes_started: i32::try_from(started).unwrap_or(i32::MAX),
-                evicting,
-                refused: ack.is_refused || any(&ack, &Drain::is_refused),
-            }));
-            self.outputs.push(Output::Send(Box::new(OperatorMessage { payload })));
-            self.evicting_acks.extend(evicting.then_some(ack));
-        }
-    }
-
     /// When [`Core::poll_drains`] has something to do next.
     pub(super) fn next_drain_wake(&self) -> Option<UnixNanos> {
         let evicting = self.evicting();
-        let drains = self.drains.values().filter_map(|drain| drain.next_wake(evicting.contains(&drain.node)));
+        let drains = self
+            .drains
+            .values()
+            .filter_map(|drain| drain.next_wake(permit(drain, &evicting, self.placement.as_ref())));
         let acks = self.pending_acks.iter().map(|ack| ack.due);
         let reversals = self.reversals().map(|(at, ..)| at.after(Duration::from_nanos(1)));
         drains.chain(acks).chain(reversals).min()
+    }
+}
+
+/// Placement paces the evictions of a proposal. Other drains evict all pods once they are among the `evicting`.
+fn permit<'a>(drain: &Drain, evicting: &BTreeSet<String>, placement: Option<&'a State>) -> Permit<'a> {
+    match (drain.is_proposal(), evicting.contains(&drain.node)) {
+        (true, _) => {
+            placement.and_then(|state| state.model.permitted(&drain.node)).map_or(Permit::None, Permit::Only)
+        }
+        (false, true) => Permit::All,
+        (false, false) => Permit::None,
     }
 }

@@ -7,8 +7,8 @@ use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, UnixNanos};
 
 use super::names;
-use super::retry;
 use crate::io::{Write, WriteError, WriteId};
+use crate::retry;
 
 /// The maximum number of writes in flight.
 const LIMIT: usize = 32;

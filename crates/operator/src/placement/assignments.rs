@@ -286,7 +286,7 @@ impl Assignments {
         self.owners(node).any(Owner::is_move)
     }
 
-    /// The same, or whether they were to in the last plan.
+    /// Whether the pods of another node are to move to this one, in this plan or in the last.
     pub(crate) fn was_destination(&self, node: &str) -> bool {
         self.by_node.get(node).is_some_and(|owners| owners.keys().any(Owner::is_move))
     }

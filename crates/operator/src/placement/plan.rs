@@ -16,6 +16,7 @@ use super::model::cluster::PodState;
 use super::model::outages::MassFailure;
 use super::model::reason::Reason;
 use super::{Effect, Placement, PodEvent, PoolMode, pools};
+use crate::drain::Drains;
 
 /// Timers are checked and nodes are scanned this often, or more often when the configured timers are shorter.
 const TICK: Duration = Duration::from_secs(5);
@@ -43,7 +44,7 @@ impl Placement {
     }
 
     /// Runs one plan, whose evictions wait for [`Self::confirm`]. Returns `true` if the shard should get a roll-up soon.
-    pub(crate) fn plan(&mut self, now: UnixNanos) -> bool {
+    pub(crate) fn plan(&mut self, now: UnixNanos, drains: &Drains) -> bool {
         let tick = now >= self.next_tick;
         if tick {
             self.next_tick = now.after((self.config.scheduler_timeout / 6).clamp(MIN_TICK, TICK));
@@ -79,7 +80,11 @@ impl Placement {
                 .set_pools(self.statuses.usage(&self.pools, &self.supply), &self.pools.catalogue_keys);
         let announced = std::mem::take(&mut self.machines.announced);
         let urgent = asks_anew
-            | self.plan_pods(now, Progress { tick, pools_changed, settled: &settled, announced: &announced })
+            | self.plan_pods(
+                now,
+                drains,
+                Progress { tick, pools_changed, settled: &settled, announced: &announced },
+            )
             | (!self.pending.is_filling_nodes() && std::mem::take(&mut self.awaits_rollup));
         if tick || !settled.is_empty() {
             self.report_protections(now);
@@ -103,7 +108,7 @@ impl Placement {
     }
 
     /// Starts the evictions of the last plan, apart from those that later observations have put in doubt.
-    pub(crate) fn confirm(&mut self, now: UnixNanos) {
+    pub(crate) fn confirm(&mut self, now: UnixNanos, drains: &Drains) {
         if !self.disruption.has_planned_moves() {
             return;
         }
@@ -121,6 +126,7 @@ impl Placement {
             reservations,
             types,
             pools,
+            drains,
         };
         // The scheduler would give a new Unschedulable pod the room of the evicted ones.
         let is_new = |pod: &PodState| pod.pod.unschedulable && Some(pod.since) > self.last_plan;

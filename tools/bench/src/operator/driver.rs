@@ -60,8 +60,7 @@ impl Driver {
     }
 
     pub(crate) fn observe(&mut self, input: impl Into<Input>) {
-        let input = input.into();
-        self.core.handle(self.now, input);
+        self.core.handle(self.now, input.into());
     }
 
     pub(super) fn frame(&mut self, payload: Payload) {

@@ -8,6 +8,7 @@ use bigfleet_types::{MachineId, NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::due::Due;
 use super::obstacle::Obstacle;
+use crate::drain::{Drain, DrainState, Drains};
 use crate::placement::assignments::{Assignments, Owner};
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
 use crate::placement::model::instance_types::InstanceTypes;
@@ -36,11 +37,17 @@ pub(crate) struct DisruptionContext<'a> {
     pub(crate) reservations: &'a Reservations,
     pub(crate) types: &'a InstanceTypes,
     pub(crate) pools: &'a Pools,
+    pub(crate) drains: &'a Drains,
 }
 
 impl<'a> DisruptionContext<'a> {
     pub(crate) fn table(&self) -> Ref<'a, Assignments> {
         self.assignments.borrow()
+    }
+
+    /// How far the drain of a node that is being emptied has come.
+    pub(super) fn drain_state(&self, node: &str) -> DrainState {
+        self.drains.get(node).and_then(Drain::proposal_state).unwrap_or(DrainState::Cordoning)
     }
 
     /// The name of a node's pool.

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::backlog::Backlog;
 use super::context::DisruptionContext;
-use super::evacuation::{Command, DrainState};
+use super::evacuation::Command;
 use super::grace;
 use super::holds::Holds;
 use super::interruptions::Interruptions;
@@ -237,9 +237,13 @@ impl DisruptionController {
         self.lifecycle.evictions.moving(now, &self.lifecycle.offers.disruptions)
     }
 
-    /// Updates the drain state of each evacuation. Returns the nodes that changed.
-    pub(crate) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) -> Vec<Arc<str>> {
-        self.lifecycle.sync_drains(state)
+    /// Drops the evacuations of these nodes, and returns the nodes.
+    pub(crate) fn end_evacuations(&mut self, is_ended: impl Fn(&str) -> bool) -> Vec<Arc<str>> {
+        self.lifecycle.end_evacuations(is_ended)
+    }
+
+    pub(crate) fn permitted(&self, node: &str) -> Option<&BTreeSet<Uid>> {
+        Some(&self.lifecycle.offers.disruptions.evacuation(node)?.permitted)
     }
 
     /// Discards all proposals and evacuations. Returns their machines, each with whether it was reported as drained.

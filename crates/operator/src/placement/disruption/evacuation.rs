@@ -16,6 +16,7 @@ use super::rollouts;
 use super::rounds::{READY_TIMEOUTS, Rounds};
 use super::shutdown::Shutdown;
 use super::successors::Successors;
+use crate::drain::DrainState;
 use crate::objects::Uid;
 use crate::placement::assignments::{Owner, PodKey};
 use crate::placement::model::cluster::{Cluster, NodeState, PodState};
@@ -31,17 +32,6 @@ const SETTLE: Duration = Duration::from_secs(2);
 /// With this many Ready pods, one of them is within the 25 % that a Deployment's rollout may take by default.
 const CAN_SPARE_ONE: u32 = 4;
 
-/// The core's progress in cordoning the node and listing its pods.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DrainState {
-    Cordoning,
-    Evicting,
-    /// The pods are gone, and the core waits, for a limited time, until their volumes are detached.
-    Detaching,
-    /// A list made after the cordon shows no pod to evict.
-    Empty,
-}
-
 /// An action for the operator's core to execute.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Command {
@@ -50,8 +40,6 @@ pub(crate) enum Command {
     Answer { instruction: String, accepted: Vec<(Arc<str>, MachineId, String)> },
     /// Cordon a node and evict all its pods by the deadline.
     Interrupt { node: Arc<str>, machine: MachineId, deadline: UnixNanos },
-    /// Evict these pods of a node.
-    Evict { node: Arc<str>, pods: Vec<Uid> },
     /// Delete a pod of a node, whose eviction is refused.
     Delete { node: Arc<str>, pod: Uid },
     /// Stop evicting and uncordon. With `is_kept`, the node is not offered again for an hour or more.
@@ -126,7 +114,6 @@ pub(super) struct Evacuation {
     pub(super) machine: MachineId,
     pub(super) cause: Cause,
     pub(super) rollout: Rollout,
-    pub(super) state: DrainState,
     /// Whether the node had already been drained for an interruption.
     pub(super) follows_interruption: bool,
     /// Whether the replacement of one of its pods has failed.
@@ -141,6 +128,7 @@ pub(super) struct Evacuation {
     pub(super) workloads: BTreeMap<Uid, UnixNanos>,
     /// Those whose soft spread over zones, or other domains than hosts, was met then.
     met_spreads: BTreeSet<Uid>,
+    /// The pods that the node's drain may evict.
     pub(super) permitted: BTreeSet<Uid>,
     /// The last pod whose Deployment was restarted, until it has stopped.
     restarted: Option<Restarted>,
@@ -195,7 +183,6 @@ impl Evacuation {
             rollout: context.rollout(node, cause.reason),
             restarted: None,
             shutdown: None,
-            state: DrainState::Cordoning,
             follows_interruption: false,
             has_harmed: false,
             is_remedy: false,
@@ -290,6 +277,7 @@ impl Evacuation {
     ) -> Step {
         let DisruptionContext { now, cluster, .. } = context;
         self.is_queued = false;
+        let drain = context.drain_state(&node.name);
         let stall_timeout = context.config.drain_stall_timeout;
         let running = || cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none());
         let counts = (cluster.workload_pods(node).count(), running().count());
@@ -335,8 +323,9 @@ impl Evacuation {
         let pods = pods_to_move(cluster, node);
         let is_starting = self.workloads.keys().any(|workload| rounds.is_open(workload));
         let replicas = pods.chunk_by(|a, b| a.template.id == b.template.id).next();
-        let obstacle =
-            replicas.filter(|_| !self.is_remedy).and_then(|next| successors.of_replicas(next, &self.rollout));
+        let obstacle = replicas
+            .filter(|_| !self.is_remedy)
+            .and_then(|next| successors.replica_obstacle(next, &self.rollout));
         self.is_queued = obstacle.as_ref().is_some_and(Obstacle::is_queue);
         if is_starting
             || self.is_queued
@@ -350,7 +339,7 @@ impl Evacuation {
             }
             // A pod may take its whole grace period.
             let is_busy = leaving().next().is_some()
-                || self.state == DrainState::Detaching
+                || drain == DrainState::Detaching
                 || now.since(self.waited) < stall_timeout;
             let held = |pod: &&PodState| {
                 Some(format!("pod {} {}", pod.display(), protection::of_workload(cluster, pod)?))
@@ -371,12 +360,12 @@ impl Evacuation {
         if node.object.as_ref().is_none_or(|object| !object.unschedulable) {
             return Step::Wait;
         }
-        if self.state == DrainState::Empty && counts.0 == 0 {
+        if drain == DrainState::Empty && counts.0 == 0 {
             return Step::Emptied;
         }
         // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
         // that it needs.
-        if self.state != DrainState::Evicting
+        if drain != DrainState::Evicting
             || (is_starting && !pods.first().is_some_and(|next| self.may_overlap(cluster, rounds, next)))
             || pods.iter().any(|pod| pod.pod.deletion.is_some())
         {

@@ -310,7 +310,9 @@ fn reason_to_cancel(
         .due
         .protection(context.now, context.cluster, node)
         .or_else(|| {
-            running().find_map(|pod| holds.of_harm(context.cluster, pod)).map(|obstacle| obstacle.to_string())
+            running()
+                .find_map(|pod| holds.harm_obstacle(context.cluster, pod))
+                .map(|obstacle| obstacle.to_string())
         })
         .or_else(|| harm.map(|harm| format!("the replacement of an evicted pod {}", harm.describe())))
 }

@@ -220,7 +220,7 @@ impl Holds {
     }
 
     /// Why a pod must not be evicted, because an eviction has harmed its workload.
-    pub(super) fn of_harm(&self, cluster: &Cluster, pod: &PodState) -> Option<Obstacle> {
+    pub(super) fn harm_obstacle(&self, cluster: &Cluster, pod: &PodState) -> Option<Obstacle> {
         let scope = Scope::Workload(pod.workload().clone());
         let (harm, until) =
             self.find(&scope, |why| if let Why::Harmed(harm) = why { Some(*harm) } else { None })?;
@@ -244,7 +244,7 @@ impl Holds {
     }
 
     /// Why no further node with this pod may be offered, because its workload has moved too often.
-    pub(super) fn of_moves(&self, pod: &PodState) -> Option<Obstacle> {
+    pub(super) fn move_obstacle(&self, pod: &PodState) -> Option<Obstacle> {
         let (_, until) = self.moved(pod).filter(|(moved, _)| *moved >= MAX_MOVES)?;
         let why = format!(
             "the workload of pod {} has been moved three times, so it is left alone for an hour",

@@ -22,7 +22,7 @@ use self::failure::Failure;
 use super::budgets::backoff;
 use super::context::DisruptionContext;
 use super::deliveries::{self, Judgement};
-use super::evacuation::{Command, DrainState, Evacuation};
+use super::evacuation::{Command, Evacuation};
 use super::evictions::{Ended, Evictions};
 use super::holds::Harm;
 use super::obstacle::Obstacle;
@@ -407,19 +407,14 @@ impl Lifecycle {
         }
     }
 
-    /// Updates the drain state of each evacuation, and drops those whose drain has ended. Returns the nodes that changed.
-    pub(super) fn sync_drains(&mut self, state: impl Fn(&str) -> Option<DrainState>) -> Vec<Arc<str>> {
-        let differs = |(node, evacuation): &(&Arc<str>, &Evacuation)| state(node) != Some(evacuation.state);
-        let changed = Vec::from_iter(
-            self.offers.disruptions.evacuations().filter(differs).map(|(node, _)| node.clone()),
-        );
-        for node in &changed {
-            match state(node).zip(self.offers.disruptions.evacuation_mut(node)) {
-                Some((state, evacuation)) => evacuation.state = state,
-                None => drop(self.set(UnixNanos(0), node, Move::Waiting)),
-            }
+    /// Drops the evacuations of these nodes, and returns the nodes.
+    pub(super) fn end_evacuations(&mut self, is_ended: impl Fn(&str) -> bool) -> Vec<Arc<str>> {
+        let nodes = self.offers.disruptions.evacuations().map(|(node, _)| node);
+        let ended = Vec::from_iter(nodes.filter(|node| is_ended(node)).cloned());
+        for node in &ended {
+            self.set(UnixNanos(0), node, Move::Waiting);
         }
-        changed
+        ended
     }
 
     /// Discards all evacuations, because proposals end with their session. Returns their machines, each with whether it
@@ -430,7 +425,7 @@ impl Lifecycle {
             Some((step.evacuation()?.machine.clone(), matches!(step, Move::Drained(_))))
         });
         let machines = machines.collect();
-        self.sync_drains(|_| None);
+        self.end_evacuations(|_| true);
         machines
     }
 }

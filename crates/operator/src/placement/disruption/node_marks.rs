@@ -149,8 +149,9 @@ impl NodeMarks {
         let had_job = |name: &Arc<str>| cluster.nodes.get(name).is_some_and(|node| node.jobs.is_any(now));
         let job_returns =
             |name: &Arc<str>| cluster.nodes.get(name).is_some_and(|node| node.jobs.recurring(now).is_some());
-        // If blocked due nodes repelled a recurring Job too, it would keep returning to the offered node. During a
-        // rollout they take it only once it has ignored the taint, and not while they must repel evicted pods.
+        // The scheduler ignores a soft taint that all nodes have. So nodes that cannot be replaced yet lose theirs when a
+        // Job needs a place, or it would keep landing on the node that is to go next. During a rollout that happens only
+        // for a Job that has done so repeatedly, and not while evicted pods must be kept off those nodes.
         let jobs_need_room = match is_renewing {
             true => !evicting && empty.iter().chain(movable).any(job_returns),
             false => empty.iter().chain(movable).any(had_job),

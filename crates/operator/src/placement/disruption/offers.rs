@@ -87,7 +87,7 @@ impl Offers {
         node: &str,
         reason: Reason,
     ) -> Result<(), Obstacle> {
-        let obstacle = self.successors.of_rollout(&context.rollout(node, reason));
+        let obstacle = self.successors.rollout_obstacle(&context.rollout(node, reason));
         if let Some(obstacle) = obstacle.filter(|_| !(reason.is_due() && self.is_remedy(context, node))) {
             return Err(obstacle);
         }
@@ -198,9 +198,9 @@ impl Offers {
         let of_workload = |pod: &PodState| {
             let held =
                 protection::of_workload(cluster, pod).map(|why| format!("pod {} {why}", pod.display()));
-            (self.holds.of_harm(cluster, pod).or(held.map(Obstacle::Protected)))
-                .or_else(|| self.successors.of_pod(pod).filter(|_| !is_remedy))
-                .or_else(|| self.holds.of_moves(pod))
+            (self.holds.harm_obstacle(cluster, pod).or(held.map(Obstacle::Protected)))
+                .or_else(|| self.successors.pod_obstacle(pod).filter(|_| !is_remedy))
+                .or_else(|| self.holds.move_obstacle(pod))
         };
         // Looking the pods up is most of the cost of a scan, so it is done once.
         let (pods, staying): (Vec<_>, Vec<_>) = cluster.pods_on(node).partition(|pod| pod.must_leave());

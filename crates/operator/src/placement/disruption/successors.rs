@@ -269,7 +269,7 @@ impl Successors {
     }
 
     /// Why a pod must not be evicted, because an eviction has cost its workload a Ready pod.
-    pub(super) fn of_pod(&self, pod: &PodState) -> Option<Obstacle> {
+    pub(super) fn pod_obstacle(&self, pod: &PodState) -> Option<Obstacle> {
         let evicted = self.failure(pod.workload()).filter(|_| serves(&pod.pod))?;
         Some(Obstacle::NoSuccessor(format!(
             "the evicted pod {} has no Ready successor, so the other pods of its workload stay",
@@ -278,7 +278,7 @@ impl Successors {
     }
 
     /// Why no further workload may be evicted for a rollout.
-    pub(super) fn of_rollout(&self, rollout: &Rollout) -> Option<Obstacle> {
+    pub(super) fn rollout_obstacle(&self, rollout: &Rollout) -> Option<Obstacle> {
         let reason = rollout.reason;
         if reason.is_due() {
             let evicted =
@@ -301,11 +301,11 @@ impl Successors {
     }
 
     /// Why an evacuation must not evict these replicas now.
-    pub(super) fn of_replicas(&self, replicas: &[&PodState], rollout: &Rollout) -> Option<Obstacle> {
+    pub(super) fn replica_obstacle(&self, replicas: &[&PodState], rollout: &Rollout) -> Option<Obstacle> {
         let is_further = replicas.iter().any(|pod| !self.lacking.contains_key(pod.workload()));
         let must_queue = !rollout.reason.is_due() && is_further && self.lacking.len() >= MAX_UNREADY;
-        (replicas.iter().find_map(|pod| self.of_pod(pod)))
-            .or_else(|| self.of_rollout(rollout))
+        (replicas.iter().find_map(|pod| self.pod_obstacle(pod)))
+            .or_else(|| self.rollout_obstacle(rollout))
             .or(must_queue.then_some(Obstacle::OthersStarting))
     }
 

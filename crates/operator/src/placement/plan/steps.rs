@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bigfleet_proto::v1alpha1::NodeUsage;
 use bigfleet_types::{MachineId, UnixNanos, keys};
 
+use crate::drain::Drains;
 use crate::placement::assignments::Tier;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::controller::{DisruptionController, Progress};
@@ -40,7 +41,7 @@ struct Steps<'a> {
 impl Placement {
     /// Gives pods room, orders machines for those without, and finds the nodes that may go. Returns `true` for a change
     /// that must not wait for the open batch.
-    pub(super) fn plan_pods(&mut self, now: UnixNanos, progress: Progress<'_>) -> bool {
+    pub(super) fn plan_pods(&mut self, now: UnixNanos, drains: &Drains, progress: Progress<'_>) -> bool {
         let lacking = self.update_minimum();
         let last_units = self.orders.begin(now, &self.supply, &self.machines, progress.settled);
         let stand_ins = self.pending.deadlines.stand_ins(now, &self.cluster);
@@ -60,6 +61,7 @@ impl Placement {
                 reservations,
                 types,
                 pools,
+                drains,
             },
             builder: RequirementBuilder { now, cluster, outages, types, supply, pools, pool: None },
             progress,

@@ -110,7 +110,7 @@ impl RequirementBuilder<'_> {
                 );
             }
         }
-        let (overhead, conditional_overhead) = self.overhead(&labels, &chosen);
+        let (overhead, conditional_overhead) = self.overhead(&chosen);
         let row = Row {
             profile: profile(
                 self.for_provider(on_machine)?,
@@ -159,7 +159,7 @@ impl RequirementBuilder<'_> {
     }
 
     /// What DaemonSets request on all machines of a row, and on some. `chosen` are the labels that its pool has chosen.
-    fn overhead(self, labels: &Labels, chosen: &Labels) -> (Resources, Vec<ConditionalOverhead>) {
+    fn overhead(self, chosen: &Labels) -> (Resources, Vec<ConditionalOverhead>) {
         let (mut everywhere, mut by_terms, mut room) =
             (Resources::EMPTY, BTreeMap::new(), MAX_OVERHEAD_TERMS);
         for (set, size) in self.cluster.daemon_sets.sizes() {

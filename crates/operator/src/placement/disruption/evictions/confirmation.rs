@@ -58,7 +58,7 @@ impl Evictions {
             }
         };
         // Another node of this plan may have begun to move its pods.
-        let obstacle = offers.successors.of_replicas(&replicas, &evacuation.rollout);
+        let obstacle = offers.successors.replica_obstacle(&replicas, &evacuation.rollout);
         if obstacle.is_some() && !evacuation.is_remedy {
             return None;
         }
@@ -68,7 +68,7 @@ impl Evictions {
                     offers.holds.count_move(now, cluster, pod);
                     offers.successors.evict(context, pod, &evacuation.rollout);
                 }
-                Some(Command::Evict { node: node.name.clone(), pods })
+                None
             }
             Departure::Restart(restart) => {
                 self.effects.push(Effect::PodEvent(restart_event(replicas[0], &node.name)));

@@ -1,4 +1,8 @@
-//! The state machine that evicts one node's pods before a deadline.
+//! The drain of one node: its cordon, a fresh list of its pods, and their evictions.
+//!
+//! A drain with a deadline evicts all pods. That of a proposal evicts those that placement has permitted.
+
+mod evictee;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,15 +11,13 @@ use std::time::Duration;
 use bigfleet_types::chance::Rng;
 use bigfleet_types::{MachineId, Protection, Protections, UnixNanos};
 
-use super::retry;
-use crate::io::{Write, WriteError, WriteId};
+use self::evictee::{Ask, Evictee};
 use crate::objects::{Pod, Uid};
-use crate::placement::DrainState;
+use crate::retry::FAILURE_PAUSE;
+use crate::write::{Write, WriteError, WriteId};
 
 /// The sentinel deadline of a proposal, which never expires.
-pub(super) const NO_DEADLINE: UnixNanos = UnixNanos(i64::MAX);
-/// The retry delay after a failure other than a refusal.
-const FAILURE_PAUSE: Duration = Duration::from_secs(5);
+pub(crate) const NO_DEADLINE: UnixNanos = UnixNanos(i64::MAX);
 /// An Event is emitted when an eviction has been blocked for longer than this.
 const BLOCKED: Duration = Duration::from_secs(30);
 /// How long an empty node waits for its volumes to be detached.
@@ -23,9 +25,23 @@ const DETACH_WAIT: Duration = Duration::from_secs(60);
 /// The delays before the first cordon retries. Later retries use `FAILURE_PAUSE`.
 const CORDON_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
+/// By the node's name.
+pub(crate) type Drains = BTreeMap<String, Drain>;
+
+/// The progress of a proposal's drain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum DrainState {
+    Cordoning,
+    Evicting,
+    /// The pods are gone, and it waits, for a limited time, until their volumes are detached.
+    Detaching,
+    /// A list made after the cordon shows no pod to evict.
+    Empty,
+}
+
 /// How a drain ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     Drained,
     /// The deadline passed. The message lists the remaining pods.
     Failed(String),
@@ -35,7 +51,7 @@ pub(super) enum Outcome {
 
 /// The progress of the cordon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cordon {
+pub(crate) enum Cordon {
     Due {
         at: UnixNanos,
         tries: usize,
@@ -49,9 +65,23 @@ pub(super) enum Cordon {
     Gone,
 }
 
+/// The pods that a drain may evict at present.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Permit<'a> {
+    None,
+    Only(&'a BTreeSet<Uid>),
+    All,
+}
+
+impl Permit<'_> {
+    fn covers(self, pod: &Uid) -> bool {
+        matches!(self, Self::All) || matches!(self, Self::Only(pods) if pods.contains(pod))
+    }
+}
+
 /// An action that a drain asks the core to perform.
 #[derive(Debug)]
-pub(super) enum Step {
+pub(crate) enum Step {
     Cordon,
     /// List and watch the node's pods.
     Watch,
@@ -74,34 +104,34 @@ pub(super) enum Step {
 
 /// An Event about a drain's node.
 #[derive(Debug)]
-pub(super) struct Notice {
-    pub(super) reason: &'static str,
-    pub(super) message: String,
+pub(crate) struct Notice {
+    pub(crate) reason: &'static str,
+    pub(crate) message: String,
 }
 
 #[derive(Debug)]
-pub(super) struct Drain {
-    pub(super) node: String,
-    pub(super) machine: MachineId,
-    pub(super) instruction: String,
-    pub(super) deadline: UnixNanos,
+pub(crate) struct Drain {
+    pub(crate) node: String,
+    pub(crate) machine: MachineId,
+    pub(crate) instruction: String,
+    pub(crate) deadline: UnixNanos,
     /// The grace period from which the deadline was computed.
-    pub(super) grace: Duration,
+    pub(crate) grace: Duration,
     /// The epoch of the shard process that last ordered the drain, or 0 if unknown.
-    pub(super) epoch: i64,
+    pub(crate) epoch: i64,
     /// The session that last delivered an instruction for the drain, or `None` if there was no instruction.
-    pub(super) ordered_in: Option<u64>,
-    pub(super) cordon: Cordon,
-    pub(super) outcome: Option<Outcome>,
+    pub(crate) ordered_in: Option<u64>,
+    pub(crate) cordon: Cordon,
+    pub(crate) outcome: Option<Outcome>,
     /// For a preemption that the operator may still refuse: the protections that do not count.
-    pub(super) refusable: Option<Protections>,
+    pub(crate) refusable: Option<Protections>,
     /// The Event to emit once the node is cordoned.
-    pub(super) notice: Option<Notice>,
+    pub(crate) notice: Option<Notice>,
     /// Whether volumes of the evicted pods are still attached. If the kubelet stopped now, their next pods would
     /// wait six minutes for them.
-    pub(super) has_volumes: bool,
+    pub(crate) has_volumes: bool,
     /// The pods that still exist long after their grace period. They are not waited for.
-    pub(super) stuck: BTreeSet<Uid>,
+    pub(crate) stuck: BTreeSet<Uid>,
     /// Until when the empty node waits for its volumes.
     detaching_until: Option<UnixNanos>,
     /// Whether the pod list that [`Drain::listed`] refers to has been requested.
@@ -109,30 +139,12 @@ pub(super) struct Drain {
     /// Whether [`Drain::pods`] is complete.
     listed: bool,
     pods: BTreeMap<Uid, Evictee>,
-    /// The pods that a proposal may evict so far.
-    permitted: BTreeSet<Uid>,
-}
-
-#[derive(Debug)]
-struct Evictee {
-    pod: Arc<Pod>,
-    ask: Ask,
-    asked_before: bool,
-    refused_since: Option<UnixNanos>,
-    told: bool,
-    message: String,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Ask {
-    Due(UnixNanos),
-    Asked(WriteId),
-    /// The eviction was accepted and the pod is terminating.
-    Accepted,
+    /// The state at the last [`Drain::has_advanced`].
+    seen: DrainState,
 }
 
 impl Drain {
-    pub(super) fn new(
+    pub(crate) fn new(
         now: UnixNanos,
         node: String,
         machine: MachineId,
@@ -161,30 +173,30 @@ impl Drain {
             watched: false,
             listed: false,
             pods,
-            permitted: BTreeSet::new(),
+            seen: DrainState::Cordoning,
         }
     }
 
-    pub(super) fn is_active(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.outcome.is_none()
     }
 
-    pub(super) fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         matches!(self.outcome, Some(Outcome::Refused(_)))
     }
 
     /// Ends a preemption whose node has become protected.
-    pub(super) fn refuse(&mut self, why: String) -> Vec<Step> {
+    pub(crate) fn refuse(&mut self, why: String) -> Vec<Step> {
         self.end(Outcome::Refused(why), Vec::new())
     }
 
     /// Whether the drain has no deadline. A preemption sets one.
-    pub(super) fn is_proposal(&self) -> bool {
+    pub(crate) fn is_proposal(&self) -> bool {
         self.deadline == NO_DEADLINE
     }
 
     /// The drain's progress, or `None` if it is not a proposal.
-    pub(super) fn proposal_state(&self) -> Option<DrainState> {
+    pub(crate) fn proposal_state(&self) -> Option<DrainState> {
         self.is_proposal().then_some(match (&self.outcome, self.cordon) {
             (Some(_), _) => DrainState::Empty,
             (None, _) if self.detaching_until.is_some() => DrainState::Detaching,
@@ -193,43 +205,35 @@ impl Drain {
         })
     }
 
-    /// Lets a proposal evict these pods.
-    pub(super) fn permit(&mut self, pods: &[Uid]) {
-        self.permitted.extend(pods.iter().cloned());
+    /// Whether a proposal's state has changed since the last call.
+    pub(crate) fn has_advanced(&mut self) -> bool {
+        self.proposal_state().is_some_and(|state| std::mem::replace(&mut self.seen, state) != state)
     }
 
     /// The write that deletes one of the node's pods.
-    pub(super) fn deletion(&self, uid: &str) -> Option<Write> {
+    pub(crate) fn deletion(&self, uid: &str) -> Option<Write> {
         self.pods.get(uid).map(|evictee| delete(&evictee.pod))
     }
 
-    pub(super) fn pod(&mut self, now: UnixNanos, pod: &Arc<Pod>) {
+    pub(crate) fn pod(&mut self, now: UnixNanos, pod: &Arc<Pod>) {
         match self.pods.get_mut(&pod.uid) {
             Some(known) => known.pod = pod.clone(),
             None => {
-                let evictee = Evictee {
-                    pod: pod.clone(),
-                    ask: Ask::Due(now),
-                    asked_before: false,
-                    refused_since: None,
-                    told: false,
-                    message: "not evicted yet".to_owned(),
-                };
-                self.pods.insert(pod.uid.clone(), evictee);
+                self.pods.insert(pod.uid.clone(), Evictee::new(now, pod.clone()));
             }
         }
     }
 
-    pub(super) fn pod_gone(&mut self, uid: &str) {
+    pub(crate) fn pod_gone(&mut self, uid: &str) {
         self.pods.remove(uid);
     }
 
-    pub(super) fn listed(&mut self) {
+    pub(crate) fn listed(&mut self) {
         self.listed = true;
     }
 
     /// Records the write ID of the eviction of `uid`.
-    pub(super) fn evicting(&mut self, uid: &str, id: WriteId) {
+    pub(crate) fn evicting(&mut self, uid: &str, id: WriteId) {
         if let Some(evictee) = self.pods.get_mut(uid) {
             evictee.ask = Ask::Asked(id);
             evictee.asked_before = true;
@@ -238,7 +242,7 @@ impl Drain {
 
     /// Handles a write's result. Returns `None` if the write is not from this drain, `Some(None)` for a
     /// cordon, and the result's metric label for an eviction.
-    pub(super) fn answered(
+    pub(crate) fn answered(
         &mut self,
         now: UnixNanos,
         id: WriteId,
@@ -264,42 +268,15 @@ impl Drain {
             return Some(None);
         }
         let (uid, evictee) = self.pods.iter_mut().find(|(_, evictee)| evictee.ask == Ask::Asked(id))?;
-        let label = match result {
-            Ok(()) => {
-                evictee.ask = Ask::Accepted;
-                evictee.message = "terminating".to_owned();
-                "accepted"
-            }
-            Err(WriteError::Gone) => {
-                let uid = uid.clone();
-                self.pods.remove(&uid);
-                return Some(Some("gone"));
-            }
-            // The API server gave up updating a disruption budget. The pod is still there.
-            Err(WriteError::Conflict) => {
-                evictee.ask = Ask::Due(now.after(retry::after_refusal(chance)));
-                evictee.message = "the eviction conflicted with another update".to_owned();
-                "conflict"
-            }
-            Err(WriteError::TooMany { retry_after, message }) => {
-                let pause = retry_after.unwrap_or_else(|| retry::after_refusal(chance));
-                evictee.ask = Ask::Due(now.after(pause));
-                evictee.refused_since.get_or_insert(now);
-                evictee.message.clone_from(message);
-                "refused"
-            }
-            Err(WriteError::Other(message)) => {
-                evictee.ask = Ask::Due(now.after(FAILURE_PAUSE));
-                evictee.refused_since.get_or_insert(now);
-                evictee.message.clone_from(message);
-                "failed"
-            }
-        };
+        let (uid, label) = (uid.clone(), evictee.answered(now, result, chance));
+        if matches!(result, Err(WriteError::Gone)) {
+            self.pods.remove(&uid);
+        }
         Some(Some(label))
     }
 
-    /// Returns the steps that are due. `evict` is false while too many other drains are running.
-    pub(super) fn step(&mut self, now: UnixNanos, evict: bool, force: bool) -> Vec<Step> {
+    /// Returns the steps that are due. With `force`, the pods that remain at the deadline are deleted.
+    pub(crate) fn step(&mut self, now: UnixNanos, permit: Permit<'_>, force: bool) -> Vec<Step> {
         if self.outcome.is_some() {
             return Vec::new();
         }
@@ -333,8 +310,8 @@ impl Drain {
             let left = self.left(remaining);
             return self.end(Outcome::Failed(left), steps);
         }
-        if evict && self.may_evict() {
-            self.evictions(now, &mut steps);
+        if self.may_evict() {
+            self.evictions(now, permit, &mut steps);
         }
         steps
     }
@@ -367,14 +344,11 @@ impl Drain {
         self.listed && !self.pods.values().any(|e| counts(&e.pod) && !e.pod.operator_itself)
     }
 
-    fn evictions(&mut self, now: UnixNanos, steps: &mut Vec<Step>) {
+    fn evictions(&mut self, now: UnixNanos, permit: Permit<'_>, steps: &mut Vec<Step>) {
         let operator_too = self.only_operator_left();
-        let (left, is_proposal) = (self.deadline.since(now), self.is_proposal());
-        for (uid, evictee) in &mut self.pods {
+        let left = self.deadline.since(now);
+        for (uid, evictee) in self.pods.iter_mut().filter(|(uid, _)| permit.covers(uid)) {
             let pod = &evictee.pod;
-            if is_proposal && !self.permitted.contains(uid) {
-                continue;
-            }
             if !counts(pod) || pod.deleting || (pod.operator_itself && !operator_too) {
                 continue;
             }
@@ -428,8 +402,8 @@ impl Drain {
         format!("{DEADLINE_EXCEEDED} after {seconds}s: {remaining} {plural} ({})", pods.join("; "))
     }
 
-    /// When [`Drain::step`] has something to do next, given the same `evict`.
-    pub(super) fn next_wake(&self, evict: bool) -> Option<UnixNanos> {
+    /// When [`Drain::step`] has something to do next, given the same `permit`.
+    pub(crate) fn next_wake(&self, permit: Permit<'_>) -> Option<UnixNanos> {
         if self.outcome.is_some() {
             return None;
         }
@@ -437,10 +411,9 @@ impl Drain {
             Cordon::Due { at, .. } => Some(at),
             _ => None,
         };
-        let evict = evict && self.may_evict();
+        let evict = self.may_evict();
         let operator_too = self.only_operator_left();
-        let permitted =
-            self.pods.values().filter(|e| !self.is_proposal() || self.permitted.contains(&e.pod.uid));
+        let permitted = self.pods.values().filter(|e| permit.covers(&e.pod.uid));
         let asks = permitted.filter_map(|e| match e.ask {
             Ask::Due(at) if evict && counts(&e.pod) && !e.pod.deleting => {
                 (operator_too || !e.pod.operator_itself).then_some(at)
@@ -457,10 +430,10 @@ impl Drain {
 }
 
 /// The prefix of an expired drain's failure message.
-pub(super) const DEADLINE_EXCEEDED: &str = "drain deadline exceeded";
+pub(crate) const DEADLINE_EXCEEDED: &str = "drain deadline exceeded";
 
 /// Whether the pod must leave before the node counts as empty.
-pub(super) fn counts(pod: &Pod) -> bool {
+pub(crate) fn counts(pod: &Pod) -> bool {
     !(pod.daemon_set || pod.mirror || pod.finished)
 }
 
