@@ -8,6 +8,7 @@ mod file;
 pub(crate) mod kind;
 mod print;
 mod program;
+mod sections;
 mod sources;
 mod table;
 

@@ -68,7 +68,17 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "coordinator",
     about: "Run a coordinator replica, which assigns domains and quotas to shards and moves capacity between them",
-    common: &[],
+    common: &[
+        "id",
+        "data-dir",
+        "listen",
+        "raft-bind",
+        "bootstrap",
+        "join-addr",
+        "tls-cert",
+        "tls-key",
+        "tls-ca",
+    ],
     unsupported: &[],
     run,
 };

@@ -90,7 +90,7 @@ const NO_COORDINATOR: &str =
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "demo",
     about: "Run a simulated cloud, a shard and three simulated clusters in one process, with a live terminal view",
-    common: &[],
+    common: &["scenario", "exit", "keep", "plain", "dashboard-listen"],
     unsupported: &[
         Unsupported { name: "tls-cert", reason: NO_TLS },
         Unsupported { name: "tls-key", reason: NO_TLS },

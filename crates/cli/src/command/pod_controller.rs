@@ -69,7 +69,7 @@ impl DemandFlags {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "pod-controller",
     about: "Create a CapacityRequest for each pod of a cluster whose operator runs with --pod-demand=false or in aggregate mode",
-    common: &[],
+    common: &["kubeconfig", "exclude-namespaces", "default-requests"],
     unsupported: &[],
     run,
 };

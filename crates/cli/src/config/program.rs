@@ -4,6 +4,7 @@ use clap::{Arg, ArgMatches, Command};
 
 use super::Settings;
 use super::print::Effective;
+use super::sections::section;
 use super::sources::{Environment, Sources};
 use super::table::{self, Flag};
 use crate::console::print;
@@ -45,12 +46,20 @@ impl<S: Settings> Program<S> {
     pub(crate) fn command(&self) -> Command {
         let config = Arg::new("config").long("config").value_name("FILE");
         let print_config = Arg::new("print-config").long("print-config").value_name("FORMAT");
-        let argument = |flag: &Flag| match self.common.iter().position(|name| *name == flag.name) {
-            Some(at) => flag.argument().display_order(at),
-            None if self.common.is_empty() => flag.argument(),
-            None => flag.argument().help_heading("Advanced options").hide_short_help(true),
+        let mut flags = Self::flags();
+        if !self.common.is_empty() {
+            flags.sort_by_key(|flag| section(self.name, flag.name));
+        }
+        let argument = |flag: &Flag| {
+            let position = self.common.iter().position(|name| *name == flag.name);
+            match (position, section(self.name, flag.name)) {
+                (Some(at), _) => flag.argument().display_order(at),
+                (None, None) => flag.argument().hide(true),
+                (None, Some(_)) if self.common.is_empty() => flag.argument(),
+                (None, Some((_, heading))) => flag.argument().help_heading(heading).hide_short_help(true),
+            }
         };
-        let more = if self.common.is_empty() { "" } else { "--help also lists the advanced options.\n" };
+        let more = if self.common.is_empty() { "" } else { "--help also lists the other options.\n" };
         Command::new(self.name)
             .about(self.about)
             .after_help(format!("{more}{SYNTAX}"))
@@ -65,7 +74,7 @@ impl<S: Settings> Program<S> {
                     .value_parser(["text", "yaml"])
                     .help("Print each effective setting with its origin and exit; yaml prints a file for --config"),
             )
-            .args(Self::flags().iter().map(argument))
+            .args(flags.iter().map(argument))
             .args(self.unsupported.iter().map(|flag| table::argument(flag.name, true).hide(true)))
             // As with Go's flags, the last of a repeated flag wins: charts append overrides to their defaults.
             .args_override_self(true)

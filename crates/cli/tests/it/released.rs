@@ -5,7 +5,6 @@ mod pools_0_3;
 mod shard_0_2;
 mod stored;
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 fn fixture(name: &str) -> PathBuf {
@@ -32,9 +31,4 @@ fn copy() -> tempfile::TempDir {
     let status = std::process::Command::new("cp").arg("-R").arg(fixture(".")).arg(folder.path()).status();
     assert!(status.unwrap().success());
     folder
-}
-
-/// The lines of the fixture `name` that are not in `present`.
-fn missing(name: &str, present: &BTreeSet<String>) -> Vec<String> {
-    read(name).lines().filter(|line| !present.contains(*line)).map(str::to_owned).collect()
 }

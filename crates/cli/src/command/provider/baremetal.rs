@@ -27,7 +27,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "baremetal",
     about: "Run a provider for the machines of an inventory file, which local hook programs power on and join",
-    common: &[],
+    common: &["inventory", "addr", "state", "tls-cert", "tls-key", "tls-ca"],
     unsupported: &[],
     run,
 };

@@ -32,7 +32,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "exec",
     about: "Run a provider whose backend is an external program that reads a JSON request and writes a JSON response",
-    common: &[],
+    common: &["command", "addr", "state", "single-use", "print-schema", "tls-cert", "tls-key", "tls-ca"],
     unsupported: &[],
     run,
 };

@@ -23,7 +23,7 @@ settings! {
 pub(super) const PROGRAM: Program<Flags> = Program {
     name: "fault",
     about: "Run a fault-injection provider, whose operations fail on request, for conformance tests",
-    common: &[],
+    common: &["addr", "seed-count"],
     unsupported: &[],
     run,
 };

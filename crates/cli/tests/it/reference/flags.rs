@@ -105,7 +105,7 @@ fn parse(text: &str) -> Help {
             help.usage = usage.to_owned();
         } else if section.is_empty() && indent > 0 && content.starts_with("bigfleet ") {
             help.usage += &format!("\n{content}");
-        } else if ["Commands:", "Arguments:", "Options:", "Advanced options:"].contains(&line) {
+        } else if indent == 0 && line.ends_with(':') && line.split(' ').count() <= 3 {
             section = line;
         } else if indent == 0 || section.is_empty() {
             section = "";

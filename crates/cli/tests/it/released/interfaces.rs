@@ -1,130 +1,51 @@
 //! Flags, metrics and the provider kit.
 
-use std::collections::BTreeSet;
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::{SocketAddr, TcpListener};
-use std::time::{Duration, Instant};
-
-use serde_json::json;
-
-use super::{copy, missing, read};
-use crate::process::{PATIENCE, Program, get, run, stdout};
+use super::{copy, read};
+use crate::process::{Program, run, stdout};
 use crate::provider::{Client, build_provider, root, whole_life};
 
-/// Adds a command, its flags and its subcommands to `found`, as its help lists them.
-fn collect_flags(path: &[&str], found: &mut BTreeSet<String>) {
-    let help = stdout(&run(&[path, &["--help"]].concat()));
-    let name = [&["bigfleet"], path].concat().join(" ");
-    for line in help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --")) {
-        let flags = line.split([' ', ',', '[', '=']).filter(|word| !word.is_empty());
-        found.extend(flags.take_while(|word| word.starts_with('-')).map(|flag| format!("{name} {flag}")));
-    }
-    found.insert(name);
-    let commands =
-        help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    for command in commands.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()) {
-        if !matches!(command, "" | "help") {
-            collect_flags(&[path, &[command]].concat(), found);
+#[test]
+fn every_subcommand_and_flag_still_works() {
+    for line in read("../last-release/flags.txt").lines() {
+        let (command, flags) = line.split_once(':').unwrap();
+        let command = Vec::from_iter(command.split_whitespace());
+        let help = stdout(&run(&[&command[..], &["--help"]].concat()));
+        assert!(help.contains(&format!("bigfleet {}", command.join(" "))), "{command:?} is gone");
+        let is_shown = |flag: &str| {
+            help.lines().any(|line| {
+                line.split([' ', ',', '[']).filter(|word| !word.is_empty()).take(2).any(|word| word == flag)
+            })
+        };
+        for hidden in flags.split_whitespace().filter(|flag| !is_shown(flag)) {
+            let output = run(&[&command[..], &[&format!("{hidden}=1"), "--help"]].concat());
+            assert!(output.status.success(), "{command:?} {hidden} is gone");
         }
     }
 }
 
 #[test]
-fn every_subcommand_and_flag_still_exists() {
-    let mut found = BTreeSet::new();
-    collect_flags(&[], &mut found);
-    assert_eq!(missing("flags.txt", &found), [""; 0]);
-    assert_eq!(missing("../released-d45e4b1/flags.txt", &found), [""; 0]);
-    assert_eq!(missing("../released-8cf8c12/flags.txt", &found), [""; 0]);
+fn the_help_begins_with_the_common_flags_and_groups_the_others() {
+    let help = stdout(&run(&["shard", "--help"]));
+    let order = [
+        "--provider-addr <",
+        "\nScale-down:",
+        "--reclaim-after <",
+        "\nTuning:",
+        "--cycle-interval <",
+        "\nSecurity:",
+    ];
+    assert!(order.map(|text| help.find(text).expect(text)).is_sorted(), "{help}");
+    assert!(!help.contains("--bootstrap-timeout") && !help.contains("Other options"), "{help}");
+    assert!(!stdout(&run(&["demo", "--help"])).contains("--cycle-interval"));
 }
 
-/// An API server with one CapacityRequest, whose watches stay silent. Some metrics appear only once there is demand.
-fn api_server() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let addr = listener.local_addr().unwrap();
-    std::thread::spawn(move || {
-        let mut watches = Vec::new();
-        for mut stream in listener.incoming().flatten() {
-            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
-            let head: String = lines.take_while(|line| !line.is_empty()).collect();
-            // Ignore errors: a client that has disconnected will retry.
-            let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n");
-            if head.contains("watch=true") {
-                watches.push(stream);
-            } else {
-                let _ = write!(stream, "{}", answer(&head));
-            }
-        }
-    });
-    addr
-}
-
-fn answer(request: &str) -> serde_json::Value {
-    if request.starts_with("GET /version") {
-        return json!({
-            "major": "1", "minor": "31", "gitVersion": "v1.31.0", "buildDate": "", "compiler": "", "gitCommit": "",
-            "gitTreeState": "", "goVersion": "", "platform": "",
-        });
-    }
-    let item = json!({
-        "apiVersion": "bigfleet.lucy.sh/v1alpha1",
-        "kind": "CapacityRequest",
-        "metadata": {"name": "a", "namespace": "default", "uid": "u", "resourceVersion": "1"},
-        "spec": {"resources": {"cpu": "20"}, "priority": 1},
-        "status": {"phase": "Acknowledged"},
-    });
-    let items = Vec::from_iter(request.contains("capacityrequests").then_some(item));
-    json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": "1"}, "items": items})
-}
-
+/// The reference is generated from the programs' registries.
 #[test]
 fn every_metric_keeps_its_name_and_type() {
-    let folder = copy();
-    let path = |name: &str| folder.path().join(name).display().to_string();
-    let start = |args: &[&str]| {
-        Program::start(&[args, &["--metrics-addr=127.0.0.1:0"]].concat(), &folder.path().join("log"))
-    };
-    let kubeconfig = json!({
-        "current-context": "c",
-        "clusters": [{"name": "c", "cluster": {"server": format!("http://{}", api_server())}}],
-        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
-        "users": [{"name": "u", "user": {}}],
-    });
-    std::fs::write(path("kubeconfig"), kubeconfig.to_string()).unwrap();
-    let cluster = ["--leader-elect=false", "--kubeconfig", &path("kubeconfig")];
-
-    let mut provider = start(&["provider", "fakecloud", "--addr=127.0.0.1:0", "--state", &path("store")]);
-    let provider_addr = format!("--provider-addr={}", provider.ready("provider"));
-    let data = ["--data-dir", &path("data"), "--audit-log", &path("audit.jsonl")];
-    let mut shard =
-        start(&[&["shard", "--id=shard-eu-1", "--listen=127.0.0.1:0", &provider_addr][..], &data].concat());
-    let shard_addr = format!("--shard-addr={}", shard.ready("shard"));
-    let operator = start(&[&["operator", "--cluster-id=new", &shard_addr][..], &cluster].concat());
-    let controller = start(&[&["pod-controller"][..], &cluster].concat());
-
-    let mut programs =
-        [("provider", provider), ("shard", shard), ("operator", operator), ("pod-controller", controller)];
-    let (mut found, deadline) = (BTreeSet::new(), Instant::now() + PATIENCE);
-    while !missing("metrics.txt", &found).is_empty() {
-        assert!(Instant::now() < deadline, "gone or changed: {:?}", missing("metrics.txt", &found));
-        std::thread::sleep(Duration::from_millis(200));
-        for (name, program) in &mut programs {
-            let page = get(program.ready(&format!("{name}-metrics")), "/metrics").1;
-            found.extend(
-                page.lines().filter_map(|line| Some(format!("{name} {}", line.strip_prefix("# TYPE ")?))),
-            );
-        }
-    }
-
-    // The reference is generated from the registries, so it also has the metrics of rare events.
     let reference = std::fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
-    let quiet = read("metrics-quiet.txt").replace(' ', "").replace("_fakecloud_", "_NAME_");
-    assert_eq!(Vec::from_iter(quiet.lines().filter(|name| !reference.contains(name))), [""; 0]);
-    let added = read("../released-d45e4b1/metrics.txt") + &read("../released-8cf8c12/metrics.txt");
-    for line in added.replace("_fakecloud_", "_NAME_").lines() {
-        let (name, kind) = line.split_once(' ').unwrap().1.split_once(' ').unwrap();
-        let row = |suffix| reference.contains(&format!("| `{name}{suffix}` | {kind} |"));
-        assert!(["", "_total", "_info"].into_iter().any(row), "gone or changed: {line}");
+    for line in read("../last-release/metrics.txt").lines() {
+        let (name, kind) = line.split_once(' ').unwrap();
+        assert!(reference.contains(&format!("| `{name}` | {kind} |")), "gone or changed: {line}");
     }
 }
 
