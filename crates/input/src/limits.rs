@@ -1,4 +1,4 @@
-//! The limits that keep a file from exhausting memory. `docs/files.md` lists them for users.
+//! The limits that keep a file from exhausting memory. `docs/reference/file-syntax.md` lists them for users.
 
 const MIB: usize = 1 << 20;
 

@@ -86,7 +86,7 @@ podMonitor:
   interval: 30s
   labels: {}
 
-# The values from here on are common to BigFleet's charts. docs/reference/chart-values.md describes them, and lists further ones.
+# The values from here on are common to BigFleet's charts. docs/reference/charts.md describes them, and lists further ones.
 enabled: true
 nameOverride: ""
 fullnameOverride: ""

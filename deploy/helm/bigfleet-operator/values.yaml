@@ -162,7 +162,7 @@ prometheusRule:
   # Where your copy of docs/runbooks.md is served.
   runbookURL: docs/runbooks.md
 
-# The values from here on are common to BigFleet's charts. docs/reference/chart-values.md describes them, and lists further ones.
+# The values from here on are common to BigFleet's charts. docs/reference/charts.md describes them, and lists further ones.
 enabled: true
 nameOverride: ""
 fullnameOverride: ""

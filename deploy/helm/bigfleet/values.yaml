@@ -190,7 +190,7 @@ grafanaDashboards:
   enabled: false
   labels: {grafana_dashboard: "1"}
 
-# The values from here on are common to BigFleet's charts. docs/reference/chart-values.md describes them, and lists further ones.
+# The values from here on are common to BigFleet's charts. docs/reference/charts.md describes them, and lists further ones.
 enabled: true
 nameOverride: ""
 fullnameOverride: ""

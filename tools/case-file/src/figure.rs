@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use anyhow::{Context, Error, Result};
 
-/// One number about a cluster. CONTRIBUTING.md defines each.
+/// One number about a cluster. `docs/reference/case-file.md` defines each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[expect(missing_docs, reason = "each is defined in one place")]
 pub enum Count {

@@ -1,5 +1,5 @@
 //! Case files: Kubernetes objects below a header of comments, which lists the machines, the steps and the expected
-//! outcome. CONTRIBUTING.md describes the header.
+//! outcome. `docs/reference/case-file.md` describes the header.
 //!
 //! Only BigFleet's own tests use this crate, so its items are hidden and may change in any release.
 

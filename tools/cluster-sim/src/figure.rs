@@ -14,7 +14,7 @@ use crate::provider::Slot;
 use crate::time::seconds;
 use crate::world::World;
 
-/// The counts of a case file's `# expect:` line, which CONTRIBUTING.md defines.
+/// The counts of a case file's `# expect:` line, which `docs/reference/case-file.md` defines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Figure(pub(crate) bigfleet_case_file::Figure);
 

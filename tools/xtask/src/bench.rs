@@ -153,7 +153,7 @@ pub(crate) fn run(bench: &Bench) -> Result<()> {
     }
     let mut command = program("bigfleet-bench", "bigfleet-bench");
     if !matches!(bench, Bench::Instructions { .. } | Bench::Operator { .. }) {
-        // As `docs/configuration.md` describes for large shards.
+        // As `docs/settings.md` describes for large shards.
         command.env("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1");
     }
     match bench {

@@ -6,7 +6,7 @@ use crate::process::{run, stderr, stdout};
 const INTRODUCTION: &str = "# Commands and flags
 
 A command that takes `--config` also reads each flag from its environment variable, and from the key of the same name, without the
-leading dashes, in that file. [Configuration](../configuration.md) gives the precedence and the syntax of values. A subcommand also takes
+leading dashes, in that file. [Settings](../settings.md#sources-of-settings) gives the precedence and the syntax of values. A subcommand also takes
 the flags of its parent.
 
 ";
