@@ -61,7 +61,7 @@ pub fn outcome(outcome: &str) -> &str {
 }
 
 /// The kinds of an audit record about a machine. [`RECORD_KINDS`] has all kinds.
-pub const ACTION_KINDS: [&str; 5] = ["Bootstrap", "Provision", "Preempt", "Reclaim", "Delete"];
+pub(crate) const ACTION_KINDS: [&str; 5] = ["Bootstrap", "Provision", "Preempt", "Reclaim", "Delete"];
 
 /// The outcomes of an audit record about a machine. [`RECORD_OUTCOMES`] has all outcomes.
 pub const OUTCOMES: [&str; 14] = [

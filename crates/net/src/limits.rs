@@ -31,20 +31,20 @@ pub const STREAMS: u32 = 64;
 /// Maximum size of a call's header list, in bytes.
 pub const HEADER_BYTES: u32 = 16 * 1024;
 /// Maximum number of streams that a peer may open and reset before the server has accepted them.
-pub const RESET_STREAMS: usize = 20;
+pub(crate) const RESET_STREAMS: usize = 20;
 /// HTTP/2 flow-control window of a channel, in bytes. It is large because a List response can exceed 100 MB,
 /// and a server can send only one window per round trip.
-pub const WINDOW_BYTES: u32 = 8 * 1024 * 1024;
+pub(crate) const WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 /// Maximum age of a TLS connection, with 20% jitter. It stops a peer from using an old certificate
 /// indefinitely.
-pub const CONNECTION_AGE: Duration = Duration::from_secs(12 * 60 * 60);
+pub(crate) const CONNECTION_AGE: Duration = Duration::from_secs(12 * 60 * 60);
 /// Time allowed for calls to finish after their connection reaches its maximum age.
-pub const CONNECTION_AGE_GRACE: Duration = Duration::from_secs(60);
+pub(crate) const CONNECTION_AGE_GRACE: Duration = Duration::from_secs(60);
 
 /// Idle time after which a keep-alive ping is sent.
-pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(30);
+pub(crate) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(30);
 /// Time to wait for the reply to a ping before closing the connection.
-pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout of one connection attempt.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time that a process waits for calls in flight during shutdown.

@@ -214,7 +214,7 @@ impl Aggregate {
 
     /// Whether any request is new, has changed rows or asks for more than it did in `before`.
     #[must_use]
-    pub fn grew_over(&self, before: &Self) -> bool {
+    pub(crate) fn grew_over(&self, before: &Self) -> bool {
         self.requests.iter().any(|(uid, new)| match before.requests.get(uid) {
             Some(old) if old.row == new.row => new.shape.exceeds(&old.shape),
             _ => !new.shape.is_empty(),
@@ -229,7 +229,7 @@ impl Aggregate {
 
     /// Like `rows`, with the CPU and memory sums raised by the overhead. The per-pod maximum is unchanged.
     #[must_use]
-    pub fn raised_rows(&self, raise: Raise) -> Rows {
+    pub(crate) fn raised_rows(&self, raise: Raise) -> Rows {
         let mut keys: Vec<_> = self.rows.iter().collect();
         keys.sort_unstable_by(|(a, _), (b, _)| order(&a.profile, &a.group).cmp(&order(&b.profile, &b.group)));
         let mut saturated = 0;

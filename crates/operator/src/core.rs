@@ -260,7 +260,7 @@ impl Core {
 
     /// Builds a roll-up if one is due, and returns whether it did. [`Core::poll`] includes this step; call it
     /// separately to measure its duration.
-    pub fn poll_rollup(&mut self, now: UnixNanos) -> bool {
+    pub(crate) fn poll_rollup(&mut self, now: UnixNanos) -> bool {
         let now = self.advance(now);
         if self.background.is_planning() {
             return false;
@@ -344,7 +344,7 @@ impl Core {
     }
 
     /// Records why a session ended or could not be opened, for the Events of pending pods.
-    pub fn set_session_error(&mut self, error: Arc<str>) {
+    pub(crate) fn set_session_error(&mut self, error: Arc<str>) {
         self.session_error = error;
     }
 

@@ -28,7 +28,7 @@ pub use value::Value;
 /// The largest text that a template may produce, in bytes.
 pub const OUTPUT_BYTES: usize = 256 * 1024;
 /// The largest template file, in bytes.
-pub const SOURCE_BYTES: usize = 1024 * 1024;
+pub(crate) const SOURCE_BYTES: usize = 1024 * 1024;
 /// The step limit for one rendering. Each node costs one step, plus one for every 64 bytes that a function
 /// touches.
 pub const STEPS: u32 = 1_000_000;

@@ -17,7 +17,7 @@ pub(crate) const GROUP: &str = "coordinator-group";
 pub(crate) const PAUSE: &str = "PAUSE";
 
 /// A summary of the cost history.
-pub const COST_SUMMARY: &str = "cost-history-summary.json";
+pub(crate) const COST_SUMMARY: &str = "cost-history-summary.json";
 
 /// The files that give way to others if the state is too large, in that order.
 pub const DISPENSABLE: [&str; 2] = [COST_SUMMARY, Keys::FILE];

@@ -213,7 +213,7 @@ metrics! {
 
 impl Metrics {
     /// Creates the counters with known label values, so that they are exported as 0 before their first event.
-    pub fn begin_at_zero(&self) {
+    pub(crate) fn begin_at_zero(&self) {
         for kind in ActionKind::ALL.map(ActionKind::name) {
             for counters in [&self.actions, &self.actions_suppressed, &self.actions_dryrun] {
                 drop(counters.get_or_create(&[("kind", kind)]));

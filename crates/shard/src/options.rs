@@ -114,7 +114,7 @@ impl Options {
 
     /// The unnamed provider, if there is one, and then the named ones.
     #[must_use]
-    pub fn all_providers(&self) -> Vec<ProviderEntry> {
+    pub(crate) fn all_providers(&self) -> Vec<ProviderEntry> {
         let mut unnamed = ProviderEntry::new(provider::DEFAULT, &self.provider_addr);
         unnamed.tls.clone_from(&self.provider_tls);
         let unnamed = (!self.provider_addr.is_empty()).then_some(unnamed);

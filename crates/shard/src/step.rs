@@ -166,11 +166,6 @@ impl<P: StepProvider> Stepper<P> {
         FleetState::of(self.control.machines())
     }
 
-    /// The frames that operators were sent since the last call.
-    pub fn take_frames(&mut self) -> Vec<(SessionId, ShardMessage)> {
-        std::mem::take(&mut self.frames)
-    }
-
     /// Executes the core's outputs until it produces no more at the current time.
     fn execute_outputs(&mut self) {
         loop {

@@ -27,7 +27,7 @@ pub use report::{Demand, Machines, Prediction, Preemption, Totals};
 use world::World;
 
 /// The most changes in one question.
-pub const MAX_CHANGES: usize = 20;
+pub(crate) const MAX_CHANGES: usize = 20;
 
 /// Why there is no prediction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

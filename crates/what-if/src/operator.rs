@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_operator::core::{Config, Core};
-use bigfleet_operator::io::{self, Input, Output, Render, Rendered};
+use bigfleet_operator::io::{Input, Output, Render, Rendered};
 use bigfleet_operator::objects;
 use bigfleet_operator::objects::NodeStatus;
 use bigfleet_operator::placement::{self, Effect, Observation, PodSpec, PoolMode};

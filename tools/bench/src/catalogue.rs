@@ -199,13 +199,13 @@ impl Archetype {
     /// The mean number of pods per workload object, times eight. The mean is 21.375 over the size bands of
     /// Deployments, or the mean gang size.
     #[must_use]
-    pub fn eighths_of_replicas(&self) -> u64 {
+    pub(crate) fn eighths_of_replicas(&self) -> u64 {
         self.gang.map_or(171, |(least, most)| 4 * (least + most))
     }
 
     /// Whether a whole gang fits one machine.
     #[must_use]
-    pub fn gang_fits_machine(&self) -> bool {
+    pub(crate) fn gang_fits_machine(&self) -> bool {
         self.gang.is_some_and(|(_, most)| most <= self.pods_per_node)
     }
 }

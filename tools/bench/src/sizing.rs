@@ -28,7 +28,7 @@ pub const PROFILES: [Profile; 5] = [
 /// Returns the target for the p99 of incremental decisions when few rows change, in milliseconds, or `None`
 /// if the profile has none.
 #[must_use]
-pub fn churn_target(profile: &str) -> Option<f64> {
+pub(crate) fn churn_target(profile: &str) -> Option<f64> {
     match profile {
         "5k" => Some(0.3),
         "50k" => Some(2.0),

@@ -106,14 +106,6 @@ pub fn check(seed: u64, mode: Mode) -> Result<BTreeMap<&'static str, usize>, Vio
     check_scenario(&draws::scenario(seed, mode, Pools::Drawn))
 }
 
-/// Like [`check`], but every workload behaves well, no zone fails, and there are no pools or mistakes.
-///
-/// # Errors
-/// The first violation.
-pub fn check_well_behaved(seed: u64) -> Result<BTreeMap<&'static str, usize>, Violation> {
-    check_scenario(&Scenario { pod_demand: seed.is_multiple_of(2), ..Scenario::generate(seed) })
-}
-
 /// Like [`check`], always with pools that are created, changed and deleted.
 ///
 /// # Errors

@@ -161,13 +161,8 @@ impl World {
         Some(&slot.machine)
     }
 
-    /// Returns and clears the calls that have reached the provider and were not fenced.
-    pub fn take_attempts(&mut self) -> Vec<Attempt> {
-        self.take_attempts_with_epochs().into_iter().map(|(attempt, _)| attempt).collect()
-    }
-
-    /// Like [`Self::take_attempts`], with the epoch of each caller's process.
-    pub fn take_attempts_with_epochs(&mut self) -> Vec<(Attempt, i64)> {
+    /// Removes and returns the provider calls that the shards have attempted, with the epoch of each caller's process.
+    pub fn take_attempts(&mut self) -> Vec<(Attempt, i64)> {
         std::mem::take(&mut self.provider.attempts)
     }
 }

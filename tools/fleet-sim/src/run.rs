@@ -370,7 +370,7 @@ impl<'a> Run<'a> {
         let (now, commits) = (self.world.now(), self.coordinator.commits());
         self.world.unbind_emptied_hosts();
         self.checks.history(&self.world)?;
-        for (attempt, epoch) in self.world.take_attempts_with_epochs() {
+        for (attempt, epoch) in self.world.take_attempts() {
             self.calls += 1;
             if attempt.is_accepted && matches!(attempt.call, Call::Create | Call::Drain) {
                 self.count(if attempt.call == Call::Create { "creates" } else { "drains" });

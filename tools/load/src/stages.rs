@@ -133,7 +133,7 @@ pub struct SteadyResult {
 impl SteadyResult {
     /// Returns the number of cycles beyond those that the shard's timer would start.
     #[must_use]
-    pub fn extra_cycles(&self) -> f64 {
+    pub(crate) fn extra_cycles(&self) -> f64 {
         (self.cycles - (self.seconds / CYCLE_INTERVAL.as_secs_f64()).ceil()).max(0.0)
     }
 }

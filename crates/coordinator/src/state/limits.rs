@@ -9,23 +9,23 @@ pub const DOMAINS: usize = 500_000;
 /// Pairs of provider and region with quota slices.
 pub const QUOTAS: usize = 10_000;
 /// Quota moves that wait for their donor.
-pub const QUOTA_MOVES: usize = 10_000;
+pub(crate) const QUOTA_MOVES: usize = 10_000;
 /// Entries of the provider registry.
 pub const PROVIDERS: usize = 10_000;
 /// Domains or clusters in one command.
 pub const BATCH: usize = 1_000;
 /// Bytes of an encoded command.
-pub const COMMAND_BYTES: usize = 1 << 20;
+pub(crate) const COMMAND_BYTES: usize = 1 << 20;
 /// Bytes of an id, a provider's name or a region.
-pub const ID_BYTES: usize = 253;
+pub(crate) const ID_BYTES: usize = 253;
 /// Bytes of a network address.
-pub const ADDRESS_BYTES: usize = 1_024;
+pub(crate) const ADDRESS_BYTES: usize = 1_024;
 /// Bytes of a topology key, as for a Kubernetes label.
 pub const KEY_BYTES: usize = 317;
 /// Bytes of a topology value, as for a Kubernetes label.
 pub const VALUE_BYTES: usize = 63;
 /// The highest feature level that this version supports.
-pub const FEATURE_LEVEL: u32 = 1;
+pub(crate) const FEATURE_LEVEL: u32 = 1;
 /// A revision that a shard reports must be below this, because the state continues above it.
 pub(crate) const FOREIGN_REVISION: u64 = 1 << 61;
 /// The names and addresses of all providers of a shard.

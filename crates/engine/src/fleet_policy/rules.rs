@@ -38,7 +38,7 @@ impl PreemptionRate {
 
     /// The state after one preemption at `now`.
     #[must_use]
-    pub fn after_one(self, empty_at: Option<UnixNanos>, now: UnixNanos) -> UnixNanos {
+    pub(crate) fn after_one(self, empty_at: Option<UnixNanos>, now: UnixNanos) -> UnixNanos {
         let full = UnixNanos(now.0.saturating_sub(i64::try_from(self.per.as_nanos()).unwrap_or(i64::MAX)));
         empty_at.map_or(full, |at| at.max(full)).after(self.per / self.machines.max(1))
     }

@@ -20,7 +20,7 @@ pub enum Class {
 impl Class {
     /// The percentage of the bucket that is reserved for higher classes.
     #[must_use]
-    pub fn reserved_percent(self) -> u32 {
+    pub(crate) fn reserved_percent(self) -> u32 {
         match self {
             Self::Urgent => 0,
             Self::UpcomingNode => 20,

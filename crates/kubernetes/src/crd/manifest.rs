@@ -95,7 +95,7 @@ fn pending_by_default(object: &mut Value) {
 ///
 /// Adds `listKind`, removes `nullable`, `title` and null enum members, writes whole-number bounds as
 /// integers, joins each description into one line and sorts the keys.
-pub fn tidy(object: &mut Value) {
+pub(crate) fn tidy(object: &mut Value) {
     let kind = object.pointer("/spec/names/kind").and_then(Value::as_str).map(str::to_owned);
     if let (Some(kind), Some(Value::Object(names))) = (kind, object.pointer_mut("/spec/names")) {
         names.insert("listKind".to_owned(), Value::String(format!("{kind}List")));

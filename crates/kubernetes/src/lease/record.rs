@@ -105,7 +105,7 @@ impl Election {
     }
 
     /// Gives up leadership.
-    pub fn resign(&mut self) {
+    pub(crate) fn resign(&mut self) {
         self.renewed = None;
     }
 

@@ -123,7 +123,7 @@ impl Facts {
 
     /// The name of its CapacityRequest.
     #[must_use]
-    pub fn request_name(&self) -> String {
+    pub(crate) fn request_name(&self) -> String {
         names::capacity_request(&self.name, &self.uid)
     }
 }

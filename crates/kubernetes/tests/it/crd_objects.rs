@@ -3,7 +3,6 @@
 use bigfleet_kubernetes::crd::{
     AvailableCapacity, CapacityRequest, CapacityRequestPhase, UpcomingNode, UpcomingNodePhase, convert, names,
 };
-use bigfleet_operator::io;
 use bigfleet_operator::objects;
 use bigfleet_types::{MachineId, UnixNanos};
 use kube::api::ObjectList;

@@ -3,14 +3,13 @@
 use bigfleet_kubernetes::default_pool::DefaultPool;
 use bigfleet_kubernetes::shell::Options;
 use bigfleet_operator::io::Input;
-use bigfleet_operator::placement::{Observation, PoolMode};
 use bigfleet_operator::service::ClusterShell as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;
 
 use crate::fake_api::{Fake, status};
 use crate::placement_watch::{STATE, forbid, until_verdict};
-use crate::shell_watch::{Shell, limited_shell, limited_shell_with};
+use crate::shell_watch::{Shell, limited_shell_with};
 
 const POOL: &str = "capacitypools/default";
 

@@ -7,7 +7,7 @@ use bigfleet_kubernetes::pods::core::Rules;
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::shell::Options;
 use bigfleet_operator::io::Input;
-use bigfleet_operator::placement::{Config, Observation, PoolMode};
+use bigfleet_operator::placement::{Config, Observation};
 use bigfleet_operator::service::ClusterShell as _;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::Receiver;

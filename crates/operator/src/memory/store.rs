@@ -229,7 +229,7 @@ impl Store {
     }
 
     /// Records an Event.
-    pub fn record_event(&mut self, event: EventNote) {
+    pub(crate) fn record_event(&mut self, event: EventNote) {
         remember(&mut self.events, event);
     }
 

@@ -1,6 +1,5 @@
 //! A cluster with machines of several providers.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_operator::io::{Input, Render as _, Write};

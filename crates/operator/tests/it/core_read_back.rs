@@ -1,7 +1,6 @@
 //! UpcomingNodes and the labels of nodes.
 
 use std::assert_matches;
-use std::sync::Arc;
 
 use bigfleet_operator::core::names;
 use bigfleet_operator::core::phase::{Belongs, Verdict, verdict};

@@ -1,7 +1,5 @@
 //! Tests of uncordoning nodes whose machine stays in the cluster.
 
-use std::sync::Arc;
-
 use bigfleet_operator::io::{Input, Write, WriteError};
 use bigfleet_operator::objects::{Node, Phase};
 use bigfleet_proto::v1alpha1::shard_message::Payload as Down;

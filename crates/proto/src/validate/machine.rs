@@ -23,13 +23,13 @@ pub use owner::{IDENTITY_KEY, OWNER_KEY, OwnIds, PROVIDER_KEY};
 use view::View;
 
 /// The maximum number of labels on one machine.
-pub const MAX_LABELS: usize = 64;
+pub(crate) const MAX_LABELS: usize = 64;
 /// The maximum total size of the keys and values in a machine's `shard_metadata`, in bytes.
 pub const MAX_METADATA_BYTES: usize = 16 << 10;
 /// The maximum length of `last_error`, in bytes. A longer one is truncated and marked.
 pub const MAX_LAST_ERROR_BYTES: usize = 4 << 10;
 /// The maximum length of a List's revision, in bytes.
-pub const MAX_REVISION_BYTES: usize = 4 << 10;
+pub(crate) const MAX_REVISION_BYTES: usize = 4 << 10;
 
 /// The reason that a record was rejected, used as a metric label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -41,7 +41,7 @@ pub const MAX_REQUIREMENTS: usize = 64;
 /// The maximum number of values in one requirement.
 pub const MAX_VALUES: usize = 256;
 /// The maximum length of a group, in bytes.
-pub const MAX_GROUP_BYTES: usize = 253;
+pub(crate) const MAX_GROUP_BYTES: usize = 253;
 
 /// A validated roll-up.
 #[derive(Debug, Clone, PartialEq, Eq)]

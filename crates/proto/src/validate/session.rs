@@ -18,7 +18,7 @@ pub const MAX_OFFERINGS: usize = 1024;
 /// The maximum number of offerings in a price list that is a catalogue.
 pub const MAX_CATALOGUE_OFFERINGS: usize = 8192;
 /// The lifetime of a blob for which the operator gives no TTL.
-pub const UNKNOWN_TTL: Duration = Duration::from_secs(600);
+pub(crate) const UNKNOWN_TTL: Duration = Duration::from_secs(600);
 /// The shard discards a blob that is valid for this long or less.
 pub const UNUSABLE_TTL: Duration = Duration::from_secs(30);
 /// The length in bytes at which an operator's error is truncated.

@@ -46,7 +46,12 @@ impl Control {
     ///
     /// # Errors
     /// Another cluster has this id.
-    pub fn check_identity(&mut self, now: UnixNanos, cluster: &ClusterId, uid: &str) -> Result<(), Refusal> {
+    pub(crate) fn check_identity(
+        &mut self,
+        now: UnixNanos,
+        cluster: &ClusterId,
+        uid: &str,
+    ) -> Result<(), Refusal> {
         IdentityHandler!(self).check_identity(now, cluster, uid)
     }
 

@@ -97,15 +97,6 @@ impl Cluster {
         self.destroyed
     }
 
-    /// Returns the machines that run pods of a workload, with the number of pods on each.
-    pub fn places_of(&self, name: &str) -> impl Iterator<Item = (&Machine, usize)> {
-        let number = self.workloads.iter().position(|workload| workload.spec.name == name);
-        self.nodes.values().filter_map(move |node| {
-            let pods = node.by_workload.get(&number?)?.len();
-            (pods > 0).then_some((&*node.machine, pods))
-        })
-    }
-
     /// The key of a workload's row.
     #[must_use]
     pub fn key_of(&self, name: &str) -> Option<NeedKey> {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bigfleet_input::{Limits, ParseError, Refused};
 use bigfleet_kubernetes::observe;
-use bigfleet_operator::io;
 use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{
     Budget, CapacityPool, Claim, Conversion, Labels, Observation, Volume, volume_protections,

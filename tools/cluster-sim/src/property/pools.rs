@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::scenario::Step;
 use super::{Rule, Violation};
 use crate::coverage::Excuse;
-use crate::history::{Entry, Event};
 use crate::kube::Cluster;
 use crate::kube::amounts::milli;
 use crate::kube::objects::{Node, Pod};

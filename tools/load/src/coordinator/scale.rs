@@ -17,7 +17,7 @@ use super::shard::{self, Shard};
 use crate::process::Server;
 
 /// The domains of each shard.
-pub const DOMAINS_PER_SHARD: u32 = 500;
+pub(crate) const DOMAINS_PER_SHARD: u32 = 500;
 
 /// The size of the simulated fleet and how often it reports.
 #[derive(Debug, Clone, Copy)]

@@ -32,7 +32,7 @@ pub struct Question {
 impl Question {
     /// Whether a Need is selected.
     #[must_use]
-    pub fn is_about(&self, key: &NeedKey) -> bool {
+    pub(crate) fn is_about(&self, key: &NeedKey) -> bool {
         let begins = |digits: &String| key.fingerprint.to_string().starts_with(digits.as_str());
         self.cluster.as_ref().is_none_or(|cluster| *cluster == key.cluster)
             && self.fingerprint.as_ref().is_none_or(begins)

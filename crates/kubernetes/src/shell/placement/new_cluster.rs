@@ -8,7 +8,7 @@ use bigfleet_net::backoff::Backoff;
 use bigfleet_operator::io::Input;
 
 use super::progress::{Progress, RETRY, Stage};
-use super::{rights, saved_state};
+use super::saved_state;
 use crate::crd::names;
 use crate::default_pool::DefaultPool;
 use crate::shell::{Inner, lock};

@@ -173,7 +173,7 @@ impl Config {
 
     /// The most actions that may wait for one cluster's operator. Preempts have a separate, higher limit.
     #[must_use]
-    pub fn waits_per_cluster(&self) -> usize {
+    pub(crate) fn waits_per_cluster(&self) -> usize {
         usize::try_from((self.execute_concurrency / 4).max(4)).unwrap_or(usize::MAX)
     }
 }
