@@ -12,7 +12,7 @@ pub use self::access::{ClusterAccess, ProviderAccess};
 pub use self::pricing::{HostPrice, Pricing};
 pub use self::rules::{Bounds, ClusterRules, FleetPolicy, PreemptionRate};
 pub use self::usage::{ClusterUsage, Tally, Usage, is_elastic};
+pub use crate::model::commitments::PriceCheck;
 pub use crate::model::commitments::{Commitment, CommitmentUse, Coverage};
 pub use crate::model::measure::Measure;
-pub use crate::model::commitments::PriceCheck;
 pub use crate::model::restraint::Restraint;

@@ -5,6 +5,7 @@
 #![doc(hidden)]
 
 mod build;
+pub mod golden;
 pub mod http;
 mod invocation;
 mod ports;

@@ -51,7 +51,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         }
     }
     let chosen = |name: &str| options.providers.is_empty() || options.providers.iter().any(|n| n == name);
-    workspace::run(&mut cargo(["build", "--package", "bigfleet", "--locked"]))?;
+    workspace::run(&mut cargo(["build", "--locked"]))?;
     let target = workspace::target()?;
     let bigfleet = target.join("debug/bigfleet");
     let folder = tempfile::tempdir().context("cannot make a folder for the run")?;

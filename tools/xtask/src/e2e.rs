@@ -200,7 +200,7 @@ fn programs(options: &Options) -> Result<[PathBuf; 2]> {
 /// too.
 pub(crate) fn build() -> Result<()> {
     let what = ["--bin", "bigfleet", "--bin", "scripted-shard", "--test", "scripted-shard-speaks"];
-    let how = ["build", "--quiet", "--profile=test", "--workspace", "--locked"];
+    let how = ["build", "--quiet", "--workspace", "--locked"];
     workspace::run(&mut cargo(how.into_iter().chain(what)))
 }
 

@@ -17,7 +17,7 @@ const SEED: &str = "PROPTEST_RNG_SEED";
 const CONCURRENT: usize = 2;
 /// The packages whose integration tests take most of the time. The first computes and the second waits, so they start together.
 const SLOW: [&str; 5] =
-    ["tools/cluster-sim", "crates/conformance", "tools/fleet-sim", "crates/sim", "tools/bench"];
+    ["tools/cluster-sim", "crates/conformance", "tools/fleet-sim", "tools/closed-loop", "tools/bench"];
 /// The slow tests of the executable, by part of their name.
 const SLOW_CLI: [&str; 8] = [
     "_bench::",
@@ -34,7 +34,7 @@ const SLOW_CLI: [&str; 8] = [
 const SHORT: [(&str, &str); 5] = [
     ("tools/cluster-sim", "cases::"),
     ("tools/fleet-sim", "random_drills"),
-    ("crates/sim", "trace"),
+    ("tools/closed-loop", "loop_base::"),
     ("crates/cli", "drills::"),
     ("crates/cli", "the_fleet_survives_kills"),
 ];
@@ -58,13 +58,16 @@ struct Executable {
     filters: Vec<String>,
 }
 
-/// Builds and runs everything that `cargo test --workspace` does, except the slow suites.
+/// Builds and runs everything that `cargo test --workspace` does, except the slow suites. The tools among those are not
+/// even built.
 ///
 /// # Errors
 /// The build or a test fails.
 pub(crate) fn run() -> Result<()> {
-    run_all(&split(build()?).0)?;
-    workspace::run(&mut cargo(["test", "--workspace", "--locked", "--doc"]))
+    let tools = SLOW.iter().filter_map(|folder| folder.strip_prefix("tools/"));
+    let excluded = Vec::from_iter(tools.map(|name| format!("--exclude=bigfleet-{name}")));
+    run_all(&split(build(&excluded)?).0)?;
+    workspace::run(cargo(["test", "--workspace", "--locked", "--doc"]).args(excluded))
 }
 
 /// Runs what [`run`] leaves out, or only one part of it.
@@ -72,7 +75,7 @@ pub(crate) fn run() -> Result<()> {
 /// # Errors
 /// The build or a test fails.
 pub(crate) fn run_slow(only: Option<Part>, short: bool) -> Result<()> {
-    let mut slow = split(build()?).1;
+    let mut slow = split(build(&[])?).1;
     slow.retain(|one| only.is_none_or(|part| one.part() == part));
     if short {
         slow = slow.iter().flat_map(Executable::shortened).collect();
@@ -82,8 +85,10 @@ pub(crate) fn run_slow(only: Option<Part>, short: bool) -> Result<()> {
 
 /// The quick executables, and the slow ones in the order of [`SLOW`].
 fn split(all: Vec<Executable>) -> (Vec<Executable>, Vec<Executable>) {
-    let rank =
-        |one: &Executable| SLOW.iter().position(|folder| one.is_suite() && one.folder.ends_with(folder));
+    let is_slow = |one: &Executable, folder: &str| {
+        one.folder.ends_with(folder) && (one.is_suite() || folder.starts_with("tools/"))
+    };
+    let rank = |one: &Executable| SLOW.iter().position(|folder| is_slow(one, folder));
     let (mut quick, mut slow): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| rank(one).is_none());
     slow.sort_by_key(rank);
     if let Some(cli) = quick.iter_mut().find(|one| one.is_suite() && one.folder.ends_with("crates/cli")) {
@@ -93,9 +98,9 @@ fn split(all: Vec<Executable>) -> (Vec<Executable>, Vec<Executable>) {
     (quick, slow)
 }
 
-fn build() -> Result<Vec<Executable>> {
+fn build(args: &[String]) -> Result<Vec<Executable>> {
     let mut build = cargo(["test", "--workspace", "--locked", "--no-run"]);
-    build.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
+    build.args(args).arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
     let built = build.output().context("cannot start cargo")?;
     if !built.status.success() {
         bail!("the tests do not compile");
@@ -138,10 +143,13 @@ impl Executable {
         Path::new(&self.name).starts_with(self.folder.join("tests"))
     }
 
-    /// One executable for each filter, so that a filter which matches nothing fails.
-    fn shortened(&self) -> impl Iterator<Item = Self> {
+    /// One executable for each filter, so that a filter which matches nothing fails. Unit tests are short already.
+    fn shortened(&self) -> Vec<Self> {
+        if !self.is_suite() {
+            return vec![self.clone()];
+        }
         let filters = SHORT.iter().filter(|(folder, _)| self.folder.ends_with(folder));
-        filters.map(|(_, filter)| Self { filters: vec![(*filter).to_owned()], ..self.clone() })
+        filters.map(|(_, filter)| Self { filters: vec![(*filter).to_owned()], ..self.clone() }).collect()
     }
 
     fn part(&self) -> Part {
@@ -184,13 +192,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_integration_tests_of_a_slow_package_are_left_out() {
+    fn a_slow_tool_is_left_out_whole_and_a_slow_crate_keeps_its_unit_tests() {
         let of = |folder: &str, file| Executable {
             folder: folder.into(),
             ..executable(&format!("{folder}/{file}"), "")
         };
-        let quick = || vec![of("/crates/sim", "src/lib.rs"), of("/crates/shard", "tests/it.rs")];
-        let slow = || vec![of("/crates/sim", "tests/it.rs")];
+        let quick = || vec![of("/crates/conformance", "src/lib.rs"), of("/crates/shard", "tests/it.rs")];
+        let slow = || vec![of("/crates/conformance", "tests/it.rs"), of("/tools/bench", "src/lib.rs")];
         assert_eq!(split(slow().into_iter().chain(quick()).collect()), (quick(), slow()));
     }
 

@@ -24,7 +24,7 @@ pub(crate) const LONG_RUNS: [&str; 7] = [
     "bigfleet-oracle",
     "bigfleet-operator",
     "bigfleet-shard",
-    "bigfleet-sim",
+    "bigfleet-closed-loop",
     "bigfleet-coordinator",
 ];
 

@@ -27,7 +27,6 @@ mod peers;
 mod process;
 mod programs;
 mod provider;
-mod provider_bench;
 mod provider_cleanup;
 mod provider_kill9;
 mod provider_restart;

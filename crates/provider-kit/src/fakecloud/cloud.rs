@@ -108,7 +108,7 @@ impl Cloud {
         lock(&self.instances)
     }
 
-    pub(super) fn note_past(&self, now: Instant, lag: std::time::Duration, machines: Vec<Arc<pb::Machine>>) {
+    pub(super) fn note_past(&self, now: Instant, lag: Duration, machines: Vec<Arc<pb::Machine>>) {
         self.past.note(now, lag, machines);
     }
 

@@ -1,26 +1,12 @@
-//! Tests of the closed loop and of scenarios through the public API.
+//! Tests of scenarios through the public API.
 #![allow(clippy::unwrap_used, reason = "helpers of tests, too, may fail a test")]
 
-mod golden;
-mod loop_base;
-mod loop_gangs;
-mod loop_generated;
-mod loop_order;
-mod loop_scale;
-mod loop_soak;
-mod loop_supply;
 mod scenario_example;
 mod scenario_refused;
 mod scenario_rules;
 mod scenario_same_bytes;
 mod scenario_traces;
 mod scenario_units;
-
-/// Reads a size for the long runs from the environment, with `usual` as its default.
-fn env_number(name: &str, usual: u64) -> u64 {
-    std::env::var(name)
-        .map_or(usual, |text| text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
-}
 
 /// The trace of a scenario and the expectations that failed.
 fn run(text: &str) -> (String, Vec<String>) {

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::golden::compare;
+use bigfleet_harness::golden::compare;
+
 use crate::run;
 
 fn folder(path: &str) -> PathBuf {

@@ -8,4 +8,5 @@ mod fleets;
 mod instructions;
 mod page;
 mod placement;
+mod provider;
 mod reports;

@@ -12,14 +12,14 @@ const LEVELS: &[&[&str]] = &[
     &["bigfleet-types", "bigfleet-harness"],
     &["bigfleet-proto", "bigfleet-input", "bigfleet-engine", "bigfleet-real-data", "bigfleet-case-file"],
     &["bigfleet-net", "bigfleet-oracle", "bigfleet-decide", "bigfleet-catalogue"],
-    &["bigfleet-provider-kit", "bigfleet-shard", "bigfleet-operator", "bigfleet-consensus"],
+    &["bigfleet-provider-kit", "bigfleet-shard", "bigfleet-operator", "bigfleet-consensus", "bigfleet-sim"],
     &["bigfleet-coordinator-client", "bigfleet-inspect"],
     &["bigfleet-coordinator", "bigfleet-kubernetes"],
-    &["bigfleet-conformance", "bigfleet-sim", "bigfleet-cluster-sim", "bigfleet-what-if"],
+    &["bigfleet-conformance", "bigfleet-closed-loop", "bigfleet-cluster-sim", "bigfleet-what-if"],
     &["bigfleet-fleet-sim", "bigfleet-dashboard"],
     &["bigfleet-bench", "bigfleet-load"],
     &["bigfleet"],
-    &["xtask", "bigfleet-scripted-shard"],
+    &["xtask", "bigfleet-scripted-shard", "bigfleet-test-features"],
 ];
 
 /// Allowed dev-dependencies on a higher level. The engine's tests compare it with the oracle, which uses the

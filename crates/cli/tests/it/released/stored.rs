@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::{CreateRequest, Machine};
 use serde_json::{Map, Value, json};
 use tonic::Code;
 
-use super::{copy, fixture, fixture_0_3, missing, read};
+use super::{copy, fixture, fixture_0_3, read};
 use crate::peers::{RawOperator, need, rollup};
 use crate::process::{Program, bigfleet, eventually, finish, get, metric, run, stderr, stdout};
 use crate::provider::Client;
@@ -125,8 +125,9 @@ fn the_configuration_gives_the_same_settings() {
     let mut command = bigfleet(&["shard", "--print-config", "--config"]);
     command.arg(fixture("config.yaml"));
     let output = finish(command);
-    let printed = stdout(&output).lines().map(str::to_owned).collect();
-    assert_eq!(missing("config.txt", &printed), [""; 0], "{}", stderr(&output));
+    let (printed, stored) = (stdout(&output), read("config.txt"));
+    let changed = Vec::from_iter(stored.lines().filter(|line| !printed.lines().any(|other| other == *line)));
+    assert_eq!(changed, [""; 0], "{}", stderr(&output));
 }
 
 #[test]

@@ -67,7 +67,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         executable(options.bigfleet.as_deref())?
     } else {
         // The same build as `cargo run -- demo`.
-        workspace::run(&mut cargo(["build", "--locked", "--package", "bigfleet"]))?;
+        workspace::run(&mut cargo(["build", "--locked"]))?;
         built("bigfleet")?
     };
     let executable =

@@ -3,9 +3,9 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
-use bigfleet_sim::closed_loop::fleet::{Pool, gang};
-use bigfleet_sim::closed_loop::history::churn;
-use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Through, Workload};
+use bigfleet_closed_loop::fleet::{Pool, gang};
+use bigfleet_closed_loop::history::churn;
+use bigfleet_closed_loop::{ClosedLoop, Cluster, Knobs, Through, Workload};
 use bigfleet_types::chance::{Rng, Seeded};
 
 /// Counts what a thread allocated and has not freed.

@@ -1,8 +1,8 @@
 //! The same seed gives the same history, regardless of the order of simultaneous events and of how requests
 //! become rows.
 
-use bigfleet_sim::closed_loop::fleet::Base;
-use bigfleet_sim::closed_loop::{ClosedLoop, History, Knobs, Through};
+use bigfleet_closed_loop::fleet::Base;
+use bigfleet_closed_loop::{ClosedLoop, History, Knobs, Through};
 use bigfleet_types::MachineState;
 
 /// Runs an eventful scenario: machines are lost and fail, and workloads grow and shrink.

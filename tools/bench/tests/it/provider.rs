@@ -1,13 +1,14 @@
 //! The provider benchmark at its smallest size. No test asserts on timing.
 
-use std::path::PathBuf;
+use std::path::Path;
 
 use bigfleet_bench::provider::{Numbers, Setting, Size, measured, names};
 
 #[test]
 fn every_workload_of_a_provider_runs() {
     let folder = tempfile::tempdir().unwrap();
-    let program = PathBuf::from(env!("CARGO_BIN_EXE_bigfleet"));
+    let program = Path::new(env!("CARGO_BIN_EXE_bigfleet-bench")).with_file_name("bigfleet");
+    assert!(program.exists(), "{} is missing; run `cargo build` first", program.display());
     let setting = Setting { program, folder: folder.path().to_owned(), size: Size::Least };
     for name in names() {
         let report = measured(name, &setting).unwrap();

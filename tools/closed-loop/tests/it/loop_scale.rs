@@ -1,7 +1,7 @@
 //! Twenty clusters with as many gangs as a fleet of five thousand machines has.
 
-use bigfleet_sim::closed_loop::fleet::Pool;
-use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Through, Workload};
+use bigfleet_closed_loop::fleet::Pool;
+use bigfleet_closed_loop::{ClosedLoop, Cluster, Knobs, Through, Workload};
 
 use crate::loop_base::rests;
 

@@ -1,11 +1,11 @@
 //! The base fleet: two clusters with small pods, services and gangs.
 
-use bigfleet_sim::closed_loop::fleet::{Base, Pool, gang};
-use bigfleet_sim::closed_loop::history::{churn, count, lacks_the_same};
-use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Requests, Through, Workload};
+use bigfleet_closed_loop::fleet::{Base, Pool, gang};
+use bigfleet_closed_loop::history::{churn, count, lacks_the_same};
+use bigfleet_closed_loop::{ClosedLoop, Cluster, Knobs, Requests, Through, Workload};
 use bigfleet_types::MachineState;
 
-use crate::golden::golden;
+use crate::golden;
 
 /// Runs a fleet without events.
 fn run(base: &Base, knobs: Knobs, cycles: u32) -> ClosedLoop {
@@ -171,6 +171,6 @@ fn supply_exhaustion() {
         assert_eq!(configured(&world), 74 + 5, "all that there is serves");
         let from = world.history().from(20);
         assert_eq!((count(from, "Reclaim"), count(from, "Preempt")), (0, 0));
-        assert_eq!(bigfleet_sim::closed_loop::history::acquired(from).len(), 5);
+        assert_eq!(bigfleet_closed_loop::history::acquired(from).len(), 5);
     }
 }

@@ -7,8 +7,8 @@ use bigfleet_shard::io::{Acknowledged, CallError, Mutation, Reported};
 use bigfleet_types::chance::Rng;
 use bigfleet_types::{Attribution, Host, Machine, MachineId, MachineState};
 
-use super::draw;
-use super::knobs::Knobs;
+use crate::draw;
+use crate::knobs::Knobs;
 
 /// A simulated provider.
 #[derive(Debug)]

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_sim::closed_loop::fleet::Pool;
-use bigfleet_sim::closed_loop::history::{acquired, churn};
-use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, RACK, Through, Workload, rack_of};
+use bigfleet_closed_loop::fleet::Pool;
+use bigfleet_closed_loop::history::{acquired, churn};
+use bigfleet_closed_loop::{ClosedLoop, Cluster, Knobs, RACK, Through, Workload, rack_of};
 use bigfleet_types::chance::{Rng, Seeded};
 use bigfleet_types::{Attribution, CapacityType, MachineId, MachineState, ResourceName, Resources};
 

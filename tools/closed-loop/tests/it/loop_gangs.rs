@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use bigfleet_sim::closed_loop::fleet::{Pool, gang};
-use bigfleet_sim::closed_loop::history::{acquired, churn, count};
-use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Workload, rack_of};
+use bigfleet_closed_loop::fleet::{Pool, gang};
+use bigfleet_closed_loop::history::{acquired, churn, count};
+use bigfleet_closed_loop::{ClosedLoop, Cluster, Knobs, Workload, rack_of};
 use bigfleet_types::{MachineId, MachineState};
 
-use crate::golden::golden;
+use crate::golden;
 
 fn whole(n: usize) -> Workload {
     let request = [("cpu", "64"), ("memory", "256Gi"), ("nvidia.com/gpu", "8")];

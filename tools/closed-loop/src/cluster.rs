@@ -8,9 +8,9 @@ use bigfleet_operator::aggregate::Aggregate;
 use bigfleet_types::chance::{Rng, shuffle};
 use bigfleet_types::{ClusterId, Machine, MachineId, Need, NeedKey, Resources, UnixNanos};
 
-use super::draw;
-use super::knobs::{Knobs, Requests, Through};
-use super::workload::{Workload, rack_of, rows};
+use crate::draw;
+use crate::knobs::{Knobs, Requests, Through};
+use crate::workload::{Workload, rack_of, rows};
 
 /// A cluster and its pods.
 #[derive(Debug)]

@@ -5,8 +5,8 @@ use bigfleet_types::{
     Quantity, ResourceName, Resources, Rounding,
 };
 
-use super::cluster::Cluster;
-use super::workload::{RACK, Workload};
+use crate::cluster::Cluster;
+use crate::workload::{RACK, Workload};
 
 /// Builds machines that differ only in their racks.
 #[derive(Debug, Clone)]

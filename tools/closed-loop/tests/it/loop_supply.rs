@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_sim::closed_loop::fleet::Pool;
-use bigfleet_sim::closed_loop::history::{churn, count};
-use bigfleet_sim::closed_loop::{ClosedLoop, Cluster, Knobs, Workload};
+use bigfleet_closed_loop::fleet::Pool;
+use bigfleet_closed_loop::history::{churn, count};
+use bigfleet_closed_loop::{ClosedLoop, Cluster, Knobs, Workload};
 use bigfleet_types::{CapacityType, MachineId, MachineState};
 
-use crate::golden::golden;
+use crate::golden;
 
 const POD: &[(&str, &str)] = &[("cpu", "8")];
 

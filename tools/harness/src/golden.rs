@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
-use bigfleet_sim::closed_loop::ClosedLoop;
-
 /// If this variable is 1, traces are rewritten instead of compared. `cargo xtask traces` sets it.
 const UPDATE: &str = "BIGFLEET_UPDATE_TRACES";
 
 /// Compares a trace with the committed one, or overwrites that if `UPDATE` is set.
-pub(crate) fn compare(path: &Path, trace: &str) {
+///
+/// # Panics
+/// They differ, or the file cannot be read or written.
+pub fn compare(path: &Path, trace: &str) {
     if std::env::var_os(UPDATE).is_some_and(|value| value == "1") {
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, trace).unwrap();
+        std::fs::write(path, trace).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     }
     let golden = std::fs::read_to_string(path)
         .unwrap_or_else(|error| panic!("{}: {error}; {UPDATE}=1 writes it", path.display()));
@@ -19,10 +19,4 @@ pub(crate) fn compare(path: &Path, trace: &str) {
         assert_eq!(golden, found, "{}: line {}; {UPDATE}=1 rewrites it", path.display(), n + 1);
     }
     assert_eq!(golden, trace, "{}; {UPDATE}=1 rewrites it", path.display());
-}
-
-/// Compares a world's history with the trace of this name.
-pub(crate) fn golden(name: &str, world: &ClosedLoop) {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traces").join(format!("{name}.jsonl"));
-    compare(&file, &world.history().trace(name));
 }

@@ -12,8 +12,8 @@ use bigfleet_types::chance::{Seeded, shuffle};
 use bigfleet_types::{ClusterId, Need, UnixNanos};
 use prometheus_client::registry::Registry;
 
-use super::knobs::Knobs;
-use super::provider::Provider;
+use crate::knobs::Knobs;
+use crate::provider::Provider;
 
 /// A shard with operators that answer every request.
 pub(super) struct Shard {
