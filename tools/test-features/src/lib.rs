@@ -3,6 +3,4 @@
 //!
 //! Shipped executables are built with `--package bigfleet`, and so without these features.
 
-use {
-    bigfleet_provider_kit as _, bigfleet_shard as _, prost_reflect as _, rustix as _, semver as _, tokio as _,
-};
+use {bigfleet_provider_kit as _, bigfleet_shard as _, rustix as _, semver as _, tokio as _};
