@@ -149,6 +149,7 @@ mod tests {
         use bigfleet_proto::v1alpha1::unit_verdict::Reason;
         const RULE: &str = "the fleet policy limits this cluster to 2 machines";
         let mut view = view(false, UnmetReason::PriorityStarved, RULE);
+        view.set_note_kind(bigfleet_proto::v1alpha1::NoteKind::ClusterLimit);
         assert_eq!(explain(&view), RULE);
         let verdict =
             |reason: Reason| UnitVerdict { unserved: 1, reason: reason.into(), ..Default::default() };

@@ -54,7 +54,7 @@ pub async fn config(kubeconfig: Option<&Path>) -> Result<Config, Error> {
             // A pipe can be read only once, and kube will do that.
             for path in files::inferred().into_iter().filter(|path| files::is_repeatable(path)) {
                 match files::read(&path) {
-                    Err(source) if files::is_too_large(&source) => {
+                    Err(source) if files::is_refused(&source) => {
                         return Err(Error::Kubeconfig { path, source });
                     }
                     _ => {}

@@ -4,6 +4,7 @@
 
 mod entry;
 mod line;
+mod record;
 mod ring;
 mod rotation;
 
@@ -20,12 +21,12 @@ use bigfleet_net::log_limit::LogLimit;
 use bigfleet_types::{ShardId, UnixNanos};
 use prometheus_client::metrics::counter::Counter;
 
-use crate::io::AuditRecord;
 pub use entry::Started;
 pub(crate) use entry::{
     ALTERNATIVES, Choice, Entry, Offer, cost_in_dollars, effective_cost, need_ref, penalty_in_dollars,
 };
 pub use line::{Alternative, Cost, Line};
+pub use record::AuditRecord;
 pub(crate) use ring::Ring;
 #[cfg(test)]
 pub(crate) use ring::tests::filled as filled_ring;

@@ -12,6 +12,7 @@ use bigfleet_proto::validate::rollup::Heading;
 pub use bigfleet_proto::validate::rollup::{Ingest, Update};
 use bigfleet_types::{Attribution, ClusterId, Machine, MachineId};
 
+pub use crate::audit::AuditRecord;
 use crate::audit::Started;
 use crate::decision_audit::{DecisionAudit, Divergence};
 
@@ -394,29 +395,4 @@ pub struct Refusal {
     pub message: String,
     /// The address of the cluster's shard; empty if it is not known.
     pub redirect: String,
-}
-
-/// One line of the audit log: the outcome of one action.
-#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
-pub struct AuditRecord {
-    /// The cycle count when this was written.
-    pub cycle: u64,
-    /// The cycle that decided it.
-    pub decided_cycle: u64,
-    /// The kind of action.
-    pub kind: &'static str,
-    /// The machine.
-    pub machine: String,
-    /// The cluster, if any.
-    pub cluster: String,
-    /// Why it was decided.
-    pub reason: &'static str,
-    /// The drain's grace.
-    pub grace_seconds: u64,
-    /// An outcome label, `suppressed` or `dryrun`.
-    pub outcome: &'static str,
-    /// More about the outcome; empty when there is nothing to add.
-    pub detail: String,
-    /// The provider's operation id; empty when there is none.
-    pub operation_id: String,
 }

@@ -20,7 +20,7 @@ pub(super) fn is_repeatable(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| !file.file_type().is_fifo())
 }
 
-/// Reads a kubeconfig. Fails if it, or a certificate, key or token that it names, is too large.
+/// Reads a kubeconfig. Fails if it, or a certificate, key or token that it names, is too large or a device.
 pub(super) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let unreadable = |error, path: &Path| KubeconfigError::ReadConfig(error, path.to_owned());
     let file = if is_repeatable(path) {
@@ -35,17 +35,17 @@ pub(super) fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     let secrets = users.flat_map(|user| [&user.client_certificate, &user.client_key, &user.token_file]);
     for named in authorities.chain(secrets).flatten().map(Path::new).filter(|path| is_repeatable(path)) {
         // Other faults matter only in the current context, for which kube reports them.
-        if let Some(error) = read_bytes(named, Limits::SETTINGS).err().filter(exceeds_limit) {
+        if let Some(error) = read_bytes(named, Limits::SETTINGS).err().filter(is_unbounded) {
             return Err(unreadable(error, named));
         }
     }
     Ok(file)
 }
 
-pub(super) fn is_too_large(error: &KubeconfigError) -> bool {
-    matches!(error, KubeconfigError::ReadConfig(error, _) if exceeds_limit(error))
+pub(super) fn is_refused(error: &KubeconfigError) -> bool {
+    matches!(error, KubeconfigError::ReadConfig(error, _) if is_unbounded(error))
 }
 
-fn exceeds_limit(error: &io::Error) -> bool {
-    error.kind() == ErrorKind::FileTooLarge
+fn is_unbounded(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::FileTooLarge | ErrorKind::InvalidData)
 }

@@ -128,12 +128,14 @@ async fn every_object_and_the_saved_state_come_before_synced() {
     fake.put(&path, owned, false);
     fake.script("list", "capacityrequests", Answer::Throttle(5), 1);
 
-    let (shell, mut observations) = start(&fake).await;
+    let shell = limited_shell(&fake);
+    shell.shell.prime().await;
+    assert!(shell.shell.first_inputs().iter().any(|input| word(input) == "node n1"));
+    let mut observations = shell.shell.inputs(true);
     let mut seen = until_verdict(&mut observations).await;
-    assert_eq!(seen[0], "node n1");
     let mut expected: Vec<&str> = kinds.iter().map(|(_, word)| *word).collect();
-    expected.extend(["node n1", "pod operator (self)", "state learned", "request r of Some(\"p\")"]);
-    expected.extend(["Input(Listing)", "requests synced", "synced", "scale rs 1", "scale ss 1"]);
+    expected.extend(["pod operator (self)", "state learned", "request r of Some(\"p\")"]);
+    expected.extend(["Listing", "requests synced", "synced", "scale rs 1", "scale ss 1"]);
     seen.sort_unstable();
     expected.sort_unstable();
     assert_eq!(seen, expected);
@@ -197,7 +199,7 @@ async fn missing_rights_are_named_and_placement_starts_once_they_are_granted() {
     let (shell, mut observations) = start(&fake).await;
     let missing = "watch daemonsets.apps, list and watch persistentvolumes";
     let forbidden = format!("forbidden: the operator's service account may not {missing}{APPLY}");
-    assert_eq!(until_verdict(&mut observations).await, ["Input(Listing)", "requests synced", &forbidden]);
+    assert_eq!(until_verdict(&mut observations).await, ["Listing", "requests synced", &forbidden]);
     assert!(timeout(Duration::from_secs(600), observations.recv()).await.is_err(), "it is said once");
     assert!(shell.readiness.reason().unwrap().contains(missing));
     assert_eq!(fake.calls("list", "pods").len(), 1, "pods are checked, but not listed in vain");

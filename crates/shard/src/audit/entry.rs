@@ -8,7 +8,7 @@ use bigfleet_types::{
     Resources, ShardId, StampedPenalty, UnixNanos, keys,
 };
 
-use crate::io::AuditRecord;
+use super::AuditRecord;
 
 /// How many alternatives a record names at most.
 pub(crate) const ALTERNATIVES: usize = 3;

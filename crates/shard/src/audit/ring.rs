@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bigfleet_types::UnixNanos;
 use tokio::sync::watch;
 
+use super::AuditRecord;
 use super::{Entry, Started};
-use crate::io::AuditRecord;
 
 /// How many records are kept.
 const CAPACITY: usize = 10_000;

@@ -38,7 +38,7 @@ fn best_single_type(types: &[M], units: &[Unit]) -> i64 {
 /// The cost of the machines bought for some units, after checking that each holds its pods and that every pod has one.
 fn planned(scene: &mut Scene, units: &[Unit]) -> i64 {
     let decisions = scene.want("a", &row(0, ""), units).engine.decide(secs(0));
-    let packed = &scene.last.packings[0].units;
+    let packed = &decisions.packings[0].units;
     assert!(packed.iter().all(|unit| unit.machines.iter().map(|on| on.pods).sum::<u64>() == unit.unit.count));
     let price = |action: &bigfleet_engine::Action| {
         let machine = &scene.machines[&action.machine].machine;
