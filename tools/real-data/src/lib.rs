@@ -130,6 +130,12 @@ pub fn offerings() -> Vec<Offering> {
     rows(include_str!("../data/ec2-types.csv")).into_iter().flat_map(of_type).flatten().collect()
 }
 
+/// One pod of each web service.
+#[must_use]
+pub fn web_services() -> Vec<Pod> {
+    rows(include_str!("../data/boutique-services.csv"))
+}
+
 /// `count` pods, in the order of their arrival. The seed chooses the part of the trace.
 #[must_use]
 pub fn pods(source: Source, count: usize, seed: u64) -> Vec<Pod> {
@@ -137,7 +143,7 @@ pub fn pods(source: Source, count: usize, seed: u64) -> Vec<Pod> {
     let mut index = |all: &[Pod]| usize::try_from(rng.below(all.len() as u64)).unwrap_or(0);
     match source {
         Source::Web => {
-            let all: Vec<Pod> = rows(include_str!("../data/boutique-services.csv"));
+            let all = web_services();
             (0..count).map(|_| all[index(&all)]).collect()
         }
         Source::Cpu | Source::Gpu => {
@@ -183,6 +189,6 @@ mod tests {
         assert_eq!((offerings().len(), spot), (2228, 883));
         assert_eq!(pods(Source::Gpu, 8152, 1).iter().filter(|pod| pod.gpus > 0).count(), 7064);
         assert_eq!(lifetimes().len(), 8152);
-        assert_eq!(rows::<Pod>(include_str!("../data/boutique-services.csv")).len(), 12);
+        assert_eq!(web_services().len(), 12);
     }
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 #[test]
 fn an_hour_is_measured_and_its_causes_add_up_to_the_excess() {
-    let flags = ["--clusters=1", "--pods=30", "--hours=1", "--seeds=1"];
+    let flags = ["--load=day", "--pods=30", "--hours=1", "--seeds=1"];
     let output = Command::new(env!("CARGO_BIN_EXE_bill")).args(flags).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let table = String::from_utf8(output.stdout).unwrap();

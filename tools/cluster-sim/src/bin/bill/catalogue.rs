@@ -24,12 +24,14 @@ pub(crate) fn room(offering: &Offering) -> Size {
 }
 
 impl Catalogue {
-    pub(crate) fn new() -> Self {
+    /// With the types that have up to this many CPUs.
+    pub(crate) fn new(most_cpus: u32) -> Self {
         let is_wanted = |one: &Offering| {
             let name = &one.of.instance_type;
             (one.capacity_type, &*one.of.arch) == ("on-demand", "amd64")
                 && matches!(name.as_bytes(), [b'c' | b'm' | b'r', b'5'..=b'9', ..])
                 && !name.contains("metal")
+                && one.of.allocatable_millicores <= 1000 * most_cpus
         };
         let all = Vec::from_iter(offerings().into_iter().filter(is_wanted));
         let for_a_dollar = Vec::from_iter(all.iter().map(|one| room(one).map(|amount| amount / one.price)));

@@ -1,5 +1,7 @@
 //! A commitment for one family, which the clusters share or which is divided among them.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, anyhow};
 use bigfleet_cluster_sim::World;
 use bigfleet_decide::policy::PolicyFile;
@@ -29,16 +31,23 @@ pub(crate) struct Commitment {
 }
 
 impl Commitment {
-    pub(crate) fn declare(world: &mut World, sharing: Sharing, loads: &[Load]) -> Result<Self> {
+    pub(crate) fn declare(
+        world: &mut World,
+        sharing: Sharing,
+        loads: &[Load],
+        end: Duration,
+    ) -> Result<Self> {
         // The family's machines have an even number of CPUs.
         let shares =
-            Vec::from_iter(loads.iter().map(|load| (COVERED * load.mean_cpus() / 2.0).round() * 2.0));
+            Vec::from_iter(loads.iter().map(|load| (COVERED * load.mean_cpus(end) / 2.0).round() * 2.0));
         let cpus: f64 = shares.iter().sum();
         let family = |operator: &str| json!([{"key": FAMILY_KEY, "operator": operator, "values": [FAMILY]}]);
         match sharing {
             Sharing::Shared => {
-                let commitment = json!({"name": FAMILY, "requirements": family("In"), "covers": {"cpu": cpus},
-                           "dollarsPerHour": cpus * LIST_PRICE * PAID});
+                let commitment = json!({
+                    "name": FAMILY, "requirements": family("In"), "covers": {"cpu": cpus},
+                    "dollarsPerHour": cpus * LIST_PRICE * PAID,
+                });
                 let text = json!({"format": "bigfleet.policy/v1", "commitments": [commitment]}).to_string();
                 let file =
                     PolicyFile::parse("policy", text.as_bytes()).map_err(|error| anyhow!("{error}"))?;

@@ -2,16 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use bigfleet_cluster_sim::{Event, World};
 use bigfleet_types::{MachineState, keys};
 use serde::{Deserialize, Serialize};
 
-use crate::SAMPLE;
 use crate::catalogue::{Catalogue, room};
 use crate::commitment::Commitment;
 use crate::load::{Load, Size};
+
+/// A pod that has waited for longer than this many seconds has waited for a machine.
+const WAIT_FOR_BOOT: f64 = 20.0;
 
 /// Sums over all samples of all runs. Costs are in dollars.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -27,10 +30,14 @@ pub(crate) struct Figures {
     leaving: f64,
     /// The free part of the other nodes, by the resource that is used most.
     unfilled: f64,
-    evictions: f64,
-    /// The days of all clusters.
-    days: f64,
-    /// The seconds from Unschedulable to bound of each pod of the trace, and of each other pod.
+    /// By the reason for the node's removal.
+    evictions: BTreeMap<String, f64>,
+    /// Those before the measured time.
+    early_evictions: f64,
+    /// The measured hours of all clusters, and the number of those clusters.
+    hours: f64,
+    clusters: f64,
+    /// The seconds from Unschedulable to bound of each pod of a service, and of each other pod.
     waits: [Vec<f64>; 2],
     /// What a commitment takes off the bill.
     prepaid_saving: f64,
@@ -56,25 +63,32 @@ fn node<'a>(line: &'a str, loads: &[Load]) -> Option<Node<'a>> {
     Some(Node { name, is_cordoned: words.next().is_some(), requested })
 }
 
+/// The reason in an Event such as `the node is not needed (underused, saving ...)`. Users have no other record of it.
+fn reason(message: &str) -> Option<&str> {
+    message.split_once('(')?.1.split([',', ')']).next()
+}
+
 fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len().max(1) as f64
 }
 
 impl Figures {
     pub(crate) const HEADER: &str = "\
-        | Clusters | Build | Bill / lower bound | Booting | Empty | Waiting to be removed | Unfilled | Wrong type \
-        | Evictions a day | Mean wait: trace, web |\n\
-        |--:|---|--:|--:|--:|--:|--:|--:|--:|--:|";
+        | Load | Build | Bill / lower bound | Booting | Empty | Waiting to be removed | Unfilled | Wrong type \
+        | Evictions an hour | By reason | Before that | Mean wait: services, others | Longest wait | Services that wait for a boot |\n\
+        |---|---|--:|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|--:|";
 
     /// Adds the cost of the present state for the time of one sample.
     pub(crate) fn sample(
         &mut self,
         world: &World,
+        duration: Duration,
         catalogue: &Catalogue,
         loads: &[Load],
         commitment: Option<&Commitment>,
     ) -> Result<()> {
-        let hours = SAMPLE.as_secs_f64() / 3600.0;
+        let hours = duration.as_secs_f64() / 3600.0;
+        self.hours += hours * loads.len() as f64;
         let hosts = world.provider_machines().filter(|machine| machine.state != MachineState::Speculative);
         let hosts = Vec::from_iter(hosts);
         let in_use = BTreeSet::from_iter((0..loads.len()).flat_map(|cluster| world.nodes(cluster)));
@@ -115,26 +129,34 @@ impl Figures {
         Ok(())
     }
 
-    /// Adds the evictions and waits of a run that has lasted `days`.
-    pub(crate) fn finish(&mut self, world: &World, loads: &[Load], days: f64) {
-        let mut since = BTreeMap::new();
+    /// Adds the evictions and waits of a run, which is measured from `start` on.
+    pub(crate) fn finish(&mut self, world: &World, loads: &[Load], start: Duration) {
+        let (mut since, mut reasons) = (BTreeMap::new(), BTreeMap::new());
         for entry in world.history() {
             let Some(cluster) = entry.cluster else { continue };
             match &entry.event {
                 Event::Unschedulable { pod } => drop(since.insert((cluster, pod), entry.at)),
-                Event::Bound { pod, .. } => {
+                Event::Bound { pod, .. } if entry.at >= start => {
                     let wait = entry.at.saturating_sub(since.remove(&(cluster, pod)).unwrap_or(entry.at));
-                    self.waits[usize::from(!loads[cluster].is_traced(pod))].push(wait.as_secs_f64());
+                    self.waits[usize::from(!loads[cluster].is_service(pod))].push(wait.as_secs_f64());
                 }
-                Event::Evicted { .. } => self.evictions += 1.0,
+                Event::Told { object, reason: "BigFleetReclaim", message, .. } => {
+                    reasons.insert(object.trim_start_matches("Node/"), reason(message));
+                }
+                Event::Evicted { .. } if entry.at < start => self.early_evictions += 1.0,
+                Event::Evicted { node, .. } => {
+                    let reason = reasons.get(node.as_str()).copied().flatten().unwrap_or("other");
+                    *self.evictions.entry(reason.to_owned()).or_default() += 1.0;
+                }
                 _ => {}
             }
         }
-        self.days += days * loads.len() as f64;
+        self.clusters += loads.len() as f64;
     }
 
     pub(crate) fn is_worse_than(&self, other: &Self) -> bool {
-        self.bill / self.bound > other.bill / other.bound || self.evictions > other.evictions
+        self.bill / self.bound > other.bill / other.bound
+            || self.evictions.values().sum::<f64>() > other.evictions.values().sum()
     }
 
     /// A sentence about the commitment, if there is one.
@@ -142,7 +164,7 @@ impl Figures {
         (!self.prepaid_use.is_empty()).then(|| {
             format!(
                 "With the commitment, a cluster pays ${:.2} a day. {:.1} % of it is used while the pods could fill it.",
-                (self.bill - self.prepaid_saving) / self.days,
+                24.0 * (self.bill - self.prepaid_saving) / self.hours,
                 100.0 * mean(&self.prepaid_use),
             )
         })
@@ -158,7 +180,18 @@ impl fmt::Display for Figures {
         for cost in causes.into_iter().chain([wrong_type]) {
             write!(f, " | {:.1} %", 100.0 * cost / self.bound)?;
         }
-        let [traced, web] = self.waits.each_ref().map(|waits| mean(waits));
-        write!(f, " | {:.0} | {traced:.0} s, {web:.1} s", self.evictions / self.days)
+        let by_reason =
+            self.evictions.iter().map(|(reason, count)| format!("{reason} {:.1}", count / self.hours));
+        let all = self.evictions.values().fold(0.0, |sum, count| sum + count) / self.hours;
+        write!(
+            f,
+            " | {all:.1} | {} | {:.0}",
+            Vec::from_iter(by_reason).join(", "),
+            self.early_evictions / self.clusters
+        )?;
+        let [services, others] = self.waits.each_ref().map(|waits| mean(waits));
+        let longest = self.waits.iter().flatten().copied().fold(0.0, f64::max);
+        let slow = mean(&Vec::from_iter(self.waits[0].iter().map(|wait| f64::from(*wait > WAIT_FOR_BOOT))));
+        write!(f, " | {services:.1} s, {others:.0} s | {longest:.0} s | {:.1} %", 100.0 * slow)
     }
 }

@@ -1,10 +1,12 @@
-//! Measures the bill of simulated days on EC2's catalogue, and divides its excess over the lower bound by cause.
+//! Measures the bill of simulated clusters on EC2's catalogue, and divides its excess over the lower bound by cause.
 //!
 //! `cargo xtask bench bill` also compiles this folder in the last release, so it may use only what that release exports.
 
 mod catalogue;
 mod commitment;
+mod day;
 mod figures;
+mod hour;
 mod load;
 
 use std::path::{Path, PathBuf};
@@ -13,29 +15,54 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use bigfleet_cluster_sim::{Rng, Settings, World};
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 
 use self::catalogue::Catalogue;
 use self::commitment::{Commitment, Sharing};
 use self::figures::Figures;
-use self::load::Load;
+use self::hour::Jobs;
 
-/// The time between two samples of the bill.
-const SAMPLE: Duration = Duration::from_secs(30);
+/// The hourly loads begin with this many seconds in which the cluster's first nodes are consolidated. They count apart.
+const FIRST_PART: u64 = 15 * 60;
 
-/// Measures the bill, the evictions and the waits of simulated days.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Kind {
+    /// A day of web services beside a production trace.
+    Day,
+    /// An hour of services that are scaled and rolled out, beside large protected Jobs.
+    Jobs,
+    /// The same hour without Jobs.
+    NoJobs,
+    /// The same hour with a stream of small Jobs.
+    Ci,
+}
+
+/// What differs between the day and the hours. Times are in seconds.
+struct Conditions {
+    most_cpus: u32,
+    boot: u64,
+    sample: u64,
+    /// When the measured time begins, and when it ends.
+    start: u64,
+    end: u64,
+}
+
+/// Measures the bill, the evictions and the waits of simulated clusters.
 #[derive(Debug, Parser)]
 struct Options {
-    /// The numbers of clusters. Their peaks are spread evenly over the day.
-    #[arg(long, value_delimiter = ',', default_value = "1,3", value_parser = clap::value_parser!(u32).range(1..=24))]
-    clusters: Vec<u32>,
-    /// The web pods of each cluster at its peak.
+    /// The loads, each of which gets a row.
+    #[arg(long, value_delimiter = ',', default_value = "day,jobs,no-jobs,ci")]
+    load: Vec<Kind>,
+    /// The number of clusters. In a day, their peaks are spread evenly.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=24))]
+    clusters: u32,
+    /// The web pods of each cluster at the peak of a day.
     #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u32).range(12..=100_000))]
     pods: u32,
-    /// How long each run lasts.
-    #[arg(long, default_value_t = 24, value_parser = clap::value_parser!(u32).range(1..=240))]
-    hours: u32,
-    /// How many runs there are for each number of clusters.
+    /// How long each run lasts [default: 24 for the day, otherwise 1].
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=240))]
+    hours: Option<u32>,
+    /// How many runs there are for each load.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..))]
     seeds: u32,
     /// The first seed.
@@ -44,13 +71,13 @@ struct Options {
     /// Whether the operators steer pods, as the charts do.
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set)]
     steering: bool,
-    /// Prepay 70 % of the mean demand. The bound stays at list prices.
-    #[arg(long, conflicts_with = "baseline")]
+    /// Prepay 70 % of the mean demand of a day. The bound stays at list prices.
+    #[arg(long, conflicts_with_all = ["baseline", "load"])]
     commitment: Option<Sharing>,
-    /// This program of another build, which runs without steering. Fails if this build costs more or evicts more pods.
+    /// This program of another build. Fails if this build costs more or evicts more pods.
     #[arg(long)]
     baseline: Option<PathBuf>,
-    /// Print one JSON object for each number of clusters.
+    /// Print one JSON object for each load.
     #[arg(long, conflicts_with = "baseline")]
     json: bool,
     /// Write the history of each run to standard error.
@@ -58,57 +85,96 @@ struct Options {
     timeline: bool,
 }
 
-impl Options {
-    /// Plays one run, and adds it to `figures`.
-    fn play(&self, clusters: u32, seed: u64, figures: &mut Figures) -> Result<()> {
-        let (catalogue, mut rng) = (Catalogue::new(), Rng::new(seed));
-        let end = Duration::from_secs(3600) * self.hours;
-        let mut loads = Vec::new();
-        for at in 0..clusters {
-            loads.push(Load::new(&mut rng, self.pods, f64::from(at) / f64::from(clusters), end));
+impl Kind {
+    fn name(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+
+    /// `None` for the day.
+    fn jobs(self) -> Option<Jobs> {
+        match self {
+            Self::Day => None,
+            Self::Jobs => Some(Jobs::Traced),
+            Self::NoJobs => Some(Jobs::None),
+            Self::Ci => Some(Jobs::Small),
         }
+    }
+}
+
+impl Options {
+    fn conditions(&self, kind: Kind) -> Conditions {
+        let seconds = |hours| 3600 * u64::from(self.hours.unwrap_or(hours));
+        match kind.jobs() {
+            None => Conditions { most_cpus: 1000, boot: 60, sample: 30, start: 0, end: seconds(24) },
+            Some(_) => Conditions {
+                most_cpus: 64,
+                boot: 45,
+                sample: 5,
+                start: hour::WARM_UP + FIRST_PART,
+                end: hour::WARM_UP + seconds(1),
+            },
+        }
+    }
+
+    /// Plays one run, and adds it to `figures`.
+    fn play(&self, kind: Kind, seed: u64, figures: &mut Figures) -> Result<()> {
+        let Conditions { most_cpus, boot, sample, start, end } = self.conditions(kind);
+        let (catalogue, mut rng) = (Catalogue::new(most_cpus), Rng::new(seed));
+        let mut loads = Vec::from_iter((0..self.clusters).map(|at| match kind.jobs() {
+            None => day::load(&mut rng, self.pods, f64::from(at) / f64::from(self.clusters), end),
+            Some(jobs) => hour::load(&mut rng, jobs, end - hour::WARM_UP),
+        }));
+        let [boot_time, sample, start, end] = [boot, sample, start, end].map(Duration::from_secs);
         let mut world = World::new(Settings {
             seed,
-            fleet: catalogue.classes(clusters * (8 + self.pods / 100)),
+            fleet: catalogue.classes(self.clusters * (8 + self.pods / 100)),
             clusters: loads.len(),
-            boot_time: Duration::from_secs(60),
+            boot_time,
             trace: false,
             ..Settings::default()
         })?;
         world.set_flags("operator", &format!("--steering={}", self.steering))?;
+        if kind.jobs().is_some() {
+            world.set_pod_demand(true);
+            (0..loads.len()).try_for_each(|cluster| hour::create_pool(&mut world, cluster))?;
+        }
         world.start_all();
-        let commitment = self.commitment.map(|sharing| Commitment::declare(&mut world, sharing, &loads));
+        let commitment = self.commitment.map(|sharing| Commitment::declare(&mut world, sharing, &loads, end));
         let commitment = commitment.transpose()?;
         while world.elapsed() < end {
             for (cluster, load) in loads.iter_mut().enumerate() {
                 load.advance(&mut world, cluster)?;
             }
-            world.run_for(SAMPLE)?;
-            figures.sample(&world, &catalogue, &loads, commitment.as_ref())?;
+            world.run_for(sample)?;
+            if world.elapsed() > start {
+                figures.sample(&world, sample, &catalogue, &loads, commitment.as_ref())?;
+            }
         }
         if self.timeline {
             eprint!("{}", world.timeline());
         }
-        figures.finish(&world, &loads, f64::from(self.hours) / 24.0);
+        figures.finish(&world, &loads, start);
         (0..loads.len()).try_for_each(|cluster| world.expect(cluster, "killed==0"))
     }
 
-    fn measure(&self, clusters: u32) -> Result<Figures> {
+    fn measure(&self, kind: Kind) -> Result<Figures> {
         let mut figures = Figures::default();
         for seed in (self.first..).take(usize::try_from(self.seeds)?) {
-            let played = self.play(clusters, seed.into(), &mut figures);
-            played.with_context(|| format!("{clusters} clusters, seed {seed}"))?;
+            self.play(kind, seed.into(), &mut figures)
+                .with_context(|| format!("{}, seed {seed}", kind.name()))?;
         }
         Ok(figures)
     }
 
     /// The same, by another build.
-    fn measure_with(&self, program: &Path, clusters: u32) -> Result<Figures> {
-        let Self { pods, hours, seeds, first, .. } = self;
-        let flags =
-            format!("--clusters={clusters} --pods={pods} --hours={hours} --seeds={seeds} --first={first}");
+    fn measure_with(&self, program: &Path, kind: Kind) -> Result<Figures> {
+        let Self { clusters, pods, seeds, first, steering, .. } = self;
+        let flags = format!(
+            "--json --clusters={clusters} --pods={pods} --seeds={seeds} --first={first} --steering={steering}"
+        );
         let mut command = Command::new(program);
-        command.args(["--json", "--steering=false"]).args(flags.split(' ')).stderr(Stdio::inherit());
+        command.args(flags.split(' ')).args(["--load", &kind.name()]).stderr(Stdio::inherit());
+        command.args(self.hours.map(|hours| format!("--hours={hours}")));
         let output = command.output().with_context(|| format!("cannot run {}", program.display()))?;
         serde_json::from_slice(&output.stdout).with_context(|| format!("{} has failed", program.display()))
     }
@@ -119,24 +185,28 @@ fn main() -> Result<()> {
     if !options.json {
         println!("{}", Figures::HEADER);
     }
-    for &clusters in &options.clusters {
-        let own = options.measure(clusters)?;
+    for &kind in if options.commitment.is_some() { &[Kind::Day][..] } else { &options.load } {
+        let (name, own) = (kind.name(), options.measure(kind)?);
         if options.json {
             println!("{}", serde_json::to_string(&own)?);
             continue;
         }
-        println!("| {clusters} | this | {own} |");
+        println!("| {name} | this | {own} |");
         if let Some(line) = own.of_commitment() {
             println!("\n{line}");
         }
         if let Some(program) = &options.baseline {
-            let other = options.measure_with(program, clusters)?;
-            println!("| {clusters} | baseline | {other} |");
+            let other = options.measure_with(program, kind)?;
+            println!("| {name} | baseline | {other} |");
             if own.is_worse_than(&other) {
-                missed.push(clusters);
+                missed.push(name);
             }
         }
     }
-    ensure!(missed.is_empty(), "with {missed:?} clusters, the baseline is cheaper or evicts fewer pods");
+    ensure!(
+        missed.is_empty(),
+        "the baseline is cheaper or evicts fewer pods with these loads: {}",
+        missed.join(", ")
+    );
     Ok(())
 }
