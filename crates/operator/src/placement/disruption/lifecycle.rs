@@ -5,7 +5,7 @@
 //! 3. [`Lifecycle::offer`] reports the node as movable, and [`Lifecycle::recheck_offers`] keeps that true.
 //! 4. [`Lifecycle::begin`] starts the evictions when the shard has proposed it.
 //! 5. [`Lifecycle::advance`] takes each step of the evacuation, and then of the `shutdown`, until the node is drained or the attempt is cancelled.
-//! 6. [`Lifecycle::verify`] waits for the pods of a due node to be Ready, and [`Lifecycle::sync_drains`] drops the record
+//! 6. [`Lifecycle::verify`] waits for the pods of a due node to be Ready, and [`Lifecycle::end_evacuations`] drops the record
 //!    when the shard has taken the machine.
 //!
 //! Every `failure` becomes a hold, and a new `revision` ends it.

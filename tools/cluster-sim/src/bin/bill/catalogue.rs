@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bigfleet_cluster_sim::MachineClass;
 use bigfleet_real_data::{Offering, offerings};
+use serde_json::{Value, json};
 
 use crate::load::{DAEMONS, Size};
 
@@ -44,6 +45,12 @@ impl Catalogue {
 
     pub(crate) fn get(&self, instance_type: &str) -> Option<&Offering> {
         self.by_name.get(instance_type)
+    }
+
+    /// Each type with its price and what it offers to pods.
+    pub(crate) fn describe(&self) -> Value {
+        let one = |(name, one): (&String, &Offering)| json!({"name": name, "price": one.price, "allocatable": one.allocatable()});
+        self.by_name.iter().map(one).collect()
     }
 
     pub(crate) fn classes(&self, slots: u32) -> Vec<MachineClass> {

@@ -1,17 +1,15 @@
 //! Adds up the bill and the causes of its excess, the evictions and the waits.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
-use bigfleet_cluster_sim::{Event, World};
-use bigfleet_types::{MachineState, keys};
 use serde::{Deserialize, Serialize};
 
 use crate::catalogue::{Catalogue, room};
 use crate::commitment::Commitment;
-use crate::load::{Load, Size};
+use crate::load::Load;
+use crate::record::{Record, Sample};
 
 /// A pod that has waited for longer than this many seconds has waited for a machine.
 const WAIT_FOR_BOOT: f64 = 20.0;
@@ -37,7 +35,7 @@ pub(crate) struct Figures {
     /// The measured hours of all clusters, and the number of those clusters.
     hours: f64,
     clusters: f64,
-    /// The seconds from Unschedulable to bound of each pod of a service, and of each other pod.
+    /// The seconds that each pod of a service has waited for a node, and each other pod.
     waits: [Vec<f64>; 2],
     /// What a commitment takes off the bill.
     prepaid_saving: f64,
@@ -45,31 +43,8 @@ pub(crate) struct Figures {
     prepaid_use: Vec<f64>,
 }
 
-/// A Ready node.
-struct Node<'a> {
-    name: &'a str,
-    is_cordoned: bool,
-    requested: Size,
-}
-
-/// Reads a line of [`World::summary`], such as `c0 node-1 cordoned: a3-1-x a4-1-y`.
-fn node<'a>(line: &'a str, loads: &[Load]) -> Option<Node<'a>> {
-    let (head, pods) = line.split_once(':').filter(|(head, _)| !head.ends_with("NotReady"))?;
-    let mut words = head.split(' ');
-    let load = loads.get(words.next()?.strip_prefix('c')?.parse::<usize>().ok()?)?;
-    let name = words.next().filter(|name| name.starts_with("node-"))?;
-    let sizes = pods.split_whitespace().filter_map(|pod| load.size(pod));
-    let requested = sizes.fold([0.0; 2], |sum, size| [sum[0] + size[0], sum[1] + size[1]]);
-    Some(Node { name, is_cordoned: words.next().is_some(), requested })
-}
-
-/// The reason in an Event such as `the node is not needed (underused, saving ...)`. Users have no other record of it.
-fn reason(message: &str) -> Option<&str> {
-    message.split_once('(')?.1.split([',', ')']).next()
-}
-
 fn mean(values: &[f64]) -> f64 {
-    values.iter().sum::<f64>() / values.len().max(1) as f64
+    values.iter().fold(0.0, |sum, value| sum + value) / values.len().max(1) as f64
 }
 
 impl Figures {
@@ -78,80 +53,78 @@ impl Figures {
         | Evictions an hour | By reason | Before that | Mean wait: services, others | Longest wait | Services that wait for a boot |\n\
         |---|---|--:|--:|--:|--:|--:|--:|--:|---|--:|--:|--:|--:|";
 
-    /// Adds the cost of the present state for the time of one sample.
-    pub(crate) fn sample(
+    /// Adds a run, which is measured from the second `start` on.
+    ///
+    /// # Errors
+    /// The record names an unknown type.
+    pub(crate) fn add(
         &mut self,
-        world: &World,
-        duration: Duration,
+        record: &Record,
+        start: f64,
         catalogue: &Catalogue,
         loads: &[Load],
         commitment: Option<&Commitment>,
     ) -> Result<()> {
-        let hours = duration.as_secs_f64() / 3600.0;
-        self.hours += hours * loads.len() as f64;
-        let hosts = world.provider_machines().filter(|machine| machine.state != MachineState::Speculative);
-        let hosts = Vec::from_iter(hosts);
-        let in_use = BTreeSet::from_iter((0..loads.len()).flat_map(|cluster| world.nodes(cluster)));
-        let objects = (0..loads.len()).flat_map(|cluster| world.node_objects(cluster));
-        let types = BTreeMap::from_iter(objects.filter_map(|node| {
-            Some((node.metadata.name.as_deref()?, node.metadata.labels.as_ref()?.get(keys::INSTANCE_TYPE)?))
-        }));
-        let (summary, mut requested, mut of_nodes) = (world.summary(), [0.0; 2], 0.0);
-        let nodes = summary.lines().filter_map(|line| node(line, loads));
-        for node in nodes.filter(|node| in_use.contains(node.name)) {
-            let offering = types.get(node.name).and_then(|name| catalogue.get(name));
-            let offering = offering.with_context(|| format!("{} has no known type", node.name))?;
+        let mut before = start;
+        for sample in record.samples.iter().filter(|sample| sample.at > start) {
+            let hours = (sample.at - std::mem::replace(&mut before, sample.at)) / 3600.0;
+            self.add_sample(sample, hours, catalogue, loads, commitment)?;
+        }
+        for (at, reason) in &record.evictions {
+            *if *at < start {
+                &mut self.early_evictions
+            } else {
+                self.evictions.entry(reason.clone()).or_default()
+            } += 1.0;
+        }
+        for binding in record.bindings.iter().filter(|binding| binding.at >= start) {
+            self.waits[usize::from(!loads[binding.cluster].is_service(binding.app))].push(binding.waited);
+        }
+        self.clusters += loads.len() as f64;
+        Ok(())
+    }
+
+    fn add_sample(
+        &mut self,
+        sample: &Sample,
+        hours: f64,
+        catalogue: &Catalogue,
+        loads: &[Load],
+        commitment: Option<&Commitment>,
+    ) -> Result<()> {
+        let offering =
+            |name: &String| catalogue.get(name).with_context(|| format!("the type {name} is unknown"));
+        let cost = |types: &[String]| {
+            types.iter().map(|name| Ok(offering(name)?.price * hours)).sum::<Result<f64>>()
+        };
+        let (mut requested, mut of_nodes) = ([0.0; 2], 0.0);
+        for node in &sample.nodes {
+            let (offering, used) = (offering(&node.instance_type)?, loads[node.cluster].size(&node.pods));
             let (cost, [cpu, memory]) = (offering.price * hours, room(offering));
-            let free = 1.0 - (node.requested[0] / cpu).max(node.requested[1] / memory);
+            let free = 1.0 - (used[0] / cpu).max(used[1] / memory);
             match (node.is_cordoned, free < 1.0) {
                 (true, _) => self.leaving += cost * free,
                 (false, true) => self.unfilled += cost * free,
                 (false, false) => self.empty += cost,
             }
-            requested = [requested[0] + node.requested[0], requested[1] + node.requested[1]];
+            requested = [requested[0] + used[0], requested[1] + used[1]];
             of_nodes += cost;
         }
-        let all: f64 = hosts.iter().map(|host| host.price.dollars() * hours).sum();
-        let have_left =
-            hosts.iter().filter(|host| matches!(host.state, MachineState::Idle | MachineState::Deleting));
-        let have_left: f64 = have_left.map(|host| host.price.dollars() * hours).sum();
+        let (all, have_left) = (cost(&sample.hosts)?, cost(&sample.left)?);
+        self.hours += hours * loads.len() as f64;
         self.bill += all;
         self.leaving += have_left;
         self.booting += all - have_left - of_nodes;
         self.bound += catalogue.lower_bound(requested) * hours;
         if let Some(commitment) = commitment {
-            let used = commitment.used(hosts.iter().map(|host| (&*host.instance_type, host.price.dollars())));
+            let hosts = sample.hosts.iter().filter_map(|name| Some((&**name, catalogue.get(name)?.price)));
+            let used = commitment.used(hosts);
             self.prepaid_saving += commitment.saving(used) * hours;
             if requested[0] / 1000.0 >= commitment.cpus {
                 self.prepaid_use.push(used);
             }
         }
         Ok(())
-    }
-
-    /// Adds the evictions and waits of a run, which is measured from `start` on.
-    pub(crate) fn finish(&mut self, world: &World, loads: &[Load], start: Duration) {
-        let (mut since, mut reasons) = (BTreeMap::new(), BTreeMap::new());
-        for entry in world.history() {
-            let Some(cluster) = entry.cluster else { continue };
-            match &entry.event {
-                Event::Unschedulable { pod } => drop(since.insert((cluster, pod), entry.at)),
-                Event::Bound { pod, .. } if entry.at >= start => {
-                    let wait = entry.at.saturating_sub(since.remove(&(cluster, pod)).unwrap_or(entry.at));
-                    self.waits[usize::from(!loads[cluster].is_service(pod))].push(wait.as_secs_f64());
-                }
-                Event::Told { object, reason: "BigFleetReclaim", message, .. } => {
-                    reasons.insert(object.trim_start_matches("Node/"), reason(message));
-                }
-                Event::Evicted { .. } if entry.at < start => self.early_evictions += 1.0,
-                Event::Evicted { node, .. } => {
-                    let reason = reasons.get(node.as_str()).copied().flatten().unwrap_or("other");
-                    *self.evictions.entry(reason.to_owned()).or_default() += 1.0;
-                }
-                _ => {}
-            }
-        }
-        self.clusters += loads.len() as f64;
     }
 
     pub(crate) fn is_worse_than(&self, other: &Self) -> bool {

@@ -6,6 +6,8 @@ use std::time::Duration;
 use anyhow::Result;
 use bigfleet_cluster_sim::{Workload, World};
 use bigfleet_real_data::Pod;
+use serde::Serialize;
+use serde_json::{Value, json};
 
 /// Millicores and MiB.
 pub(crate) type Size = [f64; 2];
@@ -14,7 +16,7 @@ pub(crate) type Size = [f64; 2];
 pub(crate) const DAEMONS: [[u32; 2]; 3] = [[50, 64], [100, 64], [100, 256]];
 pub(crate) const DAY: u64 = 24 * 3600;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub(crate) enum Kind {
     /// A Deployment of a web service. It may have a PodDisruptionBudget of one pod.
     Service { has_budget: bool },
@@ -26,7 +28,7 @@ pub(crate) enum Kind {
     Protected(u32),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Serialize)]
 pub(crate) enum Change {
     /// The first creates the app, and 0 deletes it.
     Replicas(u32),
@@ -100,17 +102,27 @@ impl Load {
         world.apply(cluster, &new.request("memory", &format!("{}Mi", pod.mib)).manifests())
     }
 
-    fn app(&self, pod: &str) -> Option<&(Pod, Kind, u32)> {
-        self.apps.get(pod.strip_prefix('a')?.split('-').next()?.parse::<usize>().ok()?)
+    /// The app of the pod with this name.
+    pub(crate) fn app_of(pod: &str) -> Option<usize> {
+        pod.strip_prefix('a')?.split('-').next()?.parse().ok()
     }
 
-    /// The requests of the pod with this name.
-    pub(crate) fn size(&self, pod: &str) -> Option<Size> {
-        self.app(pod).map(|(pod, ..)| [pod.millicores, pod.mib].map(f64::from))
+    /// The sum of the requests of one pod for each of these apps.
+    pub(crate) fn size(&self, apps: &[usize]) -> Size {
+        let pods = apps.iter().filter_map(|app| self.apps.get(*app)).map(|(pod, ..)| pod);
+        pods.fold([0.0; 2], |[cpu, memory], pod| {
+            [cpu + f64::from(pod.millicores), memory + f64::from(pod.mib)]
+        })
     }
 
-    pub(crate) fn is_service(&self, pod: &str) -> bool {
-        matches!(self.app(pod), Some((_, Kind::Service { .. }, _)))
+    pub(crate) fn is_service(&self, app: usize) -> bool {
+        matches!(self.apps.get(app), Some((_, Kind::Service { .. }, _)))
+    }
+
+    /// The apps with their present replicas, and the changes that are still to come.
+    pub(crate) fn describe(&self) -> Value {
+        let app = |(pod, kind, replicas): &(Pod, Kind, u32)| json!({"millicores": pod.millicores, "mib": pod.mib, "kind": kind, "replicas": replicas});
+        json!({"daemons": DAEMONS, "apps": Vec::from_iter(self.apps.iter().map(app)), "changes": self.changes})
     }
 
     /// The mean of the requested CPUs until `end`, by the changes that are still to come.

@@ -8,6 +8,7 @@ mod day;
 mod figures;
 mod hour;
 mod load;
+mod record;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -16,11 +17,14 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use bigfleet_cluster_sim::{Rng, Settings, World};
 use clap::{Parser, ValueEnum};
+use serde_json::json;
 
 use self::catalogue::Catalogue;
 use self::commitment::{Commitment, Sharing};
 use self::figures::Figures;
 use self::hour::Jobs;
+use self::load::Load;
+use self::record::Record;
 
 /// The hourly loads begin with this many seconds in which the cluster's first nodes are consolidated. They count apart.
 const FIRST_PART: u64 = 15 * 60;
@@ -83,6 +87,12 @@ struct Options {
     /// Write the history of each run to standard error.
     #[arg(long)]
     timeline: bool,
+    /// Print the first load and seed as JSON, with its nodes after the warm-up, so that a real cluster can play it.
+    #[arg(long, conflicts_with_all = ["baseline", "commitment", "clusters"])]
+    describe: bool,
+    /// Print the row of this record of such a real run.
+    #[arg(long, conflicts_with_all = ["baseline", "commitment", "clusters", "describe"])]
+    record: Option<PathBuf>,
 }
 
 impl Kind {
@@ -116,52 +126,90 @@ impl Options {
         }
     }
 
-    /// Plays one run, and adds it to `figures`.
-    fn play(&self, kind: Kind, seed: u64, figures: &mut Figures) -> Result<()> {
-        let Conditions { most_cpus, boot, sample, start, end } = self.conditions(kind);
-        let (catalogue, mut rng) = (Catalogue::new(most_cpus), Rng::new(seed));
-        let mut loads = Vec::from_iter((0..self.clusters).map(|at| match kind.jobs() {
+    fn loads(&self, kind: Kind, seed: u32) -> Vec<Load> {
+        let (end, mut rng) = (self.conditions(kind).end, Rng::new(seed.into()));
+        Vec::from_iter((0..self.clusters).map(|at| match kind.jobs() {
             None => day::load(&mut rng, self.pods, f64::from(at) / f64::from(self.clusters), end),
             Some(jobs) => hour::load(&mut rng, jobs, end - hour::WARM_UP),
-        }));
-        let [boot_time, sample, start, end] = [boot, sample, start, end].map(Duration::from_secs);
+        }))
+    }
+
+    fn start(&self, kind: Kind, seed: u32, catalogue: &Catalogue) -> Result<World> {
+        let clusters = usize::try_from(self.clusters)?;
         let mut world = World::new(Settings {
-            seed,
+            seed: seed.into(),
             fleet: catalogue.classes(self.clusters * (8 + self.pods / 100)),
-            clusters: loads.len(),
-            boot_time,
+            clusters,
+            boot_time: Duration::from_secs(self.conditions(kind).boot),
             trace: false,
             ..Settings::default()
         })?;
         world.set_flags("operator", &format!("--steering={}", self.steering))?;
         if kind.jobs().is_some() {
             world.set_pod_demand(true);
-            (0..loads.len()).try_for_each(|cluster| hour::create_pool(&mut world, cluster))?;
+            (0..clusters).try_for_each(|cluster| hour::create_pool(&mut world, cluster))?;
         }
         world.start_all();
+        Ok(world)
+    }
+
+    /// Plays one run, and adds it to `figures`.
+    fn play(&self, kind: Kind, seed: u32, figures: &mut Figures) -> Result<()> {
+        let Conditions { most_cpus, sample, start, end, .. } = self.conditions(kind);
+        let (catalogue, mut loads, end) =
+            (Catalogue::new(most_cpus), self.loads(kind, seed), Duration::from_secs(end));
+        let (mut world, mut record) = (self.start(kind, seed, &catalogue)?, Record::default());
         let commitment = self.commitment.map(|sharing| Commitment::declare(&mut world, sharing, &loads, end));
         let commitment = commitment.transpose()?;
         while world.elapsed() < end {
             for (cluster, load) in loads.iter_mut().enumerate() {
                 load.advance(&mut world, cluster)?;
             }
-            world.run_for(sample)?;
-            if world.elapsed() > start {
-                figures.sample(&world, sample, &catalogue, &loads, commitment.as_ref())?;
-            }
+            world.run_for(Duration::from_secs(sample))?;
+            record.sample(&world, loads.len());
         }
         if self.timeline {
             eprint!("{}", world.timeline());
         }
-        figures.finish(&world, &loads, start);
+        record.finish(&world);
+        figures.add(&record, start as f64, &catalogue, &loads, commitment.as_ref())?;
         (0..loads.len()).try_for_each(|cluster| world.expect(cluster, "killed==0"))
+    }
+
+    fn describe(&self, kind: Kind) -> Result<()> {
+        ensure!(kind.jobs().is_some(), "a real cluster cannot play the day; give another --load");
+        let Conditions { most_cpus, boot, end, .. } = self.conditions(kind);
+        let (catalogue, mut load) = (Catalogue::new(most_cpus), self.loads(kind, self.first).remove(0));
+        let mut world = self.start(kind, self.first, &catalogue)?;
+        load.advance(&mut world, 0)?;
+        world.run_for(Duration::from_secs(hour::WARM_UP))?;
+        let nodes =
+            Vec::from_iter(record::nodes(&world, 1).into_iter().map(|node| (node.instance_type, node.pods)));
+        let (types, load) = (catalogue.describe(), load.describe());
+        println!(
+            "{}",
+            json!({"types": types, "load": load, "nodes": nodes, "boot": boot, "start": hour::WARM_UP, "end": end})
+        );
+        Ok(())
+    }
+
+    fn read(&self, kind: Kind, path: &Path) -> Result<Figures> {
+        let (Conditions { most_cpus, start, .. }, mut figures) = (self.conditions(kind), Figures::default());
+        let record = serde_json::from_slice(&std::fs::read(path)?)?;
+        figures.add(
+            &record,
+            start as f64,
+            &Catalogue::new(most_cpus),
+            &self.loads(kind, self.first),
+            None,
+        )?;
+        Ok(figures)
     }
 
     fn measure(&self, kind: Kind) -> Result<Figures> {
         let mut figures = Figures::default();
         for seed in (self.first..).take(usize::try_from(self.seeds)?) {
-            self.play(kind, seed.into(), &mut figures)
-                .with_context(|| format!("{}, seed {seed}", kind.name()))?;
+            self.play(kind, seed, &mut figures).with_context(|| format!("{}, seed {seed}", kind.name()))?;
         }
         Ok(figures)
     }
@@ -182,8 +230,17 @@ impl Options {
 
 fn main() -> Result<()> {
     let (options, mut missed) = (Options::parse(), Vec::new());
+    if options.describe {
+        return options.describe(options.load[0]);
+    }
     if !options.json {
         println!("{}", Figures::HEADER);
+    }
+    if let (Some(path), kind) = (&options.record, options.load[0]) {
+        let figures =
+            options.read(kind, path).with_context(|| format!("cannot use the record {}", path.display()))?;
+        println!("| {} | real | {figures} |", kind.name());
+        return Ok(());
     }
     for &kind in if options.commitment.is_some() { &[Kind::Day][..] } else { &options.load } {
         let (name, own) = (kind.name(), options.measure(kind)?);
