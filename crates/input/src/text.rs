@@ -47,5 +47,10 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Refused> {
         return Ok(text);
     };
     let line = 1 + text[..at].matches('\n').count();
-    Err(Refused::here(format!("is not {} text on line {line}; save it as UTF-8", encoding.name())))
+    let problem = if is_malformed {
+        format!("is not {} text", encoding.name())
+    } else {
+        "has a NUL character".to_owned()
+    };
+    Err(Refused::here(format!("{problem} on line {line}; save it as UTF-8")))
 }

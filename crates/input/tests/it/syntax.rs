@@ -112,9 +112,9 @@ fn utf8_and_utf16_are_decoded_without_the_byte_order_mark() {
 fn other_encodings_are_refused() {
     for (bytes, expected) in [
         (&b"a: 1\nb: \xe9"[..], "is not UTF-8 text on line 2"),
-        (b"a\0:\0", "is not UTF-8 text on line 1"),
+        (b"a\0:\0", "has a NUL character on line 1"),
         (b"\xff\xfea\0:", "is not UTF-16LE text"),
-        (b"\xff\xfe\0\0a\0\0\0", "is not UTF-16LE text"),
+        (b"\xff\xfe\0\0a\0\0\0", "has a NUL character"),
     ] {
         let message = read_text_from(bytes, Limits::SETTINGS).unwrap_err().to_string();
         assert!(message.contains(expected) && message.contains("save it as UTF-8"), "{message}");
