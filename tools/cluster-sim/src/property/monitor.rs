@@ -66,6 +66,8 @@ struct Memory {
     bound: BTreeMap<String, UnixNanos>,
     /// By [`successor_key`]: when scale-down last evicted such a pod.
     evicted: BTreeMap<String, UnixNanos>,
+    /// By [`successor_key`]: how many evicted pods have no successor yet. Further pods are the controller's own.
+    unreplaced: BTreeMap<String, u32>,
     /// By [`successor_key`]: when such a pod was last evicted for an interruption or a preemption.
     forced_out: BTreeMap<String, UnixNanos>,
     evictions: Evictions,
@@ -354,7 +356,7 @@ impl Monitor {
             }
             Event::Unschedulable { pod } => {
                 memory.unschedulable += 1;
-                match eviction_behind(memory, pod) {
+                match eviction_behind(memory, pod).filter(|_| memory.count_successor(cluster, pod)) {
                     Some(evicted) => memory.displaced.extend([(pod.clone(), evicted)]),
                     None => memory.disturbed = now,
                 }
@@ -363,6 +365,9 @@ impl Monitor {
                 memory.bound.insert(pod.clone(), now);
                 memory.joined.entry(node.clone()).or_default().1 = true;
                 let evicted = eviction_behind(memory, pod).or(memory.displaced.get(pod).copied());
+                if evicted.is_some() && !memory.displaced.contains_key(pod) {
+                    memory.count_successor(cluster, pod);
+                }
                 match evicted.zip(cluster.pods.get(pod)) {
                     Some((evicted, pod)) => self.judge_preference(world, at, pod, evicted)?,
                     None => {

@@ -143,4 +143,5 @@ scenarios! {
     a_pod_whose_pools_were_full_until_late_in_an_outage_may_still_wait_at_its_end,
     a_drain_stops_when_its_pods_would_only_move_to_an_empty_node_of_the_same_cost,
     a_replica_that_is_added_during_a_drain_may_break_a_soft_spread,
+    the_next_pod_of_a_rollout_is_not_the_successor_of_an_evicted_one,
 }

@@ -14,6 +14,13 @@ use crate::world::World;
 const DISPLACED: &str = "an Unschedulable successor of an evicted pod needs no new node";
 
 impl Memory {
+    /// Counts a new pod as the successor of an evicted one. Returns `false` if all of those have theirs.
+    pub(super) fn count_successor(&mut self, cluster: &Cluster, pod: &str) -> bool {
+        let count =
+            cluster.pods.get(pod).and_then(successor_key).and_then(|key| self.unreplaced.get_mut(key));
+        count.filter(|count| **count > 0).map(|count| *count -= 1).is_some()
+    }
+
     /// The cluster without the pods that the operator cannot have known at an eviction.
     pub(super) fn view_at<'a>(&self, cluster: &'a Cluster, evicted: UnixNanos) -> View<'a> {
         let is_new = |pod: &&Pod| {

@@ -53,6 +53,9 @@ impl Monitor {
             }
         }
         memory.evicted.extend(successor_key(pod).map(|owner| (owner.to_owned(), world.now)));
+        successor_key(pod)
+            .into_iter()
+            .for_each(|key| *memory.unreplaced.entry(key.to_owned()).or_default() += 1);
         match pod.owner_uid() {
             Some(_) => memory.last_eviction.insert(node.to_owned(), world.now),
             None => memory.ownerless_evicted.insert(node.to_owned(), world.now),
