@@ -19,7 +19,7 @@
 # step: running 5
 # step: kubectl scale deployment web --replicas=6
 # step: running 6
-# step: until cents<=28 150
+# step: until cents<=28 200
 # step: settle 6
 # expect: running==6 pending==0 killed==0 cents<=28
 apiVersion: scheduling.k8s.io/v1

@@ -135,7 +135,7 @@ spec:
                     description: Whether nodes that no longer match the pool or the bootstrap data are replaced.
                     type: boolean
                   evictionCost:
-                    description: The dollars that a merge must save for each pod that it moves.
+                    description: The dollars that a move must save for each pod that it evicts.
                     minimum: 0
                     type: number
                   ignorePreferences:

@@ -6,7 +6,7 @@ use crate::node_annotations::{
 };
 use crate::node_labels;
 use crate::objects::{Node, Phase, UpcomingNode};
-use crate::placement::{CANDIDATE_TAINT, SHUTDOWN_TAINT, STEERING_TAINT};
+use crate::placement::{CANDIDATE_TAINT, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT};
 
 /// The operator's marks on one Node. Those of users and of pools are not among them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -25,7 +25,7 @@ impl Marks {
     /// `None` if the Node has no mark.
     #[must_use]
     pub fn of(node: &Node) -> Option<Self> {
-        let taints = [CANDIDATE_TAINT, SHUTDOWN_TAINT, STEERING_TAINT].into_iter();
+        let taints = [CANDIDATE_TAINT, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT].into_iter();
         let annotations = [INSTRUCTION, DEADLINE, CORDONED_BY, OUR_EXCLUSION].into_iter();
         let mut marks = Self {
             cordon: is_our_cordon(node),

@@ -49,7 +49,7 @@ pub use self::model::device_objects::{
 use self::model::instance_types::InstanceTypes;
 pub use self::model::io::{
     CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, PodEviction,
-    PodToleration, PoolMode, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
+    PodToleration, PoolMode, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
 };
 use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};

@@ -53,7 +53,7 @@ pub enum Rule {
     /// Steady demand causes no action, also across restarts.
     SteadyDemandIsQuiet,
     /// A node is released when it is empty or dead, or when its pods fit on other nodes or on a machine at
-    /// half its price. A due node is replaced if any available machine holds its pods.
+    /// half its price and that pays for their evictions. A due node is replaced if any available machine holds its pods.
     WasteIsReleased,
     /// No core busy-loops, sends a message that its peer rejects, or fails a decision audit.
     NoDefect,

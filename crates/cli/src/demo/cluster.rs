@@ -84,7 +84,9 @@ impl Cluster {
         memory.stop_pod_controller();
         memory.scale_down_evenly();
         let amd64 = json!({"key": "kubernetes.io/arch", "operator": "In", "values": ["amd64"]});
-        let spec = json!({"accelerators": "OnRequest", "template": {"spec": {"requirements": [amd64]}}});
+        let mut spec = json!({"accelerators": "OnRequest", "template": {"spec": {"requirements": [amd64]}}});
+        // A day passes in a minute, so no saving could last long enough to pay for an eviction.
+        spec["disruption"] = json!({"evictionCost": 0});
         memory
             .add_pool(placement::CapacityPool::new(&json!({"metadata": {"name": "general"}, "spec": spec})));
         for (tier, deployment, level) in workloads {

@@ -161,7 +161,7 @@ fn disruption() -> Value {
             "drift": field("boolean", "Whether nodes that no longer match the pool or the bootstrap data are replaced."),
             "unhealthy": list("The conditions for which a node is replaced.", 50, with(symptom, json!({"required": ["condition", "after"]}))),
             "interruption": field("boolean", "Whether a spot node is drained when its interruption is announced."),
-            "evictionCost": with(field("number", "The dollars that a merge must save for each pod that it moves."), json!({"minimum": 0})),
+            "evictionCost": with(field("number", "The dollars that a move must save for each pod that it evicts."), json!({"minimum": 0})),
             "ignorePreferences": field("boolean", "Whether pods' soft constraints are ignored."),
             "deregistrationDelay": duration("How long an emptied node waits to leave its load balancers.", false),
         }),

@@ -3,8 +3,9 @@
 //! Each removal is one `record`, and `lifecycle` follows it from start to end: start reading there. Each reason to remove a
 //! node is a file in `methods`. The `controller` runs them in order, and gives every machine a disposition.
 //!
-//! A node that stays has an `obstacle`: a `protection`, a lack of room, one of the `budgets`, `successors` that are not
-//! Ready, or one of the `holds` that a failure leaves behind. Only `interruptions` bypass all of this.
+//! A node that stays has an `obstacle`: a `protection`, a lack of room, too little `payback`, one of the `budgets`,
+//! `successors` that are not Ready, or one of the `holds` that a failure leaves behind.
+//! Only `interruptions` bypass all of this.
 
 mod backlog;
 mod budgets;
@@ -26,6 +27,7 @@ mod node_marks;
 mod obstacle;
 mod offers;
 mod packing;
+mod payback;
 pub(super) mod preemption;
 pub(crate) mod protection;
 mod purchase;
@@ -35,6 +37,7 @@ mod replacement_request;
 mod revision_watch;
 mod rollouts;
 mod rounds;
+mod short_lived;
 mod shutdown;
 mod split;
 mod successors;

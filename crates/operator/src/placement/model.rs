@@ -25,7 +25,7 @@ pub(super) mod pools;
 pub(super) mod prices;
 mod quantities;
 pub(super) mod reason;
-mod recent_jobs;
+pub(super) mod recent_jobs;
 pub(super) mod requests;
 pub(super) mod reservation_objects;
 pub(super) mod reservations;

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_proto::v1alpha1::BootstrapRequest;
-use bigfleet_types::{MachineId, UnixNanos};
+use bigfleet_types::{MachineId, NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::disruption::context::DisruptionContext;
 use super::disruption::controller::Progress;
 use super::model::cluster::PodState;
 use super::model::outages::MassFailure;
+use super::model::pools::PoolState;
 use super::model::reason::Reason;
 use super::{Effect, Placement, PodEvent, PoolMode, pools};
 use crate::drain::Drains;
@@ -113,7 +114,7 @@ impl Placement {
             return;
         }
         let table = RefCell::new(std::mem::take(&mut self.assignments));
-        let Self { config, cluster, machines, types, pools, due, reservations, .. } = self;
+        let Self { config, cluster, machines, types, pools, supply, due, reservations, .. } = self;
         let (assignments, mass_failure) = (&table, self.outages.mass_failure);
         let context = DisruptionContext {
             now,
@@ -127,6 +128,7 @@ impl Placement {
             types,
             pools,
             drains,
+            supply,
         };
         // The scheduler would give a new Unschedulable pod the room of the evicted ones.
         let is_new = |pod: &PodState| pod.pod.unschedulable && Some(pod.since) > self.last_plan;
@@ -205,7 +207,7 @@ impl Placement {
             self.machines.touch(&node);
             self.assignments.node_changed(&node);
             self.pending.deadlines.observe(&self.cluster, &node);
-            self.disruption.node_changed(&self.cluster, &node);
+            self.disruption.node_changed(now, &self.cluster, &node);
         }
         let checks_all = pools_changed && self.pools.were_used;
         let model = (&self.pools, &self.cluster, &self.types);
@@ -252,7 +254,7 @@ impl Placement {
     }
 
     /// Chooses the nodes that make up each pool's minimum. Returns what the pools lack.
-    fn update_minimum(&mut self) -> BTreeMap<Arc<str>, pools::Lack> {
+    fn update_minimum(&mut self, now: UnixNanos) -> BTreeMap<Arc<str>, pools::Lack> {
         let emptied = LazyCell::new(|| BTreeSet::from_iter(self.disruption.evacuating().map(|node| &**node)));
         let tenure = |node: &str| {
             (!emptied.contains(node)).then(|| match self.due.reason(node) {
@@ -262,13 +264,31 @@ impl Placement {
                 Some(_) => pools::Tenure::Due,
             })
         };
-        let (kept, lacking) = pools::minimum((&self.pools, &self.cluster, &self.machines), tenure);
+        let cheaper = |pool: &PoolState, node: &str| self.successor_limit(now, pool, node);
+        let (kept, lacking) = pools::minimum((&self.pools, &self.cluster, &self.machines), tenure, cheaper);
         for node in kept.symmetric_difference(&self.pools.minimum) {
             self.machines.touch(node);
             self.disruption.invalidate();
         }
         self.pools.minimum = kept;
         lacking
+    }
+
+    /// Half the price of a node that only its pool's minimum keeps, if the pool has such a machine. Halving bounds how often
+    /// the node is replaced.
+    fn successor_limit(&self, now: UnixNanos, pool: &PoolState, name: &str) -> Option<NanoDollars> {
+        let node = self.cluster.nodes.get(name).filter(|_| self.disruption.offered().empty.contains(name))?;
+        let policy = self.pools.policy(Some(&pool.spec.name));
+        let wait = policy.consolidation.after.unwrap_or_default().max(self.config.replace_after);
+        let is_allowed = !pool.spec.is_static
+            && now.since(node.pods_changed) >= wait
+            && !node.jobs.is_any(now)
+            && self.disruption.may_replace_empty(&pool.spec.name);
+        let price = self.machines.of_node(name)?.1.price().filter(|price| is_allowed && price.nano() > 0)?;
+        let limit = NanoDollars::from_nano(price.nano() / 2);
+        let cheapest =
+            pool.kinds.cheapest(&self.cluster.per_node_requests(node), PenaltyBucket::ZERO, None)?;
+        (cheapest <= limit).then_some(limit)
     }
 
     fn warn_of_annotations(&mut self) {

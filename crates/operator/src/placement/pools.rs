@@ -6,7 +6,7 @@ mod status;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bigfleet_types::{Group, ResourceName, Resources, keys};
+use bigfleet_types::{Group, NanoDollars, ResourceName, Resources, keys};
 
 pub(super) use self::membership::{Membership, complete_bootstrap};
 pub(super) use self::status::Statuses;
@@ -15,7 +15,7 @@ use super::model::listing::ANY_COST;
 use super::model::machines::{Binding, Health, Machines};
 use super::model::matching;
 use super::model::objects::PodSpec;
-use super::model::pools::Pools;
+use super::model::pools::{PoolState, Pools};
 use super::model::requests::Penalties;
 use super::orders::{Buyer, Orders};
 use super::provisioning::assign::Outcome;
@@ -39,16 +39,20 @@ pub(super) enum Lack {
     Nodes(usize),
     /// It has its minimum, and this node goes once it has one more.
     SuccessorOf(Arc<str>),
+    /// It has its minimum, and this empty node goes once it has one more of at most this hourly cost.
+    CheaperThan(Arc<str>, NanoDollars),
 }
 
 /// The nodes that make up each pool's minimum, and what the pools lack. The shard counts the machines that are joining.
-/// `tenure` is `None` for a node that is being emptied.
+/// `tenure` is `None` for a node that is being emptied. `cheaper` is the cost limit of a successor that a node should get.
 pub(super) fn minimum(
     (pools, cluster, machines): (&Pools, &Cluster, &Machines),
     tenure: impl Fn(&str) -> Option<Tenure>,
+    cheaper: impl Fn(&PoolState, &str) -> Option<NanoDollars>,
 ) -> (BTreeSet<Arc<str>>, BTreeMap<Arc<str>, Lack>) {
     let (mut kept, mut lacking) = (BTreeSet::new(), BTreeMap::new());
-    for pool in pools.valid.iter().map(|pool| &pool.spec).filter(|pool| pool.min_nodes > 0) {
+    for state in pools.valid.iter().filter(|pool| pool.spec.min_nodes > 0) {
+        let pool = &state.spec;
         let own = machines.all.values().filter(|one| one.pool.as_ref() == Some(&pool.name));
         let own = own.filter(|one| one.health != Health::Joining && one.binding != Binding::Draining);
         let mut members = Vec::from_iter(own.filter_map(|one| {
@@ -61,8 +65,17 @@ pub(super) fn minimum(
         members.truncate(pool.min_nodes);
         // One successor at a time, so that a bad image costs one machine.
         let ending = members.iter().find(|(tenure, ..)| *tenure == Tenure::Ending);
+        let too_expensive = || {
+            let mut lasting = members.iter().rev().filter(|(tenure, ..)| *tenure == Tenure::Lasting);
+            lasting.find_map(|(.., node)| {
+                node.as_ref().and_then(|node| Some(Lack::CheaperThan(node.clone(), cheaper(state, node)?)))
+            })
+        };
         let lack = match pool.min_nodes - members.len() {
-            0 => ending.and_then(|(.., node)| Option::clone(node)).map(Lack::SuccessorOf),
+            0 => ending
+                .and_then(|(.., node)| Option::clone(node))
+                .map(Lack::SuccessorOf)
+                .or_else(too_expensive),
             count => Some(Lack::Nodes(count)),
         };
         lacking.extend(lack.map(|lack| (pool.name.clone(), lack)));
@@ -93,10 +106,14 @@ pub(super) fn list_minimum(
         {
             Ok((mut row, _)) => {
                 row.never_preempts = true;
-                if let Lack::SuccessorOf(node) = lack {
+                let successor = match lack {
+                    Lack::Nodes(_) => None,
+                    Lack::SuccessorOf(node) => Some((node, ANY_COST)),
+                    Lack::CheaperThan(node, limit) => Some((node, *limit)),
+                };
+                if let Some((node, limit)) = successor {
                     // As a replacement it may pass a limit by one machine.
-                    (row.max_effective_cost, row.grows_pool) =
-                        (Some(ANY_COST), builder.supply.holds_pods(name));
+                    (row.max_effective_cost, row.grows_pool) = (Some(limit), builder.supply.holds_pods(name));
                     row.purpose = Some(format!("replaces {node}, which its pool's minimum needs").into());
                 }
                 // The shard compares the DaemonSets' CPU with a machine's only for a unit that requests some.
@@ -106,7 +123,7 @@ pub(super) fn list_minimum(
             }
             Err(why) => Outcome::Blocked(why.into()),
         };
-        if matches!(lack, Lack::SuccessorOf(_)) {
+        if !matches!(lack, Lack::Nodes(_)) {
             continue;
         }
         let why = match Wait::of(&orders.listing, builder.supply, &outcome) {

@@ -158,7 +158,11 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
             });
             if patched.is_ok() {
                 let node = &patch.node;
-                let traced = [("candidate", patch.candidate), ("shutting-down", patch.shutting_down)];
+                let traced = [
+                    ("candidate", patch.candidate),
+                    ("short-lived", patch.short_lived),
+                    ("shutting-down", patch.shutting_down),
+                ];
                 let traced = traced
                     .into_iter()
                     .filter_map(|(mark, on)| Some(format!("operator: {node} {mark}={}", on?)));

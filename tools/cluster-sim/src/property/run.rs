@@ -43,6 +43,8 @@ pub(super) struct Run {
     /// The times for which machines have had no working node.
     stalls: Vec<Stall>,
     has_deleted_node: bool,
+    /// How many bootstrap revisions there have been.
+    drifts: u8,
 }
 
 impl Run {
@@ -64,6 +66,7 @@ impl Run {
             failed_joins,
             stalls: Vec::new(),
             has_deleted_node: false,
+            drifts: 0,
         })
     }
 
@@ -97,8 +100,8 @@ impl Run {
         self.world.start_all();
         steps.iter().try_for_each(|step| self.step(step))?;
         self.settle()?;
-        // A node that is kept for growth goes when the trend ends, with or without a restart.
-        while (0..self.world.sites.len()).any(|at| settled::may_be_growing(&self.world, at)) {
+        // A node that only time keeps goes with or without a restart.
+        while (0..self.world.sites.len()).any(|at| settled::may_be_waiting(&self.world, at)) {
             self.settle()?;
         }
         let (settled, restarted) = (self.world.history().len(), self.world.now);
@@ -149,6 +152,7 @@ impl Run {
             }
             Step::BreakNewPods(cluster, app) => self.world.break_new_pods(*cluster, app),
             Step::Outage(zone, time) => self.fail_zone(zone, seconds((*time).into()))?,
+            Step::DisruptionFile(text) => self.world.set_disruption_file(text)?,
             Step::EnableRenewals => {
                 self.monitor.renewals.is_enabled = true;
                 self.world.set_disruption_file(&renewals::disruption_file())?;
@@ -192,7 +196,9 @@ impl Run {
     }
 
     fn drift(&mut self) -> Result<(), Violation> {
-        self.world.flags.operator.bootstrap_revision.push('+');
+        // If a revision that was rolled back came again, its nodes would not be due.
+        self.world.flags.operator.bootstrap_revision.push(char::from(b'a' + self.drifts % 26));
+        self.drifts += 1;
         for cluster in 0..self.world.sites.len() {
             // An operator that has not yet saved the old revision finds nothing outdated.
             let has_history = self.world.sites[cluster].stored.state.is_some();

@@ -55,6 +55,8 @@ pub(super) enum Step {
     Outage(String, u32),
     /// Gives the shard the rules of a fleet policy, until it restarts.
     Policy(String),
+    /// Writes this disruption file.
+    DisruptionFile(String),
     /// Writes a disruption file with drift and a budget.
     EnableRenewals,
     /// All operators restart with a new bootstrap revision.

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use bigfleet_operator::placement::SHORT_LIVED_TAINT;
 use bigfleet_types::MachineState;
 use bigfleet_types::chance::{Rng as _, Seeded};
 
@@ -33,6 +34,12 @@ const RANDOM_PLACEMENTS: usize = 32;
 
 /// From the last new pod until a node that was kept for growth is gone: a quarter of an hour, and the timers of a reclaim.
 const GROWTH_ENDS: Duration = seconds(1200);
+/// From an eviction until its successor moves as readily as any pod: an hour, and the timers of a reclaim.
+const MOVE_ENDS: Duration = seconds(4000);
+/// The dollars an hour that pay for one eviction with the default settings, rounded up.
+const EVICTION_PER_HOUR: f64 = 0.036;
+/// The part of a node's price that pays for running it beside its replacement, rounded up.
+const OVERLAP_SHARE: f64 = 0.05;
 
 const NO_CHEAPER: &str = "no machine at half the price holds a node's pods";
 
@@ -102,7 +109,7 @@ pub(super) fn check(
             let needed = check_needed(world, &view, (node, slot), &offers, monitor, (costs, &mut movable));
             if needed.as_ref().is_err_and(|violation| violation.rule == Rule::WasteIsReleased)
                 && view.nodes[node].pods.iter().any(|pod| pod.is_workload())
-                && may_be_growing(world, at)
+                && may_be_waiting(world, at)
             {
                 is_final = false;
                 continue;
@@ -121,7 +128,7 @@ pub(super) fn check(
             } else if !monitor.renewals.due.is_empty() && world.now.since(monitor.busy_until) < 2 * QUIET {
                 // A rollout waits ten minutes for an evicted pod's successor.
                 is_final = false;
-            } else if is_avoided(world, cheaper) {
+            } else if is_avoided(world, cheaper) || may_be_waiting(world, at) {
                 is_final = false;
             } else {
                 let excuses = [(monitor.renewals.may_be_due(name), "it may be due")];
@@ -131,7 +138,7 @@ pub(super) fn check(
             }
         }
     }
-    if is_final && !monitor.renewals.has_due_node(cluster) && !may_be_growing(world, at) {
+    if is_final && !monitor.renewals.has_due_node(cluster) && !may_be_waiting(world, at) {
         check_merges(cluster, &view, &movable, &offers)?;
     }
     Ok(is_final)
@@ -158,7 +165,7 @@ fn check_merges<'a>(
                     .scale_of(pod)
                     .is_none_or(|(_, replicas)| here >= usize::try_from(replicas).unwrap_or(0))
         });
-        let limit = 0.75 * (price + other_price) - 0.02 * all.len() as f64;
+        let limit = 0.75 * (price + other_price) - EVICTION_PER_HOUR * all.len() as f64;
         let holds_all = |offer: &&Offer<'a>| {
             let (view, new) = offer.added_to(view);
             !gathers
@@ -193,14 +200,17 @@ fn is_constrained(pod: &Pod) -> bool {
         || spec.resource_claims.is_some()
 }
 
-/// Whether the operator may still keep free room for the cluster's growth.
-pub(super) fn may_be_growing(world: &World, at: usize) -> bool {
-    let mut recent =
-        world.history().iter().rev().take_while(|entry| entry.at + GROWTH_ENDS > world.elapsed());
-    recent.any(|entry| {
-        entry.cluster == Some(at)
-            && matches!(&entry.event, Event::Bound { pod, .. } if !pod.starts_with(PERIODIC))
-    })
+/// Whether the operator may still keep a node for the cluster's growth, after a move, or because of short-lived pods.
+pub(super) fn may_be_waiting(world: &World, at: usize) -> bool {
+    let within = |time: Duration| {
+        let recent = world.history().iter().rev().take_while(move |entry| entry.at + time > world.elapsed());
+        recent.filter(|entry| entry.cluster == Some(at)).map(|entry| &entry.event)
+    };
+    let is_new_pod = |event: &Event| matches!(event, Event::Bound { pod, .. } if !pod.starts_with(PERIODIC));
+    let mut taints = world.sites[at].cluster.nodes.values().flat_map(|node| node.taints());
+    within(GROWTH_ENDS).any(is_new_pod)
+        || within(MOVE_ENDS).any(|event| matches!(event, Event::Evicted { .. }))
+        || (taints.any(|taint| taint.key == SHORT_LIVED_TAINT) && within(MOVE_ENDS).any(is_new_pod))
 }
 
 fn check_headroom<'a>(cluster: &Cluster, view: &View<'a>, offers: &'a [Offer<'a>]) -> Result<(), Violation> {
@@ -388,13 +398,16 @@ fn check_needed<'a>(
             && !cluster.awaits_daemon(name)
             && !renewals.requested.contains(name)
     });
-    let fits = is_certain || may_fit(view, at, &pods, is_allowed);
+    let (price, evictions) = (slot.class.price_per_hour, EVICTION_PER_HOUR * pods.len() as f64);
+    let pays = evictions <= price || renewals.due.contains(name);
+    let fits = pays && (is_certain || may_fit(view, at, &pods, is_allowed));
     let excuses = [(!is_certain, "the fit is not certain")];
     Rule::WasteIsReleased.require("a node's pods fit on no others", !fits, &excuses, || {
         format!("the pods of {name} fit on other nodes, and it stays")
     })?;
     costs.excused += if fits { slot.cents() } else { 0 };
-    let is_half = |offer: &Offer<'_>| 2.0 * offer.slot.class.price_per_hour <= slot.class.price_per_hour;
+    let limit = (price / 2.0).min(price * (1.0 - OVERLAP_SHARE) - evictions);
+    let is_half = |offer: &Offer<'_>| offer.slot.class.price_per_hour <= limit;
     let own = offers.iter().filter(|offer| offer.pool == pool && pods.iter().any(|pod| offer.is_for(pod)));
     let mut is_excused = false;
     for offer in own.filter(|offer| renewals.due.contains(name) || is_half(offer)) {

@@ -64,6 +64,7 @@ cases! {
     fragmentation
     gang_grows
     gang_mixed
+    gap_fillers
     gpu_inherited
     headroom
     large_node_split
@@ -78,6 +79,7 @@ cases! {
     oversized_pod
     pinned_pod
     placeholder_preempted
+    pool_minimum
     pools
     preferred_pool
     quota_blocks_replacement
@@ -87,6 +89,7 @@ cases! {
     resized_in_place
     restart_during_replacement
     rollout_surge
+    singleton_flapping
     small_nodes_merge
     soft_spread_shrink
     spot_interruption

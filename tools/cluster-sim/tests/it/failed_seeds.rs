@@ -48,6 +48,7 @@ scenarios! {
     a_replacement_is_withdrawn_when_its_pool_is_deleted,
     evicted_pods_do_not_take_the_room_for_the_successor_of_an_interrupted_pod,
     a_cancelled_reclaim_does_not_uncordon_an_interrupted_node,
+    a_replacement_with_an_unknown_taint_is_no_reason_to_give_up_a_preference,
     a_pod_leaves_a_zone_in_which_the_provider_gave_up_on_a_boot,
     a_drain_onto_nodes_with_headroom_keeps_its_destinations,
     two_nodes_of_a_spread_workload_do_not_cancel_each_others_replacement,

@@ -8,6 +8,9 @@ fn classes(price: f64) -> [MachineClass; 2] {
     [MachineClass::new("small", 8, "2", "8Gi", 0.1), MachineClass::new("large", 4, "8", "32Gi", price)]
 }
 
+/// With it, four nodes at $0.10 with one pod each merge onto a machine below $0.313.
+const READILY: &str = "evictionCost: 0.035";
+
 /// Four nodes at $0.10 with one pod each. One machine at `price` would hold all four pods.
 fn small_nodes(price: f64, file: &str, workload: impl Fn(u32) -> Workload) -> Sim {
     let mut sim = Sim::on(&classes(price));
@@ -36,7 +39,7 @@ fn no_machine_is_bought_for_a_terminating_pod_that_its_stateful_set_will_not_rec
 
 #[test]
 fn four_nodes_merge_and_the_event_names_the_saving() {
-    let mut sim = small_nodes(0.28, "{}", separate);
+    let mut sim = small_nodes(0.28, READILY, separate);
     let told = sim.next(300, |event| matches!(event, Event::Told { reason: "BigFleetReclaim", .. }));
     assert!(told.to_string().contains("(cheaper, saving $0.120 an hour)"), "{told}");
     sim.next(90, |event| matches!(event, Event::Called { call: Call::Delete, .. }));
@@ -45,17 +48,17 @@ fn four_nodes_merge_and_the_event_names_the_saving() {
     assert_eq!(sim.count(|event| matches!(event, Event::Unschedulable { .. })), 4);
 }
 
-/// The limit is 15/16 of $0.40, less a quarter of four evictions at $0.07: $0.305.
+/// The limit is 23/24 of $0.40, less half of four evictions at $0.07: $0.243.
 #[test]
 fn a_merge_must_pay_for_its_evictions() {
     let penalised = |number| separate(number).annotation("bigfleet.lucy.sh/reclamation-penalty", "1");
     let sims = [
-        (small_nodes(0.3, "{}", separate), "cents==30"),
-        (small_nodes(0.31, "{}", separate), "creates==4"),
+        (small_nodes(0.24, "{}", separate), "cents==24"),
+        (small_nodes(0.25, "{}", separate), "creates==4"),
         (small_nodes(0.36, "evictionCost: 0", separate), "cents==36"),
-        (small_nodes(0.28, "evictionCost: 0.1", separate), "creates==4"),
-        (small_nodes(0.28, "{}", penalised), "creates==4"),
-        (small_nodes(0.28, "budgets: [{nodes: 0, reasons: [cheaper]}]", separate), "creates==4"),
+        (small_nodes(0.24, "evictionCost: 0.1", separate), "creates==4"),
+        (small_nodes(0.24, "{}", penalised), "creates==4"),
+        (small_nodes(0.24, "budgets: [{nodes: 0, reasons: [cheaper]}]", separate), "creates==4"),
     ];
     for (mut sim, expected) in sims {
         sim.wait(900);
@@ -67,6 +70,7 @@ fn a_merge_must_pay_for_its_evictions() {
 fn no_merge_removes_room_that_a_growing_cluster_is_about_to_fill() {
     let [_, large] = classes(0.28);
     let mut sim = Sim::on(&[MachineClass::new("small", 20, "2", "8Gi", 0.1), large]);
+    sim.world.set_disruption_file(READILY).unwrap();
     sim.apply(&Workload::deployment("web", 0, "1900m").annotation("karpenter.sh/do-not-disrupt", "true"));
     for count in 1..=12 {
         sim.kubectl(&format!("scale deployment web --replicas={count}"));
@@ -79,10 +83,10 @@ fn no_merge_removes_room_that_a_growing_cluster_is_about_to_fill() {
     sim.expect("cents==148 evictions==4");
 }
 
-/// At half the cost of an eviction, the limit is $0.34.
+/// At half the cost of an eviction, the limit is $0.313.
 #[test]
 fn a_replica_of_a_large_workload_is_cheaper_to_evict() {
-    let [_, large] = classes(0.33);
+    let [_, large] = classes(0.3);
     let mut sim = Sim::on(&[MachineClass::new("small", 50, "2", "8Gi", 0.1), large]);
     sim.apply(&Workload::deployment("web", 0, "1900m"));
     for count in 1..=50 {
@@ -97,6 +101,7 @@ fn a_replica_of_a_large_workload_is_cheaper_to_evict() {
 #[test]
 fn no_merge_gathers_all_replicas_or_pods_that_exclude_each_other() {
     let mut replicas = Sim::on(&classes(0.3));
+    replicas.world.set_disruption_file(READILY).unwrap();
     replicas.apply(&Workload::deployment("web", 0, "1500m"));
     for count in 1..=4 {
         replicas.kubectl(&format!("scale deployment web --replicas={count}"));
@@ -104,7 +109,7 @@ fn no_merge_gathers_all_replicas_or_pods_that_exclude_each_other() {
     }
     let ports = |number| separate(number).host_port(80);
     let apart = |number| separate(number).anti_affinity(HOSTNAME, if number == 1 { "app2" } else { "app1" });
-    for mut sim in [replicas, small_nodes(0.3, "{}", ports), small_nodes(0.3, "{}", apart)] {
+    for mut sim in [replicas, small_nodes(0.3, READILY, ports), small_nodes(0.3, READILY, apart)] {
         sim.wait(900);
         sim.expect("running==4 creates==4 evictions==0");
     }
@@ -114,7 +119,7 @@ fn no_merge_gathers_all_replicas_or_pods_that_exclude_each_other() {
 fn a_restart_during_a_merge_buys_no_second_machine() {
     for process in [Process::Shard, Process::Operator(0)] {
         for seconds in [0, 3, 8, 20, 70, 80, 100] {
-            let mut sim = small_nodes(0.28, "{}", separate);
+            let mut sim = small_nodes(0.28, READILY, separate);
             sim.next(200, |event| matches!(event, Event::Called { call: Call::Create, .. }));
             sim.wait(seconds);
             sim.restart(process);
@@ -126,10 +131,11 @@ fn a_restart_during_a_merge_buys_no_second_machine() {
 
 #[test]
 fn nodes_stay_for_an_hour_when_the_new_machine_cannot_take_their_pods() {
-    let mut sim = small_nodes(0.28, "{}", separate);
+    let mut sim = small_nodes(0.28, READILY, separate);
     sim.world.fail_joins(1);
     sim.wait(3600);
     sim.expect("running==4 cents==40 creates==5 evictions==0");
+    assert!(sim.warnings("Node/").contains("replacement is given up for now: a new machine has not joined"));
     sim.wait(1800);
     sim.expect("running==4 cents==28");
 }
@@ -177,11 +183,11 @@ fn a_node_no_longer_reports_a_request_that_was_refused() {
     assert!(report.contains("fits on no other node"), "{report}");
 }
 
-/// The overlap and four evictions cost $0.38, which a saving of $0.04 an hour pays in 9.5 hours.
+/// The overlap and four evictions cost $0.31, which a saving of $0.04 an hour pays in 7.8 hours.
 #[test]
 fn a_saving_that_is_too_small_for_new_nodes_merges_old_ones() {
     let mut sim = small_nodes(0.36, "{}", separate);
-    sim.wait(8 * 3600);
+    sim.wait(7 * 3600);
     sim.expect("creates==4");
     sim.wait(8 * 3600);
     sim.expect("running==4 cents==36 evictions==4");
@@ -191,7 +197,7 @@ fn a_saving_that_is_too_small_for_new_nodes_merges_old_ones() {
 fn oversized_beside_small() -> Sim {
     let class = |name, cpus, price| MachineClass::new(name, 4, cpus, "64Gi", price);
     let mut sim = Sim::on(&[class("small", "8", 0.8), class("medium", "13", 1.2), class("large", "32", 3.2)]);
-    sim.world.set_disruption_file("evictionCost: 5").unwrap();
+    sim.world.set_disruption_file("evictionCost: 0.3").unwrap();
     sim.run(&Workload::deployment("filler", 1, "20"), 1);
     sim.run(&Workload::deployment("web", 10, "1"), 11);
     sim.run(&Workload::deployment("api", 2, "3"), 13);

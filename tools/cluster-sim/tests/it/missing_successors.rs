@@ -43,7 +43,7 @@ fn two_services_lose_their_pod_when_none_can_be_created_and_the_other_nodes_say_
     sim.expect("running==4 evictions==2 cordoned==0");
     assert!(reasons(&sim).contains("have no Ready successor"));
     sim.kubectl("delete resourcequota webhook");
-    sim.reach(900, "running==6 machines==1");
+    sim.reach(3600, "running==6 machines==1");
 }
 
 #[test]

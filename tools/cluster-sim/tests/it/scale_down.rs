@@ -208,7 +208,8 @@ fn a_cheaper_replacement_may_be_in_any_zone_that_anti_affinity_allows() {
         MachineClass { zones: vec!["zone-b".to_owned()], ..MachineClass::new("small", 4, "2", "8Gi", 0.11) };
     let mut sim = Sim::on(&[MachineClass::default(), small]);
     leave_alone_in_its_zone(&mut sim, Workload::deployment("web", 1, "1"));
-    // From the small machine in the other zone, the pod can then move to the node with room.
+    // From the small machine in the other zone, the pod can then move to the node with room, once that pays.
+    sim.wait(2400);
     sim.expect("running==2 machines==1 evictions==2 joins==3");
 }
 

@@ -3,7 +3,7 @@
 use bigfleet_cluster_sim::{Event, Process, Workload};
 use serde_json::json;
 
-use crate::disruption_kit::{install, large, set_pool};
+use crate::disruption_kit::{are_replaced, install, large, node_uids, set_pool};
 use crate::harness::Sim;
 
 /// With the default `--reclaim-after`, which is longer than the pause between two runs of a Job.
@@ -70,4 +70,21 @@ fn pods_that_move_to_a_due_node_do_not_take_the_new_machine_of_another() {
     assert_ne!(sim.world.node_of(0, "web").unwrap(), old);
     assert_eq!(sim.world.node_of(0, "small").unwrap(), protected);
     sim.expect("running==3 machines==2 creates==4 evictions==2");
+}
+
+#[test]
+fn due_nodes_get_successors_although_jobs_keep_arriving() {
+    let (mut sim, mut old) = (cluster(), Vec::new());
+    for number in 0..120 {
+        sim.apply(&Workload::job(&format!("job{number}"), 1, "2", 60));
+        sim.wait(10);
+        if number == 20 {
+            old = node_uids(&sim.world);
+            for node in sim.world.nodes(0) {
+                sim.kubectl(&format!("annotate node {node} bigfleet.lucy.sh/replace=true"));
+            }
+        }
+    }
+    assert!(old.len() > 1 && are_replaced(&sim.world, &old));
+    sim.expect(&format!("creates<={} evictions==0 killed==0", 2 * old.len()));
 }

@@ -14,6 +14,7 @@ fleet:
   - {name: a100, count: 6, node_labels: {kubelet.example/attach-limit: "3", kubelet.example/gpu-model: a100}, price_per_hour: 4.0, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "16", example.com/gpu: "2", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
   - {name: h100, count: 6, node_labels: {kubelet.example/attach-limit: "3", kubelet.example/gpu-model: h100}, price_per_hour: 9.0, reserved: {cpu: "100m", memory: "1Gi"}, resources: {cpu: "16", example.com/gpu: "4", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
 steps:
+  - disruption_file: "evictionCost: 0"
   - apply: [0, {kind: Deployment, name: w0, replicas: 7, container: {resources: {requests: {cpu: "100m", memory: "1Gi"}}}, spec: {priorityClassName: priority-1000}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000}, value: 1000}]}]
   - apply: [0, {kind: Deployment, name: w1, replicas: 4, container: {resources: {requests: {cpu: "100m", memory: "10Gi"}}}}]
   - apply: [0, {kind: Deployment, name: w2, replicas: 3, container: {resources: {requests: {cpu: "3", memory: "10Gi"}}}}]

@@ -11,7 +11,9 @@ fleet:
   - {name: arm, capacity_type: on-demand, count: 9, interruption_probability: 0.0, labels: {bigfleet.lucy.sh/single-use: "true", kubernetes.io/arch: arm64}, price_per_hour: 0.45, resources: {cpu: "8", memory: "32Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
   - {name: small, capacity_type: on-demand, count: 9, interruption_probability: 0.0, labels: {bigfleet.lucy.sh/single-use: "true", example.com/generation: "4"}, price_per_hour: 0.11, resources: {cpu: "2", memory: "8Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
 steps:
+  - disruption_file: "evictionCost: 0"
   - enable_renewals
+  - disruption_file: "{evictionCost: 0, drift: true, budgets: [{nodes: 2, reasons: [drifted, requested, cheaper]}]}"
   - manifest: [2, {kind: LimitRange, apiVersion: v1, metadata: {name: defaults}, spec: {limits: [{defaultRequest: {cpu: "300m"}, type: Container}]}}]
   - apply: [2, {kind: DaemonSet, name: late-agent, replicas: 0, container: {resources: {}}, spec: {priorityClassName: priority-1000000, tolerations: []}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-1000000}, value: 1000000}]}]
   - apply: [0, {kind: Deployment, name: w0, replicas: 8, annotations: {kubelet.example/starts-in: "10s"}, container: {resources: {requests: {cpu: "1", memory: "1Gi"}}}, spec: {nodeSelector: {kubernetes.io/os: linux}, terminationGracePeriodSeconds: 900}}]

@@ -1,5 +1,5 @@
 expect:
-  reaches: ["evicts w1-r2-62", "w1-r2-88 is Unschedulable"]
+  reaches: ["evicts w1-r2-62", "w1-r2-96 is Unschedulable"]
 seed: 70128
 clusters: 3
 boot_seconds: 10
@@ -53,7 +53,9 @@ fleet:
   - {name: a100, capacity_type: on-demand, count: 6, interruption_probability: 0.0, node_labels: {kubelet.example/attach-limit: "2", kubelet.example/gpu-model: a100}, price_per_hour: 4.0, resources: {cpu: "16", example.com/gpu: "2", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
   - {name: h100, capacity_type: on-demand, count: 6, interruption_probability: 0.0, node_labels: {kubelet.example/attach-limit: "2", kubelet.example/gpu-model: h100}, price_per_hour: 9.0, resources: {cpu: "16", example.com/gpu: "4", memory: "64Gi", pods: "110"}, zones: [zone-a, zone-b, zone-c]}
 steps:
+  - disruption_file: "evictionCost: 0"
   - enable_renewals
+  - disruption_file: "{evictionCost: 0, drift: true, budgets: [{nodes: 2, reasons: [drifted, requested, cheaper]}]}"
   - manifest: [1, {kind: PodTemplate, apiVersion: v1, metadata: {name: spare}, template: {metadata: {labels: {app: spare}}, spec: {containers: [{name: c, image: "app:1", resources: {requests: {cpu: "3"}}}]}}}]
   - manifest: [1, {kind: CapacityBuffer, apiVersion: autoscaling.x-k8s.io/v1beta1, metadata: {name: spare}, spec: {replicas: 8, podTemplateRef: {name: spare}}}]
   - apply: [0, {kind: Deployment, name: w0, replicas: 3, annotations: {karpenter.sh/do-not-disrupt: "true"}, container: {resources: {requests: {cpu: "8000m", memory: "30517Mi"}}}, spec: {nodeSelector: {bigfleet.lucy.sh/capacity-type: on-demand}, priorityClassName: priority-100}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-100}, value: 100}]}]

@@ -88,6 +88,12 @@ impl Budgets {
         self.of(context, node, reason).any(|(limit, _)| limit.nodes == 0)
     }
 
+    /// Whether a budget of zero applies to a pool's nodes for one of these reasons.
+    pub(super) fn forbids_in_pool(&self, pool: &str, reasons: &[Reason]) -> bool {
+        let mut all = self.limits.iter().chain(self.by_pool.get(pool).into_iter().flatten());
+        all.any(|limit| limit.nodes == 0 && reasons.iter().any(|reason| limit.reasons.contains(reason)))
+    }
+
     /// Whether each budget of a node allows more than are `taken`, in a pool or in the whole cluster.
     pub(super) fn has_room(
         &self,

@@ -20,6 +20,7 @@ use crate::placement::model::pools::Pools;
 use crate::placement::model::reason::{Reason, Rollout};
 use crate::placement::model::requests::Penalties;
 use crate::placement::model::reservations::Reservations;
+use crate::placement::model::supply::Supply;
 use crate::placement::scheduling::preferences::{self, Rule};
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -37,6 +38,7 @@ pub(crate) struct DisruptionContext<'a> {
     pub(crate) reservations: &'a Reservations,
     pub(crate) types: &'a InstanceTypes,
     pub(crate) pools: &'a Pools,
+    pub(crate) supply: &'a Supply,
     pub(crate) drains: &'a Drains,
 }
 
@@ -181,6 +183,14 @@ impl<'a> DisruptionContext<'a> {
     /// The hourly effective cost, or `None` if the node is unmanaged or its cost is unknown or infinite.
     pub(super) fn cost(&self, node: &str, penalty: PenaltyBucket) -> Option<NanoDollars> {
         self.machines.of_node(node)?.1.effective_cost(penalty)
+    }
+
+    /// Whether a node's price does not tell what its removal is worth: another cluster could use a machine that the fleet has
+    /// anyway, or Pending pods wait for its part of a limit.
+    pub(super) fn is_wanted_elsewhere(&self, node: &str) -> bool {
+        self.machines.of_node(node).is_some_and(|(_, machine)| machine.is_owned())
+            || self.pool(node).is_some_and(|pool| self.supply.holds_pods(pool))
+            || self.supply.is_any_limited()
     }
 
     /// Whether a node has no workload or assigned pods, so that moving pods there would prevent its own removal.

@@ -103,7 +103,8 @@ impl DisruptionController {
         self.next_pass = UnixNanos(i64::MIN);
     }
 
-    pub(crate) fn node_changed(&mut self, cluster: &Cluster, name: &Arc<str>) {
+    pub(crate) fn node_changed(&mut self, now: UnixNanos, cluster: &Cluster, name: &Arc<str>) {
+        self.lifecycle.offers.short_lived.observe(now, cluster, name);
         self.marks.observe(cluster, name);
         let object = cluster.node(name).map(|(_, node)| node);
         object.into_iter().for_each(|node| self.interruptions.observe(name, node));
@@ -176,6 +177,11 @@ impl DisruptionController {
             || self.empty_and_due.contains(node)
             || offers.disruptions.offered().contains(node)
             || !offers.disruptions.targets_of(node).is_empty()
+    }
+
+    /// Whether the budgets let an empty node of a pool give way to a cheaper one.
+    pub(crate) fn may_replace_empty(&self, pool: &str) -> bool {
+        !self.lifecycle.offers.budgets.forbids_in_pool(pool, &[Reason::Empty, Reason::Cheaper])
     }
 
     /// Whether a machine is requested for some node, or has joined and waits for its pods.
@@ -441,6 +447,7 @@ impl DisruptionController {
     }
 
     pub(crate) fn drain_commands(&mut self) -> Vec<Command> {
+        self.commands.append(&mut self.lifecycle.warnings);
         std::mem::take(&mut self.commands)
     }
 

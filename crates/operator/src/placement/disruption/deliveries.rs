@@ -177,6 +177,7 @@ pub(super) fn judge_progress(
         context.cluster.nodes.get(node).is_some_and(|node| node.schedulable_since.is_none())
     };
     let awaits_target = record.targets.iter().any(is_unready);
+    let are_due = record.targets.iter().all(|node| context.due.reason(node).is_some());
     let must_move =
         |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|node| goal.moves(context, node));
     let Disruption { sources, stage: Stage::Moving { progress, has_begun }, .. } = record else {
@@ -210,6 +211,10 @@ pub(super) fn judge_progress(
         let awaits_jobs = remaining().all(|(node, _)| {
             offers.is_queued(node) || matches!(offers.obstacles.get(node), Some(Obstacle::Unfinished(_)))
         });
+        // The Jobs avoid a due machine as much as the old node.
+        if awaits_jobs && are_due && goal.ends_with_cause {
+            return Judgement::AskAgain;
+        }
         // A merge that is given up halfway would be undone, and then tried again.
         let may_wait =
             (goal.awaits_source || is_used || awaits_jobs) && context.now.since(*progress) < WAIT_FOR_SOURCE;

@@ -90,6 +90,8 @@ pub(super) enum Next {
     Replicas(Vec<Uid>),
     /// This pod is deleted, because its eviction is refused.
     Refused(Uid),
+    /// These pods only fill gaps, so nothing waits for their successors.
+    Fillers(Vec<Uid>),
 }
 
 /// How some replicas are moved.
@@ -384,6 +386,12 @@ impl Evacuation {
         // bounded too, because a busy cluster always has terminating pods.
         if room == Room::Releasing && now.since(self.progress) < stall_timeout - stall_timeout / 6 {
             return Step::Wait;
+        }
+        // They go last, because their successors could take the room of the others.
+        if pods.is_empty() {
+            let fillers = running().filter(|pod| pod.pod.spec.fills_gaps()).map(|pod| pod.pod.uid.clone());
+            let fillers = Vec::from_iter(fillers);
+            return if fillers.is_empty() { Step::Wait } else { Step::Move(Next::Fillers(fillers)) };
         }
         let Some(replicas) = replicas.filter(|_| obstacle.is_none()) else {
             return Step::Wait;

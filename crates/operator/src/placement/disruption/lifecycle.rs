@@ -46,6 +46,8 @@ pub(super) struct Lifecycle {
     pub(super) packings: Packings,
     /// Whether something has ended that may have kept other nodes from being removed.
     pub(super) needs_scan: bool,
+    /// The Events that the controller has not taken yet.
+    pub(super) warnings: Vec<Command>,
     turns: u64,
     /// When this process last saw a new revision.
     revised: UnixNanos,
@@ -112,6 +114,7 @@ impl Lifecycle {
                 _ if record.targets.len() < purchase.delivered.len() => {
                     if !(record.cause.reason.is_due() && purchase.delivered.iter().all(is_of_old_revision)) {
                         self.fail(context, &nodes, &rollout, Failure::Unusable);
+                        self.warn_of_abandonment(&record, "a new machine has not joined, or is due itself");
                     }
                     self.release(context.now, &mut record);
                 }
@@ -173,6 +176,7 @@ impl Lifecycle {
     pub(super) fn drop_unprofitable(&mut self, context: DisruptionContext<'_>) {
         for id in self.offers.disruptions.ids(|record| deliveries::has_lost_its_gain(context, record)) {
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
+            self.warn_of_abandonment(&record, "the new machines are no longer cheaper or preferred");
             self.release(context.now, &mut record);
             self.offers.disruptions.put(id, record);
         }
@@ -181,6 +185,15 @@ impl Lifecycle {
     fn conclude(&mut self, context: DisruptionContext<'_>, record: &mut Disruption, judgement: Judgement) {
         let waiting = record.sources.iter().filter(|(_, step)| matches!(step, Move::Waiting));
         let (nodes, rollout) = (Vec::from_iter(waiting.map(|(node, _)| node.clone())), &record.rollout());
+        if matches!(judgement, Judgement::Unusable | Judgement::Unused | Judgement::AskAgain) {
+            let is_cause = |obstacle: &&Obstacle| !matches!(obstacle, Obstacle::AwaitsMachine(_));
+            let obstacle = nodes.iter().find_map(|node| self.offers.obstacles.get(node).filter(is_cause));
+            let why = obstacle.map_or_else(
+                || "the new machines no longer hold its pods at a saving".to_owned(),
+                ToString::to_string,
+            );
+            self.warn_of_abandonment(record, &why);
+        }
         match judgement {
             Judgement::Continue => return,
             // A due node is judged by its pods, in `verify`.
@@ -190,6 +203,16 @@ impl Lifecycle {
             Judgement::Unused => self.fail(context, &nodes, rollout, Failure::Unused),
         }
         self.release(context.now, record);
+    }
+
+    /// Tells why the sources that still wait will not move to the machines that were bought for them.
+    fn warn_of_abandonment(&mut self, record: &Disruption, why: &str) {
+        let waiting = record.sources.iter().filter(|(_, step)| matches!(step, Move::Waiting));
+        self.warnings.extend(waiting.map(|(node, _)| Command::Warn {
+            node: node.clone(),
+            reason: "BigFleetReplacementAbandoned",
+            message: format!("the node's replacement is given up for now: {why}"),
+        }));
     }
 
     /// Ends a record's request and gives up its targets. Sources that are offered or cordoned carry on.

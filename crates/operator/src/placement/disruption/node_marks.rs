@@ -7,6 +7,7 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
+use super::obstacle::Obstacle;
 use super::offers::Offers;
 use super::protection::{REPLACE, is_requested};
 use super::shutdown;
@@ -156,8 +157,15 @@ impl NodeMarks {
             true => !evicting && empty.iter().chain(movable).any(job_returns),
             false => empty.iter().chain(movable).any(had_job),
         };
+        // A stream of Jobs that does not fit on the new machines must go to the other due nodes for the same reason.
+        let is_next = |name: &Arc<str>| !offers.disruptions.targets_of(name).is_empty();
+        let awaits_jobs = !evicting
+            && due.nodes.keys().any(|name| {
+                is_next(name) && matches!(offers.obstacles.get(name), Some(Obstacle::Unfinished(_)))
+            });
         let takes_jobs = |name: &Arc<str>| {
-            jobs_need_room && !cluster.nodes.get(name).is_some_and(|node| cluster.has_job(node))
+            (awaits_jobs && !is_next(name))
+                || (jobs_need_room && !cluster.nodes.get(name).is_some_and(|node| cluster.has_job(node)))
         };
         // Among tainted nodes the scheduler prefers the emptiest. If the due destinations of a drain were tainted too, its
         // pods would take an unused node, and a node that was bought for other pods would be bought again.
@@ -185,8 +193,11 @@ impl NodeMarks {
         let released = self.replaced.iter().filter(is_released);
         self.dead.retain(|name, _| context.machines.of_node(name).is_some());
         let mut shutdowns = shutdown_patches(context, offers, &self.closed, &self.dead);
+        let marked = to_taint.clone().chain(self.tainted.iter().filter(|name| is_candidate(name)));
+        let short_lived = offers.short_lived.taint_changes(context, &offers.disruptions, marked);
         let names: BTreeSet<&Arc<str>> = to_taint
             .chain(to_clear)
+            .chain(short_lived.keys().copied())
             .chain(keep.keys().copied())
             .chain(released)
             .chain(shutdowns.keys().copied())
@@ -202,6 +213,7 @@ impl NodeMarks {
             (patch.node, patch.uid) = (name.to_string(), node.uid.clone());
             patch.annotations.extend(annotation);
             patch.candidate = (has != wants && (has || needs_taint(name))).then_some(wants);
+            patch.short_lived = short_lived.get(name).copied();
             patch.removed_annotations.extend(is_released(&name).then(|| REPLACE.to_owned()));
             if self.sent.get(name).is_none_or(|(sent, at)| *sent != patch || now.since(*at) >= REPEAT_AFTER) {
                 self.sent.insert(name.clone(), (patch.clone(), now));

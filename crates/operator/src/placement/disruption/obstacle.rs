@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{NanoDollars, UnixNanos};
 
 use crate::node_annotations::print_time;
 use crate::placement::model::reason::{Cause, Reason};
@@ -33,6 +33,8 @@ pub(super) enum Obstacle {
     NoRoom(String),
     /// The named pod fits elsewhere, but only against a preference that is met now.
     Preference(String),
+    /// Its pods could move, but that saves too little.
+    Unprofitable(Unprofitable),
     /// It is due, and this pool would fall below its minimum without it.
     Minimum(Arc<str>),
     /// Its evacuation has just been cancelled, for this reason.
@@ -55,6 +57,35 @@ pub(super) enum Obstacle {
     AwaitsMachine(Cause),
     /// The shard's note on the limit of the fleet policy that its machine waits for.
     FleetLimit(String),
+}
+
+/// A move that saves less than its evictions count as.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Unprofitable {
+    /// Per hour.
+    pub(super) saving: NanoDollars,
+    pub(super) evictions: usize,
+    pub(super) cost: NanoDollars,
+    pub(super) has_moved_pod: bool,
+}
+
+/// It names no time, because each change of the text is reported to the shard.
+impl fmt::Display for Unprofitable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { saving, evictions, cost, has_moved_pod } = *self;
+        let evictions = match evictions {
+            1 => "1 eviction that counts".to_owned(),
+            _ => format!("{evictions} evictions that count"),
+        };
+        write!(
+            f,
+            "moving its pods would save ${:.3} an hour, which does not pay yet for {evictions} as ${:.2}{}; \
+             lower evictionCost to move pods sooner",
+            saving.dollars(),
+            cost.dollars(),
+            if has_moved_pod { ", so soon after an earlier move" } else { "" },
+        )
+    }
 }
 
 impl Obstacle {
@@ -120,6 +151,7 @@ impl fmt::Display for Obstacle {
             Self::Preference(pod) => {
                 write!(f, "moving pod {pod} would break a preferred spread or anti-affinity that is met")
             }
+            Self::Unprofitable(why) => why.fmt(f),
             Self::Minimum(pool) => write!(
                 f,
                 "its pool {pool} needs it for its minimum of nodes until another machine has joined; lower minNodes or \

@@ -16,9 +16,11 @@ use super::growth::Growth;
 use super::holds::Holds;
 use super::interruptions::is_interrupted;
 use super::obstacle::Obstacle;
+use super::payback::Payback;
 use super::protection;
 use super::record::{Disruptions, Move};
 use super::relocation::{Moves, PlacementStrategy, assignments};
+use super::short_lived::ShortLived;
 use super::successors::Successors;
 use crate::placement::assignments::Owner;
 use crate::placement::model::cluster::{ByNode, Cluster, NodeState, PodState};
@@ -38,6 +40,7 @@ pub(super) struct Offers {
     pub(super) successors: Successors,
     pub(super) budgets: Budgets,
     pub(super) growth: Growth,
+    pub(super) short_lived: ShortLived,
     pub(super) empty: BTreeSet<Arc<str>>,
     /// Nodes that will be movable or empty once their Jobs have finished.
     pub(super) finishing: BTreeSet<Arc<str>>,
@@ -168,6 +171,7 @@ impl Offers {
         self.obstacles.retain(|name, _| nodes.contains_key(name));
         self.finishing.retain(|name| nodes.get(name).is_some_and(|node| is_candidate(context, node)));
         self.holds.expire(context);
+        self.short_lived.refresh(context.now, context.cluster);
     }
 
     /// Looks for a deleted node whose pods still exist. No node is offered meanwhile, because their replacements need room.
@@ -282,6 +286,10 @@ impl Offers {
             && self.relaxed.insert(node.name.clone())
         {
             result = self.reserve_for(simulation, context, node, Some(reason));
+            // Then the machines are of no use for another reason, and the next ones may keep the preferences.
+            if result.as_ref().is_err_and(Obstacle::is_lack_of_room) {
+                self.relaxed.remove(&node.name);
+            }
         }
         let obstacle = match result {
             Ok(cause) => return Ok(cause),
@@ -320,9 +328,9 @@ impl Offers {
         let strategy = if is_retry { PlacementStrategy::Any } else { PlacementStrategy::Fullest };
         let checkpoint = simulation.checkpoint();
         let moves = self.place(simulation, context, node, strategy, due.is_some())?;
-        let cause = match due {
-            Some(reason) => Cause::new(reason, None),
-            None => self.saving(context, node, &moves),
+        let (cause, unprofitable) = match due {
+            Some(reason) => (Cause::new(reason, None), None),
+            None => (self.saving(context, node, &moves), self.check_payback(context, node, &moves).err()),
         };
         // This obstacle is checked last, so that the user is told of any that outlasts it.
         let deleted_node = self.deleted_node.clone().map(Obstacle::DeletedNode);
@@ -331,6 +339,11 @@ impl Offers {
             .and_then(|()| context.check_minimum(&node.name))
             .err()
             .or(deleted_node);
+        // A lower `evictionCost` would not help a node that its pool keeps.
+        let obstacle = match obstacle {
+            Some(Obstacle::Protected(_)) => obstacle,
+            _ => unprofitable.or(obstacle),
+        };
         // While it waits for its turn, the nodes of a preferred pool must not take that room from each other.
         let keeps_room = |obstacle: &Obstacle| {
             due.is_none()
@@ -347,14 +360,44 @@ impl Offers {
         obstacle.map_or(Ok(cause), Err)
     }
 
-    /// Why a node that is not due may go after these moves, and what that saves.
-    fn saving(&self, context: DisruptionContext<'_>, node: &NodeState, moves: &Moves<'_>) -> Cause {
+    /// The destinations that would be released if they did not get these pods.
+    fn kept_by<'a>(&self, context: DisruptionContext<'_>, moves: &Moves<'a>) -> BTreeSet<&'a Arc<str>> {
         let stays_for_them = |other: &&NodeState| {
             self.is_unused(context, other)
                 && (self.disruptions.is_target(&other.name) || !context.is_spare(other))
         };
-        let unused =
-            BTreeSet::from_iter(moves.iter().map(|(_, to)| *to).filter(stays_for_them).map(|to| &to.name));
+        moves.iter().map(|(_, to)| *to).filter(stays_for_them).map(|to| &to.name).collect()
+    }
+
+    /// # Errors
+    /// These moves would be made for their saving, and that does not pay for their evictions.
+    fn check_payback(
+        &self,
+        context: DisruptionContext<'_>,
+        node: &NodeState,
+        moves: &Moves<'_>,
+    ) -> Result<(), Obstacle> {
+        let penalty = context.penalties(node).interruption;
+        // Machines that were bought for the node have passed this check, and are paid for already.
+        let has_other_reason = !self.disruptions.targets_of(&node.name).is_empty()
+            || context.is_wanted_elsewhere(&node.name)
+            || moves.iter().any(|(_, to)| context.is_preferred(&to.name, &node.name));
+        let Some(cost) = context.cost(&node.name, penalty).filter(|_| !has_other_reason) else {
+            return Ok(());
+        };
+        let kept =
+            self.kept_by(context, moves).into_iter().filter(|one| !context.table().is_destination(one));
+        let added: i64 = kept.filter_map(|one| context.cost(one, penalty)).map(NanoDollars::nano).sum();
+        let saving = NanoDollars::from_nano((cost.nano() - added).max(0));
+        let payback = Payback::of(context, &self.successors, node);
+        let joins_short_lived = moves.iter().any(|(_, to)| self.short_lived.occupy(&to.name));
+        let payback = if joins_short_lived { payback.twice() } else { payback };
+        payback.check(saving).map_err(Obstacle::Unprofitable)
+    }
+
+    /// Why a node that is not due may go after these moves, and what that saves.
+    fn saving(&self, context: DisruptionContext<'_>, node: &NodeState, moves: &Moves<'_>) -> Cause {
+        let unused = self.kept_by(context, moves);
         let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
         if unused.is_empty() {
             return Cause::new(Reason::Underused, price(&node.name));

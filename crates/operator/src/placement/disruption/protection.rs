@@ -212,7 +212,7 @@ pub fn lasting_protection<'a>(
 
 /// Why the state of its workload forbids the eviction of a pod now.
 pub(super) fn of_workload(cluster: &Cluster, pod: &PodState) -> Option<&'static str> {
-    if pod.template.runs_once() {
+    if pod.template.runs_once() || pod.pod.spec.fills_gaps() {
         return None;
     }
     if rollouts::is_rolling(cluster, pod) {

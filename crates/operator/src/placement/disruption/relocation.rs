@@ -30,7 +30,8 @@ const RANDOM_PLACEMENTS: u64 = 32;
 /// Terminating pods that their `StatefulSet` will recreate are included, because that happens only once they are gone. Other
 /// controllers have already created the replacement.
 pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
-    let pods = cluster.workload_pods(node).filter(|pod| !has_successor(cluster, pod));
+    let pods =
+        cluster.workload_pods(node).filter(|pod| !pod.pod.spec.fills_gaps() && !has_successor(cluster, pod));
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || cluster.awaits_successor(pod)).collect();
     // A pod that has a node for each of the others cannot lose all of them, so counting stops there.

@@ -72,6 +72,8 @@ struct Record {
     awaited: Option<UnixNanos>,
     /// The successors that have been Ready.
     pods: BTreeSet<Uid>,
+    /// When this process first evicted one of its pods.
+    first_eviction: Option<UnixNanos>,
 }
 
 impl Record {
@@ -152,6 +154,7 @@ impl Successors {
             evicted.pools.extend(rollout.pool.as_deref().map(str::to_owned));
         }
         record.awaited.get_or_insert(since);
+        record.first_eviction.get_or_insert(since);
         self.lacking.entry(workload.clone()).or_insert(Lack::Starting);
     }
 
@@ -245,6 +248,13 @@ impl Successors {
         self.records.contains_key(workload)
     }
 
+    /// Whether a pod has taken the place of one that this process has evicted, and is still followed.
+    pub(super) fn contains(&self, pod: &PodState) -> bool {
+        self.records.get(pod.workload()).is_some_and(|record| {
+            record.pods.contains(&pod.pod.uid) && record.first_eviction.is_some_and(|at| pod.since >= at)
+        })
+    }
+
     /// The evictions of a workload whose successor is overdue or has stopped being Ready.
     fn failure(&self, workload: &str) -> Option<&Evicted> {
         self.lacking.get(workload).filter(|lack| **lack != Lack::Starting)?;
@@ -321,7 +331,7 @@ impl Successors {
     pub(super) fn restore(&mut self, saved: &BTreeMap<String, Evicted>) {
         for (workload, evicted) in saved {
             let awaited = Some(UnixNanos(i64::MIN));
-            let record = Record { evicted: evicted.clone(), awaited, pods: BTreeSet::new() };
+            let record = Record { evicted: evicted.clone(), awaited, ..Record::default() };
             self.records.entry(workload.as_str().into()).or_insert(record);
         }
     }

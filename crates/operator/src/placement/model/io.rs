@@ -186,6 +186,9 @@ pub struct PodEvent {
 /// The key of the `PreferNoSchedule` taint that keeps new pods off nodes that are to be removed next.
 pub const CANDIDATE_TAINT: &str = "bigfleet.lucy.sh/scale-down-candidate";
 
+/// The key of the `PreferNoSchedule` taint that keeps lasting pods off the nodes of pods that end by themselves.
+pub const SHORT_LIVED_TAINT: &str = "bigfleet.lucy.sh/short-lived-pods";
+
 /// A patch for one node. Fields that it does not set are unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodePatch {
@@ -197,6 +200,8 @@ pub struct NodePatch {
     pub annotations: BTreeMap<String, String>,
     /// Whether to add or remove [`CANDIDATE_TAINT`].
     pub candidate: Option<bool>,
+    /// Whether to add or remove [`SHORT_LIVED_TAINT`].
+    pub short_lived: Option<bool>,
     /// The keys of annotations to remove.
     pub removed_annotations: Vec<String>,
     /// Whether to remove [`STEERING_TAINT`].
@@ -223,6 +228,7 @@ impl NodePatch {
     pub fn taints(&self) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
         let changes = [
             (CANDIDATE_TAINT, "PreferNoSchedule", self.candidate),
+            (SHORT_LIVED_TAINT, "PreferNoSchedule", self.short_lived),
             (STEERING_TAINT, "NoSchedule", self.ends_steering.then_some(false)),
             (SHUTDOWN_TAINT, "NoSchedule", self.shutting_down),
         ];

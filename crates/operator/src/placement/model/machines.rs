@@ -134,6 +134,12 @@ impl Machine {
         effective_cost((self.price()?, self.cost?.1), penalty)
     }
 
+    /// Whether it costs nothing, or is paid for whether or not a cluster has it.
+    pub(crate) fn is_owned(&self) -> bool {
+        self.list_price() == Some(NanoDollars::ZERO)
+            || matches!(self.label(keys::CAPACITY_TYPE), Some("bare-metal" | "reserved"))
+    }
+
     pub(crate) fn is_spot(&self) -> bool {
         self.label(keys::CAPACITY_TYPE) == Some("spot")
     }

@@ -138,6 +138,20 @@ impl PodSpec {
         self.mirror || self.daemon || self.owner.as_ref().is_some_and(|owner| owner.kind == "DaemonSet")
     }
 
+    /// Whether it may end soon by itself. Work that must not be interrupted is often run by a controller that is not known
+    /// here, and shows only by its protection.
+    pub(crate) fn may_end_soon(&self) -> bool {
+        self.runs_once
+            || self.owner.as_ref().is_some_and(|owner| owner.kind == "Job")
+            || self.safe_to_evict == Some(false)
+            || self.protected_for.is_some()
+    }
+
+    /// Whether it is meant to use only room that no other pod needs, so that it neither buys nor keeps a node.
+    pub(crate) fn fills_gaps(&self) -> bool {
+        self.ignored && self.priority < 0
+    }
+
     pub(crate) fn has_preferences(&self) -> bool {
         !(self.preferred_spread.is_empty() && self.preferred_anti_affinity.is_empty())
     }

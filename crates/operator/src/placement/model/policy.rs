@@ -11,6 +11,8 @@ use super::window::Window;
 const FORMAT: &str = "bigfleet.disruption/v1";
 const MAX_ENTRIES: usize = 50;
 const DEFAULT_EVICTION_COST: i64 = 70_000_000;
+/// A pool with `Balanced` counts an eviction this many times as high as the cluster does.
+const BALANCED_FACTOR: f64 = 3.0;
 const DEFAULT_DEREGISTRATION_DELAY: Duration = Duration::from_secs(30);
 const DEFAULT_PERCENT: usize = 10;
 
@@ -141,16 +143,20 @@ impl DisruptionPolicy {
     /// Reads a pool's `disruption`.
     pub(super) fn read_pool(&mut self, node: Node<'_>) -> Result<(), Refused> {
         let mut object = members(node)?;
-        // Karpenter's budgets do not delay expiry and repair.
-        self.read(&mut object, &[Reason::Drifted, Reason::Cheaper, Reason::Underused, Reason::Empty]);
         let only_empty = object.take("consolidationPolicy", |node| match &*node.text()? {
             "WhenEmpty" => Ok(true),
-            "WhenEmptyOrUnderutilized" | "Balanced" => Ok(false),
+            "WhenEmptyOrUnderutilized" => Ok(false),
+            "Balanced" => {
+                self.eviction_cost = self.eviction_cost.scaled(BALANCED_FACTOR);
+                Ok(false)
+            }
             text => Err(Refused::here(format_args!(
-                "{} is unknown; write WhenEmpty or WhenEmptyOrUnderutilized",
+                "{} is unknown; write WhenEmpty, WhenEmptyOrUnderutilized or Balanced",
                 shown(text)
             ))),
         });
+        // Karpenter's budgets do not delay expiry and repair.
+        self.read(&mut object, &[Reason::Drifted, Reason::Cheaper, Reason::Underused, Reason::Empty]);
         let after = object.take("consolidateAfter", |node| match &*node.text()? {
             "Never" => Ok(Duration::MAX),
             _ => any_duration(node),

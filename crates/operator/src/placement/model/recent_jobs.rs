@@ -5,7 +5,7 @@ use std::time::Duration;
 use bigfleet_types::{Resources, UnixNanos};
 
 /// A node on which a Job ran this recently is likely to get the next one.
-const RECENT: Duration = Duration::from_secs(600);
+pub(crate) const RECENT: Duration = Duration::from_secs(600);
 /// A removable node gets the candidate taint after one run. After this many, the taint has not sent the Jobs elsewhere.
 const RECURRING_RUNS: u8 = 3;
 

@@ -162,6 +162,11 @@ impl Supply {
         machines.iter().filter(|id| coming.contains(id.as_str())).collect()
     }
 
+    /// Whether [`Self::is_limited`] holds for any unit.
+    pub(crate) fn is_any_limited(&self) -> bool {
+        self.verdicts.keys().any(|key| self.is_limited(key))
+    }
+
     /// Whether a unit lacks machines because the cluster or the fleet is at a limit of the fleet policy.
     pub(crate) fn is_limited(&self, key: &UnitKey) -> bool {
         self.verdict(key).is_some_and(|verdict| verdict.unserved > 0 && verdict.note_kind.is_policy_limit())

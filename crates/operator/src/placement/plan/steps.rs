@@ -42,7 +42,7 @@ impl Placement {
     /// Gives pods room, orders machines for those without, and finds the nodes that may go. Returns `true` for a change
     /// that must not wait for the open batch.
     pub(super) fn plan_pods(&mut self, now: UnixNanos, drains: &Drains, progress: Progress<'_>) -> bool {
-        let lacking = self.update_minimum();
+        let lacking = self.update_minimum(now);
         let last_units = self.orders.begin(now, &self.supply, &self.machines, progress.settled);
         let stand_ins = self.pending.deadlines.stand_ins(now, &self.cluster);
         let table = RefCell::new(std::mem::take(&mut self.assignments));
@@ -61,6 +61,7 @@ impl Placement {
                 reservations,
                 types,
                 pools,
+                supply,
                 drains,
             },
             builder: RequirementBuilder { now, cluster, outages, types, supply, pools, pool: None },

@@ -75,6 +75,9 @@ struct Options {
     /// Whether the operators steer pods, as the charts do.
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set)]
     steering: bool,
+    /// The dollars that an eviction counts as [default: the operator's].
+    #[arg(long, conflicts_with = "baseline")]
+    eviction_cost: Option<f64>,
     /// Prepay 70 % of the mean demand of a day. The bound stays at list prices.
     #[arg(long, conflicts_with_all = ["baseline", "load"])]
     commitment: Option<Sharing>,
@@ -145,6 +148,9 @@ impl Options {
             ..Settings::default()
         })?;
         world.set_flags("operator", &format!("--steering={}", self.steering))?;
+        if let Some(cost) = self.eviction_cost {
+            world.set_disruption_file(&format!("evictionCost: {cost}"))?;
+        }
         if kind.jobs().is_some() {
             world.set_pod_demand(true);
             (0..clusters).try_for_each(|cluster| hour::create_pool(&mut world, cluster))?;

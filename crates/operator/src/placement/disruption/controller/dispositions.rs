@@ -94,8 +94,10 @@ impl DisruptionController {
             None => "its pods have room elsewhere".to_owned(),
         };
         // Holding a host pays only if its type is likely to be wanted again.
-        let is_unwanted =
-            !machine.was_used || evacuation.is_some_and(|one| one.cause.reason == Reason::Cheaper);
+        let is_unwanted = !machine.was_used
+            || evacuation.is_some_and(|one| one.cause.reason == Reason::Cheaper)
+            || (self.lifecycle.offers.short_lived.have_left(name)
+                && node.jobs.recurring(context.now).is_none());
         let is_forced = node.object.as_deref().is_some_and(|object| is_interrupted(context.now, object));
         let is_leaving = matches!(disposition, Disposition::Empty | Disposition::Drained);
         Some(Classified {

@@ -52,6 +52,11 @@ impl Evictions {
             Next::Replicas(uids) => {
                 uids.iter().map(|uid| cluster.pods.get(uid)).collect::<Option<Vec<_>>>()?
             }
+            Next::Fillers(pods) => {
+                evacuation.record_progress(now);
+                evacuation.permitted.extend(pods);
+                return None;
+            }
             Next::Refused(pod) => {
                 evacuation.record_progress(now);
                 return Some(Command::Delete { node: node.name.clone(), pod });

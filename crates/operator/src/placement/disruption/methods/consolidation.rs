@@ -2,11 +2,12 @@
 
 use std::cell::LazyCell;
 
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{NanoDollars, UnixNanos};
 
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
 use crate::placement::disruption::obstacle::Obstacle;
+use crate::placement::disruption::payback::Payback;
 use crate::placement::disruption::relocation::PlacementStrategy;
 use crate::placement::model::cluster::{INDEXED, NodeState};
 use crate::placement::scheduling::requirements::RequirementBuilder;
@@ -93,7 +94,10 @@ fn wait_for<'a>(
         return None;
     }
     let cost = context.cost(&node.name, context.penalties(node).interruption)?.nano();
-    let saves_more = |one: &&Oversized<'a>| one.saving > cost && planner.pool_may_save(one.node);
+    let pays = |one: &Oversized<'a>| {
+        Payback::of(context, &offers.successors, one.node).check(NanoDollars::from_nano(one.saving)).is_ok()
+    };
+    let saves_more = |one: &&Oversized<'a>| one.saving > cost && planner.pool_may_save(one.node) && pays(one);
     let better = Some(Vec::from_iter(oversized.iter().filter(saves_more))).filter(|all| !all.is_empty())?;
     let moves = offers.try_moves(planner.simulation, context, node)?;
     let other = better.into_iter().find(|one| moves.iter().any(|(_, to)| to.name == one.node.name))?;

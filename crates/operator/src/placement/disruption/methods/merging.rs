@@ -40,8 +40,12 @@ impl Method for Merging {
             let is_wanted = |node: &&NodeState| {
                 planner.is_free(node) && planner.pool_may_save(node) && !planner.is_paused(node)
             };
-            let members =
-                shortlist(context, &mut menus, candidates.iter().map(|one| one.node).filter(is_wanted));
+            let members = shortlist(
+                context,
+                &mut menus,
+                &planner.lifecycle.offers.successors,
+                candidates.iter().map(|one| one.node).filter(is_wanted),
+            );
             if merge_onto_unused(planner, &sets(context, &members), &unused) {
                 return;
             }
@@ -49,7 +53,8 @@ impl Method for Merging {
         let mut stable = planner.stable(&candidates);
         let holds = &planner.lifecycle.offers.holds;
         stable.retain(|node| holds.most_machines(&node.name, 1) > 0 && !planner.is_paused(node));
-        let members = shortlist(context, &mut menus, stable.into_iter());
+        let members =
+            shortlist(context, &mut menus, &planner.lifecycle.offers.successors, stable.into_iter());
         let mut sets = sets(context, &members);
         let growth = planner.lifecycle.offers.growth.expected(context.now);
         sets.iter_mut().for_each(|set| set.discount_growth(context, growth));

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner, Requested};
 use crate::placement::disruption::obstacle::Obstacle;
+use crate::placement::disruption::relocation::PlacementStrategy;
 use crate::placement::disruption::replacement_request::{Load, Purpose};
-use crate::placement::model::cluster::NodeState;
+use crate::placement::model::cluster::{NodeState, PodState};
 use crate::placement::model::listing::ANY_COST;
 use crate::placement::model::pools::PoolState;
 use crate::placement::model::reason::Reason;
+use crate::placement::model::recent_jobs::RECENT;
 
 /// How long preferences wait for a limit. It ends by itself if the machine of the previous replacement has used it up.
 const WAIT_FOR_LIMIT: Duration = Duration::from_secs(600);
@@ -25,7 +27,7 @@ struct Wait {
 
 impl Method for Renewal {
     fn selects(&self, candidate: &NodeCandidate<'_>) -> bool {
-        candidate.due.is_some() && candidate.blocked.is_none()
+        candidate.due.is_some() && matches!(candidate.blocked, None | Some(Obstacle::Unfinished(_)))
     }
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
@@ -36,6 +38,10 @@ impl Method for Renewal {
         });
         for NodeCandidate { node, due, blocked } in candidates {
             let Some(reason) = *due else { continue };
+            if blocked.is_some() {
+                make_room_for_jobs(planner, node, reason, limit.is_some());
+                continue;
+            }
             let mut wait = renew(planner, node, reason, limit.as_ref());
             let has_preferences = |wait: &Wait| {
                 matches!(wait.obstacle, Obstacle::Preference(_))
@@ -51,6 +57,33 @@ impl Method for Renewal {
                 context.check_minimum(&node.name).err().filter(|_| is_refused).unwrap_or(obstacle)
             });
         }
+    }
+}
+
+/// Asks for the machines of a node that Jobs keep, if further Jobs arrive there for lack of other room. Otherwise it would
+/// never be without one.
+fn make_room_for_jobs<'a>(
+    planner: &mut Planner<'a, '_>,
+    node: &'a NodeState,
+    reason: Reason,
+    is_limited: bool,
+) {
+    let (context, offers) = (planner.context, &planner.lifecycle.offers);
+    let Some((_, due_since)) = context.due.nodes.get(&node.name) else { return };
+    let is_new_job = |pod: &PodState| {
+        pod.template.runs_once()
+            && pod.pod.created > *due_since
+            && context.now.since(pod.pod.created) < RECENT
+    };
+    if !is_limited
+        && context.cluster.workload_pods(node).any(is_new_job)
+        && planner.is_free(node)
+        && offers.admit(context, &node.name, reason).is_ok()
+        && offers
+            .place(planner.simulation, context, node, PlacementStrategy::Fullest, true)
+            .is_err_and(|obstacle| obstacle.is_lack_of_room())
+    {
+        request(planner, node, reason);
     }
 }
 

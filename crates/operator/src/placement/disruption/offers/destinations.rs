@@ -154,6 +154,14 @@ impl Offers {
                 return Ok(owned);
             }
         }
+        // Pods that join short-lived ones will probably have to move again.
+        if self.short_lived.exist() {
+            let lasts = |other: &NodeState| !self.short_lived.occupy(&other.name) && stays(other);
+            let result = move_pods(simulation, context, node, strategy, lasts);
+            if result.is_ok() {
+                return result;
+            }
+        }
         let mut result = move_pods(simulation, context, node, strategy, stays);
         if result.is_ok() || is_waiting {
             return result;

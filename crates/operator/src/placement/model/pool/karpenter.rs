@@ -229,8 +229,8 @@ impl Conversion {
                 *policy = "WhenEmptyOrUnderutilized".into();
                 self.changes.push("the consolidationPolicy WhenUnderutilized is now WhenEmptyOrUnderutilized".to_owned());
             }
-            Some(policy) if policy == "Balanced" => self.losses.push(
-                "the consolidationPolicy Balanced acts as WhenEmptyOrUnderutilized; evictionCost weighs evictions against savings"
+            Some(policy) if policy == "Balanced" => self.changes.push(
+                "the consolidationPolicy Balanced makes an eviction count three times as much; evictionCost sets another amount"
                     .to_owned(),
             ),
             _ => {}

@@ -2,14 +2,14 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use bigfleet_types::{NanoDollars, PenaltyBucket, Resources, is_extended, keys};
 
 use crate::placement::disruption::context::DisruptionContext;
+use crate::placement::disruption::payback::Payback;
 use crate::placement::disruption::relocation::{pods_to_move, runs_anywhere};
+use crate::placement::disruption::successors::Successors;
 use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
-use crate::placement::model::machines::Machine;
 use crate::placement::model::matching::{ports_conflict, selects_by};
 use crate::placement::model::objects::PodSpec;
 use crate::placement::model::templates::{PODS, is_exclusive};
@@ -20,17 +20,8 @@ use crate::placement::scheduling::topology::repel;
 
 /// The most nodes of one merge.
 const MAX_NODES: usize = 32;
-/// A saving counts for at least this long,
-const SHORTEST_PAYBACK: Duration = Duration::from_hours(4);
-/// and at most for a month.
-const LONGEST_PAYBACK: Duration = Duration::from_hours(730);
-/// The old nodes count as paid for this long beside the new ones.
-const OVERLAP: Duration = Duration::from_mins(15);
 /// A merge saves at least this part of its nodes' cost. It is more than a purchase may add to spread spot machines.
-const LEAST_SAVING_DIVISOR: i128 = 16;
-/// From this many replicas, an eviction takes at most 2 % of a workload and counts as half the `evictionCost`.
-const MANY_REPLICAS: u32 = 50;
-const HALF_DOLLAR: i128 = 500_000_000;
+const LEAST_SAVING_DIVISOR: i64 = 16;
 
 /// The offerings that are worth planning with, each with its hourly effective cost.
 type Menu<'a> = Vec<(&'a Resources, NanoDollars)>;
@@ -75,26 +66,6 @@ pub(super) fn planned(size: &Resources) -> Resources {
     Resources::from_amounts(amounts.map(|(name, amount)| (name.clone(), amount)))
 }
 
-/// For how long the saving of a node's replacement counts. Its pods are expected to stay unchanged for as long again as
-/// they have, so they are evicted once waiting has cost as much. A node that was taken over was not chosen for its pods.
-fn payback(context: DisruptionContext<'_>, node: &NodeState, machine: &Machine) -> Duration {
-    let ran_before = |pod: &PodState| pod.pod.started.is_some_and(|at| at < machine.bound_at);
-    if node.status.created < machine.bound_at && context.cluster.workload_pods(node).any(ran_before) {
-        return LONGEST_PAYBACK;
-    }
-    context.now.since(node.pods_changed).clamp(SHORTEST_PAYBACK, LONGEST_PAYBACK)
-}
-
-/// What the eviction of a pod costs, in billionths of a dollar; `None` if that is infinite.
-fn eviction_cost(context: DisruptionContext<'_>, node: &NodeState, pod: &PodState) -> Option<i128> {
-    let penalties = context.cluster.requests.penalties(&pod.pod);
-    let half_dollars = penalties.interruption.half_dollars()? + penalties.reclamation.half_dollars()?;
-    let divisor =
-        if context.cluster.workloads.replicas(pod.workload()).live >= MANY_REPLICAS { 2 } else { 1 };
-    let base = context.policy(&node.name).eviction_cost.nano() / divisor;
-    Some(i128::from(base) + i128::from(half_dollars) * HALF_DOLLAR)
-}
-
 /// A node that could be merged. Costs are hourly effective costs, in billionths of a dollar.
 pub(super) struct Member<'a> {
     pub(super) node: &'a NodeState,
@@ -110,7 +81,7 @@ pub(super) struct Member<'a> {
     pub(super) limit: i64,
     /// An estimate of the least that it can cost.
     pub(super) floor: i64,
-    /// The cost of one machine for its pods, if that is at most half its own, so that it is replaced in any case.
+    /// The cost of one machine for its pods, if that pays and is at most half its own, so that it is replaced in any case.
     pub(super) halved: Option<i64>,
     /// In the order of their eviction. This and the next fields are set only in the [`shortlist`].
     pub(super) pods: Vec<&'a PodState>,
@@ -122,10 +93,17 @@ pub(super) struct Member<'a> {
 
 impl<'a> Member<'a> {
     /// `None` unless the node costs more than its load is worth.
-    fn of(context: DisruptionContext<'a>, menus: &mut Menus<'a>, node: &'a NodeState) -> Option<Self> {
+    fn of(
+        context: DisruptionContext<'a>,
+        menus: &mut Menus<'a>,
+        successors: &Successors,
+        node: &'a NodeState,
+    ) -> Option<Self> {
         let (cluster, (_, machine)) = (context.cluster, context.machines.of_node(&node.name)?);
-        let (ending, pods): (Vec<_>, Vec<_>) =
-            cluster.workload_pods(node).partition(|pod| pod.pod.deletion.is_some());
+        let (ending, pods): (Vec<_>, Vec<_>) = cluster
+            .workload_pods(node)
+            .filter(|pod| !pod.pod.spec.fills_gaps())
+            .partition(|pod| pod.pod.deletion.is_some());
         // The node would be paid beside the new machine until such a pod has ended, and its room may then suffice.
         if ending.iter().any(|pod| pod.occupies) || pods.is_empty() {
             return None;
@@ -145,14 +123,9 @@ impl<'a> Member<'a> {
             taken.iter().filter(|(name, _)| INDEXED.contains(&name.as_str()) || name.as_str() == PODS);
         let overhead = Resources::from_amounts(taken.map(|(name, amount)| (name.clone(), amount)));
         let alone = menus.builder.prices(pool).cheapest(&load.add(&overhead), penalty, capacity_type);
-        let halved = alone.map(NanoDollars::nano).filter(|alone| *alone <= cost / 2);
-
-        let evictions = pods.iter().map(|pod| eviction_cost(context, node, pod)).sum::<Option<i128>>()?;
-        let once = evictions * 3600 + i128::from(cost) * i128::from(OVERLAP.as_secs());
-        let saving = once / i128::from(payback(context, node, machine).as_secs());
-        let saving = saving.max(i128::from(cost) / LEAST_SAVING_DIVISOR);
-        // A limit that is far below zero must not overflow the sum of a set.
-        let limit = i64::try_from((i128::from(cost) - saving - 1).max(i128::from(i64::MIN) / 64)).ok()?;
+        let payback = Payback::of(context, successors, node);
+        let halved = alone.map(NanoDollars::nano).filter(|alone| *alone <= payback.half_cost_limit(cost));
+        let limit = payback.merge_limit(cost).min(cost - cost / LEAST_SAVING_DIVISOR - 1);
         Some(Self {
             node,
             pool,
@@ -206,9 +179,10 @@ impl<'a> Member<'a> {
 pub(super) fn shortlist<'a>(
     context: DisruptionContext<'a>,
     menus: &mut Menus<'a>,
+    successors: &Successors,
     nodes: impl Iterator<Item = &'a NodeState>,
 ) -> Vec<Member<'a>> {
-    let mut members = Vec::from_iter(nodes.filter_map(|node| Member::of(context, menus, node)));
+    let mut members = Vec::from_iter(nodes.filter_map(|node| Member::of(context, menus, successors, node)));
     members.sort_by_key(|member| Reverse(member.limit - member.floor));
     members.truncate(MAX_NODES);
     members.iter_mut().for_each(|member| member.complete(context));

@@ -1,0 +1,125 @@
+//! What a move must save to pay for its evictions. Removals, cheaper replacements and merges all use this rule.
+
+use std::time::Duration;
+
+use bigfleet_types::{NanoDollars, PenaltyBucket};
+
+use super::context::DisruptionContext;
+use super::obstacle::Unprofitable;
+use super::successors::Successors;
+use crate::placement::model::cluster::{NodeState, PodState};
+
+/// A saving counts for at least this long,
+const SHORTEST: Duration = Duration::from_hours(2);
+/// and at most for a month.
+const LONGEST: Duration = Duration::from_hours(730);
+/// An old node counts as paid for this long beside its replacement.
+const OVERLAP: Duration = Duration::from_mins(5);
+/// From this many replicas, an eviction takes at most 2 % of a workload and counts as half the `evictionCost`.
+const MANY_REPLICAS: u32 = 50;
+
+/// What it takes to empty one node.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) struct Payback {
+    evictions: usize,
+    /// What they count as, in dollars.
+    cost: f64,
+    /// The dollars an hour that pay for them.
+    hourly: f64,
+    /// The sum of the pods' penalties, in dollars.
+    penalties: f64,
+    /// For how many hours a saving counts.
+    hours: f64,
+    /// Whether a pod is there because of a recent eviction.
+    has_moved_pod: bool,
+}
+
+fn hours(time: Duration) -> f64 {
+    time.as_secs_f64() / 3600.0
+}
+
+/// A node's pods are expected to stay unchanged for as long again as they have, so they are evicted once waiting has cost
+/// as much. A node that was taken over was not chosen for its pods.
+fn horizon(context: DisruptionContext<'_>, node: &NodeState) -> Duration {
+    let was_taken_over = context.machines.of_node(&node.name).is_some_and(|(_, machine)| {
+        let ran_before = |pod: &PodState| pod.pod.started.is_some_and(|at| at < machine.bound_at);
+        !machine.has_own_node(node) && context.cluster.workload_pods(node).any(ran_before)
+    });
+    if was_taken_over { LONGEST } else { context.now.since(node.pods_changed).clamp(SHORTEST, LONGEST) }
+}
+
+/// In dollars.
+fn eviction_cost(context: DisruptionContext<'_>, node: &NodeState, pod: &PodState) -> f64 {
+    let is_one_of_many = context.cluster.workloads.replicas(pod.workload()).live >= MANY_REPLICAS;
+    context.policy(&node.name).eviction_cost.dollars() / if is_one_of_many { 2.0 } else { 1.0 }
+}
+
+/// In dollars. Those of a pinned pod are infinite.
+fn penalties(context: DisruptionContext<'_>, pod: &PodState) -> f64 {
+    let penalties = context.cluster.requests.penalties(&pod.pod);
+    let dollars =
+        |penalty: PenaltyBucket| penalty.half_dollars().map_or(f64::INFINITY, |halves| halves as f64 / 2.0);
+    dollars(penalties.interruption) + dollars(penalties.reclamation)
+}
+
+impl Payback {
+    pub(super) fn of(context: DisruptionContext<'_>, successors: &Successors, node: &NodeState) -> Self {
+        let horizon = horizon(context, node);
+        let mut sum = Self {
+            evictions: 0,
+            cost: 0.0,
+            hourly: 0.0,
+            penalties: 0.0,
+            hours: hours(horizon),
+            has_moved_pod: false,
+        };
+        let counts = |pod: &&PodState| pod.pod.deletion.is_none() && !pod.pod.spec.fills_gaps();
+        for pod in context.cluster.workload_pods(node).filter(counts) {
+            // The reason for the pod's last move has lasted only this long, and that for the next may be no better.
+            let age = Some(context.now.since(pod.pod.created).max(Duration::from_secs(1)));
+            let age = age.filter(|age| *age < horizon && successors.contains(pod));
+            let cost = eviction_cost(context, node, pod);
+            sum.evictions += 1;
+            sum.cost += cost;
+            sum.penalties += penalties(context, pod);
+            sum.hourly += cost / hours(age.unwrap_or(horizon));
+            sum.has_moved_pod |= age.is_some();
+        }
+        sum
+    }
+
+    /// The same if the pods will have to move once more.
+    pub(super) fn twice(self) -> Self {
+        Self { evictions: 2 * self.evictions, cost: 2.0 * self.cost, hourly: 2.0 * self.hourly, ..self }
+    }
+
+    /// The most that new machines may cost in an hour, for a node that costs this much. Both are in billionths of a dollar.
+    pub(super) fn limit(self, cost: i64) -> i64 {
+        let overlap = NanoDollars::from_nano(cost).scaled(hours(OVERLAP) / self.hours);
+        // A limit that is far below zero must not overflow the sum of a set.
+        let needed = NanoDollars::from_dollars(self.hourly).map_or(i64::MAX, NanoDollars::nano);
+        cost - overlap.nano() - needed.min(i64::MAX / 64)
+    }
+
+    /// The same for a merge, which must also pay for the pods' penalties. Other moves need not: an interruption penalty that
+    /// is meant to avoid spot machines would keep a nearly empty node for weeks.
+    pub(super) fn merge_limit(self, cost: i64) -> i64 {
+        Self { hourly: self.hourly + self.penalties / self.hours, ..self }.limit(cost)
+    }
+
+    /// The same for one machine that replaces the node alone. It must also halve the cost.
+    pub(super) fn half_cost_limit(self, cost: i64) -> i64 {
+        self.limit(cost).min(cost / 2)
+    }
+
+    /// # Errors
+    /// This hourly saving does not pay for the evictions.
+    pub(super) fn check(self, saving: NanoDollars) -> Result<(), Unprofitable> {
+        if saving.dollars() >= self.hourly { Ok(()) } else { Err(self.unprofitable(saving)) }
+    }
+
+    pub(super) fn unprofitable(self, saving: NanoDollars) -> Unprofitable {
+        let cost = NanoDollars::from_dollars(self.cost).unwrap_or(NanoDollars::from_nano(i64::MAX));
+        Unprofitable { saving, evictions: self.evictions, cost, has_moved_pod: self.has_moved_pod }
+    }
+}
