@@ -3,8 +3,8 @@
 
     cargo xtask e2e-nodes --script providers/karpenter/e2e/hour.py -- AUTOSCALER [--load L] [--seed N] [--minutes N]
 
-Every run of a seed starts from the nodes and pods that the simulator has after its warm-up. Karpenter launches all
-hosts. With `bigfleet`, the pool is taken over by the guide.
+Every run of a seed starts from the nodes and pods that the simulator has after its warm-up, which buys what Karpenter
+would. Karpenter launches all hosts. With `bigfleet`, the pool is taken over by the guide.
 """
 
 import argparse

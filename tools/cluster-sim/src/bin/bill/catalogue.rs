@@ -47,6 +47,10 @@ impl Catalogue {
         self.by_name.get(instance_type)
     }
 
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Offering> {
+        self.by_name.values()
+    }
+
     /// Each type with its price and what it offers to pods.
     pub(crate) fn describe(&self) -> Value {
         let one = |(name, one): (&String, &Offering)| json!({"name": name, "price": one.price, "allocatable": one.allocatable()});

@@ -2,15 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use anyhow::Result;
-use bigfleet_cluster_sim::{Rng, World};
+use bigfleet_cluster_sim::Rng;
 use bigfleet_real_data::{Pod, lifetimes, web_services};
-use serde_json::json;
 
 use crate::load::{App, Change, DAY, Kind, Load, replicas};
+use crate::takeover::WARM_UP;
 
-/// The seconds in which the first nodes join. Nothing changes in them, and they are not measured.
-pub(crate) const WARM_UP: u64 = 180;
 /// A service is scaled this often, in seconds.
 const SCALE_EVERY: u64 = 300;
 /// Some service rolls out this often on average, in seconds.
@@ -25,13 +22,6 @@ pub(crate) enum Jobs {
     Traced,
     /// Jobs of up to two CPUs and eight minutes.
     Small,
-}
-
-/// Creates a pool that consolidates after a minute.
-pub(crate) fn create_pool(world: &mut World, cluster: usize) -> Result<()> {
-    let spec = json!({"limits": {"cpu": "10000"}, "disruption": {"consolidateAfter": "1m"}});
-    let pool = json!({"apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": "CapacityPool", "metadata": {"name": "default"}, "spec": spec});
-    world.apply(cluster, &[pool])
 }
 
 /// The load of `seconds` after the warm-up. A seed gives the same services and large pods with every kind of Jobs.

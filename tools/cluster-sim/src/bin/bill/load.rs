@@ -59,13 +59,18 @@ impl Load {
         Self { apps, changes: changes.into(), protected: Vec::new() }
     }
 
+    /// The pods with which it begins.
+    pub(crate) fn first_pods(&self) -> Vec<Pod> {
+        let pods = |(_, at, change): &(u64, usize, Change)| match change {
+            Change::Replicas(replicas) => vec![self.apps[*at].0; *replicas as usize],
+            Change::Rollout => Vec::new(),
+        };
+        self.changes.iter().take_while(|(second, ..)| *second == 0).flat_map(pods).collect()
+    }
+
     /// Makes the changes that are due.
     pub(crate) fn advance(&mut self, world: &mut World, cluster: usize) -> Result<()> {
         let now = world.elapsed().as_secs();
-        for (at, [cpu, memory]) in DAEMONS.into_iter().enumerate().filter(|_| now == 0) {
-            let set = Workload::daemon_set(&format!("daemon{at}"), &format!("{cpu}m"));
-            world.apply(cluster, &set.request("memory", &format!("{memory}Mi")).manifests())?;
-        }
         for (at, seconds, end) in self.protected.iter_mut().filter(|(.., end)| end.is_none()) {
             *end = world.node_of(cluster, &format!("a{at}-")).map(|_| now + u64::from(*seconds));
         }
@@ -136,6 +141,13 @@ impl Load {
         }
         sum / 1000.0 / end.as_secs_f64()
     }
+}
+
+pub(crate) fn create_daemon_sets(world: &mut World, cluster: usize) -> Result<()> {
+    DAEMONS.into_iter().enumerate().try_for_each(|(at, [cpu, memory])| {
+        let set = Workload::daemon_set(&format!("daemon{at}"), &format!("{cpu}m"));
+        world.apply(cluster, &set.request("memory", &format!("{memory}Mi")).manifests())
+    })
 }
 
 /// A number of replicas, of at least `least`.

@@ -9,6 +9,7 @@ mod figures;
 mod hour;
 mod load;
 mod record;
+mod takeover;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -25,6 +26,7 @@ use self::figures::Figures;
 use self::hour::Jobs;
 use self::load::Load;
 use self::record::Record;
+use self::takeover::WARM_UP;
 
 /// The hourly loads begin with this many seconds in which the cluster's first nodes are consolidated. They count apart.
 const FIRST_PART: u64 = 15 * 60;
@@ -123,8 +125,8 @@ impl Options {
                 most_cpus: 64,
                 boot: 45,
                 sample: 5,
-                start: hour::WARM_UP + FIRST_PART,
-                end: hour::WARM_UP + seconds(1),
+                start: WARM_UP + FIRST_PART,
+                end: WARM_UP + seconds(1),
             },
         }
     }
@@ -133,11 +135,11 @@ impl Options {
         let (end, mut rng) = (self.conditions(kind).end, Rng::new(seed.into()));
         Vec::from_iter((0..self.clusters).map(|at| match kind.jobs() {
             None => day::load(&mut rng, self.pods, f64::from(at) / f64::from(self.clusters), end),
-            Some(jobs) => hour::load(&mut rng, jobs, end - hour::WARM_UP),
+            Some(jobs) => hour::load(&mut rng, jobs, end - WARM_UP),
         }))
     }
 
-    fn start(&self, kind: Kind, seed: u32, catalogue: &Catalogue) -> Result<World> {
+    fn start(&self, kind: Kind, seed: u32, catalogue: &Catalogue, loads: &mut [Load]) -> Result<World> {
         let clusters = usize::try_from(self.clusters)?;
         let mut world = World::new(Settings {
             seed: seed.into(),
@@ -151,11 +153,12 @@ impl Options {
         if let Some(cost) = self.eviction_cost {
             world.set_disruption_file(&format!("evictionCost: {cost}"))?;
         }
-        if kind.jobs().is_some() {
-            world.set_pod_demand(true);
-            (0..clusters).try_for_each(|cluster| hour::create_pool(&mut world, cluster))?;
-        }
+        world.set_pod_demand(kind.jobs().is_some());
         world.start_all();
+        (0..clusters).try_for_each(|cluster| load::create_daemon_sets(&mut world, cluster))?;
+        if kind.jobs().is_some() {
+            takeover::warm_up(&mut world, loads, catalogue)?;
+        }
         Ok(world)
     }
 
@@ -164,7 +167,7 @@ impl Options {
         let Conditions { most_cpus, sample, start, end, .. } = self.conditions(kind);
         let (catalogue, mut loads, end) =
             (Catalogue::new(most_cpus), self.loads(kind, seed), Duration::from_secs(end));
-        let (mut world, mut record) = (self.start(kind, seed, &catalogue)?, Record::default());
+        let (mut world, mut record) = (self.start(kind, seed, &catalogue, &mut loads)?, Record::default());
         let commitment = self.commitment.map(|sharing| Commitment::declare(&mut world, sharing, &loads, end));
         let commitment = commitment.transpose()?;
         while world.elapsed() < end {
@@ -185,16 +188,14 @@ impl Options {
     fn describe(&self, kind: Kind) -> Result<()> {
         ensure!(kind.jobs().is_some(), "a real cluster cannot play the day; give another --load");
         let Conditions { most_cpus, boot, end, .. } = self.conditions(kind);
-        let (catalogue, mut load) = (Catalogue::new(most_cpus), self.loads(kind, self.first).remove(0));
-        let mut world = self.start(kind, self.first, &catalogue)?;
-        load.advance(&mut world, 0)?;
-        world.run_for(Duration::from_secs(hour::WARM_UP))?;
+        let (catalogue, mut loads) = (Catalogue::new(most_cpus), self.loads(kind, self.first));
+        let world = self.start(kind, self.first, &catalogue, &mut loads)?;
         let nodes =
             Vec::from_iter(record::nodes(&world, 1).into_iter().map(|node| (node.instance_type, node.pods)));
-        let (types, load) = (catalogue.describe(), load.describe());
+        let (types, load) = (catalogue.describe(), loads[0].describe());
         println!(
             "{}",
-            json!({"types": types, "load": load, "nodes": nodes, "boot": boot, "start": hour::WARM_UP, "end": end})
+            json!({"types": types, "load": load, "nodes": nodes, "boot": boot, "start": WARM_UP, "end": end})
         );
         Ok(())
     }
