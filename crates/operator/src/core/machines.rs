@@ -17,6 +17,7 @@ use crate::drain::{DEADLINE_EXCEEDED, Outcome};
 use crate::io::Write;
 use crate::node_labels;
 use crate::objects::{Phase, UpcomingNode};
+use crate::placement::is_notice;
 
 /// Error messages are truncated to this many bytes.
 const ERROR_BYTES: usize = 1024;
@@ -132,6 +133,8 @@ impl Core {
             cost,
         };
         let before = machine.frame.as_ref().map(|(frame, _)| frame.state);
+        let has_notice = |frame: &Frame| frame.cost.is_some_and(|(_, probability)| is_notice(probability));
+        let announces = has_notice(&frame) && machine.frame.as_ref().is_some_and(|(old, _)| !has_notice(old));
         let was_disputed =
             machine.frame.replace((frame, verdict)).is_some_and(|(frame, _)| frame.is_disputed);
         self.machine_changed(&id);
@@ -163,9 +166,9 @@ impl Core {
                 self.cancel_drain(&id)
             }
             // The shard withdrew its instruction. The session's first Configured does not count, because it
-            // describes the state before the instruction.
+            // describes the state before the instruction, and neither does the notice of an interruption.
             (MachineState::Configured, _)
-                if before == Some(MachineState::Configured) && self.is_ordered_now(&id) =>
+                if before == Some(MachineState::Configured) && !announces && self.is_ordered_now(&id) =>
             {
                 tracing::info!(machine = %id, "the shard cancelled the machine's drain");
                 self.cancel_drain(&id);

@@ -2,6 +2,7 @@
 
 use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Workload};
 
+use crate::disruption_kit::is_eviction;
 use crate::harness::Sim;
 
 /// Each of the `nodes` has one pod, which every protection covers.
@@ -44,6 +45,20 @@ fn a_drain_for_an_interruption_survives_a_restart() {
         sim.until(120, |world| !world.nodes(0).contains(&nodes[0]) && world.running(0) == 2);
         assert_eq!(sim.count(|event| matches!(event, Event::Uncordoned { .. })), 0);
     }
+}
+
+#[test]
+fn an_announcement_does_not_wait_for_a_slow_drain_of_the_same_node() {
+    let (mut sim, _) = spot_nodes(0, 0.05);
+    sim.run(&Workload::deployment("web", 4, "1").annotation("kubelet.example/starts-in", "100s"), 4);
+    sim.wait(120);
+    let node = sim.world.nodes(0).remove(0);
+    sim.kubectl(&format!("annotate node {node} bigfleet.lucy.sh/replace=true"));
+    sim.next(300, is_eviction);
+    sim.world.announce_interruption(&node);
+    sim.reach(15, "evictions==4");
+    sim.until(120, |world| !world.nodes(0).contains(&node));
+    assert_eq!(sim.count(|event| matches!(event, Event::Uncordoned { .. })), 0);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::operation::InFlight;
 
 /// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
-const INTERRUPTION_NOTICE: u32 = 900_000_000;
+pub(crate) const INTERRUPTION_NOTICE: u32 = 900_000_000;
 
 /// The provider's record of a machine and the shard's own data. It is kept small because a shard holds up to
 /// 500,000.
