@@ -157,8 +157,8 @@ impl Resources {
     /// The amount of a resource in internal units; 0 when absent.
     #[must_use]
     pub fn get(&self, name: &str) -> i64 {
-        let amounts = self.amounts();
-        amounts.binary_search_by(|(n, _)| n.as_str().cmp(name)).map_or(0, |i| amounts[i].1)
+        // There are few names, and most differ in length, which an equality test sees without reading them.
+        self.amounts().iter().find(|(own, _)| own.as_str() == name).map_or(0, |(_, amount)| *amount)
     }
 
     /// Names and amounts, sorted by name; every amount is positive.

@@ -102,7 +102,7 @@ impl Placement {
 
 /// The pending pods by priority and then size, or none if there is no node.
 fn pods_to_bind(cluster: &Cluster) -> Vec<&PodState> {
-    if cluster.room[0].is_empty() {
+    if cluster.room.is_empty() {
         return Vec::new();
     }
     let mut pods = Vec::from_iter(cluster.pending_pods());

@@ -3,6 +3,9 @@
 //! Each removal is one `record`, and `lifecycle` follows it from start to end: start reading there. Each reason to remove a
 //! node is a file in `methods`. The `controller` runs them in order, and gives every machine a disposition.
 //!
+//! Each node has one role in a plan, from which destinations and `taints` follow. A `review` stops a removal that would not
+//! be chosen again.
+//!
 //! A node that stays has an `obstacle`: a `protection`, a lack of room, too little `payback`, one of the `budgets`,
 //! `successors` that are not Ready, or one of the `holds` that a failure leaves behind.
 //! Only `interruptions` bypass all of this.
@@ -11,6 +14,7 @@ mod backlog;
 mod budgets;
 pub(super) mod context;
 pub(super) mod controller;
+mod crowded;
 mod deliveries;
 pub(super) mod due;
 pub(super) mod evacuation;
@@ -34,6 +38,7 @@ mod purchase;
 mod record;
 mod relocation;
 mod replacement_request;
+mod review;
 mod revision_watch;
 mod rollouts;
 mod rounds;
@@ -41,4 +46,5 @@ mod short_lived;
 mod shutdown;
 mod split;
 mod successors;
+mod taints;
 mod too_small;

@@ -30,6 +30,7 @@ pub(super) mod requests;
 pub(super) mod reservation_objects;
 pub(super) mod reservations;
 pub(super) mod revisions;
+pub(super) mod room;
 mod selector;
 pub(super) mod supply;
 pub(super) mod templates;

@@ -257,7 +257,8 @@ impl Placement {
     fn update_minimum(&mut self, now: UnixNanos) -> BTreeMap<Arc<str>, pools::Lack> {
         let emptied = LazyCell::new(|| BTreeSet::from_iter(self.disruption.evacuating().map(|node| &**node)));
         let tenure = |node: &str| {
-            (!emptied.contains(node)).then(|| match self.due.reason(node) {
+            let stays = self.due.displacing(node).is_some();
+            (stays || !emptied.contains(node)).then(|| match self.due.reason(node).filter(|_| !stays) {
                 None => pools::Tenure::Lasting,
                 Some(Reason::Unhealthy) => pools::Tenure::Broken,
                 Some(_) if self.disruption.is_ready_to_go(node) => pools::Tenure::Ending,

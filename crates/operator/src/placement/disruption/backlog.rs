@@ -23,6 +23,8 @@ pub(super) struct Backlog {
     /// When each due node was last checked.
     checked: ByNode<UnixNanos>,
     warned: ByNode<UnixNanos>,
+    /// When the owner of each crowded node that is not due was last told.
+    warned_of_daemon: ByNode<UnixNanos>,
     /// When a node of each reason last began to be emptied.
     started: BTreeMap<Reason, UnixNanos>,
 }
@@ -94,7 +96,28 @@ impl Backlog {
                 });
             }
         }
+        self.warn_of_daemons(context, commands, limit);
         counts
+    }
+
+    /// Tells of the nodes on which a DaemonSet's pod stays Pending because drift is off, until `commands` has `limit` entries.
+    fn warn_of_daemons(&mut self, context: DisruptionContext<'_>, commands: &mut Vec<Command>, limit: usize) {
+        let (now, warned) = (context.now, &mut self.warned_of_daemon);
+        warned.retain(|_, at| now.since(*at) < WARN_EVERY);
+        for (node, crowded) in &context.due.crowded {
+            let is_ours = context.machines.of_node(node).is_some() && context.due.left_alone(node).is_none();
+            if is_ours
+                && context.due.reason(node).is_none()
+                && commands.len() < limit
+                && !warned.contains_key(node)
+            {
+                warned.insert(node.clone(), now);
+                let message = format!(
+                    "{crowded}; give the DaemonSet a higher priority, or turn on drift to let BigFleet move pods for it"
+                );
+                commands.push(Command::Warn { node: node.clone(), reason: "BigFleetNodeTooSmall", message });
+            }
+        }
     }
 }
 

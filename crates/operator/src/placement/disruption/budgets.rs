@@ -114,11 +114,11 @@ impl Budgets {
         node: &str,
         reason: Reason,
     ) -> Result<(), Obstacle> {
-        context.check_pool(node, reason)?;
+        let record = disruptions.of(node).filter(|record| record.is_replacement());
+        context.check_pool(node, reason, record.is_some_and(|record| !record.cause.reason.is_due()))?;
         // A node that has its machine does not wait for others that have theirs, or none would go after a budget shrank.
-        let has_machine = disruptions.of(node).is_some_and(|record| {
-            record.is_replacement() && record.purchase().is_none_or(|purchase| purchase.limit.is_none())
-        });
+        let has_machine =
+            record.is_some_and(|record| record.purchase().is_none_or(|purchase| purchase.limit.is_none()));
         let is_full = |nodes: usize, reasons: &[Reason], pool: Option<&str>| {
             let others =
                 disruptions.active().filter(|(other, ..)| other.is_none_or(|other| &**other != node));

@@ -88,18 +88,23 @@ impl<'a> DisruptionContext<'a> {
 
     /// From when a node's pool lets it go for its cost, if the pool has a waiting time.
     pub(super) fn consolidates_at(&self, node: &NodeState) -> Option<UnixNanos> {
-        Some(node.pods_changed.after(self.policy(&node.name).consolidation.after?))
+        let wait = self.policy(&node.name).consolidation.after?;
+        // Jobs do not count beside other pods, or a CronJob would keep every node that it visits.
+        let last_job = node.jobs.changed.filter(|_| !self.cluster.has_workload(node));
+        Some(last_job.into_iter().fold(node.pods_changed, Ord::max).after(wait))
     }
 
+    /// `has_waited` is whether its removal was decided after the pool's waiting time, which then does not begin again.
+    ///
     /// # Errors
     /// The node's pool does not let it go for this reason now.
-    pub(super) fn check_pool(&self, node: &str, reason: Reason) -> Result<(), Obstacle> {
+    pub(super) fn check_pool(&self, node: &str, reason: Reason, has_waited: bool) -> Result<(), Obstacle> {
         let Some(pool) = self.pool(node) else { return Ok(()) };
         let (rule, waits) = (
             self.policy(node).consolidation,
             self.cluster.nodes.get(node).and_then(|node| self.consolidates_at(node)),
         );
-        let why = match waits.filter(|until| self.now < *until) {
+        let why = match waits.filter(|until| !has_waited && self.now < *until) {
             _ if self.is_irreplaceable(node, pool) => {
                 "needs it for its minimum of nodes, and can buy no other"
             }
@@ -127,7 +132,9 @@ impl<'a> DisruptionContext<'a> {
     /// # Errors
     /// A due node must wait for its successor, because its pool's minimum needs it.
     pub(super) fn check_minimum(&self, node: &str) -> Result<(), Obstacle> {
-        let is_needed = self.pools.minimum.contains(node) && self.due.reason(node) != Some(Reason::Unhealthy);
+        let is_needed = self.pools.minimum.contains(node)
+            && self.due.reason(node) != Some(Reason::Unhealthy)
+            && self.due.displacing(node).is_none();
         let pool = self.pools.get(self.pool(node)).filter(|pool| is_needed && pool.problem.is_none());
         pool.map_or(Ok(()), |pool| Err(Obstacle::Minimum(pool.spec.name.clone())))
     }

@@ -267,7 +267,14 @@ impl DisruptionController {
         orders: &Orders,
         supply: &Supply,
     ) {
-        self.commands.extend(self.interruptions.update(context, progress.announced));
+        for command in self.interruptions.update(context, progress.announced) {
+            if let Command::Interrupt { node, .. } = &command
+                && let Some(evacuation) = self.lifecycle.offers.disruptions.evacuation_mut(node)
+            {
+                evacuation.follows_interruption = true;
+            }
+            self.commands.push(command);
+        }
         if self.is_revised(context, progress) {
             self.lifecycle.begin_revision(context);
         }
@@ -380,7 +387,9 @@ impl DisruptionController {
                 .cluster
                 .nodes
                 .values()
-                .filter_map(|node| context.consolidates_at(node))
+                .filter_map(|node| {
+                    context.consolidates_at(node).or_else(|| offers.short_lived.releases_at(context, node))
+                })
                 .filter(|at| *at > context.now);
             *next_pass = waits.fold(*next_pass, Ord::min);
             offers.prune(context);
@@ -437,12 +446,7 @@ impl DisruptionController {
 
     /// The node patches, restarts and Events that are due.
     pub(crate) fn effects(&mut self, context: DisruptionContext<'_>) -> Vec<Effect> {
-        let has_pods = |name: &Arc<str>| {
-            context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
-        };
-        let evicting = self.evacuating().any(has_pods);
-        let patches =
-            self.marks.due(context, &self.lifecycle.offers, evicting).into_iter().map(Effect::PatchNode);
+        let patches = self.marks.due(context, &self.lifecycle.offers).into_iter().map(Effect::PatchNode);
         patches.chain(self.lifecycle.evictions.effects.drain(..)).collect()
     }
 

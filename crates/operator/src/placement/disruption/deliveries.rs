@@ -97,18 +97,6 @@ pub(super) fn usable_node<'a>(context: DisruptionContext<'a>, machine: &MachineI
     machine.node.as_ref().filter(|node| context.due.reason(node).is_none())
 }
 
-/// Whether some nodes still need the machines that were requested for them.
-pub(super) fn is_needed(context: DisruptionContext<'_>, nodes: &[Arc<str>], purpose: Purpose) -> bool {
-    let is_needed = |node: &NodeState| {
-        context.cluster.has_workload(node)
-            && match purpose {
-                Purpose::Due(_) => context.due.reason(&node.name).is_some(),
-                Purpose::HalfCost | Purpose::Merge | Purpose::Return => node.schedulable_since.is_some(),
-            }
-    };
-    nodes.iter().all(|name| context.cluster.nodes.get(name).is_some_and(is_needed))
-}
-
 /// The hourly effective cost of `nodes` for the pods of a record, in billionths of a dollar.
 fn cost(context: DisruptionContext<'_>, record: &Disruption, nodes: &[Arc<str>]) -> Option<i64> {
     let sources = existing(context, &record.names());
@@ -116,25 +104,16 @@ fn cost(context: DisruptionContext<'_>, record: &Disruption, nodes: &[Arc<str>])
     nodes.iter().map(|node| Some(context.cost(node, penalty)?.nano())).sum()
 }
 
-/// Whether machines that were bought for their cost or their pool's weight are no longer better, and no pod has been
-/// evicted for them.
-pub(super) fn has_lost_its_gain(context: DisruptionContext<'_>, record: &Disruption) -> bool {
-    let costs = || cost(context, record, &record.names()).zip(cost(context, record, &record.targets));
-    let is_preferred =
-        |target: &Arc<str>| record.sources.iter().any(|(source, _)| context.is_preferred(target, source));
-    record.cause.reason == Reason::Cheaper
-        && !record.targets.is_empty()
-        && matches!(record.stage, Stage::Moving { has_begun: false, .. })
-        && if record.cause.is_return {
-            !record.targets.iter().any(is_preferred)
-        } else {
-            costs().is_some_and(|(before, after)| after >= before)
-        }
-}
-
 /// Whether pods have been bound to one of a record's targets, or are expected there.
 fn is_any_target_used(context: DisruptionContext<'_>, record: &Disruption) -> bool {
     existing(context, &record.targets).into_iter().any(|node| !context.is_unused(node))
+}
+
+/// Whether each of a record's targets has got pods that stay, unlike those of a recurring Job.
+pub(super) fn are_all_targets_used(context: DisruptionContext<'_>, record: &Disruption) -> bool {
+    let has_lasting_pod =
+        |node: &NodeState| context.cluster.workload_pods(node).any(|pod| !pod.pod.spec.may_end_soon());
+    existing(context, &record.targets).into_iter().all(has_lasting_pod)
 }
 
 /// Judges a record whose last machine has just joined.
@@ -180,10 +159,9 @@ pub(super) fn judge_progress(
     let are_due = record.targets.iter().all(|node| context.due.reason(node).is_some());
     let must_move =
         |name: &Arc<str>| context.cluster.nodes.get(name).is_some_and(|node| goal.moves(context, node));
-    let Disruption { sources, stage: Stage::Moving { progress, has_begun }, .. } = record else {
+    let Disruption { sources, stage: Stage::Moving { progress }, .. } = record else {
         return Judgement::Continue;
     };
-    *has_begun |= !sources.iter().all(|(node, _)| must_move(node));
     sources.retain(|(node, step)| must_move(node) || !matches!(step, Move::Waiting));
     let remaining = || sources.iter().filter(|(node, _)| must_move(node));
     let lacks_room = remaining().any(|(node, _)| offers.lacks_room(node));

@@ -1,9 +1,11 @@
 //! Finds the nodes that must be replaced whatever it costs.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bigfleet_types::{HostNotice, UnixNanos};
 
+use super::crowded::{self, Crowded};
 use super::grace_periods::GracePeriods;
 use super::protection::{self, is_requested};
 use super::too_small;
@@ -31,6 +33,10 @@ pub(crate) struct Due {
     left_alone: ByNode<&'static str>,
     /// The nodes that cannot hold their DaemonSets. They are drifted even if drift is off.
     pub(super) too_small: ByNode<Shortage>,
+    /// The nodes whose other pods keep a DaemonSet's pod Pending.
+    pub(super) crowded: ByNode<Crowded>,
+    /// Those that are drifted for no other reason.
+    only_crowded: BTreeSet<Arc<str>>,
     /// Whether so many nodes are unhealthy or unready that the cause is probably not in the machines.
     pub(super) is_mass_failure: bool,
 }
@@ -65,6 +71,11 @@ impl Due {
 
     pub(crate) fn reason(&self, node: &str) -> Option<Reason> {
         self.nodes.get(node).map(|(reason, _)| *reason)
+    }
+
+    /// For a due node that stays, and loses only the pods that keep a DaemonSet's pod Pending.
+    pub(crate) fn displacing(&self, node: &str) -> Option<&Crowded> {
+        self.crowded.get(node).filter(|_| self.only_crowded.contains(node))
     }
 
     /// Whether the annotations and other protections of a node and its pods no longer keep it.
@@ -113,6 +124,8 @@ impl Due {
         machines: &Machines,
     ) -> Vec<Arc<str>> {
         self.too_small = too_small::find(cluster, machines, config.node_failure_timeout);
+        self.crowded = crowded::find(now, cluster, config.replace_after, &self.crowded);
+        self.only_crowded.clear();
         let mut changed = self.update_some(now, pools, cluster, machines.all.values());
         let is_gone = |node: &Arc<str>| machines.of_node(node).is_none() || cluster.node(node).is_none();
         changed.extend(self.nodes.extract_if(.., |node, _| is_gone(node)).map(|(node, _)| node));
@@ -150,13 +163,24 @@ impl Due {
             if before != why {
                 changed.push(node.name.clone());
             }
-            let reason = self.check(now, pools, machine, node, object).filter(|_| why.is_none());
+            let policy = pools.policy(machine.pool.as_deref());
+            let is_eligible =
+                why.is_none() && machine.health == Health::Healthy && interruption_deadline(object).is_none();
+            let own = is_eligible.then(|| self.check(now, pools, machine, node, object)).flatten();
+            let is_crowded =
+                is_eligible && own.is_none() && policy.drift && self.crowded.contains_key(&node.name);
+            if is_crowded {
+                self.only_crowded.insert(node.name.clone());
+            } else {
+                self.only_crowded.remove(&node.name);
+            }
+            let reason = own.or(is_crowded.then_some(Reason::Drifted));
             if reason != self.reason(&node.name) {
                 let since = self.nodes.remove(&node.name).map_or(now, |(_, since)| since);
                 self.nodes.extend(reason.map(|reason| (node.name.clone(), (reason, since))));
                 changed.push(node.name.clone());
             }
-            let period = reason.and(pools.policy(machine.pool.as_deref()).termination_grace);
+            let period = own.and(policy.termination_grace);
             // Karpenter counts a node's age from its launch, which lies between its binding and its registration.
             let begins_now = matches!(reason, Some(Reason::Unhealthy | Reason::Requested))
                 || has_expired(now, pools, machine, machine.bound_at.max(node.status.created));
@@ -193,9 +217,7 @@ impl Due {
                 || (has_old_recipe && node_pool(object).is_none())
                 || pool.is_some_and(|pool| pool.is_drifted(&machine.labels, object))
         };
-        if machine.health != Health::Healthy || interruption_deadline(object).is_some() {
-            None
-        } else if is_unhealthy() {
+        if is_unhealthy() {
             Some(Reason::Unhealthy)
         } else if is_requested(object) {
             Some(Reason::Requested)

@@ -1,4 +1,4 @@
-//! Supervises the scale-down of one node. Pods are evicted one workload at a time, largest first, and the next ones
+//! Supervises the scale-down of one node. Pods are evicted largest first, and the next ones
 //! only after the replacements are bound, so that a wrong prediction affects one pod. Until one workload has moved,
 //! and for every small one, the replacements must also be Ready.
 
@@ -51,6 +51,8 @@ pub(crate) enum Command {
 /// Whether the remaining pods of a node fit elsewhere.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Room {
+    /// They do in any order.
+    Ample,
     Free,
     /// They will once terminating pods are gone.
     Releasing,
@@ -116,12 +118,14 @@ pub(super) struct Evacuation {
     pub(super) machine: MachineId,
     pub(super) cause: Cause,
     pub(super) rollout: Rollout,
-    /// Whether the node had already been drained for an interruption.
+    /// Whether the node is also drained for an interruption.
     pub(super) follows_interruption: bool,
     /// Whether the replacement of one of its pods has failed.
     pub(super) has_harmed: bool,
     /// Whether it was begun as the remedy for failed successors, and so waits for none.
     pub(super) is_remedy: bool,
+    /// Whether it only makes room for a DaemonSet, so that it ends when the node is no longer due.
+    pub(super) makes_room: bool,
     /// Whether its next eviction waits for those of other nodes.
     pub(super) is_queued: bool,
     /// Whether a new revision has ended its rollout.
@@ -188,6 +192,7 @@ impl Evacuation {
             follows_interruption: false,
             has_harmed: false,
             is_remedy: false,
+            makes_room: context.due.displacing(node).is_some(),
             is_queued: false,
             is_superseded: false,
             workloads,
@@ -322,12 +327,24 @@ impl Evacuation {
         }
         let refused = refused.map(|pod| format!("the eviction of pod {} was refused", pod.display()));
         let leaving = || cluster.workload_pods(node).filter(|pod| pod.is_leaving(now));
-        let pods = pods_to_move(cluster, node);
+        let pods = pods_to_move(context, node);
         let is_starting = self.workloads.keys().any(|workload| rounds.is_open(workload));
-        let replicas = pods.chunk_by(|a, b| a.template.id == b.template.id).next();
+        let workloads = || pods.chunk_by(|a, b| a.template.id == b.template.id);
+        // A workload that waits for its replacements need not hold up the others, unless they could take its room.
+        let may_pass = |replicas: &&[&PodState]| {
+            let next = replicas[0];
+            !rounds.affects(cluster, next.workload())
+                && !next.pod.operator_itself
+                && self.may_overlap(cluster, rounds, next)
+        };
+        let is_held_up =
+            room == Room::Ample && pods.first().is_some_and(|pod| !rounds.has_more(cluster, pod));
+        let replicas =
+            is_held_up.then(|| workloads().find(may_pass)).flatten().or_else(|| workloads().next());
+        let (next, is_proven) = (replicas.map(|replicas| replicas[0]), self.is_proven(rounds));
         let obstacle = replicas
             .filter(|_| !self.is_remedy)
-            .and_then(|next| successors.replica_obstacle(next, &self.rollout));
+            .and_then(|next| successors.replica_obstacle(next, &self.rollout, is_proven));
         self.is_queued = obstacle.as_ref().is_some_and(Obstacle::is_queue);
         if is_starting
             || self.is_queued
@@ -354,7 +371,12 @@ impl Evacuation {
                 return Step::Cancel(format!("{reason} within {}s", stall_timeout.as_secs()));
             }
         }
-        let settling = counts != (0, 0) || !self.workloads.is_empty();
+        let is_replaced = |workload: &Uid| rounds.has_successors(cluster, workload);
+        let settling = if self.workloads.is_empty() {
+            counts != (0, 0)
+        } else {
+            !self.workloads.keys().all(is_replaced)
+        };
         if unbound.is_some() || refused.is_some() || (settling && now < self.settles()) {
             return Step::Wait;
         }
@@ -368,7 +390,7 @@ impl Evacuation {
         // A terminating pod in this list has no replacement yet, and smaller pods must not take the capacity
         // that it needs.
         if drain != DrainState::Evicting
-            || (is_starting && !pods.first().is_some_and(|next| self.may_overlap(cluster, rounds, next)))
+            || (is_starting && !next.is_some_and(|next| self.may_overlap(cluster, rounds, next)))
             || pods.iter().any(|pod| pod.pod.deletion.is_some())
         {
             return Step::Wait;
@@ -402,8 +424,12 @@ impl Evacuation {
     /// Whether a pod may go while the replacements of earlier ones are still starting. A faulty destination then costs
     /// several workloads a pod, so one workload must have moved well, and this one must be able to spare a pod.
     fn may_overlap(&self, cluster: &Cluster, rounds: &Rounds, next: &PodState) -> bool {
-        self.workloads.keys().any(|workload| !rounds.is_open(workload))
-            && cluster.workloads.replicas(next.workload()).ready >= CAN_SPARE_ONE
+        self.is_proven(rounds) && cluster.workloads.replicas(next.workload()).ready >= CAN_SPARE_ONE
+    }
+
+    /// Whether the replacement of one of its pods has become Ready.
+    pub(super) fn is_proven(&self, rounds: &Rounds) -> bool {
+        self.workloads.keys().any(|workload| !rounds.is_open(workload) || rounds.is_proven(workload))
     }
 
     pub(super) fn record_progress(&mut self, now: UnixNanos) {

@@ -15,16 +15,17 @@ use super::holds::{Harm, Holds};
 use super::obstacle::Obstacle;
 use super::offers::Offers;
 use super::record::{Disruptions, Move};
-use super::relocation::{Moves, assignments};
-use super::rollouts;
+use super::relocation::{Moves, assignments, needs_only_room};
 use super::rounds::Rounds;
 use super::shutdown::{self, Shutdown};
+use super::{review, rollouts};
 use crate::objects::{Node, Uid};
 use crate::placement::assignments::{Assignment, Owner, Tier};
 use crate::placement::model::cluster::{Cluster, NodeState};
 use crate::placement::model::io::Effect;
 use crate::placement::model::machines::Binding;
-use crate::placement::model::reason::{Reason, Rollout};
+use crate::placement::model::matching;
+use crate::placement::model::reason::Rollout;
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -144,8 +145,8 @@ impl Evictions {
             if matches!(room, Ok(Room::Lacking(_))) {
                 later.insert(&node.name);
             }
-            let needless = matches!(room, Ok(Room::Free | Room::Releasing))
-                .then(|| lost_saving(context, offers, node, evacuation))
+            let needless = matches!(room, Ok(Room::Ample | Room::Free | Room::Releasing))
+                .then(|| review::of_moves(context, offers, offers.disruptions.of(&name)?))
                 .flatten();
             let Some(evacuation) = offers.disruptions.evacuation_mut(&name) else { continue };
             evacuation.has_harmed |= harm.is_some();
@@ -158,7 +159,9 @@ impl Evictions {
                 Ok(_) if evacuation.shutdown.is_some() => {
                     intrusion(context, node, object).map_or(Step::Emptied, Step::Cancel)
                 }
-                Ok(Room::Free | Room::Releasing) if grace::late_pod(context, node).is_some() => {
+                Ok(Room::Ample | Room::Free | Room::Releasing)
+                    if grace::late_pod(context, node).is_some() =>
+                {
                     evacuation.record_progress(context.now);
                     Step::Wait
                 }
@@ -238,36 +241,26 @@ fn take_room<'a>(
     }
     context.assignments.borrow_mut().assign(owner, room);
     let is_free = moves.iter().all(|(_, to)| simulation.has_room(to, &cluster.releasing(to)));
-    if is_free { Room::Free } else { Room::Releasing }
+    match is_free {
+        true if fit_in_any_order(simulation, &moves) => Room::Ample,
+        true => Room::Free,
+        false => Room::Releasing,
+    }
 }
 
-/// Why an underused node should stay after all: a destination has lost its own pods, and to release that one saves as much
-/// without another eviction.
-fn lost_saving(
-    context: DisruptionContext<'_>,
-    offers: &Offers,
-    node: &NodeState,
-    evacuation: &Evacuation,
-) -> Option<String> {
-    if evacuation.cause.reason != Reason::Underused
-        || evacuation.follows_interruption
-        || context.due.reason(&node.name).is_some()
-        || context.cluster.workload_pods(node).all(|pod| pod.pod.deletion.is_some())
-    {
-        return None;
-    }
-    let (table, owner) = (context.table(), Owner::Evicted(node.name.clone()));
-    let cost = |name: &str| context.cost(name, context.penalties(node).interruption);
-    let own = cost(&node.name)?;
-    let mut destinations = table.of(&owner).iter().filter_map(|one| context.cluster.nodes.get(&one.node));
-    let empty = destinations.find(|other| {
-        offers.is_unused(context, other)
-            && table.owners(&other.name).all(|one| *one == owner)
-            && !offers.disruptions.is_target(&other.name)
-            && !context.is_preferred(&other.name, &node.name)
-            && cost(&other.name).is_some_and(|cost| cost >= own)
-    })?;
-    Some(format!("its pods would move to {}, which has become empty and costs no less", empty.name))
+/// Whether one destination would hold all of the moved pods, so that none can take the last room of another.
+fn fit_in_any_order(simulation: &Simulation<'_>, moves: &Moves<'_>) -> bool {
+    let cluster = simulation.cluster;
+    let holds_all = |node: &NodeState| {
+        let others = moves.iter().filter(|(_, to)| to.name != node.name);
+        let size =
+            others.fold(cluster.releasing(node), |sum, (pod, _)| sum.add(&cluster.replacement_size(pod)));
+        let allows_all = |object: &Node| moves.iter().all(|(pod, _)| matching::allows(&pod.pod.spec, object));
+        simulation.has_room(node, &size) && node.object.as_deref().is_some_and(allows_all)
+    };
+    let mut seen = BTreeSet::new();
+    moves.iter().all(|(pod, _)| needs_only_room(&pod.pod.spec) && !pod.pod.spec.has_preferences())
+        && moves.iter().any(|(_, to)| seen.insert(&to.name) && holds_all(to))
 }
 
 /// Why an emptied node must stay after all.

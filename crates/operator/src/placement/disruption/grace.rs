@@ -16,7 +16,9 @@ use crate::placement::model::reason::Reason;
 pub(super) fn turns(context: DisruptionContext<'_>, offers: &Offers) -> Vec<Arc<str>> {
     let DisruptionContext { now, cluster, due, .. } = context;
     let drifted = due.nodes.iter().filter(|(name, (reason, _))| {
-        *reason == Reason::Drifted && context.policy(name).termination_grace.is_some()
+        *reason == Reason::Drifted
+            && context.policy(name).termination_grace.is_some()
+            && due.displacing(name).is_none()
     });
     let (begun, waiting): (Vec<_>, Vec<_>) =
         drifted.map(|(name, _)| name).partition(|name| due.grace.has_begun(name));

@@ -8,13 +8,14 @@
 //! 6. [`Lifecycle::verify`] waits for the pods of a due node to be Ready, and [`Lifecycle::end_evacuations`] drops the record
 //!    when the shard has taken the machine.
 //!
-//! Every `failure` becomes a hold, and a new `revision` ends it.
+//! Steps 2, 3 and 5 begin with a [`review`]. Every `failure` becomes a hold, and a new `revision` ends it.
 
 mod failure;
 mod revision;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_types::{MachineId, UnixNanos};
 
@@ -31,11 +32,12 @@ use super::packing::Packings;
 use super::purchase::{Answer, Purchase};
 use super::record::{Disruption, Move, Stage};
 use super::replacement_request::ReplacementRequest;
+use super::review;
 use crate::objects::Uid;
 use crate::placement::model::cluster::NodeState;
 use crate::placement::model::reason::{Cause, Reason};
 use crate::placement::model::supply::Supply;
-use crate::placement::orders::{Buyer, Order, Orders};
+use crate::placement::orders::{Buyer, Orders};
 use crate::placement::provisioning::assign::Outcomes;
 use crate::placement::scheduling::simulation::Simulation;
 
@@ -98,33 +100,43 @@ impl Lifecycle {
         for id in self.offers.disruptions.ids(|record| record.purchase().is_some()) {
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
             let (nodes, rollout) = (record.names(), record.rollout());
+            let is_bound = orders
+                .coming(&Buyer::Replacement(id))
+                .any(|order| context.machines.all.contains_key(&order.machine));
+            let request = record.purchase().map(|purchase| (&record, &purchase.request));
+            let objection =
+                request.and_then(|request| review::of_request(context, &self.offers, request, is_bound));
             let Stage::Requested(purchase) = &mut record.stage else { continue };
             let answer = purchase.follow(context.now, &Buyer::Replacement(id), orders, supply, has_stray);
             let joined = purchase.delivered.iter().filter_map(|id| deliveries::usable_node(context, id));
             record.targets = joined.cloned().collect();
-            // No machine can join a deleted pool, so the shard would create and delete one after another.
-            let is_pool_gone =
-                purchase.request.pool.as_deref().is_some_and(|pool| context.pools.get(Some(pool)).is_none());
-            let is_bound = |order: &Order| context.machines.all.contains_key(&order.machine);
-            let is_needed = deliveries::is_needed(context, &nodes, purchase.request.purpose)
-                && (!is_pool_gone || orders.coming(&Buyer::Replacement(id)).any(is_bound));
             let is_of_old_revision =
                 |id| context.machines.all.get(id).is_some_and(|machine| machine.bound_at < self.revised);
             match answer {
                 _ if record.targets.len() < purchase.delivered.len() => {
                     if !(record.cause.reason.is_due() && purchase.delivered.iter().all(is_of_old_revision)) {
                         self.fail(context, &nodes, &rollout, Failure::Unusable);
-                        self.warn_of_abandonment(&record, "a new machine has not joined, or is due itself");
+                        self.warn_of_abandonment(
+                            context,
+                            &record,
+                            "a new machine has not joined, or is due itself",
+                        );
                     }
                     self.release(context.now, &mut record);
                 }
                 Answer::Delivered => is_delivered = true,
-                Answer::Open if is_needed => {}
-                Answer::Refused if is_needed => {
+                _ if let Some(why) = objection => {
+                    if is_bound || !record.targets.is_empty() {
+                        self.warn_of_abandonment(context, &record, &why);
+                    }
+                    self.release(context.now, &mut record);
+                }
+                Answer::Open => {}
+                Answer::Refused => {
                     self.fail(context, &nodes, &rollout, Failure::Refused(&purchase.request));
                     self.release(context.now, &mut record);
                 }
-                Answer::Open | Answer::Refused | Answer::Overtaken => self.release(context.now, &mut record),
+                Answer::Overtaken => self.release(context.now, &mut record),
             }
             self.offers.changed.extend(record.targets.iter().cloned());
             self.offers.disruptions.put(id, record);
@@ -172,11 +184,22 @@ impl Lifecycle {
         }
     }
 
-    /// Gives up the targets that are no longer cheaper or preferred, unless pods have been evicted for them.
+    /// Gives up the targets that would not be chosen again. A drain is reviewed at each of its steps instead.
     pub(super) fn drop_unprofitable(&mut self, context: DisruptionContext<'_>) {
-        for id in self.offers.disruptions.ids(|record| deliveries::has_lost_its_gain(context, record)) {
+        let is_open = |record: &Disruption| {
+            !record.targets.is_empty()
+                && record.purchase().is_none()
+                && record.sources.iter().all(|(_, step)| step.evacuation().is_none())
+        };
+        for id in self.offers.disruptions.ids(is_open) {
+            let disruptions = &self.offers.disruptions;
+            let Some(why) =
+                disruptions.get(id).and_then(|record| review::of_moves(context, &self.offers, record))
+            else {
+                continue;
+            };
             let Some(mut record) = self.offers.disruptions.take(id) else { continue };
-            self.warn_of_abandonment(&record, "the new machines are no longer cheaper or preferred");
+            self.warn_of_abandonment(context, &record, &why);
             self.release(context.now, &mut record);
             self.offers.disruptions.put(id, record);
         }
@@ -192,7 +215,7 @@ impl Lifecycle {
                 || "the new machines no longer hold its pods at a saving".to_owned(),
                 ToString::to_string,
             );
-            self.warn_of_abandonment(record, &why);
+            self.warn_of_abandonment(context, record, &why);
         }
         match judgement {
             Judgement::Continue => return,
@@ -200,14 +223,20 @@ impl Lifecycle {
             Judgement::Served if !rollout.reason.is_due() => self.succeed(context.now, rollout),
             Judgement::Served | Judgement::AskAgain => {}
             Judgement::Unusable => self.fail(context, &nodes, rollout, Failure::Unusable),
+            // Machines that other pods have taken were not bought in vain, so the node is tried again at once.
+            Judgement::Unused if deliveries::are_all_targets_used(context, record) => {}
             Judgement::Unused => self.fail(context, &nodes, rollout, Failure::Unused),
         }
         self.release(context.now, record);
     }
 
-    /// Tells why the sources that still wait will not move to the machines that were bought for them.
-    fn warn_of_abandonment(&mut self, record: &Disruption, why: &str) {
-        let waiting = record.sources.iter().filter(|(_, step)| matches!(step, Move::Waiting));
+    /// Tells why the sources that are not cordoned yet will not move to the machines that were bought for them.
+    fn warn_of_abandonment(&mut self, context: DisruptionContext<'_>, record: &Disruption, why: &str) {
+        let has_pods = |name: &str| {
+            context.cluster.nodes.get(name).is_some_and(|node| context.cluster.has_workload(node))
+        };
+        let waiting =
+            record.sources.iter().filter(|(name, step)| step.evacuation().is_none() && has_pods(name));
         self.warnings.extend(waiting.map(|(node, _)| Command::Warn {
             node: node.clone(),
             reason: "BigFleetReplacementAbandoned",
@@ -248,7 +277,9 @@ impl Lifecycle {
         }
         // Nodes stay offered until their turn, so that earlier ones do not choose them as destinations.
         for (.., node, reason, pods) in turns {
-            if reason == Reason::Underused && self.offers.has_filled_up(simulation, context, &node, pods) {
+            if reason == Reason::Underused
+                && review::gives_way(simulation, context, &self.offers, &node, pods)
+            {
                 self.block(context.now, &node, Obstacle::InUse);
                 self.needs_scan = true;
             } else {
@@ -302,9 +333,9 @@ impl Lifecycle {
         let (None, Some(cause)) = (self.offers.disruptions.id_of(node), step.cause()) else {
             return drop(self.set(context.now, node, step));
         };
-        let (pool, sources) = (context.rollout_pool(node), vec![(node.clone(), step)]);
-        let stage = Stage::moving(context.now);
-        self.offers.disruptions.insert(Disruption { cause, pool, sources, targets: Vec::new(), stage });
+        let record =
+            Disruption::new(context, cause, vec![node.clone()], Vec::new(), Stage::moving(context.now));
+        self.offers.disruptions.insert(Disruption { sources: vec![(node.clone(), step)], ..record });
         self.offers.changed.insert(node.clone());
     }
 
@@ -317,9 +348,6 @@ impl Lifecycle {
         // Its pods have found room, or have ended, while it waited for a machine.
         if cause.is_some() && record.purchase().is_some() {
             self.release(now, &mut record);
-        }
-        if let Stage::Moving { has_begun, .. } = &mut record.stage {
-            *has_begun |= step.evacuation().is_some();
         }
         let source = record.sources.iter_mut().find(|(name, _)| name == node);
         let before = source.map_or(Move::Waiting, |(_, old)| std::mem::replace(old, step));
@@ -380,6 +408,8 @@ impl Lifecycle {
             self.offers.explain(&node, Obstacle::Cancelled(why.clone()));
             if is_failure {
                 self.fail(context, std::slice::from_ref(&node), rollout, Failure::Cancelled(why.clone()));
+            } else if evacuation.makes_room && !ended.is_harmful && context.due.reason(&node).is_none() {
+                self.succeed(context.now, rollout);
             }
             self.evictions.await_uncordon(context.now, &evacuation);
             commands.push(Command::Cancel {
@@ -399,7 +429,14 @@ impl Lifecycle {
         let stage = if cause.reason.is_due() { Stage::Verifying(workloads) } else { Stage::moving(now) };
         let (pool, sources) =
             (evacuation.rollout.pool.clone(), vec![(node.clone(), Move::Drained(evacuation))]);
-        self.offers.disruptions.insert(Disruption { cause, pool, sources, targets: Vec::new(), stage });
+        self.offers.disruptions.insert(Disruption {
+            cause,
+            pool,
+            horizon: Duration::ZERO,
+            sources,
+            targets: Vec::new(),
+            stage,
+        });
     }
 
     fn drop_source(&mut self, node: &str) {

@@ -7,17 +7,15 @@ use std::time::Duration;
 use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
-use super::obstacle::Obstacle;
 use super::offers::Offers;
 use super::protection::{REPLACE, is_requested};
-use super::shutdown;
+use super::{shutdown, taints};
 use crate::node_annotations::{
     self, EXCLUDED_BY_US, KEEP_UNTIL, NO_LOAD_BALANCERS, OUR_EXCLUSION, is_excluded, is_our_exclusion,
 };
 use crate::objects::Node;
-use crate::placement::assignments::Tier;
 use crate::placement::model::cluster::{ByNode, Cluster};
-use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch};
+use crate::placement::model::io::{CANDIDATE_TAINT, NodePatch, SHORT_LIVED_TAINT};
 use crate::placement::model::machines::Binding;
 
 /// A patch is sent again if the watch has not shown it after this time.
@@ -25,8 +23,10 @@ const REPEAT_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct NodeMarks {
-    /// The nodes that have the taint.
-    tainted: BTreeSet<Arc<str>>,
+    /// The nodes that have the candidate taint.
+    candidates: BTreeSet<Arc<str>>,
+    /// The nodes that have the taint for short-lived pods.
+    short_lived: BTreeSet<Arc<str>>,
     /// The nodes that have the replace annotation and have been drained.
     replaced: BTreeSet<Arc<str>>,
     /// The nodes that have the shutdown taint or the operator's exclusion.
@@ -37,65 +37,17 @@ pub(super) struct NodeMarks {
     sent: BTreeMap<Arc<str>, (NodePatch, UnixNanos)>,
 }
 
-/// The nodes whose room is reserved for virtual pods and not for moving ones: those that have nothing else, and while
-/// `evicting` all. An evicted pod would prefer such a node. That room would be bought again, and the pod moved again.
-fn reserved_nodes(context: DisruptionContext<'_>, evicting: bool) -> BTreeSet<Arc<str>> {
-    let table = context.table();
-    let mut nodes =
-        BTreeSet::from_iter(table.all(|owner| owner.tier() == Tier::Reserved).map(|one| &one.node));
-    let is_spare = |name: &str| context.cluster.nodes.get(name).is_some_and(|node| context.is_spare(node));
-    nodes.retain(|name| !table.is_destination(name) && (evicting || is_spare(name)));
-    nodes.into_iter().cloned().collect()
-}
-
-/// While `evicting`, the unused nodes that are kept for a node whose evacuation has not begun. At other times they must
-/// accept a recurring Job, or the Job would keep the offered node.
-fn unused_destinations(
-    context: DisruptionContext<'_>,
-    offers: &Offers,
-    evicting: bool,
-) -> BTreeSet<Arc<str>> {
-    let table = context.table();
-    let mut nodes = BTreeSet::from_iter(
-        table.all(|owner| evicting && owner.tier() == Tier::Offered).map(|one| &one.node),
-    );
-    nodes.retain(|name| {
-        context.cluster.nodes.get(*name).is_some_and(|node| offers.is_unused(context, node))
-            && table.owners(name).all(|owner| owner.tier() != Tier::Evicted)
-    });
-    nodes.into_iter().cloned().collect()
-}
-
-/// While `evicting`, the old nodes and the unused new ones of the replacements that still wait for a machine. An evicted pod
-/// would have to move again, or would take the room that was bought for other pods.
-fn incomplete_replacements(
-    context: DisruptionContext<'_>,
-    offers: &Offers,
-    evicting: bool,
-) -> BTreeSet<Arc<str>> {
-    let is_unused =
-        |name: &&Arc<str>| context.cluster.nodes.get(*name).is_some_and(|node| context.is_unused(node));
-    let table = context.table();
-    let records = offers.disruptions.all().filter(|record| evicting && record.purchase().is_some());
-    records
-        .flat_map(|record| {
-            record.sources.iter().map(|(name, _)| name).chain(record.targets.iter().filter(is_unused))
-        })
-        .filter(|name| table.owners(name).all(|owner| owner.tier() != Tier::Evicted))
-        .cloned()
-        .collect()
-}
-
 impl NodeMarks {
     /// Records the marks of a changed node.
     pub(super) fn observe(&mut self, cluster: &Cluster, name: &Arc<str>) {
         let node = cluster.node(name).map(|(_, node)| node);
-        let is_tainted = node.is_some_and(|node| node.taints.iter().any(|taint| taint.0 == CANDIDATE_TAINT));
+        let has_taint = |key| node.is_some_and(|node| node.taints.iter().any(|taint| taint.0 == key));
         let is_replaced =
             node.is_some_and(|node| is_requested(node) && node_annotations::drain(node).is_some());
         let is_closed = node.is_some_and(|node| shutdown::is_tainted(node) || is_our_exclusion(node));
         for (nodes, applies) in [
-            (&mut self.tainted, is_tainted),
+            (&mut self.candidates, has_taint(CANDIDATE_TAINT)),
+            (&mut self.short_lived, has_taint(SHORT_LIVED_TAINT)),
             (&mut self.replaced, is_replaced),
             (&mut self.closed, is_closed),
         ] {
@@ -129,56 +81,12 @@ impl NodeMarks {
     }
 
     /// Returns the patches that are due.
-    ///
-    /// Candidates are tainted only while pods are being evicted, or if Jobs keep interrupting their removal, so that
-    /// a shard that is paused or in a dry run changes few nodes.
-    pub(super) fn due(
-        &mut self,
-        context: DisruptionContext<'_>,
-        offers: &Offers,
-        evicting: bool,
-    ) -> Vec<NodePatch> {
-        let DisruptionContext { now, cluster, due, .. } = context;
-        let (spare, awaiting) =
-            (reserved_nodes(context, evicting), unused_destinations(context, offers, evicting));
-        let (movable, empty) = (offers.disruptions.offered(), &offers.empty);
-        let incomplete = incomplete_replacements(context, offers, evicting);
-        let to_avoid = [movable, empty, &offers.finishing, &awaiting, &incomplete, &spare];
+    pub(super) fn due(&mut self, context: DisruptionContext<'_>, offers: &Offers) -> Vec<NodePatch> {
+        let DisruptionContext { now, cluster, .. } = context;
+        let candidates = taints::candidates(context, offers, &self.candidates);
+        let short_lived = changes(&self.short_lived, &taints::short_lived(context, offers, &candidates));
+        let candidates = changes(&self.candidates, &candidates);
         let keep = offers.holds.unannotated(now, cluster);
-        let is_offered = |name: &Arc<str>| to_avoid.iter().any(|nodes| nodes.contains(name));
-        let is_renewing = offers.disruptions.is_renewing();
-        let had_job = |name: &Arc<str>| cluster.nodes.get(name).is_some_and(|node| node.jobs.is_any(now));
-        let job_returns =
-            |name: &Arc<str>| cluster.nodes.get(name).is_some_and(|node| node.jobs.recurring(now).is_some());
-        // The scheduler ignores a soft taint that all nodes have. So nodes that cannot be replaced yet lose theirs when a
-        // Job needs a place, or it would keep landing on the node that is to go next. During a rollout that happens only
-        // for a Job that has done so repeatedly, and not while evicted pods must be kept off those nodes.
-        let jobs_need_room = match is_renewing {
-            true => !evicting && empty.iter().chain(movable).any(job_returns),
-            false => empty.iter().chain(movable).any(had_job),
-        };
-        // A stream of Jobs that does not fit on the new machines must go to the other due nodes for the same reason.
-        let is_next = |name: &Arc<str>| !offers.disruptions.targets_of(name).is_empty();
-        let awaits_jobs = !evicting
-            && due.nodes.keys().any(|name| {
-                is_next(name) && matches!(offers.obstacles.get(name), Some(Obstacle::Unfinished(_)))
-            });
-        let takes_jobs = |name: &Arc<str>| {
-            (awaits_jobs && !is_next(name))
-                || (jobs_need_room && !cluster.nodes.get(name).is_some_and(|node| cluster.has_job(node)))
-        };
-        // Among tainted nodes the scheduler prefers the emptiest. If the due destinations of a drain were tainted too, its
-        // pods would take an unused node, and a node that was bought for other pods would be bought again.
-        let protects_room = [empty, &awaiting, &incomplete, &spare].iter().any(|nodes| !nodes.is_empty());
-        let takes_evicted = |name: &Arc<str>| {
-            protects_room && context.table().owners(name).any(|owner| owner.tier() == Tier::Evicted)
-        };
-        let is_candidate = |name: &Arc<str>| {
-            is_offered(name) || (due.nodes.contains_key(name) && !takes_jobs(name) && !takes_evicted(name))
-        };
-        let needs_taint = |name: &Arc<str>| {
-            ((evicting && (is_renewing || is_offered(name))) || had_job(name)) && is_candidate(name)
-        };
         // A host that is reused may get its old Node back, and would be replaced again.
         let is_released = |name: &&Arc<str>| {
             self.replaced.contains(*name)
@@ -187,16 +95,12 @@ impl NodeMarks {
                     .of_node(name)
                     .is_none_or(|(_, machine)| machine.binding == Binding::Configuring)
         };
-        let candidates = to_avoid.into_iter().flatten().chain(due.nodes.keys());
-        let to_taint = candidates.filter(|name| !self.tainted.contains(*name) && needs_taint(name));
-        let to_clear = self.tainted.iter().filter(|name| !is_candidate(name));
         let released = self.replaced.iter().filter(is_released);
         self.dead.retain(|name, _| context.machines.of_node(name).is_some());
         let mut shutdowns = shutdown_patches(context, offers, &self.closed, &self.dead);
-        let marked = to_taint.clone().chain(self.tainted.iter().filter(|name| is_candidate(name)));
-        let short_lived = offers.short_lived.taint_changes(context, &offers.disruptions, marked);
-        let names: BTreeSet<&Arc<str>> = to_taint
-            .chain(to_clear)
+        let names: BTreeSet<&Arc<str>> = candidates
+            .keys()
+            .copied()
             .chain(short_lived.keys().copied())
             .chain(keep.keys().copied())
             .chain(released)
@@ -206,13 +110,12 @@ impl NodeMarks {
         let mut patches = Vec::new();
         for name in names {
             let Some((_, node)) = cluster.node(name) else { continue };
-            let (has, wants) = (self.tainted.contains(name), is_candidate(name));
             let annotation =
                 keep.get(name).map(|until| (KEEP_UNTIL.to_owned(), node_annotations::print_time(*until)));
             let mut patch = shutdowns.remove(name).unwrap_or_default();
             (patch.node, patch.uid) = (name.to_string(), node.uid.clone());
             patch.annotations.extend(annotation);
-            patch.candidate = (has != wants && (has || needs_taint(name))).then_some(wants);
+            patch.candidate = candidates.get(name).copied();
             patch.short_lived = short_lived.get(name).copied();
             patch.removed_annotations.extend(is_released(&name).then(|| REPLACE.to_owned()));
             if self.sent.get(name).is_none_or(|(sent, at)| *sent != patch || now.since(*at) >= REPEAT_AFTER) {
@@ -222,6 +125,15 @@ impl NodeMarks {
         }
         patches
     }
+}
+
+/// The nodes whose taint must be added or removed, each with whether it should have it.
+fn changes<'a>(
+    tainted: &'a BTreeSet<Arc<str>>,
+    wanted: &BTreeSet<&'a Arc<str>>,
+) -> BTreeMap<&'a Arc<str>, bool> {
+    let added = wanted.iter().filter(|name| !tainted.contains(**name)).map(|name| (*name, true));
+    added.chain(tainted.iter().filter(|name| !wanted.contains(name)).map(|name| (name, false))).collect()
 }
 
 /// The patches that close the nodes which are shutting down or `dead`, and open those of the `closed` ones that stay.

@@ -35,6 +35,8 @@ pub(super) enum Obstacle {
     Preference(String),
     /// Its pods could move, but that saves too little.
     Unprofitable(Unprofitable),
+    /// Its pods would keep this node, which costs as much.
+    NoSaving(Arc<str>),
     /// It is due, and this pool would fall below its minimum without it.
     Minimum(Arc<str>),
     /// Its evacuation has just been cancelled, for this reason.
@@ -152,6 +154,9 @@ impl fmt::Display for Obstacle {
                 write!(f, "moving pod {pod} would break a preferred spread or anti-affinity that is met")
             }
             Self::Unprofitable(why) => why.fmt(f),
+            Self::NoSaving(node) => {
+                write!(f, "its pods would move to {node}, which is empty and costs no less")
+            }
             Self::Minimum(pool) => write!(
                 f,
                 "its pool {pool} needs it for its minimum of nodes until another machine has joined; lower minNodes or \

@@ -2,6 +2,7 @@
 //! reservations, all offered nodes can be removed together.
 
 mod destinations;
+pub(super) mod roles;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -20,6 +21,7 @@ use super::payback::Payback;
 use super::protection;
 use super::record::{Disruptions, Move};
 use super::relocation::{Moves, PlacementStrategy, assignments};
+use super::review;
 use super::short_lived::ShortLived;
 use super::successors::Successors;
 use crate::placement::assignments::Owner;
@@ -224,38 +226,21 @@ impl Offers {
             .map_or(Ok(()), Err)
     }
 
-    /// Whether an offered node has gained so many pods since it `had` fewer that one of its destinations should go instead.
-    /// That one must have less than half as many, or two similar nodes could take turns and both stay.
-    pub(super) fn has_filled_up<'a>(
-        &self,
-        simulation: &mut Simulation<'a>,
-        context: DisruptionContext<'a>,
-        name: &str,
-        had: usize,
-    ) -> bool {
-        let pods = |node: &NodeState| context.cluster.workload_pods(node).count();
-        let Some(node) = context.cluster.nodes.get(name).filter(|node| pods(node) > had) else {
-            return false;
-        };
-        self.try_moves(simulation, context, node).into_iter().flatten().any(|(_, to)| {
-            2 * pods(to) < pods(node)
-                && rank(context, to) < rank(context, node)
-                && self.screen(context, to).is_ok()
-        })
-    }
-
     /// Where a node's pods would go if it were removed for its cost. It reserves nothing.
+    ///
+    /// # Errors
+    /// A pod has no destination.
     pub(super) fn try_moves<'a>(
         &self,
         simulation: &mut Simulation<'a>,
         context: DisruptionContext<'a>,
         node: &'a NodeState,
-    ) -> Option<Moves<'a>> {
+    ) -> Result<Moves<'a>, Obstacle> {
         let checkpoint = simulation.checkpoint();
-        let moves = self.place(simulation, context, node, PlacementStrategy::Fullest, false).ok()?;
+        let moves = self.place(simulation, context, node, PlacementStrategy::Fullest, false)?;
         simulation.roll_back(checkpoint);
         simulation.vacated.remove(&*node.name);
-        Some(moves)
+        Ok(moves)
     }
 
     /// Reserves the destinations for the pods of a node that has passed [`Self::screen`], and returns why it may go.
@@ -297,7 +282,9 @@ impl Offers {
         };
         // A due node that has to wait may still be waste, but then every protection applies.
         let has_exemption = context.due.is_overdue(&node.name) || self.successors.is_remedy(context, node);
-        if has_exemption && self.screen(DisruptionContext { due: &Due::default(), ..context }, node).is_err()
+        if context.due.displacing(&node.name).is_some()
+            || (has_exemption
+                && self.screen(DisruptionContext { due: &Due::default(), ..context }, node).is_err())
         {
             return Err(obstacle);
         }
@@ -360,15 +347,6 @@ impl Offers {
         obstacle.map_or(Ok(cause), Err)
     }
 
-    /// The destinations that would be released if they did not get these pods.
-    fn kept_by<'a>(&self, context: DisruptionContext<'_>, moves: &Moves<'a>) -> BTreeSet<&'a Arc<str>> {
-        let stays_for_them = |other: &&NodeState| {
-            self.is_unused(context, other)
-                && (self.disruptions.is_target(&other.name) || !context.is_spare(other))
-        };
-        moves.iter().map(|(_, to)| *to).filter(stays_for_them).map(|to| &to.name).collect()
-    }
-
     /// # Errors
     /// These moves would be made for their saving, and that does not pay for their evictions.
     fn check_payback(
@@ -377,27 +355,24 @@ impl Offers {
         node: &NodeState,
         moves: &Moves<'_>,
     ) -> Result<(), Obstacle> {
-        let penalty = context.penalties(node).interruption;
-        // Machines that were bought for the node have passed this check, and are paid for already.
-        let has_other_reason = !self.disruptions.targets_of(&node.name).is_empty()
-            || context.is_wanted_elsewhere(&node.name)
-            || moves.iter().any(|(_, to)| context.is_preferred(&to.name, &node.name));
-        let Some(cost) = context.cost(&node.name, penalty).filter(|_| !has_other_reason) else {
+        // The review of its record judges a node together with the others that share its machines.
+        if !self.disruptions.targets_of(&node.name).is_empty() {
             return Ok(());
-        };
-        let kept =
-            self.kept_by(context, moves).into_iter().filter(|one| !context.table().is_destination(one));
-        let added: i64 = kept.filter_map(|one| context.cost(one, penalty)).map(NanoDollars::nano).sum();
-        let saving = NanoDollars::from_nano((cost.nano() - added).max(0));
-        let payback = Payback::of(context, &self.successors, node);
-        let joins_short_lived = moves.iter().any(|(_, to)| self.short_lived.occupy(&to.name));
-        let payback = if joins_short_lived { payback.twice() } else { payback };
-        payback.check(saving).map_err(Obstacle::Unprofitable)
+        }
+        let destinations = Vec::from_iter(moves.iter().map(|(_, to)| *to));
+        let joins_short_lived = destinations.iter().any(|to| self.short_lived.occupy(&to.name));
+        review::check_saving(context, self, (&[node], &destinations), |node| {
+            let payback = Payback::of(context, &self.successors, node);
+            if joins_short_lived { payback.twice() } else { payback }
+        })
     }
 
     /// Why a node that is not due may go after these moves, and what that saves.
     fn saving(&self, context: DisruptionContext<'_>, node: &NodeState, moves: &Moves<'_>) -> Cause {
-        let unused = self.kept_by(context, moves);
+        let is_kept = |to: &&NodeState| {
+            self.is_unused(context, to) && (self.disruptions.is_target(&to.name) || !context.is_spare(to))
+        };
+        let unused = Vec::from_iter(moves.iter().map(|(_, to)| *to).filter(is_kept));
         let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
         if unused.is_empty() {
             return Cause::new(Reason::Underused, price(&node.name));
@@ -406,12 +381,11 @@ impl Offers {
         if let Some(record) = replacement.filter(|record| !record.cause.reason.is_due()) {
             return record.cause;
         }
-        if unused.iter().any(|one| context.is_preferred(one, &node.name)) {
+        if unused.iter().any(|one| context.is_preferred(&one.name, &node.name)) {
             return Cause::RETURN;
         }
-        let added = unused
+        let added = review::kept_for(context, self, &[node], unused.into_iter())
             .into_iter()
-            .filter(|one| !context.table().is_destination(one))
             .filter_map(|one| price(one));
         let added: i64 = added.map(NanoDollars::nano).sum();
         let saving = price(&node.name).map(|price| NanoDollars::from_nano((price.nano() - added).max(0)));

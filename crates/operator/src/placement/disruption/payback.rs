@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bigfleet_types::{NanoDollars, PenaltyBucket};
+use bigfleet_types::{NanoDollars, PenaltyBucket, UnixNanos};
 
 use super::context::DisruptionContext;
 use super::obstacle::Unprofitable;
@@ -13,6 +13,9 @@ use crate::placement::model::cluster::{NodeState, PodState};
 const SHORTEST: Duration = Duration::from_hours(2);
 /// and at most for a month.
 const LONGEST: Duration = Duration::from_hours(730);
+/// The shortest time for a pod that ran before its node was taken over. The node was not chosen for it, so the waste is not
+/// that of a passing change.
+const AFTER_TAKEOVER: Duration = Duration::from_hours(6);
 /// An old node counts as paid for this long beside its replacement.
 const OVERLAP: Duration = Duration::from_mins(5);
 /// From this many replicas, an eviction takes at most 2 % of a workload and counts as half the `evictionCost`.
@@ -28,7 +31,7 @@ pub(super) struct Payback {
     hourly: f64,
     /// The sum of the pods' penalties, in dollars.
     penalties: f64,
-    /// For how many hours a saving counts.
+    /// For how many hours a saving counts, as the harmonic mean of its pods.
     hours: f64,
     /// Whether a pod is there because of a recent eviction.
     has_moved_pod: bool,
@@ -39,13 +42,15 @@ fn hours(time: Duration) -> f64 {
 }
 
 /// A node's pods are expected to stay unchanged for as long again as they have, so they are evicted once waiting has cost
-/// as much. A node that was taken over was not chosen for its pods.
-fn horizon(context: DisruptionContext<'_>, node: &NodeState) -> Duration {
-    let was_taken_over = context.machines.of_node(&node.name).is_some_and(|(_, machine)| {
-        let ran_before = |pod: &PodState| pod.pod.started.is_some_and(|at| at < machine.bound_at);
-        !machine.has_own_node(node) && context.cluster.workload_pods(node).any(ran_before)
-    });
-    if was_taken_over { LONGEST } else { context.now.since(node.pods_changed).clamp(SHORTEST, LONGEST) }
+/// as much.
+pub(super) fn horizon(context: DisruptionContext<'_>, node: &NodeState) -> Duration {
+    context.now.since(node.pods_changed).clamp(SHORTEST, LONGEST)
+}
+
+/// When a node was taken over, if it was.
+fn takeover(context: DisruptionContext<'_>, node: &NodeState) -> Option<UnixNanos> {
+    let (_, machine) = context.machines.of_node(&node.name)?;
+    (!machine.has_own_node(node)).then_some(machine.bound_at)
 }
 
 /// In dollars.
@@ -64,7 +69,21 @@ fn penalties(context: DisruptionContext<'_>, pod: &PodState) -> f64 {
 
 impl Payback {
     pub(super) fn of(context: DisruptionContext<'_>, successors: &Successors, node: &NodeState) -> Self {
-        let horizon = horizon(context, node);
+        Self::within(context, node, horizon(context, node), |pod| successors.contains(pod))
+    }
+
+    /// For the pods that remain on a node whose removal was `decided` with this horizon. Its own evictions change its pods, and
+    /// must not make it look less stable.
+    pub(super) fn remaining(context: DisruptionContext<'_>, node: &NodeState, decided: Duration) -> Self {
+        Self::within(context, node, horizon(context, node).max(decided), |_| false)
+    }
+
+    fn within(
+        context: DisruptionContext<'_>,
+        node: &NodeState,
+        horizon: Duration,
+        was_moved: impl Fn(&PodState) -> bool,
+    ) -> Self {
         let mut sum = Self {
             evictions: 0,
             cost: 0.0,
@@ -73,11 +92,15 @@ impl Payback {
             hours: hours(horizon),
             has_moved_pod: false,
         };
+        let (takeover, mut rates) = (takeover(context, node), 0.0);
         let counts = |pod: &&PodState| pod.pod.deletion.is_none() && !pod.pod.spec.fills_gaps();
         for pod in context.cluster.workload_pods(node).filter(counts) {
+            let was_taken_over = pod.pod.started.zip(takeover).is_some_and(|(started, at)| started < at);
+            let horizon = if was_taken_over { horizon.max(AFTER_TAKEOVER) } else { horizon };
+            rates += 1.0 / hours(horizon);
             // The reason for the pod's last move has lasted only this long, and that for the next may be no better.
             let age = Some(context.now.since(pod.pod.created).max(Duration::from_secs(1)));
-            let age = age.filter(|age| *age < horizon && successors.contains(pod));
+            let age = age.filter(|age| *age < horizon && was_moved(pod));
             let cost = eviction_cost(context, node, pod);
             sum.evictions += 1;
             sum.cost += cost;
@@ -85,7 +108,20 @@ impl Payback {
             sum.hourly += cost / hours(age.unwrap_or(horizon));
             sum.has_moved_pod |= age.is_some();
         }
+        if sum.evictions > 0 {
+            sum.hours = sum.evictions as f64 / rates;
+        }
         sum
+    }
+
+    /// The same together with another node.
+    pub(super) fn and(self, other: Self) -> Self {
+        Self {
+            evictions: self.evictions + other.evictions,
+            cost: self.cost + other.cost,
+            hourly: self.hourly + other.hourly,
+            ..self
+        }
     }
 
     /// The same if the pods will have to move once more.

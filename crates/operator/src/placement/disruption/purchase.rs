@@ -21,6 +21,8 @@ pub(super) struct Purchase {
     pub(super) limit: Option<String>,
     /// The machines that have joined, or failed to.
     pub(super) delivered: Vec<MachineId>,
+    /// Whether the shard has named a machine for it.
+    pub(super) is_committed: bool,
     /// When the request was made or last had a machine.
     answered: UnixNanos,
 }
@@ -36,7 +38,7 @@ pub(super) enum Answer {
 
 impl Purchase {
     pub(super) fn new(now: UnixNanos, request: ReplacementRequest) -> Self {
-        Self { request, since: now, limit: None, delivered: Vec::new(), answered: now }
+        Self { request, since: now, limit: None, delivered: Vec::new(), is_committed: false, answered: now }
     }
 
     /// Reads the last verdicts. `has_stray` is whether a machine has just joined that no verdict names.
@@ -56,8 +58,8 @@ impl Purchase {
             return Answer::Delivered;
         }
         let reason = self.request.purpose.reason();
-        let is_committed = !self.delivered.is_empty() || orders.coming(buyer).next().is_some();
-        if reason == Reason::Cheaper && !is_committed && has_stray {
+        self.is_committed = !self.delivered.is_empty() || orders.coming(buyer).next().is_some();
+        if reason == Reason::Cheaper && !self.is_committed && has_stray {
             return Answer::Overtaken;
         }
         // The machine of the previous replacement counts until it is drained, so a limit is no reason to give up.

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
 use super::context::DisruptionContext;
 use super::evacuation::Evacuation;
+use super::payback::horizon;
 use super::purchase::Purchase;
 use crate::objects::Uid;
 use crate::placement::model::cluster::ByNode;
@@ -19,6 +21,8 @@ pub(super) struct Disruption {
     pub(super) cause: Cause,
     /// That of its sources, as in [`Rollout::pool`].
     pub(super) pool: Option<Arc<str>>,
+    /// For how long its saving was expected to last when it was decided.
+    pub(super) horizon: Duration,
     pub(super) sources: Vec<(Arc<str>, Move)>,
     /// The new nodes that have joined, and are kept for the pods of `sources`.
     pub(super) targets: Vec<Arc<str>>,
@@ -33,8 +37,6 @@ pub(super) enum Stage {
     Moving {
         /// When the targets had joined, or a source was last offered or being emptied.
         progress: UnixNanos,
-        /// Whether a source has been cordoned or has lost its pods.
-        has_begun: bool,
     },
     /// A due node is empty, and the pods of these workloads are not Ready elsewhere yet.
     Verifying(Vec<Uid>),
@@ -42,7 +44,7 @@ pub(super) enum Stage {
 
 impl Stage {
     pub(super) fn moving(now: UnixNanos) -> Self {
-        Self::Moving { progress: now, has_begun: false }
+        Self::Moving { progress: now }
     }
 }
 
@@ -93,8 +95,10 @@ impl Disruption {
         stage: Stage,
     ) -> Self {
         let pool = sources.first().and_then(|node| context.rollout_pool(node));
+        let nodes = sources.iter().filter_map(|name| context.cluster.nodes.get(name));
+        let horizon = nodes.map(|node| horizon(context, node)).max().unwrap_or_default();
         let sources = sources.into_iter().map(|node| (node, Move::Waiting)).collect();
-        Self { cause, pool, sources, targets, stage }
+        Self { cause, pool, horizon, sources, targets, stage }
     }
 
     pub(super) fn rollout(&self) -> Rollout {
@@ -182,6 +186,10 @@ impl Disruptions {
 
     pub(super) fn ids(&self, wanted: impl Fn(&Disruption) -> bool) -> Vec<Id> {
         self.records.iter().filter(|(_, record)| wanted(record)).map(|(id, _)| *id).collect()
+    }
+
+    pub(super) fn get(&self, id: Id) -> Option<&Disruption> {
+        self.records.get(&id)
     }
 
     pub(super) fn id_of(&self, source: &str) -> Option<Id> {

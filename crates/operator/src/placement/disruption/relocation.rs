@@ -29,9 +29,14 @@ const RANDOM_PLACEMENTS: u64 = 32;
 ///
 /// Terminating pods that their `StatefulSet` will recreate are included, because that happens only once they are gone. Other
 /// controllers have already created the replacement.
-pub(super) fn pods_to_move<'a>(cluster: &'a Cluster, node: &'a NodeState) -> Vec<&'a PodState> {
-    let pods =
-        cluster.workload_pods(node).filter(|pod| !pod.pod.spec.fills_gaps() && !has_successor(cluster, pod));
+pub(super) fn pods_to_move<'a>(context: DisruptionContext<'a>, node: &'a NodeState) -> Vec<&'a PodState> {
+    let (cluster, crowded) = (context.cluster, context.due.displacing(&node.name));
+    let stays = |pod: &PodState| {
+        pod.pod.deletion.is_none() && crowded.is_some_and(|one| !one.displaced.contains(&pod.pod.uid))
+    };
+    let pods = cluster
+        .workload_pods(node)
+        .filter(|pod| !(pod.pod.spec.fills_gaps() || has_successor(cluster, pod) || stays(pod)));
     let mut pods: Vec<_> =
         pods.filter(|pod| pod.pod.deletion.is_none() || cluster.awaits_successor(pod)).collect();
     // A pod that has a node for each of the others cannot lose all of them, so counting stops there.
@@ -58,9 +63,12 @@ fn possible_nodes(cluster: &Cluster, node: &NodeState, pod: &PodState, most: usi
 /// Whether a pod has no placement constraints.
 pub(super) fn runs_anywhere(pod: &PodState) -> bool {
     let spec = &pod.pod.spec;
-    spec.node_selector.is_empty()
-        && spec.node_terms.is_none()
-        && spec.claims.is_empty()
+    spec.node_selector.is_empty() && spec.node_terms.is_none() && needs_only_room(spec)
+}
+
+/// Whether a pod runs on any node that has room and that its selectors and tolerations allow.
+pub(super) fn needs_only_room(spec: &PodSpec) -> bool {
+    spec.claims.is_empty()
         && !spec.resource_claims
         && spec.host_ports.is_empty()
         && spec.affinity.is_empty()
@@ -100,7 +108,7 @@ pub(super) fn move_pods<'a>(
 ) -> Result<Moves<'a>, Obstacle> {
     let (checkpoint, newly_vacated) = (simulation.checkpoint(), simulation.vacated.insert(&node.name));
     let usable = |other: &NodeState| !context.machines.is_joining(&other.name) && accepts(other);
-    let mut pods = pods_to_move(context.cluster, node);
+    let mut pods = pods_to_move(context, node);
     pods.extend(context.headroom(&node.name));
     let mut last_sites = context.table().sites(&Owner::Offered(node.name.clone()));
     last_sites.extend(context.table().sites(&Owner::Evicted(node.name.clone())));

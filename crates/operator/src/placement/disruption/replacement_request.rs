@@ -89,6 +89,8 @@ pub(super) struct Load<'a> {
     price: f64,
     /// See [`Row::replaces`].
     machines: Vec<(MachineId, NanoDollars)>,
+    /// Whether its node stays, so that the new machine counts against the limits.
+    is_partial: bool,
 }
 
 impl<'a> Load<'a> {
@@ -135,7 +137,7 @@ impl<'a> Load<'a> {
     ) -> Self {
         let cluster = context.cluster;
         let of_node = |node: &&'a NodeState| {
-            Vec::from_iter(pods_to_move(cluster, node).into_iter().map(|pod| (pod, *node)))
+            Vec::from_iter(pods_to_move(context, node).into_iter().map(|pod| (pod, *node)))
         };
         let mut pods: Vec<_> = nodes.iter().flat_map(of_node).collect();
         pods.extend(
@@ -159,8 +161,10 @@ impl<'a> Load<'a> {
             let (id, machine) = context.machines.of_node(&node.name)?;
             Some((id.clone(), machine.adjustment.marginal(machine.list_price()?)))
         };
+        let is_partial = nodes.iter().any(|node| context.due.displacing(&node.name).is_some());
         Self {
-            machines: nodes.iter().filter_map(marginal).collect(),
+            is_partial,
+            machines: nodes.iter().filter(|_| !is_partial).filter_map(marginal).collect(),
             price: prices.map(NanoDollars::dollars).sum(),
             pool: nodes.first().and_then(|node| context.pool(&node.name)),
             wants_accelerator: pods.iter().any(|(pod, _)| wants_accelerator(&pod.pod.spec)),
@@ -178,6 +182,7 @@ impl<'a> Load<'a> {
     fn describe(&self) -> String {
         let names = Vec::from_iter(self.nodes.iter().map(|node| &*node.name)).join(", ");
         match self.purpose {
+            _ if self.is_partial => format!("takes pods of {names}, to make room for a DaemonSet"),
             Purpose::Due(reason) => format!("replaces {names} ({})", reason.name()),
             Purpose::Return => format!("replaces {names}, whose pool has a lower weight"),
             Purpose::HalfCost | Purpose::Merge => {
@@ -246,7 +251,8 @@ impl ReplacementRequest {
                 load.demand.limit.nano() / i64::try_from(load.parts.len()).ok()?,
             )),
             // Waiting pods would take a machine beyond the limit, so the pool would keep it.
-            grows_pool: pool.as_deref() != load.pool
+            grows_pool: load.is_partial
+                || pool.as_deref() != load.pool
                 || load.pool.is_some_and(|own| builder.supply.holds_pods(own)),
             replaces: load.machines.clone(),
             atomic: load.parts.len() > 1,

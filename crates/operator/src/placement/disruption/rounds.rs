@@ -9,6 +9,7 @@ use super::holds::{Harm, Holds};
 use super::protection;
 use crate::objects::Uid;
 use crate::placement::model::cluster::{Cluster, PodState};
+use crate::placement::model::objects::Scale;
 use crate::placement::model::workloads::{Replicas, serves};
 
 /// A replacement may take this many stall timeouts to become Ready: by default a Deployment's progress deadline.
@@ -28,6 +29,11 @@ struct Round {
 }
 
 impl Round {
+    /// Whether none of its pods runs any more.
+    fn is_evicted(&self, cluster: &Cluster) -> bool {
+        self.pods.iter().filter_map(|uid| cluster.pods.get(uid)).all(|pod| pod.pod.deletion.is_some())
+    }
+
     /// Whether an evicted pod could have been replaced by now, and is not. A webhook or a quota may be refusing new pods.
     fn awaits_creation(&self, cluster: &Cluster, workload: &str) -> bool {
         let is_stopping = |uid: &Uid| cluster.pods.get(uid).is_some_and(|pod| cluster.awaits_successor(pod));
@@ -51,6 +57,23 @@ impl Rounds {
 
     pub(super) fn is_open(&self, workload: &str) -> bool {
         self.open.contains_key(workload)
+    }
+
+    pub(super) fn is_proven(&self, workload: &Uid) -> bool {
+        self.proven.contains(workload)
+    }
+
+    /// Whether a workload's controller is known to have created a pod for each evicted one.
+    pub(super) fn has_successors(&self, cluster: &Cluster, workload: &str) -> bool {
+        let is_complete = |scale: &Scale| cluster.workloads.replicas(workload).live >= scale.replicas;
+        cluster.workloads.scale(workload).is_some_and(|scale| {
+            self.open.get(workload).is_none_or(|round| round.is_evicted(cluster) && is_complete(scale))
+        })
+    }
+
+    /// Whether this pod could be evicted before the replacements of its workload's earlier ones are Ready.
+    pub(super) fn has_more(&self, cluster: &Cluster, pod: &PodState) -> bool {
+        self.allowed(cluster, pod, usize::MAX) > 0
     }
 
     /// Whether a round of the workload, or of another ReplicaSet of its Deployment, is open.
@@ -116,8 +139,32 @@ impl Rounds {
 
     /// Ends the rounds whose pods have all been evicted, without a verdict.
     pub(super) fn end_waits(&mut self, cluster: &Cluster) {
-        let is_running = |uid: &Uid| cluster.pods.get(uid).is_some_and(|pod| pod.pod.deletion.is_none());
-        self.open.retain(|_, round| round.pods.iter().any(is_running));
+        self.open.retain(|_, round| !round.is_evicted(cluster));
+    }
+
+    /// How many replicas like this one may be evicted now, at most `limit`.
+    fn allowed(&self, cluster: &Cluster, pod: &PodState, limit: usize) -> usize {
+        let (workload, current) = (pod.workload(), replicas_of(cluster, pod));
+        let round = self.open.get(workload);
+        let is_blocked = round.map_or_else(
+            || self.affects(cluster, workload),
+            |round| !round.is_proven || round.awaits_creation(cluster, workload),
+        );
+        if is_blocked {
+            return 0;
+        }
+        let (before, taken) = round.map_or((current, &[][..]), |round| (round.before, &round.pods[..]));
+        let is_running = |uid: &&Uid| cluster.pods.get(*uid).is_some_and(|pod| pod.pod.deletion.is_none());
+        let (running, taken) = (taken.iter().filter(is_running).count(), taken.len());
+        // Half of the Ready pods stay. Ordered pods are recreated one at a time anyway.
+        let is_ordered = cluster.workloads.scale(workload).is_some_and(|scale| scale.ordered);
+        let share = if self.is_proven(workload) && !is_ordered { before.ready / 2 } else { 1 };
+        let mut count = (share.max(1) as usize).saturating_sub(taken).min(limit);
+        // Other pods may have become unready since the round began.
+        count = count.min((current.ready as usize).saturating_sub(running + 1).max(usize::from(taken == 0)));
+        // Evictions beyond a budget would be refused for as long as the replacements take to start.
+        let allowed = protection::budgets(cluster, pod).map(|(_, one)| one.disruptions_allowed).min();
+        allowed.map_or(count, |allowed| count.min((allowed as usize).max(usize::from(taken == 0))))
     }
 
     /// Chooses which of these replicas to evict now, at most `limit`, and adds them to their workload's round.
@@ -127,31 +174,8 @@ impl Rounds {
         replicas: &[&PodState],
         limit: usize,
     ) -> Vec<Uid> {
-        let (cluster, workload) = (context.cluster, replicas[0].workload());
-        let (current, scale) = (cluster.workloads.replicas(workload), cluster.workloads.scale(workload));
-        // Pods that run to completion also leave by themselves, so their number shows nothing.
-        let current = if replicas[0].template.runs_once() { Replicas::default() } else { current };
-        let is_proven = self.proven.contains(workload);
-        let round = self.open.get(workload);
-        let is_blocked = round.map_or_else(
-            || self.affects(cluster, workload),
-            |round| !round.is_proven || round.awaits_creation(cluster, workload),
-        );
-        if is_blocked {
-            return Vec::new();
-        }
-        let (before, taken) = round.map_or((current, &[][..]), |round| (round.before, &round.pods[..]));
-        let is_running = |uid: &&Uid| cluster.pods.get(*uid).is_some_and(|pod| pod.pod.deletion.is_none());
-        let (running, taken) = (taken.iter().filter(is_running).count(), taken.len());
-        // Half of the Ready pods stay. Ordered pods are recreated one at a time anyway.
-        let share = if is_proven && scale.is_none_or(|scale| !scale.ordered) { before.ready / 2 } else { 1 };
-        let mut count = (share.max(1) as usize).saturating_sub(taken).min(limit);
-        // Other pods may have become unready since the round began.
-        count = count.min((current.ready as usize).saturating_sub(running + 1).max(usize::from(taken == 0)));
-        // Evictions beyond a budget would be refused for as long as the replacements take to start.
-        let allowed = protection::budgets(cluster, replicas[0]).map(|(_, one)| one.disruptions_allowed).min();
-        count = allowed.map_or(count, |allowed| count.min((allowed as usize).max(usize::from(taken == 0))));
-
+        let (cluster, first) = (context.cluster, replicas[0]);
+        let (workload, count) = (first.workload(), self.allowed(cluster, first, limit));
         let mut replicas = replicas.to_vec();
         replicas.sort_by_key(|pod| serves(&pod.pod));
         let allowed =
@@ -159,14 +183,19 @@ impl Rounds {
         let pods: Vec<Uid> = allowed.map(|pod| pod.pod.uid.clone()).collect();
         if !pods.is_empty() {
             let new = Round {
-                before,
-                had_scale: scale.is_some(),
+                before: replicas_of(cluster, first),
+                had_scale: cluster.workloads.scale(workload).is_some(),
                 pods: Vec::new(),
-                is_proven,
+                is_proven: self.is_proven(workload),
                 active: context.now,
             };
             self.open.entry(workload.clone()).or_insert(new).pods.extend(pods.iter().cloned());
         }
         pods
     }
+}
+
+/// Pods that run to completion also leave by themselves, so their number shows nothing.
+fn replicas_of(cluster: &Cluster, pod: &PodState) -> Replicas {
+    if pod.template.runs_once() { Replicas::default() } else { cluster.workloads.replicas(pod.workload()) }
 }

@@ -1,21 +1,20 @@
 //! Keeps lasting pods off the nodes of pods that end by themselves. The scheduler prefers the emptiest node, so services
 //! would flow onto the large node of a Job, and be evicted when the Job has ended.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::{Resources, UnixNanos};
 
 use super::context::DisruptionContext;
-use super::record::Disruptions;
 use crate::placement::model::cluster::{ByNode, Cluster, INDEXED, NodeState, PodState};
-use crate::placement::model::io::SHORT_LIVED_TAINT;
 
 /// A pod that has run for this long is expected to go on, so the room beside it is worth using.
 const SHORT_LIFE: Duration = Duration::from_hours(1);
 /// How long a node that such pods have left is still avoided, so that it is removed before it fills up.
 const AVOIDED_AFTER: Duration = Duration::from_mins(10);
+/// How long a workflow's controller may take to create the pod of its next step.
+const NEXT_STEP_WITHIN: Duration = Duration::from_secs(15);
 
 /// Whether short-lived pods make up most of what a node's pods request.
 fn has_mostly_short_lived_pods(now: UnixNanos, cluster: &Cluster, node: &NodeState) -> bool {
@@ -34,26 +33,22 @@ fn has_mostly_short_lived_pods(now: UnixNanos, cluster: &Cluster, node: &NodeSta
 pub(super) struct ShortLived {
     /// When each node last had mostly such pods, or `None` if it has them now.
     nodes: ByNode<Option<UnixNanos>>,
-    /// The nodes that have the taint.
-    tainted: BTreeSet<Arc<str>>,
+    /// When such a pod last appeared on one of them.
+    last_arrival: UnixNanos,
 }
 
 impl ShortLived {
     /// Looks at a node whose object or pods have changed.
     pub(super) fn observe(&mut self, now: UnixNanos, cluster: &Cluster, name: &Arc<str>) {
-        let Some((node, object)) = cluster.node(name) else {
+        let Some((node, _)) = cluster.node(name) else {
             self.nodes.remove(name);
-            self.tainted.remove(name);
             return;
         };
-        if object.taints.iter().any(|taint| taint.0 == SHORT_LIVED_TAINT) {
-            self.tainted.insert(name.clone());
-        } else {
-            self.tainted.remove(name);
-        }
         let is_mostly_free = || INDEXED.iter().all(|name| node.free.get(name) > node.used.get(name));
         if has_mostly_short_lived_pods(now, cluster, node) {
             self.nodes.insert(name.clone(), None);
+            let pods = cluster.workload_pods(node).filter(|pod| pod.pod.spec.may_end_soon());
+            self.last_arrival = pods.map(|pod| pod.since).fold(self.last_arrival, Ord::max);
         } else if let Some(left) = self.nodes.remove(name).map(|left| left.unwrap_or(now))
             && now.since(left) < AVOIDED_AFTER
             && is_mostly_free()
@@ -67,9 +62,20 @@ impl ShortLived {
         Vec::from_iter(self.nodes.keys().cloned()).iter().for_each(|name| self.observe(now, cluster, name));
     }
 
-    /// Whether any node has mostly such pods, or has had them recently.
-    pub(super) fn exist(&self) -> bool {
-        !self.nodes.is_empty()
+    /// The nodes that have mostly such pods, or have had them recently.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.nodes.keys()
+    }
+
+    pub(super) fn occupy_any(&self) -> bool {
+        self.nodes.values().any(Option::is_none)
+    }
+
+    /// From when a node that such pods have left goes without the shard's waiting time, once it is empty. While more of them
+    /// keep arriving, it waits like any other.
+    pub(super) fn releases_at(&self, context: DisruptionContext<'_>, node: &NodeState) -> Option<UnixNanos> {
+        let left = (*self.nodes.get(&node.name)?).filter(|_| node.jobs.recurring(context.now).is_none())?;
+        Some(left.after(NEXT_STEP_WITHIN).max(self.last_arrival.after(context.config.replace_after)))
     }
 
     /// Whether a node would be too large, or empty, without its short-lived pods.
@@ -80,30 +86,5 @@ impl ShortLived {
     /// Whether such pods have recently left a node.
     pub(super) fn have_left(&self, node: &str) -> bool {
         matches!(self.nodes.get(node), Some(Some(_)))
-    }
-
-    /// The nodes whose taint must be added or removed, each with whether it should have it.
-    ///
-    /// The scheduler prefers the nodes with the fewest such taints. So the `candidates` for removal get this one too, or they
-    /// would be as good a place as the node of a Job.
-    pub(super) fn taint_changes<'a>(
-        &'a self,
-        context: DisruptionContext<'_>,
-        disruptions: &Disruptions,
-        candidates: impl Iterator<Item = &'a Arc<str>>,
-    ) -> BTreeMap<&'a Arc<str>, bool> {
-        let is_avoided = |name: &&Arc<str>| {
-            context.machines.of_node(name).is_some()
-                && context.due.left_alone(name).is_none()
-                && !context.table().is_destination(name)
-                && !disruptions.is_target(name)
-        };
-        let mut wanted = BTreeSet::from_iter(self.nodes.keys().filter(is_avoided));
-        if !wanted.is_empty() {
-            wanted.extend(candidates);
-        }
-        let added = wanted.iter().filter(|name| !self.tainted.contains(**name)).map(|name| (*name, true));
-        let removed = self.tainted.iter().filter(|name| !wanted.contains(name)).map(|name| (name, false));
-        added.chain(removed).collect()
     }
 }

@@ -19,6 +19,8 @@ use crate::placement::model::workloads::serves;
 
 /// With this many workloads that lack a Ready successor, no further one is evicted to save money.
 const MAX_UNREADY: usize = 2;
+/// Once a drain has moved one workload well, successors that exist and are starting count only against this limit.
+const MAX_STARTING: usize = 8;
 /// How long Ready successors are followed, unless their rollout lasts longer.
 const FOLLOW_FOR: Duration = Duration::from_secs(3600);
 /// The limit keeps the saved state small.
@@ -104,7 +106,9 @@ fn is_unready(pod: &PodState) -> bool {
 /// Why a workload lacks a Ready successor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Lack {
-    /// Its round is open.
+    /// Its round is open, and its controller has not created all successors.
+    Uncreated,
+    /// Its round is open, and they exist.
     Starting,
     /// Its round has timed out or was ended.
     Overdue,
@@ -155,7 +159,10 @@ impl Successors {
         }
         record.awaited.get_or_insert(since);
         record.first_eviction.get_or_insert(since);
-        self.lacking.entry(workload.clone()).or_insert(Lack::Starting);
+        let lack = self.lacking.entry(workload.clone()).or_insert(Lack::Uncreated);
+        if *lack == Lack::Starting {
+            *lack = Lack::Uncreated;
+        }
     }
 
     /// Finds the workloads that lack a Ready successor. Returns the rollouts that have just lost a new one.
@@ -181,7 +188,7 @@ impl Successors {
             let lack = if !relapsed.is_empty() {
                 Lack::Relapsed
             } else if is_starting {
-                Lack::Starting
+                if rounds.has_successors(cluster, workload) { Lack::Starting } else { Lack::Uncreated }
             } else if record.awaited.is_some() {
                 Lack::Overdue
             } else {
@@ -257,7 +264,7 @@ impl Successors {
 
     /// The evictions of a workload whose successor is overdue or has stopped being Ready.
     fn failure(&self, workload: &str) -> Option<&Evicted> {
-        self.lacking.get(workload).filter(|lack| **lack != Lack::Starting)?;
+        self.lacking.get(workload).filter(|lack| matches!(lack, Lack::Overdue | Lack::Relapsed))?;
         Some(&self.records.get(workload)?.evicted)
     }
 
@@ -310,10 +317,17 @@ impl Successors {
         })
     }
 
-    /// Why an evacuation must not evict these replicas now.
-    pub(super) fn replica_obstacle(&self, replicas: &[&PodState], rollout: &Rollout) -> Option<Obstacle> {
+    /// Why an evacuation must not evict these replicas now. `is_proven` is whether it has moved a pod well.
+    pub(super) fn replica_obstacle(
+        &self,
+        replicas: &[&PodState],
+        rollout: &Rollout,
+        is_proven: bool,
+    ) -> Option<Obstacle> {
         let is_further = replicas.iter().any(|pod| !self.lacking.contains_key(pod.workload()));
-        let must_queue = !rollout.reason.is_due() && is_further && self.lacking.len() >= MAX_UNREADY;
+        let unready = self.lacking.values().filter(|lack| !(is_proven && **lack == Lack::Starting)).count();
+        let is_full = unready >= MAX_UNREADY || self.lacking.len() >= MAX_STARTING;
+        let must_queue = !rollout.reason.is_due() && is_further && is_full;
         (replicas.iter().find_map(|pod| self.pod_obstacle(pod)))
             .or_else(|| self.rollout_obstacle(rollout))
             .or(must_queue.then_some(Obstacle::OthersStarting))

@@ -19,6 +19,7 @@ pub(crate) use super::node_state::{INDEXED, NodeState};
 use super::objects::{Budget, Labels, Pod, PodSpec};
 pub(crate) use super::pod_state::PodState;
 use super::requests::Requests;
+use super::room::{Room, RoomIndex};
 use super::templates::Templates;
 use super::volumes::Storage;
 use super::workloads::Workloads;
@@ -29,9 +30,6 @@ const MAX_BINDINGS: usize = 100_000;
 
 /// A map keyed by node name.
 pub(crate) type ByNode<T> = BTreeMap<Arc<str>, T>;
-
-/// Nodes by their free amount of one of [`INDEXED`] and their name, each with its free amounts of both.
-type RoomIndex = BTreeMap<(i64, Arc<str>), [i64; 2]>;
 
 /// A pod that the scheduler has bound since the last plan.
 #[derive(Debug)]
@@ -64,8 +62,7 @@ pub(crate) struct Cluster {
     pub(crate) pods: IndexMap<Uid, PodState, DefaultHashBuilder>,
     pub(crate) templates: Templates,
     pub(crate) nodes: BTreeMap<Arc<str>, NodeState>,
-    /// Schedulable nodes with a free `pods` slot, by their free amount of each of [`INDEXED`].
-    pub(crate) room: [RoomIndex; 2],
+    pub(crate) room: RoomIndex,
     /// Nodes that changed since [`Self::settle`].
     edited: BTreeSet<Arc<str>>,
     /// The names of the nodes by label key and value.
@@ -97,17 +94,10 @@ pub(crate) struct Cluster {
     pub(crate) last_drained: Option<UnixNanos>,
 }
 
-/// Updates a node's entries in the indexes of free capacity.
-fn reindex(indexes: &mut [RoomIndex; 2], node: &mut NodeState) {
+/// Updates a node's entries in the index of free room.
+fn reindex(index: &mut RoomIndex, node: &mut NodeState) {
     let room = node.room();
-    let before = std::mem::replace(&mut node.indexed, room);
-    for (at, index) in indexes.iter_mut().enumerate().filter(|_| before != room) {
-        let entry = |amounts: [i64; 2]| (amounts[at], node.name.clone());
-        if let Some(before) = before {
-            index.remove(&entry(before));
-        }
-        index.extend(room.map(|room| (entry(room), room)));
-    }
+    index.replace(&node.name, std::mem::replace(&mut node.indexed, room), room);
 }
 
 impl Cluster {
@@ -265,6 +255,7 @@ impl Cluster {
                 node.access_changed = now;
             }
             node.schedulable_since = schedulable.then(|| node.schedulable_since.unwrap_or(now));
+            node.summary = Room::of(&object);
             node.object = Some(object);
             node.status = status;
             node.transitions = transitions;

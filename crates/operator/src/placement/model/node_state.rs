@@ -8,6 +8,7 @@ use bigfleet_types::{Resources, UnixNanos};
 use super::clocks::Transitions;
 use super::matching::is_enforced;
 use super::recent_jobs::RecentJobs;
+use super::room::Room;
 use super::templates::{PODS, Template};
 use crate::node_annotations::is_our_cordon;
 use crate::objects::{Node, NodeStatus, Uid};
@@ -35,8 +36,10 @@ pub(crate) struct NodeState {
     /// When a pod that does not run to completion was last added, removed or changed.
     pub(crate) pods_changed: UnixNanos,
     pub(crate) jobs: RecentJobs,
-    /// The amounts under which it is in [`super::cluster::Cluster::room`].
-    pub(super) indexed: Option<[i64; 2]>,
+    /// The part of its entry in [`super::cluster::Cluster::room`] that depends only on its object.
+    pub(super) summary: Room,
+    /// That entry.
+    pub(super) indexed: Option<Room>,
     /// Whether it or its pods have changed since [`super::cluster::Cluster::settle`].
     pub(crate) is_edited: bool,
 }
@@ -51,10 +54,13 @@ impl NodeState {
         }
     }
 
-    /// Its free amounts of [`INDEXED`], or `None` if it is unschedulable or has no free pod slot.
-    pub(super) fn room(&self) -> Option<[i64; 2]> {
-        let takes_pods = self.schedulable_since.is_some() && self.free.get(PODS) > 0;
-        takes_pods.then(|| INDEXED.map(|resource| self.free.get(resource)))
+    /// Its entry in the index, or `None` if it is unschedulable or has no free pod slot.
+    pub(super) fn room(&self) -> Option<Room> {
+        (self.schedulable_since.is_some() && self.free.get(PODS) > 0).then(|| Room {
+            free: INDEXED.map(|resource| self.free.get(resource)),
+            traits: self.summary.traits.with_devices(&self.free),
+            ..self.summary
+        })
     }
 
     pub(crate) fn is_cordoned_by_others(&self) -> bool {

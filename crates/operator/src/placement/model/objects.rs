@@ -138,13 +138,14 @@ impl PodSpec {
         self.mirror || self.daemon || self.owner.as_ref().is_some_and(|owner| owner.kind == "DaemonSet")
     }
 
+    pub(crate) fn runs_to_completion(&self) -> bool {
+        self.runs_once || self.owner.as_ref().is_some_and(|owner| owner.kind == "Job")
+    }
+
     /// Whether it may end soon by itself. Work that must not be interrupted is often run by a controller that is not known
     /// here, and shows only by its protection.
     pub(crate) fn may_end_soon(&self) -> bool {
-        self.runs_once
-            || self.owner.as_ref().is_some_and(|owner| owner.kind == "Job")
-            || self.safe_to_evict == Some(false)
-            || self.protected_for.is_some()
+        self.runs_to_completion() || self.safe_to_evict == Some(false) || self.protected_for.is_some()
     }
 
     /// Whether it is meant to use only room that no other pod needs, so that it neither buys nor keeps a node.

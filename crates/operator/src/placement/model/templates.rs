@@ -31,7 +31,7 @@ impl Template {
 
     /// Whether its pods run to completion, so that an eviction would lose their work.
     pub(crate) fn runs_once(&self) -> bool {
-        self.spec.runs_once || self.owner_is("Job")
+        self.spec.runs_to_completion()
     }
 
     pub(crate) fn owner_is(&self, kind: &str) -> bool {

@@ -13,7 +13,7 @@ use crate::placement::model::requests::Importance;
 
 /// The entry of a machine: its disposition, and the highest priority and penalties of its pods.
 pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: Classified) -> NodeUsage {
-    let Classified { disposition, progress, retire } = classified;
+    let Classified { disposition, progress, retire, has_waited } = classified;
     let cluster = context.cluster;
     let node = context.machines.all.get(id).and_then(|machine| cluster.nodes.get(machine.node.as_ref()?));
     let is_spare = matches!(disposition, Disposition::Spare(_));
@@ -45,11 +45,7 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
         reclamation_penalty_bucket: PenaltyBucket::from(penalties.reclamation).into(),
         retire,
         kept_for: kept_for.into(),
-        has_waited: matches!(node_use, Use::Empty | Use::Movable)
-            && node.is_some_and(|node| {
-                context.policy(&node.name).consolidation.after.is_some()
-                    && context.due.reason(&node.name).is_none()
-            }),
+        has_waited,
         pool: context.pool_of_machine(id).unwrap_or_default().to_owned(),
         // They depend on other nodes too, so the report keeps them apart.
         protections: Vec::new(),

@@ -82,6 +82,12 @@ impl Choice {
     }
 }
 
+/// Whether a pod is planned apart from lasting ones, which would have to move when it has ended. The room that a small one
+/// leaves is not worth a node.
+fn needs_own_machines(spec: &PodSpec) -> bool {
+    spec.may_end_soon() && (spec.requests.get("cpu") >= 1000 || spec.requests.get("memory") >= 4 << 30)
+}
+
 fn never_preempting(group: &Group) -> Group {
     Group::new(&format!("{group}/never-preempts"))
 }
@@ -244,7 +250,11 @@ impl<'a> Choices<'a> {
             alternatives: avoiding(&builder.failing_zones(), alternatives),
             chosen_keys,
             same: gang.filter(|_| topology.starts_group()).map(|term| &*term.topology_key),
-            group: pods_group(&group),
+            group: if gang.is_none() && needs_own_machines(spec) {
+                Group::new(&format!("{}/short-lived", pods_group(&group)))
+            } else {
+                pods_group(&group)
+            },
             reserved: None,
             proven_types,
             cache: HashMap::new(),

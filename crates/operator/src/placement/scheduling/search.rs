@@ -1,7 +1,6 @@
 //! Finds nodes for pods within a scheduling simulation.
 
-use std::collections::{BTreeSet, btree_map};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
 use bigfleet_types::Resources;
 use bigfleet_types::chance::{Rng, Seeded};
@@ -13,11 +12,9 @@ use super::topology::Topology;
 use crate::objects::{Node, NodeTerm};
 use crate::placement::model::cluster::{INDEXED, NodeState, PodState};
 use crate::placement::model::matching;
+use crate::placement::model::room::{ByFreeAmount, Traits};
 use crate::placement::model::templates::Template;
 use crate::placement::model::volumes::Attachment;
-
-/// Nodes by their free amount of one indexed resource, each with its amounts of both.
-type ByFreeAmount<'a> = btree_map::Range<'a, (i64, Arc<str>), [i64; 2]>;
 
 /// Finds nodes for consecutive pods of one template. No other pod may be placed while it is in use.
 #[derive(Debug)]
@@ -32,6 +29,10 @@ pub(crate) struct Search<'a> {
     ranges: [ByFreeAmount<'a>; 2],
     /// Its amounts of [`INDEXED`].
     indexed: [i64; 2],
+    /// What a node must have.
+    traits: Traits,
+    /// The sets of taints that were found to repel the pod.
+    repelling: Vec<u64>,
     seen: HashSet<&'a str>,
     /// Visited nodes that may still fit a pod.
     open: Vec<&'a NodeState>,
@@ -65,14 +66,20 @@ impl<'a> Search<'a> {
         let devices = DeviceNeeds::of(cluster, &template.spec, generated)?;
         let mut volumes = cluster.storage.node_terms(&template.spec)?;
         volumes.extend(&devices.node_terms);
+        let (indexed, labels) =
+            (INDEXED.map(|name| size.get(name)), Traits::of_labels(&template.spec.node_selector));
+        // A driver may provide a device that its node does not list.
+        let traits = if devices.is_empty() { labels.with_devices(&size) } else { labels };
         Ok(Self {
             template,
             volumes,
             devices,
             attachments: cluster.storage.attachments([&*template.spec]),
             topology: Topology::new(simulation, &template.spec),
-            ranges: [0, 1].map(|at| cluster.room[at].range((size.get(INDEXED[at]), Arc::from(""))..)),
-            indexed: INDEXED.map(|name| size.get(name)),
+            ranges: cluster.room.at_least(indexed),
+            indexed,
+            traits,
+            repelling: Vec::new(),
             size,
             seen: HashSet::new(),
             open: Vec::new(),
@@ -237,16 +244,20 @@ impl<'a> Search<'a> {
         usable: &impl Fn(&NodeState) -> bool,
     ) -> Option<()> {
         let [by_cpu, by_memory] = &mut self.ranges;
-        for ((_, name), free) in [by_cpu.next()?, by_memory.next()?] {
-            // In a scan for removable nodes, earlier candidates have filled most of these, so the node is looked up last.
-            if simulation.has_indexed_room(name, *free, self.indexed)
+        for ((_, name), room) in [by_cpu.next()?, by_memory.next()?] {
+            // Most nodes are in another pool, or earlier candidates of a scan have filled them, so they are looked up last.
+            if room.traits.may_contain(self.traits)
+                && !self.repelling.contains(&room.taints)
+                && simulation.has_indexed_room(name, room.free, self.indexed)
                 && self.seen.insert(name)
                 && let Some((node, object)) = simulation.cluster.node(name)
-                && self.has_room(simulation, node)
-                && self.may_use(simulation, object)
-                && usable(node)
             {
-                self.open.push(node);
+                if !matching::tolerates(&self.template.spec, &object.taints) {
+                    self.repelling.push(room.taints);
+                } else if self.has_room(simulation, node) && self.may_use(simulation, object) && usable(node)
+                {
+                    self.open.push(node);
+                }
             }
         }
         Some(())

@@ -29,6 +29,8 @@ pub(crate) struct Classified {
     pub(crate) progress: String,
     /// Whether its host should be deleted without an idle hold.
     pub(crate) retire: bool,
+    /// Whether the shard should propose it without its own waiting time.
+    pub(crate) has_waited: bool,
 }
 
 /// The Warning for a node that goes only because its `terminationGracePeriod` has ended.
@@ -41,9 +43,15 @@ fn overridden_protection(context: DisruptionContext<'_>, name: &Arc<str>) -> Opt
     Some(Command::Warn { node: name.clone(), reason: "BigFleetGracePeriodEnded", message })
 }
 
-/// The Warning for a node that is drifted because of its size.
+/// The Warning for a node that is drifted because of its DaemonSets.
 fn too_small(context: DisruptionContext<'_>, name: &Arc<str>) -> Option<Command> {
-    let message = format!("the node is too small: {}", context.due.too_small.get(name)?);
+    let message = match context.due.too_small.get(name) {
+        Some(shortage) => format!("the node is too small: {shortage}"),
+        None => format!(
+            "{}; only enough pods move to make room, and the node stays",
+            context.due.displacing(name)?
+        ),
+    };
     Some(Command::Warn { node: name.clone(), reason: "BigFleetNodeTooSmall", message })
 }
 
@@ -62,14 +70,19 @@ impl DisruptionController {
                 Disposition::Keep("its node is not Ready, and is being tainted for its release".to_owned());
         }
         let Some(node) = machine.node.as_ref().and_then(|name| context.cluster.nodes.get(name)) else {
-            return Some(Classified { disposition, progress: String::new(), retire: false });
+            return Some(Classified {
+                disposition,
+                progress: String::new(),
+                retire: false,
+                has_waited: false,
+            });
         };
         let (name, due) = (&node.name, context.due.reason(&node.name));
         match (&mut disposition, due) {
             (Disposition::Empty, _) => {
                 self.lifecycle.offers.empty.insert(name.clone());
                 self.empty_machines.insert(id.clone(), name.clone());
-                if let Err(obstacle) = context.check_pool(name, Reason::Empty) {
+                if let Err(obstacle) = context.check_pool(name, Reason::Empty, false) {
                     disposition = Disposition::Keep(obstacle.to_string());
                 } else if self.lifecycle.offers.budgets.forbids(context, name, Reason::Empty) {
                     disposition = Disposition::Keep("the disruption budget for empty nodes is 0".to_owned());
@@ -101,11 +114,36 @@ impl DisruptionController {
         let is_forced = node.object.as_deref().is_some_and(|object| is_interrupted(context.now, object));
         let is_leaving = matches!(disposition, Disposition::Empty | Disposition::Drained);
         Some(Classified {
+            has_waited: self.has_waited(context, node, &disposition),
             progress: cause.map(|cause| format!("{}: {stage}", cause.describe())).unwrap_or_default(),
             retire: is_leaving
                 && (is_unwanted || due.is_some() || is_forced || machine.is_about_to_be_interrupted()),
             disposition,
         })
+    }
+
+    fn has_waited(
+        &self,
+        context: DisruptionContext<'_>,
+        node: &NodeState,
+        disposition: &Disposition,
+    ) -> bool {
+        let offers = &self.lifecycle.offers;
+        let pool_has_waited = || {
+            context.policy(&node.name).consolidation.after.is_some()
+                && context.due.reason(&node.name).is_none()
+        };
+        match disposition {
+            // Its new machines are billed meanwhile, and other pods would take their room.
+            Disposition::Movable => {
+                pool_has_waited() || !offers.disruptions.targets_of(&node.name).is_empty()
+            }
+            Disposition::Empty => {
+                pool_has_waited()
+                    || offers.short_lived.releases_at(context, node).is_some_and(|at| at <= context.now)
+            }
+            _ => false,
+        }
     }
 
     fn disposition(&self, context: DisruptionContext<'_>, machine: &Machine) -> Option<Disposition> {

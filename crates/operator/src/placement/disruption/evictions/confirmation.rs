@@ -63,7 +63,11 @@ impl Evictions {
             }
         };
         // Another node of this plan may have begun to move its pods.
-        let obstacle = offers.successors.replica_obstacle(&replicas, &evacuation.rollout);
+        let obstacle = offers.successors.replica_obstacle(
+            &replicas,
+            &evacuation.rollout,
+            evacuation.is_proven(&self.rounds),
+        );
         if obstacle.is_some() && !evacuation.is_remedy {
             return None;
         }

@@ -1,8 +1,6 @@
 //! Offers nodes whose pods fit on the other nodes.
 
-use std::cell::LazyCell;
-
-use bigfleet_types::{NanoDollars, UnixNanos};
+use bigfleet_types::UnixNanos;
 
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::method::{Method, NodeCandidate, Planner};
@@ -20,15 +18,13 @@ impl Method for Consolidation {
     }
 
     fn plan<'a>(&self, planner: &mut Planner<'a, '_>, candidates: Vec<&mut NodeCandidate<'a>>) {
+        if candidates.is_empty() {
+            return;
+        }
         // Each batch of candidates has a new simulation, so each must set the whole growth aside.
         let (context, mut expected) =
             (planner.context, planner.lifecycle.offers.growth.expected(planner.context.now));
-        let builder = planner.builder;
-        let oversized = LazyCell::new(|| {
-            Vec::from_iter(
-                context.cluster.nodes.values().filter_map(|one| Oversized::of(context, builder, one)),
-            )
-        });
+        let oversized = Oversized::all(planner);
         for candidate in candidates {
             let (node, offers) = (candidate.node, &planner.lifecycle.offers);
             let cpu = node.status.allocatable.get("cpu");
@@ -53,11 +49,25 @@ struct Oversized<'a> {
     node: &'a NodeState,
     /// In billionths of a dollar an hour.
     saving: i64,
+    /// What that machine costs.
+    cheaper: i64,
     /// By then a scan has requested that machine, if it can.
     requested_by: UnixNanos,
 }
 
 impl<'a> Oversized<'a> {
+    /// Those whose replacement pays, and is allowed.
+    fn all(planner: &Planner<'a, '_>) -> Vec<Self> {
+        let (context, successors) = (planner.context, &planner.lifecycle.offers.successors);
+        let pays = |one: &Self| {
+            one.cheaper
+                <= Payback::of(context, successors, one.node).half_cost_limit(one.saving + one.cheaper)
+        };
+        let nodes =
+            context.cluster.nodes.values().filter_map(|node| Self::of(context, planner.builder, node));
+        nodes.filter(|one| pays(one) && planner.pool_may_save(one.node)).collect()
+    }
+
     fn of(
         context: DisruptionContext<'a>,
         builder: RequirementBuilder<'a>,
@@ -78,7 +88,7 @@ impl<'a> Oversized<'a> {
         let (cost, used) = (context.cost(&node.name, penalty)?, machine.resources.saturating_sub(&node.free));
         let cheaper = builder.prices(context.pool(&node.name)).cheapest(&used, penalty, None)?.nano();
         let saving = Some(cost.nano() - cheaper).filter(|saving| *saving >= cheaper)?;
-        Some(Self { node, saving, requested_by: stable_at.after(wait) })
+        Some(Self { node, saving, cheaper, requested_by: stable_at.after(wait) })
     }
 }
 
@@ -94,12 +104,15 @@ fn wait_for<'a>(
         return None;
     }
     let cost = context.cost(&node.name, context.penalties(node).interruption)?.nano();
-    let pays = |one: &Oversized<'a>| {
-        Payback::of(context, &offers.successors, one.node).check(NanoDollars::from_nano(one.saving)).is_ok()
+    let better = Vec::from_iter(oversized.iter().filter(|one| one.saving > cost));
+    if better.is_empty() {
+        return None;
+    }
+    let moves = match offers.try_moves(planner.simulation, context, node) {
+        Ok(moves) => moves,
+        // Its offer would fail in the same way, unless it is a second attempt, which places the pods otherwise.
+        Err(obstacle) => return offers.holds.kept_until(node).is_none().then_some(obstacle),
     };
-    let saves_more = |one: &&Oversized<'a>| one.saving > cost && planner.pool_may_save(one.node) && pays(one);
-    let better = Some(Vec::from_iter(oversized.iter().filter(saves_more))).filter(|all| !all.is_empty())?;
-    let moves = offers.try_moves(planner.simulation, context, node)?;
     let other = better.into_iter().find(|one| moves.iter().any(|(_, to)| to.name == one.node.name))?;
     // The first limit holds, because the pods of the other node may never stop changing.
     let until = match offers.obstacles.get(&node.name) {

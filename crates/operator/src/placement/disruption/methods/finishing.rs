@@ -33,8 +33,8 @@ impl Method for Finishing {
                 continue;
             }
             // The Jobs move too in the simulation, because their successors will need that room.
-            let stays =
-                |other: &NodeState| offers.stays(*context, other) && !offers.finishing.contains(&other.name);
+            let mover = offers.mover(*context, &node.name, false);
+            let stays = |other: &NodeState| offers.is_open_to(*context, mover, other);
             if let Ok(moves) = move_pods(simulation, *context, node, PlacementStrategy::Fullest, stays) {
                 destinations.extend(moves.into_iter().map(|(_, destination)| &destination.name));
                 offers.finishing.insert(node.name.clone());

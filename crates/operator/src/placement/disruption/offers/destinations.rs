@@ -4,23 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Offers;
+use super::roles::{Keeper, Role, is_unfit};
 use crate::placement::assignments::Owner;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::evacuation::Preferences;
 use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::relocation::{Moves, PlacementStrategy, move_pods};
 use crate::placement::model::cluster::NodeState;
-use crate::placement::model::reason::Reason;
 use crate::placement::scheduling::simulation::Simulation;
 use crate::placement::scheduling::topology::is_follower;
 
 /// The maximum number of empty nodes tried as a destination for one candidate.
 const UNUSED_TRIES: usize = 4;
-
-/// Whether a node is due because something is wrong with it, or the user says so.
-fn is_unfit(context: DisruptionContext<'_>, node: &str) -> bool {
-    matches!(context.due.reason(node), Some(Reason::Unhealthy | Reason::Requested))
-}
 
 impl Offers {
     /// Whether moving pods to a node would prevent its own removal. A node of its pool's minimum is never removed. Nor
@@ -29,13 +24,6 @@ impl Offers {
         context.is_unused(node)
             && !context.stays_for_minimum(&node.name)
             && !(node.jobs.recurring(context.now).is_some() && context.table().was_destination(&node.name))
-    }
-
-    /// Whether a node will still exist when all offered nodes are gone, and is fit to get pods.
-    pub(crate) fn stays(&self, context: DisruptionContext<'_>, node: &NodeState) -> bool {
-        self.disruptions.of(&node.name).is_none()
-            && (!self.is_unused(context, node) || context.table().is_destination(&node.name))
-            && !is_unfit(context, &node.name)
     }
 
     /// Places the pods of a node that is being emptied. If need be, any node is acceptable, even one that could be removed
@@ -114,31 +102,8 @@ impl Offers {
         strategy: PlacementStrategy,
         as_due: bool,
     ) -> Result<Moves<'a>, Obstacle> {
-        // A due node that has to wait must not get a new machine under another reason.
-        let is_waiting = !as_due && context.due.reason(&node.name).is_some();
-        let targets = self.disruptions.targets_of(&node.name);
-        // Taking the machine of another node would leave its own unused, and make the other ask again.
-        let is_for_another = |other: &NodeState| {
-            (if targets.is_empty() { !as_due } else { !targets.contains(&other.name) })
-                && self.disruptions.is_target(&other.name)
-                && context.is_unused(other)
-        };
-        let is_less_preferred = |other: &NodeState| !as_due && context.is_preferred(&node.name, &other.name);
-        // If the rest of a drain left such a node out, the scheduler would gather the pods on another, and take its headroom.
-        let is_spare_destination = |other: &NodeState| {
-            context.is_spare(other)
-                && self.disruptions.evacuation(&node.name).is_some()
-                && context.table().was_destination(&other.name)
-                && context.due.reason(&other.name).is_none()
-        };
-        let stays = |other: &NodeState| {
-            let is_excluded = is_for_another(other)
-                || is_less_preferred(other)
-                || (!as_due && context.is_emptying(other) && !targets.contains(&other.name))
-                || (as_due && context.due.reason(&other.name).is_some())
-                || (is_waiting && context.is_unused(other));
-            (self.stays(context, other) || is_spare_destination(other)) && !is_excluded
-        };
+        let mover = self.mover(context, &node.name, as_due);
+        let stays = |other: &NodeState| self.is_open_to(context, mover, other);
         // A destination is kept, so a cloud's node as the destination would outlast the owned nodes that have room.
         if context.types.has_named_provider() {
             let price = |name: &str| Some(context.machines.of_node(name)?.1.price()?.nano());
@@ -155,7 +120,7 @@ impl Offers {
             }
         }
         // Pods that join short-lived ones will probably have to move again.
-        if self.short_lived.exist() {
+        if self.short_lived.occupy_any() {
             let lasts = |other: &NodeState| !self.short_lived.occupy(&other.name) && stays(other);
             let result = move_pods(simulation, context, node, strategy, lasts);
             if result.is_ok() {
@@ -163,16 +128,20 @@ impl Offers {
             }
         }
         let mut result = move_pods(simulation, context, node, strategy, stays);
-        if result.is_ok() || is_waiting {
+        if result.is_ok() || mover.is_waiting {
             return result;
         }
         // A node with nothing but headroom stays in any case, and may have more room than that needs. The scheduler
         // prefers it for every pod, so all must fit there.
         if !context.reservations.asked.is_empty() {
-            let is_spare =
-                |other: &NodeState| context.is_spare(other) && context.due.reason(&other.name).is_none();
-            let accepts =
-                |other: &NodeState| is_spare(other) && !is_for_another(other) && !is_less_preferred(other);
+            let accepts = |other: &NodeState| {
+                let is_free = match self.role(context, other) {
+                    Role::KeptFor(Keeper::Replacement) => mover.targets.contains(&other.name),
+                    Role::Leaving | Role::Due | Role::Empty => false,
+                    Role::KeptFor(_) | Role::Open => true,
+                };
+                context.is_spare(other) && is_free && mover.keeps_weight(context, other)
+            };
             result = result.or_else(|_| move_pods(simulation, context, node, strategy, accepts));
         }
         // The fullest node may fit an anchor but not the pods that have affinity to it.
@@ -182,7 +151,7 @@ impl Offers {
         // After a restart, the machines of a due node that needs several are no longer its targets.
         let together = Some(&others[..]).filter(|others| as_due && others.len() > 1);
         let others = others.iter().map(std::slice::from_ref).chain(together);
-        for unused in std::iter::once(targets).filter(|targets| !targets.is_empty()).chain(others) {
+        for unused in std::iter::once(mover.targets).filter(|targets| !targets.is_empty()).chain(others) {
             // A target may have become unfit since it joined.
             let accepts = |other: &NodeState| {
                 (unused.contains(&other.name) && !is_unfit(context, &other.name)) || stays(other)

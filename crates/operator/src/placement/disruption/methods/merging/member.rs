@@ -144,7 +144,7 @@ impl<'a> Member<'a> {
 
     fn complete(&mut self, context: DisruptionContext<'a>) {
         let (cluster, node) = (context.cluster, self.node);
-        self.pods = pods_to_move(cluster, node);
+        self.pods = pods_to_move(context, node);
         let has_preferences = |spec: &&PodSpec| context.keeps_preferences(node) && spec.has_preferences();
         let specs = self.pods.iter().map(|pod| &*pod.pod.spec).filter(has_preferences);
         let rules = specs.flat_map(|spec| preferences::rules(&Simulation::new(cluster), spec, node));
