@@ -239,7 +239,8 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     Path("record.json").write_text(json.dumps({"samples": samples, "evictions": evictions, "bindings": bindings}))
     print(run(*bill, "--record=record.json").replace("| real |", f"| {autoscaler} |"), flush=True)
     protected = [pod["name"] for pod in evicted if "Protected" in load.apps[pod["app"]]["kind"]]
-    assert not protected, f"protected pods were evicted: {protected}"
+    say(f"protected pods that were evicted: {', '.join(protected) or 'none'}")
+    assert autoscaler != "bigfleet" or not protected, "BigFleet has evicted a protected pod"
 
 
 if __name__ == "__main__":

@@ -68,7 +68,7 @@ impl World {
     }
 
     /// Creates or removes the `PAUSE` file of every shard.
-    pub(crate) fn pause_shards(&mut self, is_paused: bool) {
+    pub fn pause_shards(&mut self, is_paused: bool) {
         self.note(None, format!("the shard's pause is {}", if is_paused { "on" } else { "off" }));
         self.flags.is_paused = is_paused;
         for shard in self.shards.iter_mut().flatten() {

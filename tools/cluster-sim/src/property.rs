@@ -19,13 +19,14 @@ mod run;
 mod scenario;
 mod settled;
 mod stored;
+mod waste;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use self::draws::Pools;
-pub use self::excuses::check_excused_cost;
+pub use self::excuses::check_batch;
 pub use self::installation::{default_pool, has_default_installation};
 use self::run::Run;
 use self::scenario::Scenario;
@@ -152,7 +153,7 @@ pub fn replay(text: &str, trace: bool) -> Result<String, String> {
     earlier.put_back();
     match result.map_err(anyhow::Error::msg).and_then(|()| expected.check(&record, &run.counts())) {
         Ok(()) => Ok(record),
-        Err(error) => Err(format!("{record}\n{}\n{error}", run.world.summary())),
+        Err(error) => Err(format!("{record}\n{}\n{:?}\n{error}", run.world.summary(), run.monitor.waste)),
     }
 }
 

@@ -91,7 +91,7 @@ fn check_seeds(first: u64, count: u64, pools: bool) -> Result<bool> {
     let passed = run_seeds(if pools { "pods --pools" } else { "pods" }, first, count, |seed| {
         check(seed).inspect(add)
     })?;
-    let cost = property::check_excused_cost(&sums.into_inner().unwrap_or_else(PoisonError::into_inner));
+    let cost = property::check_batch(&sums.into_inner().unwrap_or_else(PoisonError::into_inner));
     Ok(cost.inspect_err(|violation| println!("{violation}")).is_ok() && passed)
 }
 

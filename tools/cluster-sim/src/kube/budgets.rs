@@ -128,10 +128,4 @@ impl Cluster {
         let deployment = &objects::owner(&self.replica_sets.get(&owner.name)?.metadata)?.name;
         Some((deployment, self.deployments.get(deployment)?.spec.replicas.unwrap_or(1)))
     }
-
-    /// Whether a pod is within its grace period, and its ReplicaSet wants no pods any more.
-    pub(crate) fn is_retiring(&self, pod: &Pod) -> bool {
-        let set = objects::owner(pod.meta()).and_then(|owner| self.replica_sets.get(&owner.name));
-        pod.deletion.is_some_and(|end| end > self.now) && set.is_some_and(|set| set.spec.replicas == Some(0))
-    }
 }

@@ -63,12 +63,8 @@ pub(crate) struct Shard {
     pub(crate) providers: Vec<String>,
     ignores_extensions: bool,
     trace: bool,
-    /// By cluster: the replacements in its last roll-up, each with the highest hourly cost and the machines that it replaces.
-    pub(crate) replacements: BTreeMap<usize, Vec<(f64, Vec<String>)>>,
-    /// By cluster: the machines that wait for their replacement, as of its last node report.
-    pub(crate) awaiting_replacement: BTreeMap<usize, Vec<String>>,
-    /// By cluster: whether its last node report offers a node whose cheaper replacement has joined.
-    pub(crate) offers_replaced_node: BTreeMap<usize, bool>,
+    /// By cluster: the highest hourly cost of each replacement in its last roll-up.
+    pub(crate) replacements: BTreeMap<usize, Vec<f64>>,
     /// Messages for operators: cluster, session and message.
     pub(crate) outbox: Vec<(usize, u64, ToOperator)>,
     /// Events that are not in the history yet, with their cluster.
@@ -116,8 +112,6 @@ impl Shard {
             ignores_extensions: settings.mode == Mode::ShardWithoutExtensions,
             trace: settings.trace,
             replacements: BTreeMap::new(),
-            awaiting_replacement: BTreeMap::new(),
-            offers_replaced_node: BTreeMap::new(),
             outbox: Vec::new(),
             events: Vec::new(),
         }
@@ -242,19 +236,9 @@ impl Shard {
         // The machines of an atomic row share their limits.
         let limits = rollup.needs.iter().filter(|need| !need.headroom).filter_map(|need| {
             let units = need.units.iter().map(|unit| unit.count).sum::<i64>();
-            let limit = need.max_effective_cost? * if need.atomic { units as f64 } else { 1.0 };
-            Some((limit, need.replaces.keys().cloned().collect()))
+            Some(need.max_effective_cost? * if need.atomic { units as f64 } else { 1.0 })
         });
         self.replacements.insert(session.cluster, limits.collect());
-        if let Some(report) = &rollup.node_report {
-            let reasons = ["its new machine has not joined yet", "a cheaper machine for its pods has been"];
-            let nodes =
-                report.nodes.iter().filter(|node| reasons.iter().any(|text| node.reason.contains(text)));
-            self.awaiting_replacement
-                .insert(session.cluster, nodes.map(|node| node.machine_id.clone()).collect());
-            let is_offered = report.nodes.iter().any(|node| node.reason.contains("being replaced (cheaper"));
-            self.offers_replaced_node.insert(session.cluster, is_offered);
-        }
         if self.trace {
             let texts = [
                 Some(frames::describe_rollup(&rollup)),

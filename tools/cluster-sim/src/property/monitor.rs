@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
-use self::purchases::Replacement;
 use super::awkward::PERIODIC;
 use super::offer::seems_to_hold;
 use super::pools::Pool;
@@ -19,6 +18,7 @@ use super::renewals::Renewals;
 use super::replicas::Evictions;
 use super::reservations::{self, Room};
 use super::scenario::HOPELESS;
+use super::waste::Waste;
 use super::{HOLD, preferences};
 use super::{Rule, Violation, violated};
 use crate::coverage;
@@ -53,15 +53,6 @@ struct Memory {
     configured: BTreeMap<String, UnixNanos>,
     /// By node: when the operator last cordoned it.
     cordoned: BTreeMap<String, UnixNanos>,
-    /// The nodes that were cordoned to give way to a cheaper one.
-    merged: BTreeSet<String>,
-    /// When the drain of such a node was last cancelled.
-    merge_cancelled: Option<UnixNanos>,
-    /// By node: when scale-down last evicted a pod with a controller from it, and one without.
-    last_eviction: BTreeMap<String, UnixNanos>,
-    ownerless_evicted: BTreeMap<String, UnixNanos>,
-    /// The times of recent evictions, each with the hourly price of its node, or infinity if that was due.
-    evicted_from: Vec<(UnixNanos, f64)>,
     /// By pod: when it was bound.
     bound: BTreeMap<String, UnixNanos>,
     /// By [`successor_key`]: when scale-down last evicted such a pod.
@@ -73,12 +64,10 @@ struct Memory {
     evictions: Evictions,
     /// By controller uid: its evictions so far, each as a share of its replicas.
     moved: BTreeMap<String, f64>,
-    /// By pod: when its node was last cordoned, if its workload's preference was met then.
-    met_at_cordon: BTreeMap<String, Option<UnixNanos>>,
+    /// By pod: whether its workload's preference was met when its node was last cordoned.
+    met_at_cordon: BTreeMap<String, bool>,
     /// By [`successor_key`]: the same for the last such pod that was evicted.
-    was_met: BTreeMap<String, Option<UnixNanos>>,
-    /// By controller uid: when one of its pods was last evicted from a due node although nothing could keep its preference.
-    lacked_machine: BTreeMap<String, UnixNanos>,
+    was_met: BTreeMap<String, bool>,
     /// By [`successor_key`] of the pods of cordoned nodes, and by node: until when it had room for such a pod.
     destinations: BTreeMap<String, BTreeMap<String, UnixNanos>>,
     /// Those pairs as of the last observation.
@@ -87,12 +76,8 @@ struct Memory {
     newcomers: BTreeSet<String>,
     /// The highest hourly cost of a replacement that was asked for, and when a roll-up last had one as high.
     asked: Vec<(f64, UnixNanos)>,
-    /// By machine: the highest hourly cost that its replacement may have, and when a roll-up last asked for that.
-    asked_for: BTreeMap<String, (f64, UnixNanos)>,
     /// By name: when the user last changed a workload or a pool.
     changed: BTreeMap<String, UnixNanos>,
-    /// When a machine was last configured while a rollout stopped a pod on a node that was to be replaced.
-    rolled_out: UnixNanos,
     pools_changed: UnixNanos,
     /// By machine: the pool that it was bought for.
     pools: BTreeMap<String, String>,
@@ -100,29 +85,18 @@ struct Memory {
     displaced: BTreeMap<String, UnixNanos>,
     /// When something other than scale-down last moved a pod.
     disturbed: UnixNanos,
-    /// In this phase: pods that became Unschedulable, and machines that were released without ever holding a pod.
-    unschedulable: usize,
-    unused_machines: usize,
-    /// For each earlier phase: its end, and how many more of its machines may be released unused.
-    past_phases: Vec<(UnixNanos, usize)>,
+    /// When machines were bought that went unused, since the last action of the user.
+    useless_attempts: Vec<UnixNanos>,
     /// By pool: when the first machine with a taint was released. The cluster cannot know the taint before it has had one.
     learned_taint: BTreeMap<String, UnixNanos>,
     /// By pool: that machine.
     first_tainted: BTreeMap<String, String>,
-    /// Like `learned_taint`, for each instance type that is smaller than declared.
-    learned_sizes: BTreeMap<String, UnixNanos>,
     /// The pods that were told to wait until one machine has shown its devices.
     awaited_trial: BTreeSet<String>,
-    /// By node: when it was last kept after a failure.
-    kept: BTreeMap<String, UnixNanos>,
     /// By node: how often it was kept.
     holds: BTreeMap<String, u32>,
-    /// The machines that were bought for a replacement.
-    replacements: BTreeMap<String, Replacement>,
-    /// The most pods that reservations have asked for, and nodes that minimums have, in this phase.
-    reserved_pods: usize,
-    /// The reserved pods at the last observation, and when there last were any.
-    reserved: (usize, Option<UnixNanos>),
+    /// Whether reservations or minimums asked for room at the last observation, and when they last did.
+    reserved: (bool, Option<UnixNanos>),
 }
 
 impl Memory {
@@ -150,6 +124,7 @@ pub(super) struct Monitor {
     pub(super) last_replacement: UnixNanos,
     pub(super) cordoned_by_user: BTreeSet<String>,
     pub(super) renewals: Renewals,
+    pub(super) waste: Waste,
 }
 
 impl Monitor {
@@ -165,6 +140,7 @@ impl Monitor {
             last_replacement: START,
             cordoned_by_user: BTreeSet::new(),
             renewals: Renewals::default(),
+            waste: Waste::default(),
         }
     }
 
@@ -179,16 +155,8 @@ impl Monitor {
         self.down_until = until;
     }
 
-    /// Pods that are Pending may get machines again, also if the pool no longer allows those that are coming.
-    pub(super) fn pools_change(&mut self, world: &World, cluster: usize) {
-        self.clusters[cluster].pools_changed = world.now;
-        self.clusters[cluster].unschedulable += world.pending_pods(cluster).count();
-    }
-
-    /// The pods of an interrupted node may get machines like Pending ones.
-    pub(super) fn interrupt(&mut self, world: &World, cluster: usize, node: &str) {
-        self.renewals.interrupted.insert(node.to_owned());
-        self.clusters[cluster].unschedulable += world.sites[cluster].cluster.pods_on(node).count();
+    pub(super) fn pools_change(&mut self, now: UnixNanos, cluster: usize) {
+        self.clusters[cluster].pools_changed = now;
     }
 
     /// The number of pools whose first machine with an undeclared taint seemed to hold a pod, and was released after this time.
@@ -286,12 +254,9 @@ impl Monitor {
         let before = std::mem::replace(&mut memory.last_pending, unbound.map(Pod::priority).collect());
         memory.pending.extend(before.union(&memory.last_pending).map(|priority| (*priority, now)));
 
-        let reserved: i64 =
-            Room::of_buffer(cluster).iter().chain(&Room::of_request(cluster)).map(|room| room.pods).sum();
-        let minimums: usize = Pool::all(cluster).into_iter().flatten().map(Pool::minimum).sum();
-        let reserved = usize::try_from(reserved).unwrap_or(0) + minimums;
-        memory.reserved_pods = memory.reserved_pods.max(reserved);
-        if std::mem::replace(&mut memory.reserved.0, reserved) > 0 || reserved > 0 {
+        let is_reserved = Room::of_buffer(cluster).or_else(|| Room::of_request(cluster)).is_some()
+            || Pool::all(cluster).into_iter().flatten().any(|pool| pool.minimum() > 0);
+        if std::mem::replace(&mut memory.reserved.0, is_reserved) || is_reserved {
             memory.reserved.1 = Some(now);
             memory.empty_since.clear();
         }
@@ -325,6 +290,7 @@ impl Monitor {
         match event {
             Event::User(_) | Event::Instructed { proposal: false, .. } => {
                 (memory.disturbed, memory.evictions) = (now, Evictions::default());
+                memory.useless_attempts.clear();
                 // One word of each command is the name of its object.
                 if let Event::User(command) = event {
                     memory.changed.extend(command.split(' ').map(|word| (word.replace('"', ""), now)));
@@ -333,29 +299,19 @@ impl Monitor {
             Event::Joined { node } => {
                 memory.joined.insert(node.clone(), (now, cluster.pods_on(node).any(Pod::is_workload)));
             }
-            Event::Told { object, message, .. } if message.contains("being replaced (cheaper") => {
-                memory.merged.insert(object.trim_start_matches("Node/").to_owned());
-            }
-            Event::Told { object, reason: "BigFleetScaleDownCancelled", .. }
-                if memory.merged.contains(object.trim_start_matches("Node/")) =>
-            {
-                memory.merge_cancelled = Some(now);
-            }
             Event::Told { object, message, .. } if message.contains("tries one machine first") => {
                 memory.awaited_trial.insert(object.clone());
             }
-            Event::Annotated { node, .. } => drop(memory.kept.insert(node.clone(), now)),
             Event::Cordoned { node } => {
                 memory.cordoned.insert(node.clone(), now);
                 let is_met = |pod: &Pod| {
                     let is_met =
                         preferences::is_met(cluster, pod) && !preferences::awaits_replica(cluster, pod);
-                    (pod.name().to_owned(), is_met.then_some(now))
+                    (pod.name().to_owned(), is_met)
                 };
                 memory.met_at_cordon.extend(cluster.pods_on(node).map(is_met));
             }
             Event::Unschedulable { pod } => {
-                memory.unschedulable += 1;
                 match eviction_behind(memory, pod).filter(|_| memory.count_successor(cluster, pod)) {
                     Some(evicted) => memory.displaced.extend([(pod.clone(), evicted)]),
                     None => memory.disturbed = now,
@@ -369,7 +325,7 @@ impl Monitor {
                     memory.count_successor(cluster, pod);
                 }
                 match evicted.zip(cluster.pods.get(pod)) {
-                    Some((evicted, pod)) => self.judge_preference(world, at, pod, evicted)?,
+                    Some((_, pod)) => self.count_preference(world, at, pod),
                     None => {
                         memory.disturbed = now;
                         memory.newcomers.insert(pod.clone());
@@ -377,17 +333,9 @@ impl Monitor {
                 }
                 self.judge_late_binding(at, pod, node)?;
             }
-            Event::Called { call: Call::Drain, machine } => self.judge_release(world, at, machine),
+            Event::Called { call: Call::Drain, machine } => self.judge_release(world, at, machine)?,
             Event::Called { call: Call::Configure, machine } => {
                 memory.configured.insert(machine.clone(), now);
-                // The last step of a rollout can come minutes after the user has started it.
-                let replaced =
-                    world.shards.iter().flatten().filter_map(|shard| shard.awaiting_replacement.get(&at));
-                let mut nodes =
-                    replaced.flatten().filter_map(|id| world.provider.slots.get(id.as_str())?.node());
-                if nodes.any(|node| cluster.pods_on(&node).any(|pod| cluster.is_retiring(pod))) {
-                    memory.rolled_out = now;
-                }
             }
             _ => {}
         }

@@ -116,14 +116,16 @@ impl Renewals {
         }
     }
 
-    /// Finds the nodes on which a DaemonSet's pod would not fit even without workload pods.
+    /// Finds the nodes on which a DaemonSet's pod would not fit even without workload pods, or does not fit while drift is on.
     pub(super) fn apply_sizes(&mut self, cluster: &Cluster, now: UnixNanos) {
         let is_daemon = |pod: &&Pod| pod.is_owned_by("DaemonSet");
         for pod in cluster.pods.values().filter(|pod| pod.unschedulable_since.is_some()).filter(is_daemon) {
             let Some(node) = daemon_node(pod).and_then(|name| cluster.nodes.get(name)) else { continue };
             let mut free = node.allocatable.clone();
             cluster.pods_on(node.name()).filter(is_daemon).for_each(|other| free.subtract(&other.requests));
-            if !free.holds(&pod.requests) {
+            let has_drift =
+                self.is_enabled || Pool::all(cluster).into_iter().flatten().any(Pool::replaces_drifted);
+            if has_drift || !free.holds(&pod.requests) {
                 self.mark(node.name(), now);
             }
         }

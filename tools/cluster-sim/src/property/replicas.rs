@@ -21,9 +21,9 @@ pub(super) struct Evictions(BTreeMap<String, (i32, UnixNanos)>);
 
 impl Evictions {
     /// Checks a pod that scale-down has just evicted. With `is_racing`, the workload has changed so recently that
-    /// the operator may not have seen it.
-    pub(super) fn check(&mut self, cluster: &Cluster, pod: &Pod, is_racing: bool) -> Result<(), Violation> {
-        let Some((workload, replicas)) = cluster.scale_of(pod) else { return Ok(()) };
+    /// the operator may not have seen it. Returns whether the workload has now had more evictions than replicas.
+    pub(super) fn check(&mut self, cluster: &Cluster, pod: &Pod, is_racing: bool) -> Result<bool, Violation> {
+        let Some((workload, replicas)) = cluster.scale_of(pod) else { return Ok(false) };
         let (evictions, last) = self.0.entry(workload.to_owned()).or_default();
         // Cheaper machines may come into stock one after another. An hourly loop would keep the clusters from settling.
         *evictions = if cluster.now.since(*last) < seconds(3600) { *evictions + 1 } else { 1 };
@@ -41,7 +41,8 @@ impl Evictions {
         })?;
         rule.require("an evicted pod can be recreated", !lacks_pods(cluster, pod), &race, || {
             format!("{name} is evicted although its controller cannot create pods")
-        })
+        })?;
+        Ok(*evictions > replicas)
     }
 }
 

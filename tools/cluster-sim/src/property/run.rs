@@ -31,7 +31,7 @@ const NOTICE: Duration = seconds(120);
 
 pub(super) struct Run {
     pub(super) world: World,
-    monitor: Monitor,
+    pub(super) monitor: Monitor,
     costs: Costs,
     /// By cluster and pod: since when it has been Pending although a machine for it could be bought.
     waits: BTreeMap<(usize, String), UnixNanos>,
@@ -70,10 +70,14 @@ impl Run {
         })
     }
 
-    /// The cost of the settled nodes, and how often each kind of event has happened.
+    /// The cost of the settled nodes, the waste, and how often each kind of event has happened.
     pub(super) fn counts(&self) -> BTreeMap<&'static str, usize> {
-        let mut counts =
-            BTreeMap::from([("settled_cents", self.costs.all), ("excused_cents", self.costs.excused)]);
+        let mut counts = BTreeMap::from([
+            ("settled_cents", self.costs.all),
+            ("excused_cents", self.costs.excused),
+            ("runs", 1),
+        ]);
+        counts.extend(self.monitor.waste.figures());
         for entry in self.world.history() {
             let kind = match entry.event {
                 Event::Joined { .. } => "joins",
@@ -125,7 +129,7 @@ impl Run {
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
         if let Some(cluster) = pools::changed_by(step) {
-            self.monitor.pools_change(&self.world, cluster);
+            self.monitor.pools_change(self.world.now, cluster);
         }
         match step {
             Step::Apply(cluster, workload) => self.world.apply(*cluster, &workload.manifests())?,
@@ -253,7 +257,7 @@ impl Run {
         self.monitor.disturb_all(self.world.now);
         for node in &nodes {
             self.world.announce_interruption(node);
-            self.monitor.interrupt(&self.world, cluster, node);
+            self.monitor.renewals.interrupted.insert(node.clone());
         }
         self.wait(NOTICE)?;
         nodes.iter().try_for_each(|node| self.monitor.judge_loss(&self.world, cluster, node))?;
@@ -322,7 +326,7 @@ impl Run {
             }
         }
         coverage::judges(Rule::SteadyDemandIsQuiet, "the clusters settle", &[]);
-        self.monitor.end_phase(&self.world)
+        Ok(())
     }
 
     /// `start` is when settling began.

@@ -8,6 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::scenario::Scenario;
+use super::waste::Waste;
 use crate::class::MachineClass;
 use crate::settings::Settings;
 use crate::time::seconds;
@@ -21,7 +22,7 @@ const KEYWORDS: [&str; 11] = ["y", "n", "yes", "no", "on", "off", "true", "false
 pub(super) struct Expectations {
     /// Texts in its timeline or its coverage, which show that the scenario still reaches its situation.
     reaches: Vec<String>,
-    /// Upper limits for its counts, such as `evictions`.
+    /// Upper limits for its counts, such as `evictions`. Those of the waste are 0 unless they are given.
     at_most: BTreeMap<String, usize>,
 }
 
@@ -37,9 +38,10 @@ impl Expectations {
                 "the scenario no longer reaches its situation: the run has no {text:?}; change its steps, or delete it"
             );
         }
-        for (name, most) in &self.at_most {
-            let count =
-                counts.get(name.as_str()).with_context(|| format!("the run has no count named {name}"))?;
+        let mut limits = BTreeMap::from(Waste::default().figures());
+        limits.extend(self.at_most.iter().map(|(name, most)| (name.as_str(), *most)));
+        for (name, most) in &limits {
+            let count = counts.get(name).with_context(|| format!("the run has no count named {name}"))?;
             ensure!(count <= most, "the run has {count} {name}, and may have at most {most}");
         }
         Ok(())

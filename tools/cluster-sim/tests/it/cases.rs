@@ -46,6 +46,7 @@ cases! {
     busy_not_empty
     capacity_type
     consolidation
+    daemonset_added
     daemonset_limit_range
     daemonset_overhead
     daemonset_per_size
@@ -60,6 +61,7 @@ cases! {
     drift_past_blocked_node
     drift_to_unusable_nodes
     expiry
+    expiry_job_stream
     finished_job
     fragmentation
     gang_grows

@@ -30,7 +30,7 @@ fn the_guarantees_hold_on_random_scenarios() {
     ] {
         assert!(sums.contains_key(kind), "the scenarios have no {kind}");
     }
-    property::check_excused_cost(&sums).unwrap();
+    property::check_batch(&sums).unwrap();
     let coverage = Coverage::take();
     println!("{coverage}");
     for rule in [

@@ -315,8 +315,8 @@ fn pauses_between_evictions(replicas: u32) -> Vec<u64> {
 }
 
 #[test]
-fn once_a_workload_has_moved_two_that_can_spare_a_pod_start_together() {
-    assert_matches!(pauses_between_evictions(4)[..], [60..90, 0..10, 50..90]);
+fn once_a_workload_has_moved_those_that_can_spare_a_pod_start_together() {
+    assert_matches!(pauses_between_evictions(4)[..], [60..90, 0..10, 0..10]);
 }
 
 #[test]

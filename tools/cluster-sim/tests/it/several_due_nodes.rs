@@ -44,9 +44,12 @@ fn no_pod_moves_to_a_new_node_whose_own_replacement_is_requested() {
     let old = sim.world.node_of(0, "web").unwrap();
     sim.kubectl(&format!("annotate node {old} bigfleet.lucy.sh/replace=true"));
     sim.next(60, |event| matches!(event, Event::Ready { .. }));
+    sim.world.pause_shards(true);
     sim.wait(10);
     let new = sim.world.nodes(0).into_iter().find(|node| *node != old).unwrap();
     sim.kubectl(&format!("annotate node {new} bigfleet.lucy.sh/replace=true"));
+    sim.wait(10);
+    sim.world.pause_shards(false);
     sim.wait(1200);
     sim.expect("running==1 machines==1 creates==3 evictions==1");
 }

@@ -1,8 +1,12 @@
 //! Lasting pods keep off the nodes of pods that end by themselves.
 
-use bigfleet_cluster_sim::{Call, Event, Process, Workload};
-use bigfleet_operator::placement::SHORT_LIVED_TAINT;
+use std::assert_matches;
 
+use bigfleet_cluster_sim::{Call, Event, MachineClass, Process, Workload};
+use bigfleet_operator::placement::SHORT_LIVED_TAINT;
+use serde_json::json;
+
+use crate::disruption_kit::{install, is_cordon};
 use crate::harness::{DO_NOT_DISRUPT, Sim};
 
 fn avoided_nodes(sim: &Sim) -> usize {
@@ -68,4 +72,33 @@ fn a_move_onto_the_node_of_a_job_must_pay_for_moving_again() {
         sim.wait(900);
         sim.expect(expected);
     }
+}
+
+#[test]
+fn a_job_and_a_service_that_wait_together_get_separate_machines() {
+    let class = |name, cpus, price| MachineClass::new(name, 4, cpus, "32Gi", price);
+    let mut sim = Sim::on(&[class("small", "4", 0.21), class("large", "8", 0.4)]);
+    sim.world.set_flags("operator", "--steering=true").unwrap();
+    sim.restart(Process::Operator(0));
+    sim.wait(20);
+    sim.apply(&Workload::job("batch", 1, "4", 600));
+    sim.run(&Workload::deployment("web", 4, "1"), 5);
+    sim.wait(1200);
+    sim.expect("cents==21 creates==2 evictions==0");
+}
+
+/// The seconds from the end of a Job until its node is cordoned.
+fn seconds_until_release(sim: &mut Sim) -> u64 {
+    sim.run(&Workload::job("batch", 1, "4", 300), 1);
+    sim.until(400, |world| world.running(0) == 0);
+    let end = sim.world.elapsed();
+    sim.next(900, is_cordon);
+    (sim.world.elapsed() - end).as_secs()
+}
+
+#[test]
+fn the_node_of_a_job_goes_soon_after_it_unless_its_pool_says_otherwise() {
+    assert_matches!(seconds_until_release(&mut Sim::new()), 15..30);
+    let mut warm = install(&json!({"disruption": {"consolidateAfter": "2m"}}));
+    assert_matches!(seconds_until_release(&mut warm), 120..135);
 }

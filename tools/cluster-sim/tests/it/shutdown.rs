@@ -58,7 +58,7 @@ fn a_node_stays_in_its_load_balancers_while_it_has_pods() {
     sim.leave_two_nodes_underused(|workload| workload.annotation("kubelet.example/starts-in", "30s"));
     sim.until(900, |world| !excluded(world).is_empty());
     assert!(!sim.world.has_pods(0, &excluded(&sim.world)[0]));
-    sim.expect("running==6 evictions==3");
+    sim.reach(5, "running==6 evictions==3");
 }
 
 #[test]

@@ -80,8 +80,11 @@ fn no_pod_returns_to_a_pool_that_is_no_longer_preferred() {
         sim.wait(1800);
         sim.world.set_flags("provider", "--async-stock-out=none").unwrap();
         sim.next(2 * 3600, |event| matches!(event, Event::Joined { .. }));
+        sim.world.pause_shards(true);
         sim.wait(20);
         edit(&mut sim);
+        sim.wait(10);
+        sim.world.pause_shards(false);
         sim.wait(900);
         sim.expect("running==1 evictions==0 cents==16");
     }

@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper"]
+  at_most: {extra_evictions: 5}
 seed: 1798907865
 clusters: 2
 boot_seconds: 10

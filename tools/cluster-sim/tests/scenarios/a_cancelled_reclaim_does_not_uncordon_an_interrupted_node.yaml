@@ -1,5 +1,6 @@
 expect:
   reaches: ["Reclaim spot/1: refused its provider is about to take it back"]
+  at_most: {extra_evictions: 10}
 seed: 1799130129
 clusters: 3
 boot_seconds: 2
@@ -20,5 +21,5 @@ steps:
   - apply: [1, {kind: Deployment, name: w4, replicas: 6, container: {resources: {requests: {cpu: "1500m", memory: "128Mi"}}}, spec: {priorityClassName: priority-100, topologySpreadConstraints: [{labelSelector: {matchLabels: {app: w4}}, maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule}]}, with: [{kind: PriorityClass, apiVersion: scheduling.k8s.io/v1, metadata: {name: priority-100}, value: 100}]}]
   - settle
   - apply: [1, {kind: Deployment, name: queue, replicas: 2, container: {resources: {requests: {cpu: "5"}}}, with: [{kind: PodDisruptionBudget, apiVersion: policy/v1, metadata: {name: queue}, spec: {maxUnavailable: 1, selector: {matchLabels: {app: queue}}}}]}]
-  - wait: 150
+  - wait: 120
   - interrupt: 1

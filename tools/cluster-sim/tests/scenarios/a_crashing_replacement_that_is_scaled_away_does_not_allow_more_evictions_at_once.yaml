@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: evicts", "kubectl scale"]
+  at_most: {unused_cents: 5, extra_evictions: 1}
 seed: 1798909700
 clusters: 3
 boot_seconds: 10

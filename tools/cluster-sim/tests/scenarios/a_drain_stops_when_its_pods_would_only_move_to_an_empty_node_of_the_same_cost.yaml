@@ -1,5 +1,6 @@
 expect:
-  reaches: ["which has become empty and costs no less"]
+  reaches: ["which is empty and costs no less"]
+  at_most: {unused_cents: 15}
 seed: 1799392211
 clusters: 3
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["the fit is not certain"]
+  at_most: {extra_evictions: 2}
 seed: 1799132167
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (drifted", "BigFleetScaleDownCancelled"]
+  at_most: {unused_cents: 10}
 seed: 1798871747
 clusters: 3
 boot_seconds: 2

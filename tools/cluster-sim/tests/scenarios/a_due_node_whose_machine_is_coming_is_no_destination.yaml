@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (drifted", "operator: evicts"]
+  at_most: {unused_cents: 10}
 seed: 2003
 clusters: 3
 boot_seconds: 2

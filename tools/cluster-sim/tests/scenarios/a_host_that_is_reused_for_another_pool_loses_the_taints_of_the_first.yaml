@@ -1,5 +1,6 @@
 expect:
   reaches: ["a pool allows the machine", "provider: Drain"]
+  at_most: {unused_cents: 5}
 seed: 1798870583
 clusters: 2
 boot_seconds: 45

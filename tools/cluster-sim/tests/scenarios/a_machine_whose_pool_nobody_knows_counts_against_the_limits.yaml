@@ -1,5 +1,6 @@
 expect:
   reaches: ["the provider loses its metadata", "its node was deleted", "the pool main is limited to 2 machines"]
+  at_most: {unused_cents: 5, extra_evictions: 1}
 seed: 53
 clusters: 2
 boot_seconds: 45

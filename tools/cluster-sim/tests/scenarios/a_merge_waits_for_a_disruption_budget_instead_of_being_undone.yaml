@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper", "apply \"PodDisruptionBudget\""]
+  at_most: {unused_cents: 5}
 seed: 3971
 clusters: 3
 boot_seconds: 10

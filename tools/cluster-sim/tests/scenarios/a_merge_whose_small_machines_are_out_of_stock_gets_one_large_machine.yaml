@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper"]
+  at_most: {unused_cents: 100}
 seed: 1798817818
 clusters: 3
 boot_seconds: 45

@@ -1,6 +1,6 @@
 expect:
   reaches: ["a node's pods fit on no others"]
-  at_most: {excused_cents: 0}
+  at_most: {unused_cents: 5, excused_cents: 0}
 seed: 1798861135
 clusters: 2
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (drifted"]
+  at_most: {unused_cents: 5}
 seed: 7016
 clusters: 2
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper", "machines never join"]
+  at_most: {unused_cents: 5}
 seed: 1798822722
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["is Unschedulable", "provider: Create"]
+  at_most: {unused_cents: 20}
 seed: 1798829049
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["the host did not boot", "(g5g.2xlarge-on-demand, zone-c, pool team) is joining"]
+  at_most: {extra_evictions: 5}
 seed: 1799130018
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: evicts"]
+  at_most: {unused_cents: 15}
 seed: 1798907856
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper"]
+  at_most: {unused_cents: 5}
 seed: 1798859479
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: evicts"]
+  at_most: {unused_cents: 5}
 seed: 9247
 clusters: 2
 boot_seconds: 10

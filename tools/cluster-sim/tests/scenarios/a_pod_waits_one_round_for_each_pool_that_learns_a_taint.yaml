@@ -1,5 +1,6 @@
 expect:
   reaches: ["a round showed a taint"]
+  at_most: {unused_cents: 20}
 seed: 1798854398
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: evicts"]
+  at_most: {unused_cents: 15}
 seed: 1798819752
 clusters: 2
 boot_seconds: 45

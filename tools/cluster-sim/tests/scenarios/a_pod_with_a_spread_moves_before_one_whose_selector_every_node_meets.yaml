@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: evicts"]
+  at_most: {unused_cents: 5}
 seed: 1798870032
 clusters: 3
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["Node/node-003: the node is not needed"]
+  at_most: {unused_cents: 10}
 seed: 1744
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubectl delete capacitypool"]
+  at_most: {unused_cents: 5}
 seed: 1798785358
 clusters: 3
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["evicts w4-"]
+  at_most: {unused_cents: 20}
 seed: 1783
 clusters: 2
 boot_seconds: 45

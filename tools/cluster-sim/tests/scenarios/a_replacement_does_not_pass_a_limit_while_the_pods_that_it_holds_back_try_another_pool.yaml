@@ -1,5 +1,6 @@
 expect:
   reaches: ["the pool extra is limited to 1 machine", "its new machine has not joined yet"]
+  at_most: {extra_evictions: 1}
 seed: 1799129222
 clusters: 3
 boot_seconds: 2

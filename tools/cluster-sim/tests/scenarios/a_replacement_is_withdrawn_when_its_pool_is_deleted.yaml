@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubectl delete capacitypool main", "its new machine has not joined yet"]
+  at_most: {unused_cents: 10}
 seed: 1799133473
 clusters: 2
 boot_seconds: 10

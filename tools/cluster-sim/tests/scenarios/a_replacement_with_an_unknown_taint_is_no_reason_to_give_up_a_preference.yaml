@@ -1,5 +1,6 @@
 expect:
   reaches: ["given up for now: pod default/w4-r1-7 fits on no other node"]
+  at_most: {unused_cents: 25, extra_evictions: 3}
 seed: 82057
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer"]
+  at_most: {unused_cents: 15}
 seed: 69
 clusters: 3
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["registers", "provider: Drain"]
+  at_most: {unused_cents: 20}
 seed: 779
 clusters: 2
 boot_seconds: 45

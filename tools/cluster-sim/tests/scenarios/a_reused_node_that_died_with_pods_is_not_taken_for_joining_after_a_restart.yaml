@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubelet-off=yes", "kill Operator"]
+  at_most: {unused_cents: 15}
 seed: 1798866743
 clusters: 2
 boot_seconds: 10

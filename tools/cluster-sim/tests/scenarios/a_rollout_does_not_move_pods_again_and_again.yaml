@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (drifted", "operator: evicts"]
+  at_most: {unused_cents: 5, extra_evictions: 13}
 seed: 2903
 clusters: 2
 boot_seconds: 10

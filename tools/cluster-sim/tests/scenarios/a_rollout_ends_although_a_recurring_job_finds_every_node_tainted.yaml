@@ -1,5 +1,6 @@
 expect:
   reaches: ["apply \"CronJob\"", "operator: deletes node-002"]
+  at_most: {extra_evictions: 3}
 seed: 1799366191
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["evicts train"]
+  at_most: {unused_cents: 15}
 seed: 1798912097
 clusters: 2
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
-  reaches: ["operator: evicts", "a preference stays met"]
+  reaches: ["operator: evicts"]
+  at_most: {unused_cents: 15}
 seed: 1798868025
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: evicts"]
+  at_most: {unused_cents: 5, extra_evictions: 7}
 seed: 1798829885
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["evicts w1-0", "is being replaced (drifted)"]
+  at_most: {unused_cents: 5}
 seed: 1068
 clusters: 2
 boot_seconds: 45

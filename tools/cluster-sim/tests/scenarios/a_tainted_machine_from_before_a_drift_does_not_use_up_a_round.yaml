@@ -1,5 +1,6 @@
 expect:
   reaches: ["w0-r1-3 is bound to node-003"]
+  at_most: {unused_cents: 5}
 seed: 3178
 clusters: 3
 boot_seconds: 45

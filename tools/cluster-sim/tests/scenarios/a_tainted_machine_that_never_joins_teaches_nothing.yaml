@@ -1,5 +1,6 @@
 expect:
   reaches: ["machines never join", "Configure dedicated"]
+  at_most: {unused_cents: 20}
 seed: 1798872797
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["its last scale-down failed", "zone In [\"zone-b\"]"]
+  at_most: {unused_cents: 5}
 seed: 1799214395
 clusters: 3
 boot_seconds: 2

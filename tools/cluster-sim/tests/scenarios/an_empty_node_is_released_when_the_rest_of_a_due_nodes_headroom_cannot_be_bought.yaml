@@ -1,5 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer", "provider: Drain"]
+  at_most: {unused_cents: 15}
 seed: 2693
 clusters: 3
 boot_seconds: 2

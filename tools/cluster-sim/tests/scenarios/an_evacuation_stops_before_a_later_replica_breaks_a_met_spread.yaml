@@ -1,5 +1,6 @@
 expect:
   reaches: ["operator: evicts"]
+  at_most: {extra_evictions: 6}
 seed: 1798856882
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubectl cordon", "provider: Drain"]
+  at_most: {unused_cents: 15}
 seed: 1798854883
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["apply \"CronJob\"", "provider: Drain"]
+  at_most: {unused_cents: 15}
 seed: 1798804266
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,6 @@
 expect:
   reaches: ["the interruption of node-001 is announced", "proposes to reclaim memory/0"]
+  at_most: {unused_cents: 5}
 seed: 1799130509
 clusters: 2
 boot_seconds: 2

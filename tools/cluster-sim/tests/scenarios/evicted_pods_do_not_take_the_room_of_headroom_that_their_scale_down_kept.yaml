@@ -1,5 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer", "operator: evicts"]
+  at_most: {extra_evictions: 4}
 seed: 1798785437
 clusters: 2
 boot_seconds: 2

@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubectl delete node", "proposes to reclaim"]
+  at_most: {unused_cents: 5}
 seed: 1798824654
 clusters: 3
 boot_seconds: 2

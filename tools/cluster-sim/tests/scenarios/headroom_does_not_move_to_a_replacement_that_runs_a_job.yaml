@@ -1,5 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer", "being replaced (cheaper"]
+  at_most: {extra_evictions: 3}
 seed: 1798877969
 clusters: 3
 boot_seconds: 2

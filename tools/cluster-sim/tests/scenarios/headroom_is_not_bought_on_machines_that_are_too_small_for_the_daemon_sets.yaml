@@ -1,5 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer", "apply \"DaemonSet\""]
+  at_most: {extra_evictions: 8}
 seed: 785
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,6 @@
 expect:
   reaches: ["a pool allows the machine"]
+  at_most: {unused_cents: 15}
 seed: 1798820817
 clusters: 3
 boot_seconds: 10

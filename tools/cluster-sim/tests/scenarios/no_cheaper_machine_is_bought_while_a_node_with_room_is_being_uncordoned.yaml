@@ -1,5 +1,6 @@
 expect:
   reaches: ["the drain was cancelled", "(underused, saving $2.500 an hour)"]
+  at_most: {unused_cents: 5}
 seed: 1799118975
 clusters: 3
 boot_seconds: 10

@@ -1,5 +1,6 @@
 expect:
   reaches: ["is Unschedulable", "BigFleetNoMachine"]
+  at_most: {unused_cents: 15}
 seed: 1918
 clusters: 3
 boot_seconds: 45

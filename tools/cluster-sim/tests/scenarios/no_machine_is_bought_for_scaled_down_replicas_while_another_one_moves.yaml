@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubectl scale statefulset", "operator: evicts"]
+  at_most: {unused_cents: 20, extra_evictions: 10}
 seed: 1798872386
 clusters: 3
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubectl scale statefulset"]
+  at_most: {unused_cents: 20}
 seed: 1798859701
 clusters: 3
 boot_seconds: 2

@@ -1,5 +1,6 @@
 expect:
   reaches: ["is Unschedulable", "proposes to reclaim"]
+  at_most: {unused_cents: 5}
 seed: 1798856572
 clusters: 3
 boot_seconds: 10

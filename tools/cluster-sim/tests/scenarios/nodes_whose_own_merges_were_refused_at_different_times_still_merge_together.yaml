@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper"]
+  at_most: {unused_cents: 20}
 seed: 9853
 clusters: 3
 boot_seconds: 45

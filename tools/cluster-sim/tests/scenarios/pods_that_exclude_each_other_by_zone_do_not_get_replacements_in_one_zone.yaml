@@ -1,5 +1,6 @@
 expect:
   reaches: ["being replaced (cheaper"]
+  at_most: {unused_cents: 10, extra_evictions: 2}
 seed: 1798785017
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["proposes to reclaim"]
+  at_most: {unused_cents: 15}
 seed: 5691
 clusters: 2
 boot_seconds: 45

@@ -1,5 +1,6 @@
 expect:
   reaches: ["proposes to reclaim", "restarts cause no action"]
+  at_most: {unused_cents: 5}
 seed: 1798824072
 clusters: 2
 boot_seconds: 10

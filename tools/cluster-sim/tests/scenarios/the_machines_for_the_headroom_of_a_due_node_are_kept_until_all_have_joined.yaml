@@ -1,5 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer", "being replaced (drifted"]
+  at_most: {unused_cents: 5}
 seed: 3521
 clusters: 3
 boot_seconds: 45

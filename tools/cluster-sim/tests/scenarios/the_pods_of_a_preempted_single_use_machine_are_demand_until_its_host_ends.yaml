@@ -1,5 +1,6 @@
 expect:
   reaches: ["orders a drain", "BigFleetDrainTimeout", "is killed with"]
+  at_most: {unused_cents: 5}
 seed: 317
 clusters: 2
 boot_seconds: 10

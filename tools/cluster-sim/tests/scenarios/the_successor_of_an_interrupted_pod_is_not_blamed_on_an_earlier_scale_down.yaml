@@ -1,5 +1,6 @@
 expect:
   reaches: ["the interruption of", "BigFleetScaleDownCancelled"]
+  at_most: {unused_cents: 5, extra_evictions: 3}
 seed: 1799171446
 clusters: 3
 boot_seconds: 10

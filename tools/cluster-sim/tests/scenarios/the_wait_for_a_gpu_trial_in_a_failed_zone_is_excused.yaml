@@ -1,5 +1,6 @@
 expect:
   reaches: ["two GPU types were tried there"]
+  at_most: {extra_evictions: 3}
 seed: 1798820045
 clusters: 3
 boot_seconds: 90

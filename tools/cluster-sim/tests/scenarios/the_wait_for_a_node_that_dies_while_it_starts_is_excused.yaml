@@ -1,5 +1,6 @@
 expect:
   reaches: ["kubelet-off=yes", "its machine never joins"]
+  at_most: {unused_cents: 20}
 seed: 1798818194
 clusters: 2
 boot_seconds: 10

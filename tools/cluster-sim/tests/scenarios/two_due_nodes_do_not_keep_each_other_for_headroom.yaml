@@ -1,5 +1,6 @@
 expect:
   reaches: ["CapacityIsProvisioned on CapacityBuffer", "being replaced (drifted"]
+  at_most: {unused_cents: 115}
 seed: 2609
 clusters: 3
 boot_seconds: 45

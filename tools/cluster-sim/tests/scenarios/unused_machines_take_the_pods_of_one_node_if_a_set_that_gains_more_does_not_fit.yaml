@@ -1,5 +1,6 @@
 expect:
   reaches: ["2 TooExpensive", "(cheaper, saving $1.000 an hour)"]
+  at_most: {unused_cents: 5, extra_evictions: 2}
 seed: 1799214508
 clusters: 3
 boot_seconds: 10

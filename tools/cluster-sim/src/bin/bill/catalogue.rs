@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bigfleet_cluster_sim::MachineClass;
 use bigfleet_real_data::{Offering, offerings};
+use bigfleet_types::keys;
 use serde_json::{Value, json};
 
 use crate::load::{DAEMONS, Size};
@@ -57,9 +58,14 @@ impl Catalogue {
         self.by_name.iter().map(one).collect()
     }
 
-    pub(crate) fn classes(&self, slots: u32) -> Vec<MachineClass> {
+    /// Hosts that Karpenter launches are `single_use`.
+    pub(crate) fn classes(&self, slots: u32, single_use: bool) -> Vec<MachineClass> {
         let class = |(name, one): (&String, &Offering)| MachineClass {
             resources: one.allocatable(),
+            labels: single_use
+                .then(|| (keys::SINGLE_USE.to_owned(), "true".to_owned()))
+                .into_iter()
+                .collect(),
             ..MachineClass::new(name, slots, "", "", one.price)
         };
         self.by_name.iter().map(class).collect()

@@ -143,7 +143,7 @@ impl Options {
         let clusters = usize::try_from(self.clusters)?;
         let mut world = World::new(Settings {
             seed: seed.into(),
-            fleet: catalogue.classes(self.clusters * (8 + self.pods / 100)),
+            fleet: catalogue.classes(self.clusters * (8 + self.pods / 100), kind.jobs().is_some()),
             clusters,
             boot_time: Duration::from_secs(self.conditions(kind).boot),
             trace: false,

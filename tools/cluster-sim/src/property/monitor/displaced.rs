@@ -22,7 +22,7 @@ impl Memory {
     }
 
     /// The cluster without the pods that the operator cannot have known at an eviction.
-    pub(super) fn view_at<'a>(&self, cluster: &'a Cluster, evicted: UnixNanos) -> View<'a> {
+    fn view_at<'a>(&self, cluster: &'a Cluster, evicted: UnixNanos) -> View<'a> {
         let is_new = |pod: &&Pod| {
             pod.created.after(RACE) >= evicted && (self.newcomers.contains(pod.name()) || !pod.is_workload())
         };
@@ -53,13 +53,7 @@ impl Memory {
 
 impl Monitor {
     /// What the user or a fault has done since an eviction to its successor `pod`.
-    pub(super) fn changes_since(
-        &self,
-        cluster: &Cluster,
-        at: usize,
-        pod: &Pod,
-        evicted: UnixNanos,
-    ) -> [Excuse; 3] {
+    fn changes_since(&self, cluster: &Cluster, at: usize, pod: &Pod, evicted: UnixNanos) -> [Excuse; 3] {
         let (memory, is_news) = (&self.clusters[at], |at: &UnixNanos| at.after(RACE) >= evicted);
         let is_lost = |(name, until): (&String, &UnixNanos)| {
             let was_removed = memory.cordoned.get(name).is_some_and(is_news);

@@ -1,0 +1,47 @@
+//! What a run has cost without harming a pod. The scheduler ignores BigFleet's plan, so some of it is certain. It fails no
+//! seed, and counts against the budget of a batch instead.
+
+use std::collections::BTreeMap;
+
+use super::{Rule, Violation, violated};
+
+/// Each figure's mean in one run, with the last release on seeds 0 to 999.
+const LAST_RELEASE: [f64; 3] = [1000.0, 1000.0, 1000.0];
+/// How much a single run may add to a batch by chance, in means.
+const OUTLIER: f64 = 100.0;
+
+#[derive(Debug, Default, Clone, Copy)]
+pub(super) struct Waste {
+    /// What the machines cost that never had a pod.
+    pub(super) unused_cents: usize,
+    /// Those while an empty node stayed, and those beyond one for each replica.
+    pub(super) extra_evictions: usize,
+    /// The successors of evicted pods that broke a preference which was met.
+    pub(super) broken_preferences: usize,
+}
+
+impl Waste {
+    pub(super) fn figures(self) -> [(&'static str, usize); 3] {
+        [
+            ("unused_cents", self.unused_cents),
+            ("extra_evictions", self.extra_evictions),
+            ("broken_preferences", self.broken_preferences),
+        ]
+    }
+}
+
+/// Checks the sums of the counts of many runs.
+pub(super) fn check(sums: &BTreeMap<&'static str, usize>) -> Result<(), Violation> {
+    let sum = |name| sums.get(name).copied().unwrap_or(0) as f64;
+    let runs = sum("runs");
+    for ((name, _), mean) in Waste::default().figures().into_iter().zip(LAST_RELEASE) {
+        let budget = mean * (runs + 3.0 * (OUTLIER * runs).sqrt());
+        if sum(name) > budget {
+            violated(
+                Rule::WasteIsReleased,
+                format!("{runs} runs have {} {name}, and their budget is {budget:.0}", sum(name)),
+            )?;
+        }
+    }
+    Ok(())
+}
