@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use super::{Rule, Violation, violated};
 
-/// Each figure's mean in one run, with the last release on seeds 0 to 999.
-const LAST_RELEASE: [f64; 3] = [1000.0, 1000.0, 1000.0];
-/// How much a single run may add to a batch by chance, in means.
+/// Each figure's budget for one run. Fifty random seeds average 4.5, 0.3 and 0.
+const BUDGETS: [f64; 3] = [5.0, 0.4, 0.05];
+/// How much a single run may add to a batch by chance, in budgets.
 const OUTLIER: f64 = 100.0;
 
 #[derive(Debug, Default, Clone, Copy)]
@@ -34,7 +34,7 @@ impl Waste {
 pub(super) fn check(sums: &BTreeMap<&'static str, usize>) -> Result<(), Violation> {
     let sum = |name| sums.get(name).copied().unwrap_or(0) as f64;
     let runs = sum("runs");
-    for ((name, _), mean) in Waste::default().figures().into_iter().zip(LAST_RELEASE) {
+    for ((name, _), mean) in Waste::default().figures().into_iter().zip(BUDGETS) {
         let budget = mean * (runs + 3.0 * (OUTLIER * runs).sqrt());
         if sum(name) > budget {
             violated(
