@@ -3,6 +3,7 @@
 
 mod destinations;
 pub(super) mod roles;
+pub(super) mod saving;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -21,7 +22,6 @@ use super::payback::Payback;
 use super::protection;
 use super::record::{Disruptions, Move};
 use super::relocation::{Moves, PlacementStrategy, assignments};
-use super::review;
 use super::short_lived::ShortLived;
 use super::successors::Successors;
 use crate::placement::assignments::Owner;
@@ -361,7 +361,7 @@ impl Offers {
         }
         let destinations = Vec::from_iter(moves.iter().map(|(_, to)| *to));
         let joins_short_lived = destinations.iter().any(|to| self.short_lived.occupy(&to.name));
-        review::check_saving(context, self, (&[node], &destinations), |node| {
+        saving::check_saving(context, self, (&[node], &destinations), |node| {
             let payback = Payback::of(context, &self.successors, node);
             if joins_short_lived { payback.twice() } else { payback }
         })
@@ -384,7 +384,7 @@ impl Offers {
         if unused.iter().any(|one| context.is_preferred(&one.name, &node.name)) {
             return Cause::RETURN;
         }
-        let added = review::kept_for(context, self, &[node], unused.into_iter())
+        let added = saving::kept_for(context, self, &[node], unused.into_iter())
             .into_iter()
             .filter_map(|one| price(one));
         let added: i64 = added.map(NanoDollars::nano).sum();
