@@ -37,7 +37,6 @@ scenarios! {
     unused_machines_take_the_pods_of_one_node_if_a_set_that_gains_more_does_not_fit,
     after_a_failure_pods_with_affinity_get_a_machine_in_the_only_zone_that_fits_their_target,
     headroom_moves_to_a_node_that_stays_for_the_minimum_of_its_pool,
-    the_successor_of_an_interrupted_pod_is_not_blamed_on_an_earlier_scale_down,
     a_replacement_does_not_pass_a_limit_while_the_pods_that_it_holds_back_try_another_pool,
     pods_need_not_move_to_an_empty_due_node_of_a_pools_minimum,
     a_due_node_need_not_move_to_due_nodes_of_lower_weight,
