@@ -52,7 +52,7 @@ pub use self::model::io::{
     PodToleration, PoolMode, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
 };
 use self::model::machines::Machines;
-pub(crate) use self::model::machines::{Binding, MachineView, is_notice};
+pub(crate) use self::model::machines::{Binding, MachineView};
 pub(crate) use self::model::matching;
 pub use self::model::objects::{
     Budget, Claim, HostPort, Labels, Owner, Pod, PodSpec, PodTerm, Readiness, Scale, Spread, StorageClass,

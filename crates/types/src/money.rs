@@ -80,6 +80,12 @@ impl Probability {
     /// A probability of zero.
     pub const ZERO: Self = Self(0);
 
+    /// Whether it is 0.9 or more. A provider announces an interruption by raising a machine's probability that far.
+    #[must_use]
+    pub fn is_notice(self) -> bool {
+        self.nano() >= 900_000_000
+    }
+
     /// Converts a number in [0, 1], rounding half up to one billionth. Returns `None` for any other value.
     #[must_use]
     pub fn new(value: f64) -> Option<Self> {

@@ -38,6 +38,8 @@ REQUIREMENTS = [is_in(ZONE, "zone-a"), is_in(CAPACITY, "on-demand")]
 # Keeps the scheduler off the first nodes until their pods are bound.
 HOLD = {"key": "hour.example/hold", "effect": "NoSchedule"}
 SAMPLE_SECONDS = 5
+# The part of a boot that follows the registration of the Node, in seconds.
+READY_AFTER = 5
 
 
 def build(folder: Path) -> None:
@@ -209,7 +211,7 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     at_rest = {"template": pool, "limits": {"cpu": "0"}, "disruption": {"consolidateAfter": "Never"}}
     prod.apply("karpenter.sh/v1", "NodePool", "default", spec=at_rest)
     start_nodes(prod, load, hour["nodes"])
-    prod.patch("kwoknodeclass", "default", {"spec": {"nodeRegistrationDelay": f"{hour['boot']}s"}})
+    prod.patch("kwoknodeclass", "default", {"spec": {"nodeRegistrationDelay": f"{hour['boot'] - READY_AFTER}s"}})
     *install, take_over, _, _ = fleet.commands(story.DOCS / "karpenter.md")
     for command in install if autoscaler == "bigfleet" else []:
         story.follow(command)

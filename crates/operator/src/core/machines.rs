@@ -17,7 +17,6 @@ use crate::drain::{DEADLINE_EXCEEDED, Outcome};
 use crate::io::Write;
 use crate::node_labels;
 use crate::objects::{Phase, UpcomingNode};
-use crate::placement::is_notice;
 
 /// Error messages are truncated to this many bytes.
 const ERROR_BYTES: usize = 1024;
@@ -133,7 +132,7 @@ impl Core {
             cost,
         };
         let before = machine.frame.as_ref().map(|(frame, _)| frame.state);
-        let has_notice = |frame: &Frame| frame.cost.is_some_and(|(_, probability)| is_notice(probability));
+        let has_notice = |frame: &Frame| frame.cost.is_some_and(|(_, probability)| probability.is_notice());
         let announces = has_notice(&frame) && machine.frame.as_ref().is_some_and(|(old, _)| !has_notice(old));
         let was_disputed =
             machine.frame.replace((frame, verdict)).is_some_and(|(frame, _)| frame.is_disputed);

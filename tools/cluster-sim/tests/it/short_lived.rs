@@ -61,10 +61,10 @@ fn a_small_job_among_services_changes_no_node() {
     assert_eq!(avoided_nodes(&sim), 0);
 }
 
-/// Six evictions pay for a node of $0.40, but twelve do not.
+/// Half an hour of a node of $0.40 pays for two evictions, but not for six.
 #[test]
 fn a_move_onto_the_node_of_a_job_must_pay_for_moving_again() {
-    for (replicas, expected) in [(3, "machines==1"), (6, "machines==2")] {
+    for (replicas, expected) in [(1, "machines==1"), (3, "machines==2")] {
         let mut sim = Sim::new();
         sim.run(&Workload::deployment("web", 16, "500m"), 16);
         sim.run(&Workload::job("batch", 1, "4", 1800), 17);

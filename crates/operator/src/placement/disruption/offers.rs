@@ -360,19 +360,17 @@ impl Offers {
             return Ok(());
         }
         let destinations = Vec::from_iter(moves.iter().map(|(_, to)| *to));
-        let joins_short_lived = destinations.iter().any(|to| self.short_lived.occupy(&to.name));
+        let joins_short_lived = destinations.iter().any(|to| self.short_lived.contains(&to.name));
         saving::check_saving(context, self, (&[node], &destinations), |node| {
             let payback = Payback::of(context, &self.successors, node);
-            if joins_short_lived { payback.twice() } else { payback }
+            if joins_short_lived { payback.in_passing_room() } else { payback }
         })
     }
 
     /// Why a node that is not due may go after these moves, and what that saves.
     fn saving(&self, context: DisruptionContext<'_>, node: &NodeState, moves: &Moves<'_>) -> Cause {
-        let is_kept = |to: &&NodeState| {
-            self.is_unused(context, to) && (self.disruptions.is_target(&to.name) || !context.is_spare(to))
-        };
-        let unused = Vec::from_iter(moves.iter().map(|(_, to)| *to).filter(is_kept));
+        let destinations = moves.iter().map(|(_, to)| *to);
+        let unused = Vec::from_iter(destinations.filter(|to| saving::would_be_released(context, self, to)));
         let price = |node: &str| context.machines.of_node(node).and_then(|(_, machine)| machine.price());
         if unused.is_empty() {
             return Cause::new(Reason::Underused, price(&node.name));

@@ -16,6 +16,8 @@ const LONGEST: Duration = Duration::from_hours(730);
 /// The shortest time for a pod that ran before its node was taken over. The node was not chosen for it, so the waste is not
 /// that of a passing change.
 const AFTER_TAKEOVER: Duration = Duration::from_hours(6);
+/// How long the room on a node of short-lived pods is expected to last.
+const PASSING_ROOM: Duration = Duration::from_mins(30);
 /// An old node counts as paid for this long beside its replacement.
 const OVERLAP: Duration = Duration::from_mins(5);
 /// From this many replicas, an eviction takes at most 2 % of a workload and counts as half the `evictionCost`.
@@ -124,9 +126,10 @@ impl Payback {
         }
     }
 
-    /// The same if the pods will have to move once more.
-    pub(super) fn twice(self) -> Self {
-        Self { evictions: 2 * self.evictions, cost: 2.0 * self.cost, hourly: 2.0 * self.hourly, ..self }
+    /// The same for a move into room that goes away when short-lived pods end. The saving ends then, and the pods move again.
+    pub(super) fn in_passing_room(self) -> Self {
+        let hourly = self.hourly.max(self.cost / hours(PASSING_ROOM));
+        Self { evictions: 2 * self.evictions, cost: 2.0 * self.cost, hourly: 2.0 * hourly, ..self }
     }
 
     /// The most that new machines may cost in an hour, for a node that costs this much. Both are in billionths of a dollar.

@@ -67,6 +67,11 @@ impl ShortLived {
         self.nodes.keys()
     }
 
+    /// Whether a node is one of [`Self::nodes`]. It would soon be removed, unless other pods move there.
+    pub(super) fn contains(&self, node: &str) -> bool {
+        self.nodes.contains_key(node)
+    }
+
     pub(super) fn occupy_any(&self) -> bool {
         self.nodes.values().any(Option::is_none)
     }

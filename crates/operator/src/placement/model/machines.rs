@@ -25,11 +25,6 @@ use super::quantities::parse;
 use crate::node_labels::{host_notice, type_key};
 use crate::objects::{Node, UpcomingNode};
 
-/// A provider announces an interruption by raising a machine's probability to 0.9 or more.
-pub(crate) fn is_notice(probability: Probability) -> bool {
-    probability.nano() >= 900_000_000
-}
-
 /// The state of a machine's binding to this cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Binding {
@@ -153,14 +148,14 @@ impl Machine {
 
     /// Whether its provider expects to take it back soon.
     pub(crate) fn is_about_to_be_interrupted(&self) -> bool {
-        self.gets_notices() && self.cost.is_some_and(|(_, probability)| is_notice(probability))
+        self.gets_notices() && self.cost.is_some_and(|(_, probability)| probability.is_notice())
     }
 
     /// Stores a new price and probability. Returns whether that announces an interruption. Only a rise does, because a
     /// provider may declare a high probability for every machine.
     fn update_cost(&mut self, cost: (NanoDollars, Probability)) -> bool {
         let Some(before) = self.cost.replace(cost) else { return false };
-        !is_notice(before.1) && self.is_about_to_be_interrupted()
+        !before.1.is_notice() && self.is_about_to_be_interrupted()
     }
 
     /// The name of its pool, unless pools are ignored.

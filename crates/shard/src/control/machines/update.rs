@@ -15,7 +15,7 @@ use crate::control::machines::proposals::ProposalHandler;
 use crate::control::state::effects::timers::Timer;
 use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::operation::Stage;
-use crate::control::state::inventory::record::{INTERRUPTION_NOTICE, Record};
+use crate::control::state::inventory::record::Record;
 use crate::control::state::placement::reports::binding;
 use crate::control::state::restrictions::cooldowns::cooldown_after;
 use crate::control::state::{
@@ -95,7 +95,8 @@ impl MachineUpdater<'_> {
             let instructed = instructed || self.placement.proposals.is_open(cluster, id);
             let must_notify = before.as_ref().is_none_or(|previous| {
                 let differs = (!instructed && looks_different(&previous.machine, &machine))
-                    || (has_notice(&machine) && !has_notice(&previous.machine));
+                    || (machine.interruption_probability.is_notice()
+                        && !previous.machine.interruption_probability.is_notice());
                 previous.notified_cluster != notified_cluster || moved || differs
             });
             self.tombstones.forget(cluster, id);
@@ -249,10 +250,6 @@ pub(crate) fn with_state(machine: &Arc<Machine>, state: MachineState) -> Arc<Mac
         machine.host = None;
     }
     Arc::new(machine)
-}
-
-fn has_notice(machine: &Machine) -> bool {
-    machine.interruption_probability.nano() >= INTERRUPTION_NOTICE
 }
 
 /// Whether a same-state change matters to an operator.

@@ -12,7 +12,7 @@ pub(super) fn adapt(stages: &str, timing: Timing) -> Result<String> {
     let mut adapted = Vec::new();
     for stage in stages.split(SEPARATOR) {
         match stage.lines().find_map(|line| line.strip_prefix("  name: ")) {
-            Some("node-initialize") => adapted.push(require(stage, OFF, "DoesNotExist")?),
+            Some("node-initialize") => adapted.extend(node_stages(&require(stage, OFF, "DoesNotExist")?)?),
             _ if timing == Timing::Default => adapted.push(stage.to_owned()),
             Some("pod-ready") => {
                 let (start, crashes) = (delay(stage, "starts-in")?, format!("{KUBELET}crashes"));
@@ -28,10 +28,25 @@ pub(super) fn adapt(stages: &str, timing: Timing) -> Result<String> {
     Ok(adapted.join(SEPARATOR))
 }
 
+/// The Nodes of Karpenter's kwok provider would be Ready before their DaemonSets have pods, which no real node is. Those pods
+/// would then preempt others.
+fn node_stages(stage: &str) -> Result<[String; 2]> {
+    let of_karpenter = |operator| select(stage, "'.metadata.labels[\"karpenter.sh/nodepool\"]'", operator);
+    let slow = replace(&of_karpenter("Exists")?, "name: node-initialize\n", "name: node-start\n")?;
+    Ok([
+        of_karpenter("DoesNotExist")?,
+        replace(&slow, "\nspec:\n", "\nspec:\n  delay: {durationMilliseconds: 5000}\n")?,
+    ])
+}
+
 /// Restricts a stage to the objects on which an annotation `Exists` or `DoesNotExist`.
 fn require(stage: &str, annotation: &str, operator: &str) -> Result<String> {
+    select(stage, &query(annotation), operator)
+}
+
+fn select(stage: &str, key: &str, operator: &str) -> Result<String> {
     let list = "    matchExpressions:\n";
-    replace(stage, list, &format!("{list}    - {{key: {}, operator: {operator}}}\n", query(annotation)))
+    replace(stage, list, &format!("{list}    - {{key: {key}, operator: {operator}}}\n"))
 }
 
 /// Delays a stage by the duration in a pod's annotation, if the pod has it.

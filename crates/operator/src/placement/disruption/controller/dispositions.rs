@@ -139,7 +139,9 @@ impl DisruptionController {
                 pool_has_waited() || !offers.disruptions.targets_of(&node.name).is_empty()
             }
             Disposition::Empty => {
+                // The next Job would land on a due node, and keep it.
                 pool_has_waited()
+                    || (context.due.reason(&node.name).is_some() && node.jobs.is_any(context.now))
                     || offers.short_lived.releases_at(context, node).is_some_and(|at| at <= context.now)
             }
             _ => false,

@@ -12,6 +12,11 @@ use crate::placement::disruption::obstacle::Obstacle;
 use crate::placement::disruption::payback::Payback;
 use crate::placement::model::cluster::NodeState;
 
+/// Whether a node stays only if pods move there.
+pub(super) fn would_be_released(context: DisruptionContext<'_>, offers: &Offers, node: &NodeState) -> bool {
+    offers.is_unused(context, node) && (offers.disruptions.is_target(&node.name) || !context.is_spare(node))
+}
+
 /// The destinations that would be released if they did not get the pods of `sources`.
 pub(super) fn kept_for<'a>(
     context: DisruptionContext<'_>,
@@ -21,9 +26,7 @@ pub(super) fn kept_for<'a>(
 ) -> BTreeSet<&'a Arc<str>> {
     let is_other = |owner: &Owner| matches!(owner, Owner::Offered(node) | Owner::Evicted(node) if sources.iter().all(|own| own.name != *node));
     let stays_for_them = |node: &&NodeState| {
-        offers.is_unused(context, node)
-            && (offers.disruptions.is_target(&node.name) || !context.is_spare(node))
-            && !context.table().owners(&node.name).any(is_other)
+        would_be_released(context, offers, node) && !context.table().owners(&node.name).any(is_other)
     };
     destinations.filter(stays_for_them).map(|node| &node.name).collect()
 }

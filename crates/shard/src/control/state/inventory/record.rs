@@ -10,9 +10,6 @@ use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NeedKey, Re
 use crate::control::state::inventory::host::Host;
 use crate::control::state::inventory::operation::InFlight;
 
-/// A provider announces an interruption by raising a spot machine's probability to this, in billionths, or more.
-pub(crate) const INTERRUPTION_NOTICE: u32 = 900_000_000;
-
 /// The provider's record of a machine and the shard's own data. It is kept small because a shard holds up to
 /// 500,000.
 #[derive(Debug, Clone)]
@@ -111,8 +108,7 @@ pub(crate) fn lacks_price(machine: &Machine) -> bool {
 
 /// Whether a spot machine has the probability by which a provider announces its interruption.
 pub(crate) fn is_announced(machine: &Machine) -> bool {
-    machine.capacity_type == CapacityType::Spot
-        && machine.interruption_probability.nano() >= INTERRUPTION_NOTICE
+    machine.capacity_type == CapacityType::Spot && machine.interruption_probability.is_notice()
 }
 
 pub(crate) fn offering_of(machine: &Machine) -> Offering {
