@@ -20,6 +20,7 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use crate::backend::{Error, Operation};
 use crate::blob::Blob;
+use crate::unavailable::Unavailable;
 
 pub use catalogue::{Catalogue, NodeClass, Offering, Taint};
 pub use tags::Tags;
@@ -140,7 +141,10 @@ pub struct Host {
     /// earlier: at least two minutes, and at most a day.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deadline: Option<u64>,
-    /// The tags of its launch, or those of [`tags::of_existing`]. Additional ones are ignored.
+    /// What to withhold if it is refused. By default that is its own offering.
+    #[serde(skip)]
+    pub refusal: Option<Unavailable>,
+    /// The tags of its launch, or those of [`tags::of_existing`] or [`tags::with_offering`]. Additional ones are ignored.
     pub tags: Tags,
 }
 
@@ -158,6 +162,7 @@ impl Host {
             has_node: false,
             outdated: None,
             deadline: None,
+            refusal: None,
             tags,
         }
     }

@@ -235,7 +235,11 @@ impl Backend for Driver {
                 HostState::Ready | HostState::Leaving | HostState::Disowned => return Ok(()),
                 HostState::Refused if self.is_own(&self.provider()?, host) => {
                     self.terminate(launch, Duration::ZERO, Scope::Own).await?;
-                    return Err(refused(hosts::describe(host, "did not start")));
+                    let reason = hosts::describe(host, "did not start");
+                    return Err(match host.refusal.clone() {
+                        Some(scope) => Error::refused(Unavailable { reason, ..scope }),
+                        None => refused(reason),
+                    });
                 }
                 // The shard that it belongs to releases it.
                 HostState::Refused => return Err(lost(hosts::describe(host, "did not start"))),

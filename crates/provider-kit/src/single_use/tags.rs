@@ -50,17 +50,67 @@ pub(crate) fn of_launch(provider: &str, operation: Operation<'_>, revision: &str
 /// # Errors
 /// The node class is invalid, or does not describe one host.
 pub fn of_existing(provider: &str, class: &NodeClass, id: &str, launched: u64) -> Result<Tags, String> {
-    let slots = class.slots()?;
-    let ([slot], false) = (&slots[..], class.only_cluster.is_empty()) else {
+    if class.only_cluster.is_empty() {
         return Err(format!("node class {}: give it a cluster and exactly one offering", class.name));
-    };
+    }
     let machine = pb::Machine {
         id: format!("{}-{}", class.name, &keys::machine_hash(id)[..12]),
         cluster: class.only_cluster.clone(),
-        ..slot.clone()
+        ..only_slot(class)?
     };
     // The suffix keeps it apart from the ids that the kit issues, which end in a number.
     Ok(encode(provider, &machine, &format!("{id}-existing"), &class.revision, launched))
+}
+
+/// The tags of a launch for which the platform has chosen another offering, which `class` has as its only one. The host must
+/// be listed with them before it is Ready, and its machine then has that offering.
+///
+/// # Errors
+/// The node class is invalid, or does not describe one host.
+pub fn with_offering(tags: &Tags, class: &NodeClass) -> Result<Tags, String> {
+    let (mut machine, tag) = (machine(tags), |key| tags.get(key).map_or("", String::as_str));
+    take_offering(&mut machine, only_slot(class)?);
+    Ok(encode(
+        tag(PROVIDER),
+        &machine,
+        tag(OPERATION),
+        tag(REVISION),
+        tag(LAUNCHED).parse().unwrap_or_default(),
+    ))
+}
+
+fn only_slot(class: &NodeClass) -> Result<pb::Machine, String> {
+    let [slot] = class
+        .slots()?
+        .try_into()
+        .map_err(|_| format!("node class {}: give it exactly one offering", class.name))?;
+    Ok(slot)
+}
+
+/// Gives a machine the type, zone, price and size of another.
+pub(crate) fn take_offering(machine: &mut pb::Machine, other: pb::Machine) {
+    let pb::Machine {
+        instance_type,
+        zone,
+        capacity_type,
+        price_per_hour,
+        interruption_probability,
+        resources,
+        allocatable,
+        labels,
+        ..
+    } = other;
+    *machine = pb::Machine {
+        instance_type,
+        zone,
+        capacity_type,
+        price_per_hour,
+        interruption_probability,
+        resources,
+        allocatable,
+        labels,
+        ..std::mem::take(machine)
+    };
 }
 
 fn encode(provider: &str, machine: &pb::Machine, operation: &str, revision: &str, launched: u64) -> Tags {

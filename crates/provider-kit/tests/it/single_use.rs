@@ -241,6 +241,38 @@ async fn a_host_that_never_starts_is_terminated_before_it_counts_as_refused() {
 }
 
 #[tokio::test]
+async fn a_refused_host_may_withhold_more_than_its_offering() {
+    let rig = Rig::start(world(), MemStore).await;
+    let id = rig.launch().await;
+    let scope = Some(Unavailable::node_class("web", ""));
+    rig.change(|world| (world.hosts[0].state, world.hosts[0].refusal) = (HostState::Refused, scope)).await;
+    rig.end_host(&id, Configuring).await;
+    settled(&rig.client, &id, Failed).await;
+    assert_eq!(code(rig.client.create(&rig.free("large")[0]).await), Code::ResourceExhausted);
+}
+
+#[tokio::test]
+async fn a_machine_has_the_offering_that_the_platform_chose_until_its_release() {
+    let rig = Rig::start(world(), MemStore).await;
+    let id = rig.launch().await;
+    rig.change(|world| {
+        let mut class = world.catalogue.node_classes[0].clone();
+        class.offerings.remove(0);
+        let host = &mut world.hosts[0];
+        (host.tags, host.state) = (tags::with_offering(&host.tags, &class).unwrap(), HostState::Ready);
+    })
+    .await;
+    assert_eq!(settled(&rig.client, &id, Configured).await.instance_type, "large");
+    rig.change(|_| ()).await;
+    assert!(rig.free("small").len() >= 5 && !rig.free("small").contains(&id));
+    rig.client.drain(&id, 0).await.unwrap();
+    rig.end_host(&id, Draining).await;
+    settled(&rig.client, &id, Idle).await;
+    rig.change(|_| ()).await;
+    assert_eq!(rig.get(&id).await.instance_type, "small");
+}
+
+#[tokio::test]
 async fn a_launch_that_times_out_keeps_its_host_until_the_release() {
     let rig =
         Rig::start_with(world(), MemStore, |it| it.timeouts.configure = Duration::from_millis(200)).await;

@@ -10,6 +10,7 @@ use bigfleet_types::{MachineId, MachineState};
 use tokio::sync::Notify;
 
 use super::Driver;
+use super::slots::key;
 use super::snapshot::{Snapshot, has_joined};
 use crate::backend::Error;
 use crate::scrub::scrub;
@@ -292,6 +293,13 @@ impl Driver {
         }
         table.plan_edit(id, |machine| {
             machine.host = reference.or(machine.host.take());
+            // A damaged record has no node class.
+            let is_other = |launched: &pb::Machine| {
+                launched.node_class == machine.node_class && key(launched) != key(machine)
+            };
+            if let Some(launched) = joins.then(|| tags::machine(&host.tags)).filter(is_other) {
+                tags::take_offering(machine, launched);
+            }
             machine.set_host_notice(host_notice(host));
             if host.interrupted || notice.is_some() || (serves && host.state == HostState::Terminating) {
                 machine.interruption_probability = ANNOUNCED;

@@ -33,6 +33,11 @@ pub(super) fn key(machine: &pb::Machine) -> Key {
     (machine.node_class.clone(), machine.instance_type.clone(), machine.zone.clone(), machine.capacity_type)
 }
 
+/// The ids of an offering's slots, without their number.
+fn id_prefix((class, instance_type, zone, capacity_type): &Key) -> String {
+    format!("{class}-{:08x}", crc32fast::hash(format!("{instance_type} {zone} {capacity_type}").as_bytes()))
+}
+
 pub(super) struct Class {
     pub(super) max: usize,
     pub(super) revision: String,
@@ -85,6 +90,15 @@ impl State {
         entries
     }
 
+    /// The offering of a machine. One whose host had another gets its own back when it is released.
+    fn offering_of(&self, machine: &pb::Machine) -> Key {
+        let (key, prefix) = (key(machine), machine.id.rsplit_once('-').map_or("", |(prefix, _)| prefix));
+        if !machine.cluster.is_empty() || prefix == machine.node_class || prefix == id_prefix(&key) {
+            return key;
+        }
+        self.windows.keys().find(|own| own.0 == key.0 && id_prefix(own) == prefix).cloned().unwrap_or(key)
+    }
+
     /// The free slots of an offering, and how many it should have.
     fn free(&self, key: &Key) -> (Vec<MachineId>, usize) {
         let (Some(window), Some(class)) = (self.windows.get(key), self.classes.get(&key.0)) else {
@@ -101,11 +115,14 @@ impl State {
     fn refill(&mut self, key: &Key) -> BTreeMap<MachineId, Encoded> {
         let (free, wanted) = self.free(key);
         let Some(window) = self.windows.get_mut(key) else { return BTreeMap::new() };
-        let offering = crc32fast::hash(format!("{} {} {}", key.1, key.2, key.3).as_bytes());
+        let prefix = id_prefix(key);
         let taken: HashSet<_> = window.machines.iter().collect();
-        let ids = (0..).map(|n| MachineId::trusted(format!("{}-{offering:08x}-{n:03}", key.0)));
-        let ids =
-            Vec::from_iter(ids.filter(|id| !taken.contains(id)).take(wanted.saturating_sub(free.len())));
+        let ids = (0..).map(|n| MachineId::trusted(format!("{prefix}-{n:03}")));
+        // A machine whose host has got another offering is in that window, and keeps its id.
+        let ids = Vec::from_iter(
+            ids.filter(|id| !taken.contains(id) && !self.in_use.contains_key(id))
+                .take(wanted.saturating_sub(free.len())),
+        );
         window.machines.extend_from_slice(&ids);
         ids.into_iter().map(|id| (id, window.slot.clone())).collect()
     }
@@ -214,7 +231,8 @@ impl Driver {
             return (since.elapsed() >= KEPT).then(|| table.plan_release(id, None))?;
         }
         state.refused.remove(id);
-        let Some(slot) = state.windows.get(&key(&machine)).map(|window| window.slot.decode()) else {
+        let Some(slot) = state.windows.get(&state.offering_of(&machine)).map(|window| window.slot.decode())
+        else {
             let is_unlisted = state.unlisted.iter().any(|part| part.covers(&machine));
             if is_unlisted && !machine.only_cluster.is_empty() {
                 state.only_clusters.insert(machine.node_class.clone(), machine.only_cluster.clone());
