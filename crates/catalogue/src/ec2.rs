@@ -2,7 +2,7 @@
 
 use bigfleet_types::{CapacityType, Probability, Resources, Rounding};
 
-use crate::karpenter::AWS_PREFIX;
+use crate::karpenter::{AWS_PREFIX, GPU_PRESENT};
 use crate::{Catalogue, Entry};
 
 /// The share of spot instances that are interrupted in a month, for each of the Spot Advisor's bands.
@@ -48,6 +48,9 @@ fn complete(entry: &mut Entry, cells: &[(&str, &str)]) -> Result<(), String> {
                 entry.labels.insert(key, cell.to_owned());
             }
         }
+    }
+    if cells.contains(&("gpu-manufacturer", "nvidia")) {
+        entry.labels.insert(GPU_PRESENT.to_owned(), "true".to_owned());
     }
     let unreserved = entry.resources.iter().filter(|(name, _)| !["cpu", "memory"].contains(&name.as_str()));
     let unreserved = Resources::from_amounts(unreserved.map(|(name, amount)| (name.clone(), amount)));

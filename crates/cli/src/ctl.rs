@@ -176,7 +176,14 @@ fn start(matches: &ArgMatches, is_plugin: bool) -> Outcome {
     };
     let outcome = block_on(Box::pin(async {
         match asks_shard && !has_address {
-            true => through_kubectl(context, &text(matches, "shard-service"), run).await,
+            true => {
+                let kubectl = context.kubectl.clone().filter(|_| command == "doctor");
+                let outcome = through_kubectl(context, &text(matches, "shard-service"), run).await;
+                if let (Some(kubectl), Err(Failure::Run(_))) = (kubectl, &outcome) {
+                    Box::pin(doctor::explain_node_pools(&kubectl)).await;
+                }
+                outcome
+            }
             false => run(&context).await,
         }
     }));

@@ -370,7 +370,7 @@ spec:
             description: Written by the operator.
             properties:
               conditions:
-                description: Ready, LimitsApply and HasMinimum.
+                description: Ready, LimitsApply, HasMinimum and Held.
                 items:
                   description: A condition.
                   properties:

@@ -9,6 +9,7 @@ pub mod crd;
 pub mod default_pool;
 pub mod disruption_file;
 mod events;
+pub mod gate;
 pub mod lease;
 pub mod list;
 pub mod observe;

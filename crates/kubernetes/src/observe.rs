@@ -41,11 +41,16 @@ pub fn node(object: &Node) -> Option<Input> {
     let status = object.status.as_ref();
     let allocatable = status.and_then(|status| status.allocatable.as_ref()).into_iter().flatten();
     let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
+    let amount = |name: &str, text: &str| {
+        Some((ResourceName::new(name), Resources::amount(name, Quantity::parse(text).ok()?, Rounding::Down)))
+    };
     let mut observed = NodeStatus {
-        allocatable: Resources::from_amounts(allocatable.filter_map(|(name, text)| {
-            let quantity = Quantity::parse(&text.0).ok()?;
-            Some((ResourceName::new(name), Resources::amount(name, quantity, Rounding::Down)))
-        })),
+        allocatable: Resources::from_amounts(allocatable.filter_map(|(name, text)| amount(name, &text.0))),
+        capacity: Resources::from_amounts(
+            ["cpu", "memory"]
+                .into_iter()
+                .filter_map(|name| amount(name, &status?.capacity.as_ref()?.get(name)?.0)),
+        ),
         created: meta.creation_timestamp.as_ref().map(unix_nanos).unwrap_or_default(),
         ..NodeStatus::default()
     };

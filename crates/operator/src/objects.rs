@@ -84,6 +84,8 @@ pub struct Node {
 pub struct NodeStatus {
     /// All of `status.allocatable`.
     pub allocatable: Resources,
+    /// The CPU and memory of `status.capacity`.
+    pub capacity: Resources,
     /// `metadata.creationTimestamp`.
     pub created: UnixNanos,
     /// When its Ready condition last changed; `None` without that condition.

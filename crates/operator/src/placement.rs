@@ -12,11 +12,14 @@
 //! 6. `disruption` finds the nodes that can be removed with the room that is left.
 //! 7. `report` encodes the results, so the units and the node report of a roll-up come from the same plan.
 //!
+//! Beside Karpenter, `fallback` first decides for which NodePools it may buy.
+//!
 //! All of them hold room in the table of `assignments`, and buy through `orders`. Start reading at `plan::steps`.
 
 mod assignments;
 mod binding;
 mod disruption;
+mod fallback;
 mod model;
 mod observe;
 mod orders;
@@ -46,14 +49,16 @@ pub use self::model::device_objects::{
     Attribute, ClaimSource, Device, DeviceClaim, DeviceClass, DeviceRequest, DeviceTaintRule, ResourceSlice,
     SliceDevice,
 };
+pub use self::model::gate::Gate;
 use self::model::instance_types::InstanceTypes;
 pub use self::model::io::{
     CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, PodEviction,
-    PodToleration, PoolMode, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
+    PodToleration, PoolMode, PoolWrite, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
 };
 use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};
 pub(crate) use self::model::matching;
+pub use self::model::node_pool::NodePool;
 pub use self::model::objects::{
     Budget, Claim, HostPort, Labels, Owner, Pod, PodSpec, PodTerm, Readiness, Scale, Spread, StorageClass,
     Volume,
@@ -62,7 +67,7 @@ use self::model::outages::Outages;
 use self::model::pod_demand::{self, PodDemand};
 pub use self::model::policy::DisruptionPolicy;
 pub use self::model::pool::karpenter::Conversion;
-pub use self::model::pool::{CapacityPool, PoolRequirement, PoolStatus};
+pub use self::model::pool::{CapacityPool, FOLLOWED, PoolRequirement, PoolStatus};
 use self::model::pools::Pools;
 use self::model::prices::Prices;
 pub use self::model::reservation_objects::{
@@ -99,6 +104,8 @@ pub(crate) struct Placement {
     pools: Pools,
     membership: pools::Membership,
     statuses: pools::Statuses,
+    following: pools::Following,
+    fallback: fallback::Fallback,
     pending: Pending,
     steering: Steering,
     assignments: assignments::Assignments,
@@ -350,8 +357,12 @@ impl Placement {
     /// When the next plan is due.
     pub(crate) fn next_plan(&self) -> UnixNanos {
         let Some(last) = self.last_plan else { return UnixNanos(i64::MIN) };
-        let timers =
-            [self.pending.next_wake(last), self.disruption.next_wake(last), self.dirty.then_some(last)];
+        let timers = [
+            self.pending.next_wake(last),
+            self.disruption.next_wake(last),
+            self.fallback.next_wake(),
+            self.dirty.then_some(last),
+        ];
         let tick =
             if self.has_timers() { self.next_tick } else { self.next_tick.max(self.disruption.next_scan()) };
         timers.into_iter().flatten().fold(tick, Ord::min).max(self.earliest_plan())
@@ -362,6 +373,8 @@ impl Placement {
         !(self.cluster.pending.is_empty()
             && self.machines.unsettled.is_empty()
             && self.membership.is_idle()
+            && self.following.is_idle()
+            && self.fallback.is_idle()
             && !self.statuses.is_behind
             && self.disruption.is_idle()
             && !self.steering.has_closed_nodes()

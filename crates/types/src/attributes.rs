@@ -15,7 +15,7 @@ pub const ACCELERATOR: &str = "bigfleet.lucy.sh/instance-accelerator";
 pub const BURSTABLE: &str = "bigfleet.lucy.sh/instance-burstable";
 const PREFIX: &str = "bigfleet.lucy.sh/instance-";
 const AWS: [&str; 2] = ["karpenter.k8s.aws/instance-", "eks.amazonaws.com/instance-"];
-const AZURE: &str = "karpenter.azure.com/sku-";
+const AZURE: [&str; 2] = ["karpenter.azure.com/sku-", "kubernetes.azure.com/sku-"];
 const AZURE_TYPE: &str = "karpenter.azure.com/sku-name";
 const GOOGLE_FAMILY: &str = "karpenter.k8s.gcp/instance-family";
 
@@ -61,7 +61,8 @@ pub fn is_key(key: &str) -> bool {
 /// BigFleet's key for an attribute that `key` names in Karpenter's or Kubernetes' way. Any other key is unchanged.
 #[must_use]
 pub fn canonical(key: &str) -> Cow<'_, str> {
-    let (aws, azure) = (AWS.iter().find_map(|prefix| key.strip_prefix(prefix)), key.strip_prefix(AZURE));
+    let [aws, azure] =
+        [AWS, AZURE].map(|prefixes| prefixes.iter().find_map(|prefix| key.strip_prefix(prefix)));
     let is_named = |(name, on_aws, on_azure): &&(&str, bool, Option<&str>)| {
         (*on_aws && aws == Some(name)) || (azure.is_some() && azure == *on_azure)
     };
@@ -211,7 +212,7 @@ impl<'a> Hardware<'a> {
     /// All attributes as a Node's labels, under BigFleet's keys and under Karpenter's for the machine's cloud.
     pub fn labels(self, label: impl Fn(&str) -> Option<&'a str>) -> Vec<(String, String)> {
         let (own, mut labels): (&[&str], _) = match Name::of(self.instance_type) {
-            Name::Azure(_) => (&[AZURE], vec![(AZURE_TYPE.to_owned(), self.instance_type.to_owned())]),
+            Name::Azure(_) => (&AZURE[..1], vec![(AZURE_TYPE.to_owned(), self.instance_type.to_owned())]),
             Name::Aws(..) => (&AWS, Vec::new()),
             Name::Other(_, "") => (&AWS[..1], Vec::new()),
             Name::Other(..) => (&[AWS[0], GOOGLE_FAMILY], Vec::new()),
@@ -237,7 +238,7 @@ fn aliases(attribute: &str) -> impl Iterator<Item = String> {
     let aws = AWS.into_iter().filter(move |_| on_aws).map(move |prefix| [prefix, attribute].concat());
     let arch =
         ["kubernetes.io/arch", "beta.kubernetes.io/arch"].into_iter().filter(move |_| attribute == "arch");
-    aws.chain(on_azure.map(|name| [AZURE, name].concat()))
+    aws.chain(on_azure.map(|name| [AZURE[0], name].concat()))
         .chain(arch.chain((attribute == "family").then_some(GOOGLE_FAMILY)).map(str::to_owned))
 }
 

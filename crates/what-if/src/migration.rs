@@ -11,7 +11,7 @@ use bigfleet_catalogue::karpenter::NodePool;
 use bigfleet_input::{Limits, ParseError};
 use bigfleet_operator::placement::{CapacityPool, Conversion, PodSpec};
 use bigfleet_types::keys;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use self::machines::Machines;
 use crate::savings::{Cluster, too_many_pools};
@@ -140,6 +140,12 @@ impl Input {
         self.node_pools.values().flatten().map(|(_, object)| NodePool::new(object))
     }
 
+    /// The CapacityPool of this name, if one has been read.
+    #[must_use]
+    pub fn capacity_pool(&self, name: &str) -> Option<&CapacityPool> {
+        self.existing.get(name)
+    }
+
     fn convert_for(&self, cluster_id: Option<&str>) -> Migration {
         let mut migration = Migration { notes: self.notes.clone(), ..Migration::default() };
         let (mut pools, mut machines) = (self.existing.clone(), BTreeMap::new());
@@ -191,7 +197,7 @@ impl Input {
         machines: &Machines<'_>,
         cluster_id: Option<&str>,
     ) -> Result<Conversion, String> {
-        let mut conversion = convert(&pool.unparked(), machines)?;
+        let mut conversion = convert(&pool.given_back(), machines)?;
         let class = pool.class();
         let all_classes = BTreeSet::from_iter(self.node_pools().map(|pool| pool.class().name));
         let required = match cluster_id {
@@ -199,13 +205,7 @@ impl Input {
             None => (all_classes.len() > 1 && !class.name.is_empty()).then(|| class.name.to_owned()),
         };
         if let Some(name) = required {
-            let requirements = conversion.object["spec"]["template"]["spec"]["requirements"].as_array_mut();
-            let requirement = json!({"key": keys::NODE_CLASS, "operator": "In", "values": [name]});
-            requirements.into_iter().for_each(|all| all.push(requirement.clone()));
-            conversion.changes.push(format!(
-                "{} In {name} is required, so that the pool keeps its node class",
-                keys::NODE_CLASS
-            ));
+            conversion.require_node_class(&name);
         }
         if cluster_id.is_none() {
             let mut classes = self.node_classes.iter();

@@ -233,8 +233,11 @@ impl World {
                 };
                 self.labels.entry((key.clone(), scope.cloned())).or_insert_with(values).clone()
             });
-            let update =
-                PlacementUpdate { rows: rows.remove(id).unwrap_or_default(), labels: labels.collect() };
+            let update = PlacementUpdate {
+                rows: rows.remove(id).unwrap_or_default(),
+                labels: labels.collect(),
+                halted: String::new(),
+            };
             operator.answer(update);
             let is_free =
                 |machine: &Machine| matches!(machine.state, MachineState::Speculative | MachineState::Idle);

@@ -31,6 +31,26 @@ impl Figure {
 }
 
 impl World {
+    /// The NodePools for which the API server refuses Karpenter's claims now.
+    #[must_use]
+    pub fn held_pools(&self, cluster: usize) -> &[String] {
+        let cluster = &self.sites[cluster].cluster;
+        let gate = cluster
+            .gate
+            .as_ref()
+            .filter(|(_, at)| self.now.since(*at).as_secs() <= 45 && !cluster.lacks_gate);
+        gate.map_or(&[], |(gate, _)| &gate.held)
+    }
+
+    /// The spec of a CapacityPool; null if there is none.
+    #[must_use]
+    pub fn pool_spec(&self, cluster: usize, name: &str) -> &serde_json::Value {
+        self.sites[cluster]
+            .cluster
+            .other("CapacityPool", name)
+            .map_or(&serde_json::Value::Null, |pool| &pool["spec"])
+    }
+
     /// The status of a CapacityPool; null if there is none.
     #[must_use]
     pub fn pool_status(&self, cluster: usize, name: &str) -> &serde_json::Value {

@@ -28,6 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bigfleet_kubernetes::crd::CapacityRequest;
+use bigfleet_operator::placement::Gate;
 use bigfleet_types::UnixNanos;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
@@ -122,6 +123,10 @@ pub(crate) struct Cluster {
     pub(crate) events: Vec<Event>,
     /// Whether the API server refuses the operator's pod patches.
     pub(crate) forbids_pod_patches: bool,
+    /// The last renewal of the gate's Lease, and its time.
+    pub(crate) gate: Option<(Gate, UnixNanos)>,
+    /// Whether the gate's admission policy has been deleted.
+    pub(crate) lacks_gate: bool,
     garbage: controllers::Garbage,
     timers: Timers<Timer>,
     controllers_at: Option<UnixNanos>,
@@ -143,6 +148,8 @@ impl Cluster {
             nodes: BTreeMap::new(),
             powered_on: BTreeSet::new(),
             forbids_pod_patches: false,
+            gate: None,
+            lacks_gate: false,
             requests: BTreeMap::new(),
             daemons_killed: 0,
             deployments: BTreeMap::new(),

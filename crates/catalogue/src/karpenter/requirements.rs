@@ -5,11 +5,12 @@ use std::fmt;
 use bigfleet_types::{attributes, keys};
 use serde_json::Value;
 
-use super::{AUTO_MODE_PREFIX, AWS_PREFIX, text};
+use super::{AKS_DOMAIN, AUTO_MODE_PREFIX, AWS_PREFIX, EBS_ZONE, GPU_PRESENT, text};
 use crate::Entry;
 
-/// Older keys, each with the one that Karpenter reads it as.
-const RENAMED: [(&str, &str); 5] = [
+/// Other keys, each with the one that Karpenter reads it as.
+const RENAMED: [(&str, &str); 6] = [
+    (EBS_ZONE, keys::ZONE),
     (keys::INSTANCE_TYPE_BETA, keys::INSTANCE_TYPE),
     (keys::ZONE_BETA, keys::ZONE),
     ("failure-domain.beta.kubernetes.io/region", keys::REGION),
@@ -67,7 +68,7 @@ impl Requirement {
             [AWS_PREFIX, AUTO_MODE_PREFIX, "karpenter.azure.com/sku-", "karpenter.kwok.sh/instance-"]
                 .iter()
                 .any(|prefix| key.strip_prefix(prefix).is_some_and(|name| name != "tenancy"));
-        is_of_cloud || attributes::is_key(&key) || key == keys::INSTANCE_TYPE
+        is_of_cloud || attributes::is_key(&key) || [keys::INSTANCE_TYPE, GPU_PRESENT].contains(&&*key)
     }
 
     /// Whether its label is the user's own, so that whoever creates a NodeClaim chooses the value.
@@ -75,7 +76,7 @@ impl Requirement {
     pub fn is_custom(&self) -> bool {
         let domain = self.key.split_once('/').map_or("", |(domain, _)| domain);
         let of_platform =
-            ["kubernetes.io", "topology.kubernetes.io", "eks.amazonaws.com", "topology.k8s.aws"];
+            ["kubernetes.io", "topology.kubernetes.io", "eks.amazonaws.com", "topology.k8s.aws", AKS_DOMAIN];
         !self.is_on_type()
             && !of_platform.contains(&domain)
             && !domain.starts_with("karpenter.")
@@ -190,6 +191,22 @@ mod tests {
             none.select(catalogue.types()).unwrap_err().to_string(),
             "karpenter.k8s.aws/instance-family In c5"
         );
+    }
+
+    #[test]
+    fn the_labels_of_a_cloud_are_not_the_users_own() {
+        let catalogue = Catalogue::ec2().unwrap();
+        let gpus = requirements(&[(GPU_PRESENT, "In", json!(["true"])), (EBS_ZONE, "In", json!(["a"]))]);
+        assert!(
+            gpus.select(catalogue.types())
+                .unwrap()
+                .iter()
+                .all(|one| one.instance_type.starts_with(['g', 'p']))
+        );
+        assert!(!gpus.allow(keys::ZONE, Some("b")) && !gpus.iter().any(Requirement::is_custom));
+        let large = requirements(&[("kubernetes.azure.com/sku-cpu", "Gt", json!(["4"]))]);
+        assert!(!large.allow_type(catalogue.get("m5.large").unwrap()));
+        assert!(large.allow_type(catalogue.get("m5.2xlarge").unwrap()));
     }
 
     #[test]

@@ -38,7 +38,7 @@ fn run(flags: &Flags) -> Outcome {
     block_on(async {
         let calls = client::calls(&mut Registry::default(), "bigfleet_clean_up");
         let client = client::limited(connect::client(flags.kubeconfig.as_deref()).await?, LIMITS, calls);
-        if let Some(warning) = super::migrate::parked_pools_warning(&client).await {
+        if let Some(warning) = super::migrate::taken_pools_warning(&client).await {
             print(&format!("WARNING: {warning}\n"))?;
         }
         let done = Box::pin(clean_up::run(client, &flags.namespace, flags.wait))

@@ -1,5 +1,6 @@
 //! `bigfleet migrate`: converts Karpenter's NodePools, takes them over in place, and gives them back.
 
+mod checks;
 mod cluster;
 mod give_back;
 mod handover;
@@ -10,7 +11,7 @@ mod take_over;
 use clap::{Arg, ArgMatches, Command};
 
 use self::cluster::Cluster;
-pub(super) use self::give_back::parked_pools_warning;
+pub(super) use self::give_back::taken_pools_warning;
 use self::input::Read;
 use super::kubeconfig::cluster_args;
 use super::{Failure, Outcome, block_on};
@@ -31,10 +32,10 @@ pub(super) fn command() -> Command {
         .arg(cluster_id_arg("Convert for the Karpenter provider, which keeps the node classes, in the cluster with this id"))
         .args(cluster_args());
     let take_over = handover::command("take-over", "5m")
-        .about("Park Karpenter's NodePools, and let BigFleet manage their nodes in place")
-        .arg(cluster_id_arg("The id of the cluster; by default that of its operator"));
+        .about("Let BigFleet manage the nodes of Karpenter's NodePools in place")
+        .arg(cluster_id_arg("Refuse to take over in a cluster whose operator has another id"));
     let give_back =
-        handover::command("give-back", "1m").about("Return parked NodePools and their nodes to Karpenter");
+        handover::command("give-back", "1m").about("Return NodePools and their nodes to Karpenter");
     Command::new("migrate")
         .about("Move a cluster from Karpenter to BigFleet, and back")
         .subcommand_required(true)

@@ -1,5 +1,6 @@
 //! `bigfleet ctl doctor`.
 
+mod node_pools;
 mod policy;
 
 use std::collections::BTreeSet;
@@ -22,7 +23,8 @@ use super::amounts::count;
 use super::call_error::plain;
 use super::client::Shard;
 use super::fleet::Target;
-use super::output::List;
+use super::kubectl::Kubectl;
+use super::output::{List, notice};
 use super::{Context, sessions, time};
 use crate::outcome::{Failure, Outcome};
 
@@ -90,6 +92,9 @@ pub(super) async fn run(context: &Context, given: impl Fn(&'static str) -> bool)
     if given("provider") {
         Box::pin(report.provider(context)).await;
     }
+    if let Some(kubectl) = &context.kubectl {
+        report.checks.extend(node_pools::checks(kubectl).await);
+    }
     let mut list = List::new(context, ["RESULT", "TARGET", "CHECK", "MESSAGE"]);
     list.page(&report.checks, |row| {
         [row.result.name().to_owned(), row.target.clone(), row.check.to_owned(), row.message.clone()]
@@ -99,6 +104,13 @@ pub(super) async fn run(context: &Context, given: impl Fn(&'static str) -> bool)
         Err(Failure::Said(1))
     } else {
         Ok(())
+    }
+}
+
+/// Says who buys for each NodePool, when the shard cannot be reached for the other checks.
+pub(super) async fn explain_node_pools(kubectl: &Kubectl) {
+    for Check { target, message, .. } in node_pools::checks(kubectl).await {
+        notice(&format!("{target}: {message}"));
     }
 }
 

@@ -108,7 +108,11 @@ impl Kubectl {
         if output.status.success() { Ok(output.stdout) } else { Err(failure(&output.stderr)) }
     }
 
-    async fn list<T: DeserializeOwned>(&self, resource: &str, flags: &[&str]) -> anyhow::Result<Vec<T>> {
+    pub(super) async fn list<T: DeserializeOwned>(
+        &self,
+        resource: &str,
+        flags: &[&str],
+    ) -> anyhow::Result<Vec<T>> {
         #[derive(serde::Deserialize)]
         struct List<T> {
             items: Vec<T>,

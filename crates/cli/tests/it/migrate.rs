@@ -125,13 +125,27 @@ fn manifests(command: &str, input: &str) -> std::process::Output {
 #[test]
 fn the_manifests_of_a_takeover_can_be_repeated_and_those_of_a_hand_back_restore_the_node_pool() {
     let taken = stdout(&manifests("take-over", WEB));
-    let [pool, parked] = &objects(&taken)[..] else { panic!("{taken}") };
-    assert_eq!((&pool["kind"], &pool["spec"]["limits"]["cpu"]), (&json!("CapacityPool"), &json!("100")));
-    assert_eq!(parked["spec"]["limits"]["cpu"], "0");
+    let [pool] = &objects(&taken)[..] else { panic!("{taken}") };
+    assert!(!taken.contains("prod"), "one manifest must serve all clusters");
+    assert_eq!(pool["spec"]["limits"]["cpu"], 100);
     let budget = json!({"nodes": "0", "reasons": ["Empty", "Drifted", "Underutilized"]});
-    assert_eq!(parked["spec"]["disruption"]["budgets"], json!([budget]));
+    assert_eq!(pool["spec"]["disruption"]["budgets"], json!([{"nodes": "20%"}, budget]));
+    assert_has(&stderr(&manifests("take-over", WEB)), &["begins to consolidate"]);
     assert_eq!(stdout(&manifests("take-over", &taken)), taken);
     assert_eq!(objects(&stdout(&manifests("give-back", &taken))), objects(WEB));
+}
+
+#[test]
+fn a_parked_pool_moves_to_the_gate_with_the_limit_of_its_capacity_pool() {
+    let annotations = r#"{bigfleet.lucy.sh/cluster-id: prod, bigfleet.lucy.sh/parked-from: '{"cpu":100,"budgets":[{"nodes":"20%"}]}'}"#;
+    let parked = WEB
+        .replace("cpu: 100", "cpu: '0'")
+        .replace("20%", "'0'")
+        .replace("web}", &format!("web, annotations: {annotations}}}"));
+    let own = "{apiVersion: bigfleet.lucy.sh/v1alpha1, kind: CapacityPool, metadata: {name: web}, spec: {limits: {cpu: 800}}}";
+    let moved = stdout(&manifests("take-over", &format!("{parked}---\n{own}")));
+    assert_eq!(moved, stdout(&manifests("take-over", &WEB.replace("cpu: 100", "cpu: 800"))));
+    assert_eq!(objects(&stdout(&manifests("give-back", &parked))), objects(WEB));
 }
 
 #[test]

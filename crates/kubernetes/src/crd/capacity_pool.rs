@@ -212,7 +212,7 @@ fn status() -> Value {
             "resources": with(field("object", "Their total resources."), json!({"additionalProperties": {"type": "string"}})),
             "limits": field("string", "The use of each limit."),
             "dollarsPerHour": field("string", "Their total price."),
-            "conditions": list("Ready, LimitsApply and HasMinimum.", 8, object("A condition.", Value::from_iter(condition))),
+            "conditions": list("Ready, LimitsApply, HasMinimum and Held.", 8, object("A condition.", Value::from_iter(condition))),
         }),
     )
 }

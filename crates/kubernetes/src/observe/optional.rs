@@ -1,6 +1,6 @@
 //! The kinds that placement can do without: those of attach limits, devices, gangs, load balancers, namespace limits, pools and reservations.
 
-use bigfleet_operator::placement::{CapacityPool, Observation};
+use bigfleet_operator::placement::{CapacityPool, NodePool, Observation};
 use kube::api::ObjectMeta;
 use serde::Deserialize;
 use serde_json::{Error, Value};
@@ -65,7 +65,7 @@ pub fn optional(kind: &str, object: &Value) -> Result<Option<Observation>, Error
         Some(Observation::Pool(_, pool)) if meta.deletion_timestamp.is_none() => {
             *pool = Some(Box::new(CapacityPool::new(object)))
         }
-        Some(Observation::NodePool(_, pool)) => *pool = CapacityPool::of_node_pool(object).map(Box::new),
+        Some(Observation::NodePool(_, pool)) => *pool = Some(Box::new(NodePool::new(object))),
         Some(Observation::LimitRange(_, defaults)) => {
             *defaults = Some(namespace_limits::default_requests(read(spec)?))
         }

@@ -204,6 +204,10 @@ impl Out<'_> {
         )?;
         let help = "1 if so many nodes are unready that replacing failed nodes is suspended, otherwise 0";
         self.gauge("mass_node_failure", help, u64::from(stats.mass_failure))?;
+        let help = "Karpenter's NodePools that BigFleet has taken over, by who buys for them at present";
+        self.gauges("node_pools", help, "buyer", &pairs(&stats.node_pools))?;
+        let help = "Pods that were offered to Karpenter because BigFleet had no machine for them";
+        self.counter("fallback_pods", help, stats.fallback_pods)?;
         self.replacements(stats)?;
         self.family(
             "reclaim_proposals",

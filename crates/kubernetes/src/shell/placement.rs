@@ -3,6 +3,7 @@
 //! None of these watches starts until all of them have their RBAC permissions, so an operator that waits for one
 //! lists nothing in vain.
 
+mod karpenter;
 mod kinds;
 mod lean_pod;
 mod new_cluster;
@@ -28,6 +29,7 @@ use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeCl
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::api::storage::v1::StorageClass;
 
+use self::karpenter::GateWriter;
 use self::kinds::Watched;
 pub(super) use self::new_cluster::has_machines;
 use self::pod_events::PodEvents;
@@ -42,6 +44,7 @@ use crate::disruption_file::DisruptionFile;
 /// The tasks that carry out queued effects. Dropping this ends them.
 pub(super) struct Writers {
     pod_events: PodEvents,
+    gate: GateWriter,
     state: StateWriter,
     status: StatusWriter,
     tolerations: TolerationWriter,
@@ -51,6 +54,7 @@ impl Writers {
     pub(super) fn start(inner: &Arc<Inner>) -> Self {
         Self {
             pod_events: PodEvents::start(inner),
+            gate: GateWriter::start(inner),
             state: StateWriter::start(inner),
             status: StatusWriter::default(),
             tolerations: TolerationWriter::default(),
@@ -69,6 +73,11 @@ impl Writers {
             Effect::UndoRestart(deployment) => restart::undo(inner, &deployment).await,
             Effect::EvictDaemon(pod) => {
                 super::write::evict(inner, &pod.uid, &pod.namespace, &pod.name, None).await
+            }
+            Effect::WritePool(write) => karpenter::write_pool(inner, *write).await,
+            Effect::RenewGate(gate) => {
+                self.gate.renew(*gate);
+                Ok(())
             }
             Effect::SaveState(text) => {
                 self.state.save(text);

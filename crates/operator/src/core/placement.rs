@@ -43,7 +43,11 @@ pub(super) struct State {
 
 impl State {
     pub(super) fn new(core: &super::Config) -> Option<Self> {
-        let config = Config { deletes_at_deadline: core.force_delete_at_deadline, ..core.placement.clone()? };
+        let config = Config {
+            deletes_at_deadline: core.force_delete_at_deadline,
+            cluster_id: core.cluster.to_string(),
+            ..core.placement.clone()?
+        };
         Some(Self {
             model: Placement::new(config),
             watches: Watches::Listing,

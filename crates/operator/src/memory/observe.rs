@@ -53,6 +53,8 @@ impl Store {
             Effect::SetStatus(..)
             | Effect::ReservationEvent(..)
             | Effect::Tolerate(_)
+            | Effect::WritePool(_)
+            | Effect::RenewGate(_)
             | Effect::EvictDaemon(_) => {
                 return Err(WriteError::Gone);
             }

@@ -122,8 +122,12 @@ impl Placement {
             }
             Observation::Pool(name, pool) => self.observe_pool(now, name, pool),
             Observation::NodePool(name, pool) => {
-                self.pools.changed |= set(&mut self.pools.node_pools, name, pool.map(|pool| *pool));
+                self.pools.changed |= self.pools.karpenter.observe(name, pool.map(|pool| *pool));
                 self.pools.changed
+            }
+            Observation::Gate(result) => {
+                self.dirty |= self.fallback.observe(result);
+                false
             }
             Observation::NodeService(name, true) => cluster.load_balancers.services.insert(name),
             Observation::NodeService(name, false) => cluster.load_balancers.services.remove(&name),

@@ -59,6 +59,15 @@ impl Placement {
             self.cluster.reserved_requests = self.reservations.resolve(now, &self.config);
         }
         let pools_changed = self.refresh_pools(now);
+        if pools_changed || (tick && !self.following.is_idle()) {
+            self.following.update(now, &self.config.cluster_id, &self.pools, &mut self.effects);
+        }
+        self.fallback.plan(
+            now,
+            (&self.config, &self.cluster, &self.supply),
+            &mut self.pools,
+            &mut self.effects,
+        );
         let settled = self.update_machines(now, (tick, pools_changed));
         if std::mem::take(&mut self.cluster.daemon_sets.changed)
             || tick
@@ -105,6 +114,7 @@ impl Placement {
         }
         self.stats.nodes = self.report.counts(self.machines.all.len());
         self.disruption.update_stats(&mut self.stats);
+        self.fallback.update_stats(&self.pools, &mut self.stats);
         urgent
     }
 

@@ -1,5 +1,6 @@
 //! What CapacityPools need beside the choice of machines: their nodes' labels, their minimum of nodes, and their status.
 
+mod following;
 mod membership;
 mod status;
 
@@ -8,6 +9,7 @@ use std::sync::Arc;
 
 use bigfleet_types::{Group, NanoDollars, ResourceName, Resources, keys};
 
+pub(super) use self::following::Following;
 pub(super) use self::membership::{Membership, complete_bootstrap};
 pub(super) use self::status::Statuses;
 use super::model::cluster::Cluster;

@@ -43,6 +43,7 @@ pub(super) async fn apply_effects<S: ClusterShell>(
                     | Effect::EvictDaemon(_)
                     | Effect::SetStatus(..)
                     | Effect::Tolerate(_)
+                    | Effect::WritePool(_)
             ),
             Arc::clone(&shell),
         );

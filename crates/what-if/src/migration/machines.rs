@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bigfleet_catalogue::karpenter::{
-    AUTO_MODE_PREFIX, AWS_PREFIX, NodePool, Requirement, Requirements, ZONE_ID,
+    AUTO_MODE_PREFIX, AWS_PREFIX, NodePool, Requirement, Requirements, WINDOWS_ADDRESS, ZONE_ID,
 };
 use bigfleet_catalogue::{Catalogue, Entry};
 use bigfleet_operator::placement::PodSpec;
@@ -53,7 +53,9 @@ impl<'a> Machines<'a> {
         let Ok(types) = self.types.as_ref()? else { return self.problem() };
         let mut fitting = types.clone();
         for (name, amount) in spec.requests.iter().map(|(name, amount)| (name.as_str(), amount)) {
-            if BASIC.contains(&name) || is_extended(name) || name.starts_with("hugepages-") {
+            // The provider gives each Windows host its addresses.
+            let is_listed = is_extended(name) && !(self.is_in_place && name == WINDOWS_ADDRESS);
+            if BASIC.contains(&name) || is_listed || name.starts_with("hugepages-") {
                 fitting.retain(|entry| entry.allocatable.get(name) >= amount);
             }
             if fitting.is_empty() {

@@ -217,9 +217,9 @@ fn a_pod_whose_only_pool_allows_no_type_is_named() {
 }
 
 #[test]
-fn a_parked_pool_is_converted_with_the_limit_that_it_had() {
+fn a_pool_that_is_taken_over_is_converted_with_the_budgets_that_it_had() {
     let mut pool = node_pool("a");
     pool["spec"]["limits"] = json!({ "cpu": "64" });
-    let parked = bigfleet_catalogue::karpenter::NodePool::new(&pool).parked("prod");
-    assert_eq!(in_place(&[parked]).pools[0].conversion.object, in_place(&[pool]).pools[0].conversion.object);
+    let taken = bigfleet_catalogue::karpenter::NodePool::new(&pool).taken_over();
+    assert_eq!(in_place(&[taken]).pools[0].conversion.object, in_place(&[pool]).pools[0].conversion.object);
 }

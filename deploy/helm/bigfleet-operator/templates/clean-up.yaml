@@ -56,7 +56,7 @@ subjects:
 {{- range list "node.kubernetes.io/unschedulable" "bigfleet.lucy.sh/planned-pods" "bigfleet.lucy.sh/shutting-down" }}
   {{- $_ := set $pod "tolerations" (append ($pod.tolerations | default list) (dict "key" . "operator" "Exists")) }}
 {{- end }}
-{{- /* Helm then prints the warning about NodePools that are still parked. */}}
+{{- /* Helm then prints the warning about NodePools that are still taken over. */}}
 {{- if eq (toString .Values.bootstrap.distribution) "karpenter" }}
   {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" }}
 {{- end }}

@@ -42,6 +42,12 @@ rules:
     resourceNames: [{{ quote .Values.defaultPool.name }}]
     verbs: [patch]
   {{- end }}
+  {{- if eq (toString .Values.bootstrap.distribution) "karpenter" }}
+  # The CapacityPools that follow NodePools.
+  - apiGroups: [bigfleet.lucy.sh]
+    resources: [capacitypools]
+    verbs: [get, create, update, delete]
+  {{- end }}
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools/status]
     verbs: [patch]

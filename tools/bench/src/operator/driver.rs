@@ -129,7 +129,7 @@ impl Driver {
             ..Acknowledgement::default()
         }));
 
-        let mut update = PlacementUpdate { rows: Vec::new(), labels: self.update.labels.clone() };
+        let mut update = PlacementUpdate { labels: self.update.labels.clone(), ..PlacementUpdate::default() };
         if let Some(report) = rollup.node_report.take() {
             let values = |key: String| {
                 let values = if key == keys::ZONE { ZONES.map(str::to_owned).into() } else { Vec::new() };

@@ -19,6 +19,7 @@ impl Cluster {
         match words[..] {
             ["get", ..] => {}
             ["delete", "clusterrolebinding", "bigfleet-operator-steering"] => self.forbids_pod_patches = true,
+            ["delete", "validatingadmissionpolicy", "bigfleet-gate"] => self.lacks_gate = true,
             ["delete", "deployment", selector] if flags == ["-l"] => {
                 let (key, value) = selector.split_once('=').context("-l needs KEY=VALUE")?;
                 let selected = self.deployments.iter().filter(|(_, one)| {

@@ -1,5 +1,6 @@
 //! The kinds that are stored as JSON: Services, and those of drivers, pools and reservations. They are all in the default namespace.
 
+use bigfleet_operator::placement::{FOLLOWED, PoolWrite};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
@@ -57,6 +58,22 @@ impl Cluster {
         }
         object["status"] = known["status"].clone();
         self.store_other(kind, name, object);
+    }
+
+    pub(crate) fn write_pool(&mut self, PoolWrite { name, before, after }: PoolWrite) {
+        if self.other("CapacityPool", &name).map(|pool| &pool["spec"]) != before.as_ref() {
+            return;
+        }
+        match after {
+            Some((spec, followed)) => {
+                let metadata = json!({"name": name, "annotations": {FOLLOWED: followed}});
+                self.put_other(
+                    "CapacityPool",
+                    json!({"kind": "CapacityPool", "metadata": metadata, "spec": spec}),
+                );
+            }
+            None => drop(self.delete_other("CapacityPool", &name)),
+        }
     }
 
     pub(crate) fn set_status(&mut self, kind: &'static str, name: &str, status: Value) {

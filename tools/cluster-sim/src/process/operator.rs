@@ -310,7 +310,17 @@ impl Operator {
     fn serve(&mut self, cluster: &mut Cluster, stored: &mut Stored, request: Request) {
         let now = cluster.now;
         match request {
-            Request::Effect(effect) => writes::effect(cluster, stored, effect),
+            Request::Effect(effect) => {
+                if let Effect::RenewGate(gate) = &effect {
+                    let result = if cluster.lacks_gate {
+                        Err("there is no policy".to_owned())
+                    } else {
+                        Ok(gate.held.clone())
+                    };
+                    self.inbox.send(now, Stream::Answers, Message::Input(Observation::Gate(result).into()));
+                }
+                writes::effect(cluster, stored, effect);
+            }
             Request::Write(id, write) => {
                 let result = writes::write(cluster, stored, write).map(|event| {
                     if let Some(input) = event {

@@ -207,6 +207,8 @@ pub(super) fn effect(cluster: &mut Cluster, stored: &mut Stored, effect: Effect)
         Effect::SetPoolStatus(name, status) => {
             cluster.set_status("CapacityPool", &name, serde_json::json!(status))
         }
+        Effect::WritePool(write) => cluster.write_pool(*write),
+        Effect::RenewGate(gate) => cluster.gate = Some((*gate, cluster.now)),
         Effect::RestartDeployment(restart) => {
             let deployment = cluster.deployments.get(&restart.name);
             let is_same = |one: &&Deployment| objects::uid(&one.metadata) == &*restart.uid;

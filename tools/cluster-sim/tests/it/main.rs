@@ -53,6 +53,7 @@ mod splitting;
 mod spot_offerings;
 mod spot_wave;
 mod steering;
+mod takeover;
 mod used_disks;
 mod weights;
 mod what_if;

@@ -3,6 +3,7 @@
 use anyhow::{Result, anyhow};
 use bigfleet_types::keys;
 use clap::ArgMatches;
+use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::Node;
 use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::core::Request;
@@ -20,6 +21,11 @@ const ATTEMPTS: u32 = 5;
 
 pub(super) fn name(object: &Value) -> &str {
     object["metadata"]["name"].as_str().unwrap_or_default()
+}
+
+pub(super) fn has_condition(object: &Value, kind: &str) -> bool {
+    let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.any(|one| one["type"] == kind && one["status"] == "True")
 }
 
 fn has_code(error: &kube::Error, code: u16) -> bool {
@@ -57,6 +63,14 @@ impl Cluster {
             Err(error) if has_code(&error, 404) => Ok(None),
             Err(error) => Err(self.refused("list", collection, "", &error)),
         }
+    }
+
+    /// The Lease with this name that was renewed last, in any namespace.
+    pub(super) async fn lease(&self, name: &str) -> Result<Option<Lease>> {
+        let params = ListParams::default().fields(&format!("metadata.name={name}"));
+        let leases = kube::Api::<Lease>::all(self.client.clone()).list(&params).await;
+        let leases = leases.map_err(|error| self.refused("list", "leases", "", &error))?;
+        Ok(leases.into_iter().max_by_key(|lease| Some(lease.spec.as_ref()?.renew_time.as_ref()?.0)))
     }
 
     /// The Nodes that Karpenter has launched for a NodePool.

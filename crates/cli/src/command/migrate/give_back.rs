@@ -1,9 +1,9 @@
-//! `bigfleet migrate give-back`: makes BigFleet release a NodePool's nodes, and then unparks it.
+//! `bigfleet migrate give-back`: restores a NodePool in one update, and waits until BigFleet has let go of its nodes.
 
 use std::time::Duration;
 
 use anyhow::Result;
-use bigfleet_catalogue::karpenter::{CLUSTER_ID, NodePool, PARKED_FROM};
+use bigfleet_catalogue::karpenter::NodePool;
 use bigfleet_kubernetes::clean_up;
 use bigfleet_types::keys;
 use clap::ArgMatches;
@@ -19,23 +19,24 @@ use crate::command::{Failure, Outcome};
 /// How often the marks of a Node are removed that someone else changes meanwhile.
 const ATTEMPTS: u32 = 3;
 
-fn is_taken(pool: NodePool<'_>) -> bool {
-    pool.annotation(CLUSTER_ID).or(pool.annotation(PARKED_FROM)).is_some()
-}
-
 pub(super) async fn run(matches: &ArgMatches, cluster: Option<&Cluster>, read: &Read) -> Outcome {
     let pools = handover::choose(matches, read)?;
-    let is_stuck = |pool: &&NodePool<'_>| is_taken(**pool) && NodePool::new(&pool.unparked()).is_parked();
+    let is_stuck = |pool: &&NodePool<'_>| {
+        pool.is_parked() && pool.given_back()["spec"]["limits"] == pool.object()["spec"]["limits"]
+    };
     for pool in pools.iter().filter(is_stuck) {
         say_all([format!(
-            "NodePool {} stays parked, because it had no other limit and budgets before; set them, or it gets no node",
+            "NodePool {} keeps its CPU limit of 0, because no earlier one is recorded; set one, or it gets no node",
             pool.name()
         )]);
     }
     let Some(cluster) = cluster.filter(|_| !matches.get_flag("manifests")) else {
-        for pool in pools.into_iter().filter(|pool| is_taken(*pool)) {
-            report::print_manifests([&handover::manifest(pool.unparked())])?;
-            say_all([format!("Remove the CapacityPool {} in the same commit.", pool.name())]);
+        for pool in pools.into_iter().filter(|pool| pool.is_annotated()) {
+            report::print_manifests([&handover::manifest(pool.given_back())])?;
+            say_all([format!(
+                "If your repository has a CapacityPool {}, remove it in the same commit.",
+                pool.name()
+            )]);
         }
         return Ok(());
     };
@@ -46,7 +47,8 @@ pub(super) async fn run(matches: &ArgMatches, cluster: Option<&Cluster>, read: &
         say_all([format!("NodePool {} {title}", pool.name())]);
         say_all(lines.iter().map(|line| format!("  {line}")));
         if !lines.is_empty() {
-            unpark(cluster, pool.name(), true).await?;
+            restore(cluster, pool.name(), true).await?;
+            delete_counterpart(cluster, pool.name(), true).await?;
             names.push(pool.name());
         }
     }
@@ -67,8 +69,8 @@ async fn managed_nodes(cluster: &Cluster, pool: &str) -> Result<usize> {
 }
 
 async fn changes(cluster: &Cluster, pool: NodePool<'_>) -> Result<Vec<String>> {
-    let mut lines = handover::differences(pool.object(), &pool.unparked());
-    if is_taken(pool) {
+    let mut lines = handover::differences(pool.object(), &pool.given_back());
+    if pool.is_annotated() {
         lines.push("NodePool: loses BigFleet's annotations".to_owned());
     }
     if let Some(object) = counterpart(cluster, pool.name()).await? {
@@ -84,10 +86,11 @@ async fn changes(cluster: &Cluster, pool: NodePool<'_>) -> Result<Vec<String>> {
     Ok(lines)
 }
 
-async fn unpark(cluster: &Cluster, name: &str, is_dry_run: bool) -> Result<()> {
-    cluster
-        .update((NODE_POOLS, name), is_dry_run, |present| Some(NodePool::new(present?).unparked()))
-        .await?;
+async fn restore(cluster: &Cluster, name: &str, is_dry_run: bool) -> Result<()> {
+    cluster.update((NODE_POOLS, name), is_dry_run, |present| Some(NodePool::new(present?).given_back())).await
+}
+
+async fn delete_counterpart(cluster: &Cluster, name: &str, is_dry_run: bool) -> Result<()> {
     if counterpart(cluster, name).await?.is_some() {
         cluster.delete((CAPACITY_POOLS, name), is_dry_run).await?;
     }
@@ -97,20 +100,15 @@ async fn unpark(cluster: &Cluster, name: &str, is_dry_run: bool) -> Result<()> {
 /// Gives the pools back. If BigFleet has not let go of their nodes within `patience`, it is taken to be down. It cannot
 /// remove one later, because its provider checks the NodePool before each deletion.
 pub(super) async fn apply(cluster: &Cluster, names: &[&str], patience: Duration) -> Result<()> {
-    let without_id = |present: Option<&Value>| {
-        let mut object = present?.clone();
-        object.pointer_mut("/metadata/annotations")?.as_object_mut()?.remove(CLUSTER_ID)?;
-        Some(object)
-    };
     for name in names {
-        cluster.update((NODE_POOLS, name), false, without_id).await?;
+        restore(cluster, name, false).await?;
     }
     let deadline = Instant::now() + patience;
     for name in names {
         while managed_nodes(cluster, name).await? > 0 && Instant::now() < deadline {
             sleep(PAUSE).await;
         }
-        unpark(cluster, name, false).await?;
+        delete_counterpart(cluster, name, false).await?;
         let mut attempt = 1;
         while let Err(error) = unmark(cluster, name).await {
             if attempt == ATTEMPTS {
@@ -130,17 +128,17 @@ async fn unmark(cluster: &Cluster, pool: &str) -> Result<()> {
     Ok(())
 }
 
-/// What to tell someone who uninstalls BigFleet while it has parked NodePools. `None` also if they cannot be read.
-pub(in crate::command) async fn parked_pools_warning(client: &kube::Client) -> Option<String> {
+/// What to tell someone who uninstalls BigFleet without giving its NodePools back. `None` also if they cannot be read.
+pub(in crate::command) async fn taken_pools_warning(client: &kube::Client) -> Option<String> {
     let cluster = Cluster { client: client.clone(), server: String::new() };
     let objects = cluster.list(NODE_POOLS, "").await.ok()??;
-    let parked = objects.iter().map(NodePool::new).filter(|pool| is_taken(*pool) && pool.is_parked());
-    let names = Vec::from_iter(parked.map(NodePool::name));
-    (!names.is_empty()).then(|| {
+    let taken = Vec::from_iter(objects.iter().map(NodePool::new).filter(|pool| pool.is_annotated()));
+    let harm = if taken.iter().any(|pool| pool.is_parked()) { "adds or removes" } else { "removes" };
+    (!taken.is_empty()).then(|| {
         format!(
-            "these NodePools are still parked, so nothing adds or removes their nodes: {}. Give them back to Karpenter \
-             with `bigfleet migrate give-back --all`, which needs no installation",
-            names.join(", ")
+            "these NodePools are still taken over, so nothing {harm} their nodes: {}. Give them back to Karpenter with \
+             `bigfleet migrate give-back --all`, which needs no installation",
+            Vec::from_iter(taken.iter().map(|pool| pool.name())).join(", ")
         )
     })
 }

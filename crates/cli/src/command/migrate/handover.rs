@@ -110,18 +110,15 @@ pub(super) fn is_counterpart(pool: &Value) -> bool {
     class.is_some_and(|class| class.ends_with(&format!(".{}", super::cluster::name(pool))))
 }
 
-/// The changes of the CPU limit and of the budgets between two versions of a NodePool.
+/// The changes of the limits and of the budgets between two versions of a NodePool.
 pub(super) fn differences(before: &Value, after: &Value) -> Vec<String> {
     let shown = |value: &Value| if value.is_null() { "none".to_owned() } else { value.to_string() };
     let mut lines = Vec::new();
-    for (part, field) in [("limits", "cpu"), ("disruption", "budgets")] {
-        let (old, new) = (&before["spec"][part][field], &after["spec"][part][field]);
+    for path in ["spec.limits", "spec.disruption.budgets"] {
+        let [old, new] =
+            [before, after].map(|object| path.split('.').fold(object, |value, field| &value[field]));
         if old != new {
-            lines.push(format!(
-                "NodePool: spec.{part}.{field} changes from {} to {}",
-                shown(old),
-                shown(new)
-            ));
+            lines.push(format!("NodePool: {path} changes from {} to {}", shown(old), shown(new)));
         }
     }
     lines

@@ -52,8 +52,8 @@ fn reason_to_leave_alone(pools: &Pools, machine: &Machine, node: &Node) -> Optio
         return Some("its platform is removing it");
     }
     // The operator sees this some seconds before the provider's word arrives.
-    let is_unparked = node_pool(node).is_some_and(|name| pools.node_pools.contains_key(name));
-    is_unparked.then_some("its NodePool is not parked, so Karpenter manages it")
+    let is_given_back = node_pool(node).is_some_and(|name| pools.karpenter.manages(name));
+    is_given_back.then_some("its NodePool is not taken over, so Karpenter manages it")
 }
 
 /// Whether a machine has reached its pool's `expireAfter`, if its age counts from `since`.

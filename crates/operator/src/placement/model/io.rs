@@ -5,8 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bigfleet_types::Resources;
+use serde_json::Value;
 
 use super::device_objects::{DeviceClaim, DeviceClass, DeviceTaintRule, ResourceSlice};
+use super::gate::Gate;
+use super::node_pool::NodePool;
 use super::objects::{Budget, Claim, Labels, Pod, PodSpec, Scale, StorageClass, Volume};
 use super::policy::DisruptionPolicy;
 use super::pool::{CapacityPool, PoolStatus};
@@ -78,8 +81,10 @@ pub enum Observation {
     DeviceTaintRule(String, Option<DeviceTaintRule>),
     /// A CapacityPool by name.
     Pool(String, Option<Box<CapacityPool>>),
-    /// One of Karpenter's NodePools by name, from [`CapacityPool::of_node_pool`].
-    NodePool(String, Option<Box<CapacityPool>>),
+    /// One of Karpenter's NodePools by name.
+    NodePool(String, Option<Box<NodePool>>),
+    /// The result of an [`Effect::RenewGate`]: the NodePools whose claims the API server now refuses, or why it refuses none.
+    Gate(Result<Vec<String>, String>),
     /// A LimitRange by namespace and name: the default requests of a container.
     LimitRange((String, String), Option<Resources>),
     /// A ResourceQuota without scopes, by namespace and name: what is left of each resource that it limits, in the units of
@@ -120,6 +125,21 @@ pub enum Effect {
     UndoRestart(DeploymentRestart),
     /// Replace the status of the CapacityPool with this name. Placement repeats it.
     SetPoolStatus(String, Box<PoolStatus>),
+    /// Create, change or delete the CapacityPool of a NodePool. Placement repeats it.
+    WritePool(Box<PoolWrite>),
+    /// Renew the gate's Lease once, and answer with [`Observation::Gate`].
+    RenewGate(Box<Gate>),
+}
+
+/// A change of the CapacityPool that follows a NodePool.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PoolWrite {
+    /// The name of both.
+    pub name: String,
+    /// The spec that it must still have; `None` if it must not exist.
+    pub before: Option<Value>,
+    /// Its new spec, and the text for [`super::pool::FOLLOWED`]; `None` deletes it.
+    pub after: Option<(Value, String)>,
 }
 
 /// A pod to evict.
@@ -276,6 +296,8 @@ pub struct Config {
     pub(crate) node_taints: NodeTaints,
     /// The core's `force_delete_at_deadline`.
     pub(crate) deletes_at_deadline: bool,
+    /// The core's `cluster`.
+    pub(crate) cluster_id: String,
 }
 
 /// Whether machines are chosen by CapacityPools.
@@ -325,6 +347,7 @@ impl Default for Config {
             pools: PoolMode::Auto,
             node_taints: NodeTaints::default(),
             deletes_at_deadline: false,
+            cluster_id: String::new(),
         }
     }
 }
@@ -354,6 +377,10 @@ pub struct Stats {
     pub disruption_file_invalid: bool,
     /// Counter: steered nodes that were opened to all pods, by cause: their pods were `bound`, or a `timeout`.
     pub steered_nodes: BTreeMap<&'static str, u64>,
+    /// Gauge: the NodePools that are taken over, by who buys for them: `bigfleet` or `karpenter`.
+    pub node_pools: BTreeMap<&'static str, u64>,
+    /// Counter: pods that were offered to Karpenter because BigFleet had no machine for them.
+    pub fallback_pods: u64,
 }
 
 impl Stats {

@@ -22,6 +22,10 @@ use crate::objects::NodeCondition;
 /// The label that tells which version of its pool's template a node has.
 pub(crate) const REVISION: &str = "bigfleet.lucy.sh/pool-revision";
 
+/// The annotation of a CapacityPool that follows a NodePool. It has the spec, in JSON, that the NodePool last converted to.
+/// What differs from that was set by a user.
+pub const FOLLOWED: &str = "bigfleet.lucy.sh/node-pool-spec";
+
 /// Reads a machine's label or attribute.
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
@@ -36,6 +40,8 @@ pub struct CapacityPool {
     created: UnixNanos,
     /// In JSON.
     pub(crate) spec: String,
+    /// The value of [`FOLLOWED`].
+    pub(crate) followed: Option<String>,
 }
 
 /// The status of a CapacityPool.
@@ -73,6 +79,7 @@ impl CapacityPool {
             generation: meta["generation"].as_i64().unwrap_or(0),
             created: meta["creationTimestamp"].as_str().and_then(parse_time).unwrap_or_default(),
             spec: object["spec"].to_string(),
+            followed: meta["annotations"][FOLLOWED].as_str().map(str::to_owned),
         }
     }
 
@@ -150,6 +157,12 @@ impl CapacityPool {
             && !policy.never_allows(Reason::Underused))
     }
 
+    /// Its spec as it is stored.
+    #[must_use]
+    pub fn spec(&self) -> Value {
+        serde_json::from_str(&self.spec).unwrap_or_default()
+    }
+
     /// The same object with another spec in JSON.
     pub(crate) fn with_spec(&self, spec: &str) -> Self {
         Self { spec: spec.to_owned(), ..self.clone() }
@@ -157,7 +170,7 @@ impl CapacityPool {
 
     /// Whether nothing but the status differs.
     pub(crate) fn has_spec_of(&self, other: &Self) -> bool {
-        (&self.spec, self.created) == (&other.spec, other.created)
+        (&self.spec, self.created, &self.followed) == (&other.spec, other.created, &other.followed)
     }
 }
 
@@ -239,6 +252,7 @@ pub(crate) fn is_machine_key(key: &str) -> bool {
     of_clouds.into_iter().any(is_under)
         || domain.starts_with("karpenter.")
         || key.starts_with("eks.amazonaws.com/instance-")
+        || key.starts_with("kubernetes.azure.com/sku-")
         || ["topology.kubernetes.io", "beta.kubernetes.io", "failure-domain.beta.kubernetes.io"]
             .contains(&domain)
         || [keys::INSTANCE_TYPE, keys::HOSTNAME, "node.kubernetes.io/windows-build"].contains(&key)

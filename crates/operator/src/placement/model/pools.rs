@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use bigfleet_catalogue::karpenter::{TENANCY, WITH_EFA};
 use bigfleet_proto::validate::rollup::{MAX_CATALOGUE_KEYS, MAX_POOLS};
 use bigfleet_types::{PenaltyBucket, Resources, UnixNanos, attributes, keys, pool};
 use hashbrown::HashMap;
 
 use super::io::{Config, PoolMode};
+use super::karpenter::Karpenter;
 use super::matching::{Taint, holds, parse_taints};
 use super::objects::Labels;
 use super::policy::DisruptionPolicy;
@@ -62,10 +64,13 @@ pub(crate) struct PoolState {
 }
 
 impl PoolState {
-    fn new(spec: Pool, catalogue: &Prices, zones: &Zones) -> Self {
+    /// `of_launch` are labels whose value the pool chooses for each launch, although they describe the machine.
+    fn new(spec: Pool, catalogue: &Prices, zones: &Zones, of_launch: &[&str]) -> Self {
         let on_machines = spec.requirements.iter().filter(|one| !spec.labels.contains_key(&one.key));
-        let is_undeclared =
-            |key: &str| !is_machine_key(key) && catalogue.values(key).iter().all(Option::is_none);
+        let is_undeclared = |key: &str| {
+            of_launch.contains(&key)
+                || (!is_machine_key(key) && catalogue.values(key).iter().all(Option::is_none))
+        };
         let (chosen, on_machines): (Vec<_>, Vec<_>) = on_machines.partition(|one| is_undeclared(&one.key));
         let (mut kinds, mut problem) = (catalogue.clone(), None);
         for one in &on_machines {
@@ -76,7 +81,12 @@ impl PoolState {
                 problem = Some(("NoMatchingMachine", format!("no machine meets {}{others}", describe(one))));
             }
         }
-        let chosen_keys = chosen.into_iter().map(|one| one.key.clone()).collect();
+        let chosen_keys = chosen
+            .into_iter()
+            .map(|one| &*one.key)
+            .chain(of_launch.iter().copied())
+            .map(str::to_owned)
+            .collect();
         let conditions = on_machines.into_iter().map(|one| for_row(one, catalogue)).collect();
         let mut this =
             Self { spec: Arc::new(spec), kinds, conditions, chosen_keys, problem, ..Self::default() };
@@ -205,8 +215,7 @@ pub(crate) struct Pools {
     new_until: BTreeMap<String, UnixNanos>,
     /// The new pools that have the spec of an older one. They buy nothing while that may still be deleted.
     awaiting_rename: BTreeSet<String>,
-    /// Karpenter's NodePools that buy machines.
-    pub(crate) node_pools: BTreeMap<String, CapacityPool>,
+    pub(crate) karpenter: Karpenter,
     /// Whether the cluster has had a pool. It is stored, so that deleting the last one lifts no restriction.
     pub(crate) were_used: bool,
     /// Whether [`Self::refresh`] has work to do.
@@ -215,6 +224,7 @@ pub(crate) struct Pools {
     pub(crate) valid: Vec<PoolState>,
     /// What is wrong with the specs of some pools, by name. One with an earlier valid spec is in `valid` too.
     pub(crate) invalid: BTreeMap<String, String>,
+    /// The NodePools that Karpenter tries for a pod, in its order.
     pub(crate) of_karpenter: Vec<PoolState>,
     /// The labels that the catalogue must have; empty without pools.
     pub(crate) catalogue_keys: BTreeSet<String>,
@@ -251,12 +261,13 @@ impl Pools {
         self.of_deleted_pool = config.disruption.for_orphans();
         self.of_unknown_pool = config.disruption.for_unknown_pool();
         let (mut valid, is_on) = (self.specs_in_force(&config.disruption), self.were_used);
-        let foreign = self.node_pools.values().filter(|_| is_on);
-        let foreign =
-            Vec::from_iter(foreign.filter_map(|object| Pool::parse(object, &config.disruption).ok()));
+        let foreign = if is_on { self.karpenter.refresh(config, &mut valid) } else { Vec::new() };
         self.catalogue_keys =
             if is_on { catalogue_keys(&mut valid, &foreign, &mut self.invalid) } else { BTreeSet::new() };
-        let state = |spec: Pool| PoolState::new(spec, &supply.prices, zones);
+        let state = |spec: Pool| {
+            let is_ec2 = self.karpenter.taken(&spec.name).is_some_and(|pool| pool.view().class().is_ec2());
+            PoolState::new(spec, &supply.prices, zones, if is_ec2 { &[TENANCY, WITH_EFA] } else { &[] })
+        };
         (self.valid, self.of_karpenter) =
             (valid.into_iter().map(state).collect(), foreign.into_iter().map(state).collect());
         self.hold_renamed_pools();

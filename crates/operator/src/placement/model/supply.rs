@@ -73,6 +73,8 @@ pub(crate) struct Supply {
     pub(crate) supports_placement: Option<bool>,
     /// Since when there is no session with the shard, and the last error.
     pub(crate) outage: Option<(UnixNanos, Arc<str>)>,
+    /// Why the shard acquires no machine at all; empty while it does.
+    pub(crate) halted: String,
 }
 
 impl Supply {
@@ -80,6 +82,7 @@ impl Supply {
     /// keep waiting.
     pub(crate) fn update(&mut self, now: UnixNanos, update: PlacementUpdate, listing: &Listing) {
         self.labels = update.labels.into_iter().map(|label| (label.key, label.values)).collect();
+        self.halted = update.halted;
         self.verdicts.clear();
         for row in update.rows {
             let Some(fingerprint) = Fingerprint::parse(&row.profile_fingerprint) else { continue };
@@ -145,6 +148,7 @@ impl Supply {
 
     /// Discards the verdicts, which are valid only for their session.
     pub(crate) fn disconnected(&mut self) {
+        self.halted.clear();
         self.verdicts.clear();
     }
 

@@ -5,12 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::NodeUsage;
-use bigfleet_types::{MachineId, UnixNanos, keys};
+use bigfleet_types::{MachineId, Resources, UnixNanos, keys};
+use hashbrown::HashSet;
 
 use crate::drain::Drains;
 use crate::placement::assignments::Tier;
 use crate::placement::disruption::context::DisruptionContext;
 use crate::placement::disruption::controller::{DisruptionController, Progress};
+use crate::placement::fallback::Fallback;
 use crate::placement::model::cluster::PodState;
 use crate::placement::orders::Orders;
 use crate::placement::provisioning::assign::Outcomes;
@@ -76,6 +78,7 @@ impl Placement {
 
         let outcomes = steps.assign_pending_pods(&mut self.pending, &stand_ins);
         self.dirty |= steps.explain_pending_pods(&mut self.pending, &outcomes, &mut self.stats);
+        let passed_over = steps.find_unserved_pods(&self.pending, &mut self.fallback, &outcomes);
         steps.advance_evacuations(&outcomes);
         steps.reserve_room(&mut self.reserver, &outcomes);
         steps.order_minimums(&mut self.statuses, &lacking);
@@ -83,6 +86,8 @@ impl Placement {
         let turns = if progress.tick { steps.disruption.grace_turns(steps.context) } else { Vec::new() };
         let (usages, accepted) = steps.answer_proposals();
 
+        self.dirty |= passed_over != self.pools.karpenter.passed_over;
+        self.pools.karpenter.passed_over = passed_over;
         self.due.grace.begin(now, turns);
         self.assignments = table.into_inner();
         self.assignments.assert_consistent(&self.cluster);
@@ -167,6 +172,21 @@ impl<'a> Steps<'a> {
         }
         stats.unreported_pods = unreported;
         pending.detect_rejections(now, config, cluster, outcomes, &self.disruption.moving(now))
+    }
+
+    /// Returns the new value of `Karpenter::passed_over`.
+    fn find_unserved_pods(
+        &mut self,
+        pending: &Pending,
+        fallback: &mut Fallback,
+        outcomes: &Outcomes<'a>,
+    ) -> HashSet<(String, Resources)> {
+        let explainer = pending.explainer(
+            (self.context.config, self.context.machines),
+            self.builder,
+            &self.orders.listing,
+        );
+        fallback.unserved.review(explainer, self.builder, outcomes, self.effects)
     }
 
     fn advance_evacuations(&mut self, outcomes: &Outcomes<'a>) {

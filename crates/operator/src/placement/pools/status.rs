@@ -9,6 +9,7 @@ use bigfleet_proto::validate::rollup::{MAX_POOL_SPEC_BYTES, MAX_POOLS, MAX_REASO
 use bigfleet_types::{NanoDollars, Resources, UnixNanos, pool};
 
 use crate::node_annotations::print_time;
+use crate::node_labels::node_pool;
 use crate::placement::model::cluster::Cluster;
 use crate::placement::model::io::Effect;
 use crate::placement::model::machines::{Health, Machine, Machines};
@@ -82,7 +83,10 @@ impl Statuses {
             );
             totals.nano_dollars =
                 totals.nano_dollars.saturating_add(machine.list_price().map_or(0, NanoDollars::nano));
-            totals.resources = totals.resources.add(&machine.resources);
+            // The limits of a NodePool count capacity, and other pools count what is allocatable.
+            let of_karpenter = node.filter(|(_, object)| node_pool(object).is_some());
+            let capacity = of_karpenter.map(|(node, _)| machine.resources.max(&node.status.capacity));
+            totals.resources = totals.resources.add(capacity.as_ref().unwrap_or(&machine.resources));
         }
     }
 
@@ -152,12 +156,20 @@ impl Statuses {
                 pool.filter(|pool| pool.spec.min_nodes > 0 && pool.problem.is_none())
                     .map(|_| ("HasMinimum", lack)),
             );
+            let released =
+                pools.karpenter.released.get(&object.name).map(|why| ("KarpenterBuys", why.clone()));
+            conditions.extend(pools.karpenter.is_gated(&object.name).then_some(("Held", released)));
             let status = self.status(now, (object, pool), conditions);
             self.is_behind |= status != object.status;
             if status != object.status && !self.written.contains_key(&object.name) {
                 let is_new =
                     |one: &&PoolCondition| one.status == "False" && !object.status.conditions.contains(one);
-                for one in status.conditions.iter().filter(is_new).filter(|one| one.kind != "HasMinimum") {
+                for one in status
+                    .conditions
+                    .iter()
+                    .filter(is_new)
+                    .filter(|one| !["HasMinimum", "Held"].contains(&&*one.kind))
+                {
                     tracing::warn!(pool = object.name, condition = one.kind, "{}", one.message);
                 }
                 self.written.insert(object.name.clone(), now);

@@ -167,8 +167,8 @@ impl<'a> Wait<'a> {
                 {
                     let remedy = match verdict.note_kind {
                         NoteKind::PoolLimit => {
-                            "Raise that limit in the CapacityPool (spec.limits, with `kubectl edit capacitypool`), or \
-                             let the pod use another pool"
+                            "Raise that limit in the CapacityPool (spec.limits, with `kubectl edit capacitypool`) or in \
+                             the NodePool that it follows, or let the pod use another pool"
                         }
                         _ => "Change that rule of the fleet policy, or lower the demand",
                     };
@@ -196,7 +196,7 @@ impl<'a> Wait<'a> {
     }
 }
 
-pub(super) fn truncated(mut message: String) -> String {
+pub(crate) fn truncated(mut message: String) -> String {
     message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
     message
 }

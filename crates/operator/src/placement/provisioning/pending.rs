@@ -269,15 +269,24 @@ impl Pending {
     /// The Events on pending pods that are due.
     pub(crate) fn events(
         &mut self,
-        (config, machines): (&Config, &Machines),
+        model: (&Config, &Machines),
         builder: RequirementBuilder<'_>,
         outcomes: &Outcomes<'_>,
         listing: &Listing,
     ) -> Vec<PodEvent> {
-        let RequirementBuilder { now, cluster, types, supply, .. } = builder;
-        let unreported = &self.unreported;
-        self.notices
-            .due(Explainer { now, config, cluster, machines, types, unreported, listing, supply }, outcomes)
+        let mut notices = std::mem::take(&mut self.notices);
+        let events = notices.due(self.explainer(model, builder, listing), outcomes);
+        self.notices = notices;
+        events
+    }
+
+    pub(crate) fn explainer<'a>(
+        &'a self,
+        (config, machines): (&'a Config, &'a Machines),
+        RequirementBuilder { now, cluster, types, supply, .. }: RequirementBuilder<'a>,
+        listing: &'a Listing,
+    ) -> Explainer<'a> {
+        Explainer { now, config, cluster, machines, types, unreported: &self.unreported, listing, supply }
     }
 
     /// How many pods fit on no node and are reported by nothing.

@@ -2,14 +2,15 @@
 
 use std::cmp::Reverse;
 
+use bigfleet_catalogue::karpenter::{EFA, WITH_EFA};
 use bigfleet_types::{PenaltyBucket, is_extended};
 
-use super::requirements::{Conditions, RequirementBuilder};
+use super::requirements::{Conditions, RequirementBuilder, condition};
 use super::search::Search;
 use super::target::{requests_device, wants_accelerator};
 use crate::objects::NodeCondition;
 use crate::placement::model::objects::PodSpec;
-use crate::placement::model::pool::Accelerators;
+use crate::placement::model::pool::{Accelerators, Pool};
 use crate::placement::model::pools::PoolState;
 use crate::placement::model::prices::Prices;
 
@@ -117,6 +118,9 @@ impl<'a> RequirementBuilder<'a> {
             pool.estimate((on_machine, spec.requests.clone(), batch.penalty, pods), &self.types.zones)
         };
         let mut alternatives = self.alternatives(spec, search, more, may_probe)?;
+        if spec.requests.get(EFA) > 0 && pool.chosen_keys.contains(WITH_EFA) {
+            alternatives.iter_mut().for_each(|one| one.push(condition(WITH_EFA, "In", ["true"])));
+        }
         let mut last_resort = Vec::new();
         if !pool.ordinary.is_empty() && !batch.shares_accelerator && !requests_device(spec) {
             let ordinary = alternatives.iter().map(|one| [&one[..], &pool.ordinary].concat());
@@ -141,9 +145,8 @@ impl<'a> RequirementBuilder<'a> {
         Ok((lowest?, usable))
     }
 
-    /// # Errors
-    /// Karpenter buys a machine for this pod, so BigFleet must not.
-    pub(super) fn check_karpenter(self, spec: &PodSpec) -> Result<(), String> {
+    /// The NodePool in which Karpenter would buy a machine for a pod, if the gate does not refuse that.
+    pub(crate) fn karpenters_choice(self, spec: &PodSpec) -> Option<&'a Pool> {
         // The catalogue may lack Karpenter's machines, so it only counts against a NodePool of which it has some.
         let is_too_small = |pool: &PoolState| {
             let lacks = |name: &str| {
@@ -153,17 +156,24 @@ impl<'a> RequirementBuilder<'a> {
                 && (pool.kinds.holding(&spec.requests).listed() == 0
                     || spec.requests.iter().any(|(name, _)| lacks(name.as_str())))
         };
-        match self
-            .pools
-            .of_karpenter
-            .iter()
-            .find(|pool| pool.spec.admits(spec, true).is_ok() && !is_too_small(pool))
-        {
-            Some(pool) => Err(format!(
-                "Karpenter's NodePool {} serves it; to move that pool to BigFleet, run `bigfleet migrate take-over`",
-                pool.spec.name
-            )),
-            None => Ok(()),
-        }
+        let karpenter = &self.pools.karpenter;
+        let first = self.pools.of_karpenter.iter().find(|pool| {
+            pool.spec.admits(spec, true).is_ok()
+                && !is_too_small(pool)
+                && !karpenter.skips(&pool.spec, &spec.requests)
+        })?;
+        (!karpenter.is_held(&first.spec.name)).then_some(&first.spec)
+    }
+
+    /// # Errors
+    /// Karpenter buys a machine for this pod, so BigFleet must not.
+    pub(super) fn check_karpenter(self, spec: &PodSpec) -> Result<(), String> {
+        let Some(Pool { name, .. }) = self.karpenters_choice(spec) else { return Ok(()) };
+        Err(match self.pools.karpenter.released.get(&**name) {
+            Some(why) => format!("Karpenter buys for the NodePool {name} at present, because {why}"),
+            None => format!(
+                "Karpenter's NodePool {name} serves it; to move that pool to BigFleet, run `bigfleet migrate take-over`"
+            ),
+        })
     }
 }

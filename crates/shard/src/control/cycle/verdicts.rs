@@ -83,7 +83,7 @@ impl VerdictPublisher<'_> {
         metrics.blocked_pods.set(count(view.pending.values().map(|row| row.blocked_pods).sum::<u64>()));
         metrics.machines_awaiting_repair.set(self.inventory.gauges().awaiting_repair());
         self.send_price_lists(now, refused, &view.verdicts);
-        self.send_placement_updates(&view.verdicts, changed);
+        self.send_placement_updates(now, &view.verdicts, changed);
         debug_assert!(view.undelivered.values().all(|machines| *machines > 0), "zero counts are left out");
         self.results.verdicts = published;
     }
@@ -203,13 +203,16 @@ impl VerdictPublisher<'_> {
     /// Sends an update to each of these and of the stale clusters that reports on its nodes, unless it has the same one.
     fn send_placement_updates(
         &mut self,
+        now: UnixNanos,
         verdicts: &BTreeMap<NeedKey, RowVerdict>,
         mut clusters: BTreeSet<ClusterId>,
     ) {
         clusters.append(&mut self.sent.updates.stale);
         let version = self.placement.labels.version();
         let new_labels = std::mem::replace(&mut self.sent.updates.labels_version, version) != version;
-        if new_labels {
+        let halted = self.providers.halted_by(self.ctx, now).map(|obstacle| obstacle.message);
+        let new_halt = std::mem::replace(&mut self.sent.updates.halted, halted.clone()) != halted;
+        if new_labels || new_halt {
             clusters.extend(self.placement.reports.iter().map(|(cluster, _)| cluster.clone()));
         }
         let mut by_cluster: BTreeMap<&ClusterId, Vec<RowVerdict>> = BTreeMap::new();
@@ -225,7 +228,7 @@ impl VerdictPublisher<'_> {
             let (rows, keys) = (by_cluster.remove(cluster).unwrap_or_default(), &known.report.label_keys);
             let before = self.sent.updates.sent.get(cluster);
             let is_current = before.is_some_and(|sent| {
-                !new_labels
+                !(new_labels || new_halt)
                     && sent.rows == rows
                     && sent.labels.iter().map(|label| label.key.as_str()).eq(keys.iter().map(|key| &**key))
             });
@@ -241,7 +244,8 @@ impl VerdictPublisher<'_> {
                 bytes += row.encoded_len();
                 bytes <= MAX_ROW_BYTES
             });
-            let update = PlacementUpdate { rows: rows.collect(), labels };
+            let halted = halted.as_deref().unwrap_or_default().to_owned();
+            let update = PlacementUpdate { rows: rows.collect(), labels, halted };
             if before != Some(&update) {
                 let message =
                     Box::new(ShardMessage { payload: Some(Payload::PlacementUpdate(update.clone())) });

@@ -1,5 +1,6 @@
 //! Whether a pod could use a pool, judged from the two specs alone.
 
+use bigfleet_catalogue::karpenter::{AKS_DOMAIN, EBS_ZONE, GPU_PRESENT};
 use bigfleet_types::attributes::{self, Hardware};
 use bigfleet_types::{Resources, keys};
 
@@ -15,6 +16,11 @@ fn is_provided(key: &str) -> bool {
         || keys::OF_FIELDS.contains(&key)
         || of_provider.contains(&key)
         || implied_value(key).is_some()
+}
+
+/// Whether one of Karpenter's providers may know a label's value for a machine.
+fn is_of_cloud(key: &str) -> bool {
+    is_machine_key(key) || [GPU_PRESENT, EBS_ZONE].contains(&key) || key.starts_with(AKS_DOMAIN)
 }
 
 impl Pool {
@@ -50,7 +56,7 @@ impl Pool {
                 Some(value) => holds(one, Some(value)),
                 None if own.is_empty()
                     && !is_provided(&one.key)
-                    && !(is_karpenters && is_machine_key(&one.key)) =>
+                    && !(is_karpenters && is_of_cloud(&one.key)) =>
                 {
                     holds(one, None)
                 }

@@ -1,9 +1,10 @@
 //! Converts Karpenter's NodePools.
 
-use bigfleet_types::{Quantity, attributes, keys};
+use bigfleet_catalogue::karpenter::{EBS_ZONE, TENANCY};
+use bigfleet_types::{attributes, keys};
 use serde_json::{Map, Value, json};
 
-use super::{CapacityPool, implied_value, is_machine_key};
+use super::{implied_value, is_machine_key};
 
 const UNCHANGED: [&str; 3] = ["weight", "replicas", "limits"];
 /// Parts of the keys of labels and annotations that belong to the tools which manage the old object.
@@ -52,7 +53,7 @@ fn unquote(value: &mut Value) {
 }
 
 impl Conversion {
-    /// Converts a NodePool of `karpenter.sh/v1` or `v1beta1`. [`CapacityPool::check`] tells whether the result is valid.
+    /// Converts a NodePool of `karpenter.sh/v1` or `v1beta1`. [`super::CapacityPool::check`] tells whether the result is valid.
     #[must_use]
     pub fn of(node_pool: &Value) -> Self {
         Self::for_provider(node_pool, |_| false)
@@ -89,6 +90,15 @@ impl Conversion {
         let kind = "CapacityPool";
         this.object = json!({"apiVersion": "bigfleet.lucy.sh/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
         this
+    }
+
+    /// Restricts the pool to the machines of one node class.
+    pub fn require_node_class(&mut self, name: &str) {
+        if let Some(all) = self.object["spec"]["template"]["spec"]["requirements"].as_array_mut() {
+            all.push(json!({"key": keys::NODE_CLASS, "operator": "In", "values": [name]}));
+        }
+        let key = keys::NODE_CLASS;
+        self.changes.push(format!("{key} In {name} is required, so that the pool keeps its node class"));
     }
 
     /// The members of an object that are not null.
@@ -207,8 +217,18 @@ impl Conversion {
 
     fn requirement(&mut self, requirement: &mut Map<String, Value>) {
         requirement.get_mut("minValues").into_iter().for_each(unquote);
+        // A pool chooses the first value that a pod allows, and Karpenter prefers shared hardware.
+        if requirement.get("key").is_some_and(|key| key == TENANCY)
+            && let Some(Value::Array(values)) = requirement.get_mut("values")
+        {
+            values.sort_by_key(|value| value != "default");
+        }
         let Some(Value::String(key)) = requirement.get_mut("key") else { return };
         let path = "spec.template.spec.requirements";
+        if key == EBS_ZONE {
+            keys::ZONE.clone_into(key);
+            self.changes.push(format!("{path}: {EBS_ZONE} becomes {key}"));
+        }
         self.check_key(path, key);
     }
 
@@ -244,29 +264,5 @@ impl Conversion {
             quote(budget.entry("nodes").or_insert("10%".into()));
         }
         new.into()
-    }
-}
-
-impl CapacityPool {
-    /// The pool by which one of Karpenter's NodePools buys machines for pods; `None` while it buys none, because it is
-    /// static, not Ready, being deleted or limited to zero.
-    #[must_use]
-    pub fn of_node_pool(node_pool: &Value) -> Option<Self> {
-        let amount = |value: &Value| {
-            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            Quantity::parse(&text).map_or(0, Quantity::nano)
-        };
-        let mut limits = node_pool["spec"]["limits"].as_object().into_iter().flatten();
-        // A limit of zero on a device only forbids those devices.
-        // A NodePool that has merely reached its limit keeps its pods: it may just have bought their machine.
-        let is_moved = limits.any(|(name, limit)| !name.contains('/') && amount(limit) == 0);
-        let mut conditions = node_pool["status"]["conditions"].as_array().into_iter().flatten();
-        let is_off = conditions.any(|one| one["type"] == "Ready" && one["status"] == "False")
-            || !(node_pool["spec"]["replicas"].is_null()
-                && node_pool["metadata"]["deletionTimestamp"].is_null());
-        let template = Conversion::of(node_pool).object["spec"]["template"].take();
-        let object =
-            json!({"metadata": {"name": node_pool["metadata"]["name"]}, "spec": {"template": template}});
-        (!is_moved && !is_off).then(|| Self::new(&object))
     }
 }

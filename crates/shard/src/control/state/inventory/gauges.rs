@@ -123,7 +123,9 @@ impl InventoryGauges {
             *self.risk.entry(capacity).or_default() += weight * risk;
         }
         if state == MachineState::Failed {
-            self.failed_hosts += sign * i64::from(machine.host.is_some());
+            // A provider keeps the reference of a host that has ended, as after an interruption.
+            self.failed_hosts +=
+                sign * i64::from(machine.host.is_some() && !machine.last_error.starts_with("host gone"));
             *self
                 .failed
                 .entry(record.extra().failed_from.map_or("unknown", MachineState::name))

@@ -1,6 +1,7 @@
 //! Caches the last `PlacementUpdate` of each cluster. An entry is dropped when the cluster's session ends.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bigfleet_proto::v1alpha1::PlacementUpdate;
 use bigfleet_types::ClusterId;
@@ -12,6 +13,8 @@ pub(crate) struct SentUpdates {
     /// Clusters whose update may change although their verdicts do not.
     pub(crate) stale: BTreeSet<ClusterId>,
     pub(crate) labels_version: u64,
+    /// Why the shard acquired no machine at the last update.
+    pub(crate) halted: Option<Arc<str>>,
 }
 
 impl SentUpdates {
