@@ -6,6 +6,8 @@ shard:
 operator:
   bootstrap: {distribution: karpenter}
   pools: required
+  # Karpenter could not buy for them in a pool that BigFleet holds.
+  capacityBuffers: true
   defaultPool: {create: false}
 # Keeps BigFleet's pods, and their volumes, off the nodes that it will manage.
 affinity:

@@ -13,10 +13,10 @@ provider: {enabled: true}
 # The chart creates the namespace NAMESPACE-clusters, in which each Secret adds a further cluster.
 furtherClusters: true
 
-# Instance types and prices in the format of `bigfleet savings --prices`, at most 1 MB. Set it with --set-file. By default
-# those of EC2 in us-east-1. On AWS, Karpenter's metrics override the prices.
+# Instance types and prices in the format of `bigfleet savings --prices`, at most 1 MB. Set it with --set-file. On AWS it
+# extends the built-in list of EC2, and its prices override Karpenter's.
 prices: ""
-# Karpenter's Service, which has those metrics.
+# Karpenter's Service, whose metrics have its prices. It is named after Karpenter's Helm release.
 karpenter: {namespace: kube-system, service: karpenter, port: 8080}
 # The most free slots of all NodePools together. Beyond it, only the cheapest types of each shape are offered.
 maxSlots: 60000

@@ -82,6 +82,16 @@ pub(crate) struct Api(pub(crate) kube::Client);
 impl Api {
     pub(crate) async fn send_text(&self, method: Method, path: &str, body: &Value) -> Result<String, Error> {
         let format = if method == Method::PATCH { "merge-patch+json" } else { "json" };
+        self.request(method, path, format, body).await
+    }
+
+    /// Creates or replaces an object by server-side apply.
+    pub(crate) async fn apply(&self, path: &str, object: &Value) -> Result<(), Error> {
+        let path = format!("{path}?fieldManager=bigfleet-provider-karpenter&force=true");
+        self.request(Method::PATCH, &path, "apply-patch+yaml", object).await.map(drop)
+    }
+
+    async fn request(&self, method: Method, path: &str, format: &str, body: &Value) -> Result<String, Error> {
         let request = http::Request::builder().method(method).uri(path);
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
         let request = request.header("content-type", format!("application/{format}")).body(body);

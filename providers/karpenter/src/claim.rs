@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bigfleet_catalogue::karpenter::{NodePool, Requirement, Requirements};
+use bigfleet_catalogue::karpenter::{
+    AWS_PREFIX, EFA, GPU_PRESENT, NodePool, Requirement, Requirements, TENANCY, WITH_EFA,
+};
 use bigfleet_provider_kit::pb;
 use bigfleet_provider_kit::single_use::{Host, HostState, Tags, tags};
-use bigfleet_types::{CapacityType, Resources, Rounding, keys, pool};
+use bigfleet_types::{Resources, Rounding, keys, pool};
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
@@ -14,6 +16,8 @@ use crate::api::{items, text};
 
 /// The annotation of a claim that the provider has deleted. Any other that is being deleted is Karpenter's doing.
 pub(crate) const TERMINATED: &str = "bigfleet.lucy.sh/terminated";
+/// The annotation of a claim that allows several offerings, until its tags have the one that was launched.
+pub(crate) const OPEN_CHOICE: &str = "bigfleet.lucy.sh/open-choice";
 /// The prefix of the annotations that hold the kit's tags.
 const TAG_PREFIX: &str = "bigfleet-";
 /// The shard's metadata that names the pool, and the labels that the operator has chosen.
@@ -44,11 +48,15 @@ pub(crate) struct Claim {
     pub(crate) progress: Progress,
     /// Instance type, zone and capacity type, once it has been launched.
     pub(crate) offering: [String; 3],
+    pub(crate) capacity: Resources,
     pub(crate) allocatable: Resources,
+    /// On AWS, the labels of its instance type and its placement group.
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) has_open_choice: bool,
     pub(crate) is_drifted: bool,
     pub(crate) is_deleting: bool,
     pub(crate) tags: Tags,
-    /// Whether Karpenter began to replace it before its NodePool was parked.
+    /// Whether Karpenter began to replace it before its NodePool was taken over.
     is_disrupted: bool,
     is_terminated_by_us: bool,
     provider_id: String,
@@ -84,15 +92,26 @@ impl Claim {
         let label = |key: &str| text(&metadata["labels"][key]).to_owned();
         let annotations = metadata["annotations"].as_object().into_iter().flatten();
         let tags = annotations.filter(|(key, _)| key.starts_with(TAG_PREFIX));
-        let amounts = status["allocatable"].as_object().into_iter().flatten();
-        let amounts = amounts.map(|(name, amount)| (name.as_str(), text(amount)));
+        let resources = |field: &str| {
+            let amounts = status[field].as_object().into_iter().flatten();
+            Resources::parse(amounts.map(|(name, amount)| (name.as_str(), text(amount))), Rounding::Down)
+                .unwrap_or_default()
+        };
+        let labels = metadata["labels"].as_object().into_iter().flatten().filter(|(key, value)| {
+            let is_of_aws =
+                key.starts_with(AWS_PREFIX) || key.ends_with("/placement-group-id") || *key == GPU_PRESENT;
+            is_of_aws && *key != TENANCY && *value != ""
+        });
         Self {
             uid: text(&metadata["uid"]).to_owned(),
             pool: label(keys::POOL_KARPENTER),
             created,
             progress,
             offering: [keys::INSTANCE_TYPE, keys::ZONE, keys::CAPACITY_TYPE_KARPENTER].map(label),
-            allocatable: Resources::parse(amounts, Rounding::Down).unwrap_or_default(),
+            capacity: resources("capacity"),
+            allocatable: resources("allocatable"),
+            labels: labels.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
+            has_open_choice: !metadata["annotations"][OPEN_CHOICE].is_null(),
             is_drifted: holds("Drifted"),
             is_deleting: !metadata["deletionTimestamp"].is_null(),
             tags: tags.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
@@ -101,6 +120,11 @@ impl Claim {
             provider_id: text(&status["providerID"]).to_owned(),
             lifetime: bigfleet_types::duration::parse(text(&object["spec"]["expireAfter"])).ok(),
         }
+    }
+
+    /// Whether it has a host, so that its offering is known.
+    pub(crate) fn is_launched(&self) -> bool {
+        !self.provider_id.is_empty() && !self.offering[0].is_empty()
     }
 
     pub(crate) fn is_registered(&self) -> bool {
@@ -120,6 +144,9 @@ impl Claim {
             }
             _ if !is_managed => (HostState::Disowned, ""),
             _ if self.is_registered() && (self.is_deleting || self.is_disrupted) => (HostState::Leaving, ""),
+            (Progress::Initialized, _) if self.has_open_choice => {
+                (HostState::Starting, "its offering is being recorded")
+            }
             (Progress::Initialized, _) => (HostState::Ready, ""),
             (Progress::Registered, _) => {
                 (HostState::Starting, "its Node is not Ready, or has a start-up taint")
@@ -145,10 +172,11 @@ impl Claim {
         host
     }
 
-    /// The merge patch that replaces its tags.
+    /// The merge patch that replaces its tags with those of the offering that it has.
     pub(crate) fn retagging(&self, tags: &Tags) -> Value {
         let mut annotations = Map::from_iter(self.tags.keys().map(|key| (key.clone(), Value::Null)));
         annotations.extend(tags.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
+        annotations.insert(OPEN_CHOICE.to_owned(), Value::Null);
         json!({"metadata": {"uid": self.uid, "annotations": annotations}})
     }
 }
@@ -159,10 +187,19 @@ pub(crate) fn name(pool: &str, operation_id: &str) -> String {
     format!("{}-{}", prefix.trim_end_matches(['-', '.']), &keys::machine_hash(operation_id)[..HASH_BYTES])
 }
 
+fn group(machine: &pb::Machine) -> &str {
+    machine.shard_metadata.get(GROUP).map_or("", String::as_str)
+}
+
+/// Whether the pods of a machine may request devices. The group of all others is `pods`, or a name below that without kinds.
+pub(crate) fn may_need_devices(machine: &pb::Machine) -> bool {
+    let (_, rest) = pool::split(group(machine));
+    rest.split('/').next() != Some("pods") || rest.contains("kinds/")
+}
+
 /// A value for each of the user's labels that the NodePool requires. A claim without one would count as drifted.
 fn custom_labels(requirements: &Requirements, machine: &pb::Machine) -> BTreeMap<String, String> {
-    let chosen =
-        BTreeMap::from_iter(pool::labels(machine.shard_metadata.get(GROUP).map_or("", String::as_str)));
+    let chosen = BTreeMap::from_iter(pool::labels(group(machine)));
     let mut labels = BTreeMap::new();
     for Requirement { key, .. } in requirements.iter().filter(|one| one.is_custom()) {
         let value = match chosen.get(&**key).filter(|value| requirements.allow(key, Some(value))) {
@@ -175,17 +212,17 @@ fn custom_labels(requirements: &Requirements, machine: &pb::Machine) -> BTreeMap
     labels
 }
 
-/// The claim that Karpenter would have made for the machine's offering.
-pub(crate) fn new(name: &str, pool: NodePool<'_>, machine: &pb::Machine, tags: &Tags) -> Value {
+/// The claim that Karpenter would have made for these instance types, zones and capacity type.
+pub(crate) fn new(
+    name: &str,
+    pool: NodePool<'_>,
+    (machine, allowed): (&pb::Machine, [&[String]; 3]),
+    tags: &Tags,
+) -> Value {
     let (template, own) = (&pool.object()["spec"]["template"], &pool.object()["metadata"]);
-    let capacity_type = CapacityType::from_number(machine.capacity_type).and_then(CapacityType::label);
-    let fixed = [
-        (keys::INSTANCE_TYPE, machine.instance_type.as_str()),
-        (keys::ZONE, &machine.zone),
-        (keys::CAPACITY_TYPE_KARPENTER, capacity_type.unwrap_or_default()),
-    ];
-    let fixed = fixed.iter().map(|(key, value)| json!({"key": key, "operator": "In", "values": [value]}));
-    let mut requirements = Vec::from_iter(fixed);
+    let is_in = |key: &str, values: Value| json!({"key": key, "operator": "In", "values": values});
+    let fixed = [keys::INSTANCE_TYPE, keys::ZONE, keys::CAPACITY_TYPE_KARPENTER].into_iter().zip(allowed);
+    let mut requirements = Vec::from_iter(fixed.map(|(key, values)| is_in(key, values.into())));
     // Without `minValues`, which one instance type could not meet.
     for one in Requirements::new(&template["spec"]["requirements"]).iter() {
         if requirements[..3].iter().all(|fixed| fixed["key"] != one.key) {
@@ -193,6 +230,14 @@ pub(crate) fn new(name: &str, pool: NodePool<'_>, machine: &pb::Machine, tags: &
         }
     }
     let mut spec = template["spec"].clone();
+    for (key, value) in pool::labels(group(machine)) {
+        match key {
+            TENANCY => requirements.push(is_in(key, json!([value]))),
+            // Karpenter then attaches all that the type has.
+            WITH_EFA => spec["resources"] = json!({"requests": {EFA: "1"}}),
+            _ => {}
+        }
+    }
     spec["requirements"] = requirements.into();
 
     let mut metadata = json!({
@@ -213,6 +258,9 @@ pub(crate) fn new(name: &str, pool: NodePool<'_>, machine: &pb::Machine, tags: &
     }
     for (key, value) in tags {
         metadata["annotations"][key] = value.as_str().into();
+    }
+    if allowed.iter().any(|values| values.len() > 1) {
+        metadata["annotations"][OPEN_CHOICE] = "true".into();
     }
     json!({"apiVersion": "karpenter.sh/v1", "kind": "NodeClaim", "metadata": metadata, "spec": spec})
 }

@@ -1,13 +1,17 @@
-//! A BigFleet provider whose hosts are NodeClaims, which Karpenter launches. A parked NodePool is a node class.
+//! A BigFleet provider whose hosts are NodeClaims, which Karpenter launches. A NodePool that is taken over is a node class.
 
 mod api;
+mod choice;
 mod claim;
 mod cluster;
 mod clusters;
+mod learned;
+mod lists;
 mod market;
 mod offerings;
 mod platform;
 mod secrets;
+mod sizing;
 mod slots;
 #[cfg(test)]
 mod tests;
@@ -29,12 +33,12 @@ struct Flags {
     /// Also serve a cluster for each Secret in this namespace that has the label bigfleet.lucy.sh/cluster-id
     #[arg(long, value_name = "NAME")]
     clusters_namespace: Option<String>,
-    /// Instance types and prices, in the format of `bigfleet savings --prices`. By default those of EC2 in us-east-1
+    /// Instance types and prices, in the format of `bigfleet savings --prices`. On AWS they extend the built-in list, and override Karpenter's prices
     #[arg(long, value_name = "FILE")]
     prices: Option<PathBuf>,
-    /// The Service whose metrics have the current prices of EC2
-    #[arg(long, value_name = "NAMESPACE/NAME:PORT", default_value = "kube-system/karpenter:8080", value_parser = market::path)]
-    karpenter_service: String,
+    /// The Service whose metrics have Karpenter's prices of EC2
+    #[arg(long, value_name = "NAMESPACE/NAME:PORT", default_value = "kube-system/karpenter:8080", value_parser = market::Service::parse)]
+    karpenter_service: market::Service,
     /// The most free slots of all node classes together. Beyond it, only the cheapest types of each shape are offered
     #[arg(long, value_name = "COUNT", default_value_t = 60_000)]
     max_slots: usize,
@@ -44,9 +48,8 @@ struct Flags {
 pub(crate) struct Settings {
     /// The provider's name in the tags of hosts.
     provider: String,
-    catalogue: Catalogue,
-    /// The API server's path to Karpenter's metrics.
-    metrics_path: String,
+    lists: lists::Lists,
+    karpenter: market::Service,
     max_slots: usize,
 }
 
@@ -62,8 +65,10 @@ fn main() -> ExitCode {
     standard::main_single_use("karpenter", async |kit, flags: Flags| {
         let settings = Settings {
             provider: kit.provider.clone(),
-            catalogue: flags.prices.as_deref().map_or_else(Catalogue::ec2, read_prices)?,
-            metrics_path: flags.karpenter_service,
+            lists: lists::Lists::new(
+                flags.prices.as_deref().map(read_prices).transpose()?.unwrap_or_default(),
+            )?,
+            karpenter: flags.karpenter_service,
             max_slots: flags.max_slots,
         };
         let client = kube::Client::try_default()

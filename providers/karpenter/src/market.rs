@@ -1,9 +1,9 @@
-//! The prices and the stock that Karpenter for AWS exports as metrics.
+//! The sizes, prices and stock that Karpenter for AWS exports as metrics.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use bigfleet_types::CapacityType;
+use bigfleet_types::{CapacityType, Resources, Rounding};
 use http::Method;
 use serde_json::Value;
 
@@ -11,19 +11,31 @@ use crate::api::Api;
 
 const PRICE: &str = "karpenter_cloudprovider_instance_type_offering_price_estimate{";
 const AVAILABLE: &str = "karpenter_cloudprovider_instance_type_offering_available{";
+const CPUS: &str = "karpenter_cloudprovider_instance_type_cpu_cores{";
+const MEMORY: &str = "karpenter_cloudprovider_instance_type_memory_bytes{";
 /// Only the leader among Karpenter's replicas has these metrics, and a Service chooses a replica at random.
 const ATTEMPTS: usize = 8;
 /// Older prices are not used.
 const CURRENT_FOR: Duration = Duration::from_hours(1);
 
-/// The API server's path to the metrics of the Service `NAMESPACE/NAME:PORT`.
-pub(crate) fn path(service: &str) -> Result<String, &'static str> {
-    let is_plain = service.chars().all(|c| c.is_ascii_alphanumeric() || "-/:".contains(c));
-    let parts =
-        service.split_once('/').filter(|(_, name)| is_plain && name.contains(':') && !name.contains('/'));
-    let (namespace, name) =
-        parts.ok_or("expected NAMESPACE/NAME:PORT, such as kube-system/karpenter:8080")?;
-    Ok(format!("/api/v1/namespaces/{namespace}/services/{name}/proxy/metrics"))
+/// Karpenter's Service.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Service {
+    pub(crate) namespace: String,
+    /// With its port.
+    name: String,
+}
+
+impl Service {
+    /// Reads `NAMESPACE/NAME:PORT`.
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+        let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-/:".contains(c));
+        let parts =
+            text.split_once('/').filter(|(_, name)| is_plain && name.contains(':') && !name.contains('/'));
+        let (namespace, name) =
+            parts.ok_or("expected NAMESPACE/NAME:PORT, such as kube-system/karpenter:8080")?;
+        Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -37,30 +49,42 @@ pub(crate) struct Quote {
 pub(crate) struct Market {
     /// For each instance type, by zone and capacity type.
     quotes: HashMap<String, Vec<(String, CapacityType, Quote)>>,
+    /// The CPUs and memory of each instance type.
+    pub(crate) sizes: HashMap<String, Resources>,
     read: Instant,
 }
 
-/// The instance type, zone, capacity type and value of a sample, without its name.
-fn sample(line: &str) -> Option<(&str, &str, CapacityType, f64)> {
-    let (labels, value) = line.split_once('}')?;
-    let label = |name: &str| {
-        let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
+/// A line of a metric, without its name.
+struct Sample<'a> {
+    labels: &'a str,
+    value: &'a str,
+}
+
+impl<'a> Sample<'a> {
+    fn all(metrics: &'a str, name: &'a str) -> impl Iterator<Item = Self> {
+        metrics.lines().filter_map(move |line| {
+            let (labels, value) = line.strip_prefix(name)?.split_once('}')?;
+            Some(Self { labels, value: value.split_whitespace().next()? })
+        })
+    }
+
+    fn label(&self, name: &str) -> Option<&'a str> {
+        let mut pairs = self.labels.split(',').filter_map(|pair| pair.split_once('='));
         pairs.find(|(key, _)| *key == name).map(|(_, value)| value.trim_matches('"'))
-    };
-    let value =
-        value.split_whitespace().next()?.parse().ok().filter(|it: &f64| it.is_finite() && *it >= 0.0)?;
-    Some((
-        label("instance_type")?,
-        label("zone")?,
-        bigfleet_catalogue::parse_capacity_type(label("capacity_type")?)?,
-        value,
-    ))
+    }
+
+    /// Its instance type, zone, capacity type and value.
+    fn of_offering(self) -> Option<(&'a str, &'a str, CapacityType, f64)> {
+        let value = self.value.parse().ok().filter(|it: &f64| it.is_finite() && *it >= 0.0)?;
+        let capacity_type = bigfleet_catalogue::parse_capacity_type(self.label("capacity_type")?)?;
+        Some((self.label("instance_type")?, self.label("zone")?, capacity_type, value))
+    }
 }
 
 impl Market {
     /// `None` if the metrics have no price.
     pub(crate) fn parse(metrics: &str) -> Option<Self> {
-        let samples = |name| metrics.lines().filter_map(move |line| sample(line.strip_prefix(name)?));
+        let samples = |name| Sample::all(metrics, name).filter_map(Sample::of_offering);
         let mut quotes = HashMap::<String, Vec<_>>::new();
         for (instance_type, zone, capacity_type, price) in samples(PRICE) {
             let quote = Quote { price, is_available: true };
@@ -72,10 +96,20 @@ impl Market {
                 quote.is_available = available > 0.0;
             }
         }
-        (!quotes.is_empty()).then(|| Self { quotes, read: Instant::now() })
+        let mut sizes = HashMap::<String, Resources>::new();
+        for (metric, resource) in [(CPUS, "cpu"), (MEMORY, "memory")] {
+            for sample in Sample::all(metrics, metric) {
+                let amount = Resources::parse([(resource, sample.value)], Rounding::Down).unwrap_or_default();
+                let size =
+                    sizes.entry(sample.label("instance_type").unwrap_or_default().to_owned()).or_default();
+                *size = Resources::max(size, &amount);
+            }
+        }
+        (!quotes.is_empty()).then(|| Self { quotes, sizes, read: Instant::now() })
     }
 
-    pub(crate) async fn read(api: &Api, path: &str) -> Result<Self, String> {
+    pub(crate) async fn read(api: &Api, Service { namespace, name }: &Service) -> Result<Self, String> {
+        let path = &format!("/api/v1/namespaces/{namespace}/services/{name}/proxy/metrics");
         for _ in 0..ATTEMPTS {
             let metrics = api.send_text(Method::GET, path, &Value::Null).await;
             let metrics =
@@ -89,6 +123,11 @@ impl Market {
 
     pub(crate) fn is_current(&self) -> bool {
         self.read.elapsed() < CURRENT_FOR
+    }
+
+    /// The highest price of a type, which is that on demand.
+    pub(crate) fn highest_price(&self, instance_type: &str) -> Option<f64> {
+        self.quotes.get(instance_type)?.iter().map(|(.., quote)| quote.price).reduce(f64::max)
     }
 
     pub(crate) fn quote(

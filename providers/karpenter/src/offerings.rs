@@ -2,19 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bigfleet_catalogue::karpenter::{AUTO_MODE_PREFIX, AWS_PREFIX, NodePool, Requirements, ZONE_ID};
-use bigfleet_catalogue::{Catalogue, Entry};
+use bigfleet_catalogue::Entry;
+use bigfleet_catalogue::karpenter::{
+    AUTO_MODE_PREFIX, AWS_PREFIX, EFA, NodePool, Requirements, TENANCY, ZONE_ID,
+};
 use bigfleet_provider_kit::single_use::{NodeClass, Offering, Taint};
-use bigfleet_types::{CapacityType, ResourceName, Resources, Rounding, keys};
+use bigfleet_types::{CapacityType, Resources, keys};
 use serde_json::Value;
 
 use crate::api::{items, text};
 use crate::claim::Claim;
+use crate::learned::Learned;
+use crate::lists::Lists;
 use crate::market::Market;
+use crate::sizing::{Family, Sizing, with};
 
 const OS: &str = "kubernetes.io/os";
-const DISK: &str = "ephemeral-storage";
-const GIB: i64 = 1 << 30;
+const WINDOWS_BUILD: &str = "node.kubernetes.io/windows-build";
+const PLACEMENT_GROUP: &str = "karpenter.k8s.aws/placement-group-id";
 /// For a spot type that the catalogue says nothing about: the worst of the Spot Advisor's bands.
 const INTERRUPTION_PROBABILITY: f64 = 0.25 / 730.0;
 /// A node class has no limit of its own, because its CapacityPool has one.
@@ -32,23 +37,14 @@ pub(crate) struct Recipe<'a> {
     pool: NodePool<'a>,
     /// The node class; null if it cannot be read.
     class: &'a Value,
-    catalogue: &'a Catalogue,
+    lists: &'a Lists,
+    learned: &'a Learned,
     market: Option<&'a Market>,
     requirements: Requirements,
-    /// What Karpenter computed for each type's latest claims.
-    allocatable: BTreeMap<&'a str, &'a Resources>,
+    sizing: Sizing<'a>,
+    /// For each type, a claim that has the present node class.
+    claims: BTreeMap<&'a str, &'a Claim>,
     zones_in_use: BTreeSet<&'a str>,
-}
-
-fn amount(name: &str, value: &Value) -> Option<i64> {
-    let written = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    Resources::parse([(name, &*written)], Rounding::Down).ok().map(|parsed| parsed.get(name))
-}
-
-fn with(resources: &Resources, name: &str, amount: i64) -> Resources {
-    let others =
-        resources.iter().filter(|(own, _)| own.as_str() != name).map(|(own, amount)| (own.clone(), amount));
-    Resources::from_amounts(others.chain([(ResourceName::new(name), amount.max(0))]))
 }
 
 /// The region of a zone such as `us-east-1a`, `us-east-1-bos-1a` or Azure's `eastus-1`.
@@ -70,36 +66,54 @@ fn region(zone: &str, is_aws: bool) -> Option<&str> {
 impl<'a> Recipe<'a> {
     pub(crate) fn new(
         (pool, class): (NodePool<'a>, &'a Value),
-        catalogue: &'a Catalogue,
-        market: Option<&'a Market>,
-        claims: impl Iterator<Item = &'a Claim>,
+        (lists, learned): (&'a Lists, &'a Learned),
+        all_claims: impl Iterator<Item = &'a Claim>,
     ) -> Self {
-        let (mut allocatable, mut zones_in_use) = (BTreeMap::new(), BTreeSet::new());
-        for claim in claims.filter(|claim| claim.is_registered()) {
+        let (mut claims, mut zones_in_use) = (BTreeMap::new(), BTreeSet::new());
+        for claim in all_claims.filter(|claim| claim.is_registered()) {
             let [instance_type, zone, _] = &claim.offering;
             zones_in_use.insert(zone.as_str());
             if !claim.is_drifted && !claim.allocatable.is_empty() {
-                allocatable.insert(instance_type.as_str(), &claim.allocatable);
+                claims.insert(instance_type.as_str(), claim);
             }
         }
-        let market = market.filter(|market| market.is_current() && pool.class().is_aws());
-        Self { pool, class, catalogue, market, requirements: pool.requirements(), allocatable, zones_in_use }
+        let is_aws = pool.class().is_aws();
+        let samples = Vec::from_iter(
+            claims.iter().filter_map(|(name, claim)| Some((lists.get(is_aws, name)?, *claim))),
+        );
+        let (sizing, requirements) =
+            (Sizing::new(pool.class(), &class["spec"], &samples), pool.requirements());
+        let market = learned.market.as_ref().filter(|market| market.is_current() && is_aws);
+        Self { pool, class, lists, learned, market, requirements, sizing, claims, zones_in_use }
+    }
+
+    fn is_aws(&self) -> bool {
+        self.pool.class().is_aws()
+    }
+
+    fn entry(&self, name: &str) -> Option<&'a Entry> {
+        self.lists.get(self.is_aws(), name).or(self.learned.types.get(name).filter(|_| self.is_aws()))
     }
 
     pub(crate) fn is_in_use(&self, instance_type: &str) -> bool {
-        self.allocatable.contains_key(instance_type)
+        self.claims.contains_key(instance_type)
     }
 
-    /// Whether the pool allows spot, and no current spot price is known.
-    pub(crate) fn lacks_spot_prices(&self) -> bool {
-        self.market.is_none() && self.catalogue.source().is_some() && self.allows(CapacityType::Spot)
+    /// Whether it is on AWS, and Karpenter's prices are not known.
+    pub(crate) fn lacks_market(&self) -> bool {
+        self.is_aws() && self.market.is_none()
+    }
+
+    /// Whether Karpenter's prices are in yuan.
+    pub(crate) fn is_in_china(&self) -> bool {
+        self.is_aws() && self.zones().iter().any(|zone| zone.starts_with("cn-"))
     }
 
     fn allows(&self, capacity_type: CapacityType) -> bool {
         self.requirements.allow(keys::CAPACITY_TYPE_KARPENTER, capacity_type.label())
     }
 
-    fn zone_labels(&self, zone: &str) -> BTreeMap<String, String> {
+    pub(crate) fn zone_labels(&self, zone: &str) -> BTreeMap<String, String> {
         let subnet = items(&self.class["status"]["subnets"]).find(|subnet| subnet["zone"] == zone);
         let id = subnet.and_then(|subnet| subnet["zoneID"].as_str());
         let labels = [(ZONE_ID, id), (keys::REGION, region(zone, self.pool.class().is_aws()))];
@@ -114,7 +128,7 @@ impl<'a> Recipe<'a> {
                 [keys::ZONE, keys::ZONE_BETA].contains(&text(&one["key"])) && one["operator"] == "In"
             })
             .flat_map(|one| items(&one["values"]).map(text));
-        let listed = self.catalogue.entries().flat_map(|entry| &entry.zones).map(String::as_str);
+        let listed = self.lists.own.entries().flat_map(|entry| &entry.zones).map(String::as_str);
         let sources = [of_subnets.collect(), required.collect(), listed.collect(), self.zones_in_use.clone()];
         let zones = sources.into_iter().find(|zones: &BTreeSet<&str>| !zones.is_empty()).unwrap_or_default();
         let is_allowed = |zone: &&str| {
@@ -127,39 +141,49 @@ impl<'a> Recipe<'a> {
         zones.into_iter().filter(is_allowed).collect()
     }
 
+    /// The node class's capacity reservations for a type in a zone.
+    fn reservations(&self, instance_type: &str, zone: &str) -> Vec<&'a Value> {
+        let is_usable = |one: &&Value| {
+            one["instanceType"] == instance_type
+                && one["availabilityZone"] == zone
+                && one["state"] != "expiring"
+        };
+        items(&self.class["status"]["capacityReservations"]).filter(is_usable).collect()
+    }
+
     /// The price at which an offering can be bought now.
     fn price(&self, instance_type: &str, zone: &str, capacity_type: CapacityType) -> Option<f64> {
-        let quote = self
-            .market
-            .map(|market| market.quote(instance_type, zone, capacity_type).filter(|it| it.is_available));
-        if capacity_type == CapacityType::Reserved && self.pool.class().is_aws() {
-            let mut reservations = items(&self.class["status"]["capacityReservations"]);
-            let is_reserved = reservations
-                .any(|one| one["instanceType"] == instance_type && one["availabilityZone"] == zone);
-            // It is paid for whether it is used or not.
-            return (is_reserved && quote != Some(None)).then_some(0.0);
+        if capacity_type == CapacityType::Reserved && self.is_aws() {
+            // It is paid for whether it is used or not. The metrics show a new one late, and a full one as available.
+            let has_room = !self.reservations(instance_type, zone).is_empty()
+                && !self.learned.is_full(instance_type, zone);
+            return has_room.then_some(0.0);
         }
-        match quote {
-            Some(quote) => quote.map(|quote| quote.price).filter(|price| *price > 0.0),
-            None if capacity_type == CapacityType::Spot && self.lacks_spot_prices() => None,
-            None => self.listed_price(instance_type, zone, capacity_type),
-        }
+        let Some(market) = self.market else { return self.listed_price(instance_type, zone, capacity_type) };
+        let quote = market.quote(instance_type, zone, capacity_type).filter(|quote| quote.is_available)?;
+        self.own_price(instance_type, zone, capacity_type).or(Some(quote.price)).filter(|price| *price > 0.0)
+    }
+
+    fn own_price(&self, instance_type: &str, zone: &str, capacity_type: CapacityType) -> Option<f64> {
+        self.lists.own.find(instance_type, Some(capacity_type), zone).map(|entry| entry.price.dollars())
     }
 
     fn listed_price(&self, instance_type: &str, zone: &str, capacity_type: CapacityType) -> Option<f64> {
-        self.catalogue.find(instance_type, Some(capacity_type), zone).map(|entry| entry.price.dollars())
+        let built_in = || self.lists.built_in(instance_type, capacity_type).filter(|_| self.is_aws());
+        self.own_price(instance_type, zone, capacity_type).or_else(|| Some(built_in()?.price.dollars()))
     }
 
     /// # Errors
     /// Why the pool can launch nothing, and what to do.
     pub(crate) fn types(&self) -> Result<Vec<Type<'a>>, String> {
-        let name = self.pool.name();
-        if self.catalogue.source().is_some() && !self.pool.class().is_aws() {
+        let (name, mut known) = (self.pool.name(), self.lists.types(self.is_aws()));
+        if known.is_empty() {
             return Err(format!(
                 "NodePool {name} is not on AWS, so its types have no price; give the provider --prices"
             ));
         }
-        let mut entries = self.requirements.select(self.catalogue.types()).map_err(|one| {
+        known.extend(self.learned.types.values().filter(|_| self.is_aws()));
+        let mut entries = self.requirements.select(known.into_iter()).map_err(|one| {
             format!("no instance type with a price meets {one} of NodePool {name}; correct that, or add the type to --prices")
         })?;
         // An image serves only some architectures and accelerators.
@@ -185,9 +209,7 @@ impl<'a> Recipe<'a> {
         }
         types.retain(|one| !one.offers.is_empty());
         if types.is_empty() {
-            return Err(format!(
-                "no type of NodePool {name} has an image, a current price and stock in its zones"
-            ));
+            return Err(format!("no type of NodePool {name} has an image, a price and stock in its zones"));
         }
         Ok(types)
     }
@@ -196,18 +218,7 @@ impl<'a> Recipe<'a> {
     pub(crate) fn unpriced(&self) -> Vec<String> {
         let listed =
             self.requirements.iter().filter(|one| one.key == keys::INSTANCE_TYPE && one.operator == "In");
-        listed
-            .flat_map(|one| &one.values)
-            .filter(|name| self.catalogue.get(name).is_none())
-            .cloned()
-            .collect()
-    }
-
-    fn has_image(&self, family: &str) -> bool {
-        let spec = &self.class["spec"];
-        let mut names =
-            items(&spec["amiSelectorTerms"]).map(|term| &term["alias"]).chain([&spec["amiFamily"]]);
-        names.any(|name| text(name).to_lowercase().starts_with(family))
+        listed.flat_map(|one| &one.values).filter(|name| self.entry(name).is_none()).cloned().collect()
     }
 
     /// The node class without offerings. The labels of the template are left to the CapacityPool: declared for
@@ -219,11 +230,19 @@ impl<'a> Recipe<'a> {
         // It only ends the wait after a refusal. Whether a host is outdated is Karpenter's verdict.
         let hash = self.pool.annotation("karpenter.sh/nodepool-hash").unwrap_or_default();
         class.revision = format!("{hash}-{}", self.class["metadata"]["generation"]);
-        let is_windows = self.has_image("windows") || !self.requirements.allow(OS, Some("linux"));
+        let is_windows =
+            Family::of(&self.class["spec"]) == Family::Windows || !self.requirements.allow(OS, Some("linux"));
         class.labels.insert(OS.to_owned(), if is_windows { "windows" } else { "linux" }.to_owned());
         class.labels.insert(self.pool.class().label_key(), self.pool.class().name.to_owned());
-        // Such as the tenancy or the build of Windows, which Karpenter takes from the claim.
-        let per_offering = [keys::ZONE, ZONE_ID, keys::REGION, keys::CAPACITY_TYPE_KARPENTER, OS];
+        let of_image = Requirements::new(&self.class["status"]["amis"][0]["requirements"]);
+        let build = of_image.iter().find(|one| one.key == WINDOWS_BUILD).and_then(|one| one.values.first());
+        class.labels.extend(build.map(|build| (WINDOWS_BUILD.to_owned(), build.clone())));
+        let seen =
+            || self.claims.values().find_map(|claim| Some(claim.labels.get(PLACEMENT_GROUP)?.as_str()));
+        let group = self.class["spec"]["placementGroupSelector"]["id"].as_str().or_else(seen);
+        class.labels.extend(group.map(|id| (PLACEMENT_GROUP.to_owned(), id.to_owned())));
+        // Karpenter takes any other label that the NodePool requires from the claim.
+        let per_offering = [keys::ZONE, ZONE_ID, keys::REGION, keys::CAPACITY_TYPE_KARPENTER, OS, TENANCY];
         for one in self
             .requirements
             .iter()
@@ -242,73 +261,53 @@ impl<'a> Recipe<'a> {
         class
     }
 
-    /// The size of the disk that an EC2NodeClass gives pods, in bytes.
-    fn disk(&self, entry: &Entry) -> i64 {
-        let spec = &self.class["spec"];
-        let local = entry.label(&[AWS_PREFIX, "local-nvme"].concat()).and_then(|it| it.parse::<i64>().ok());
-        if let Some(gigabytes) = local.filter(|_| spec["instanceStorePolicy"] == "RAID0") {
-            return gigabytes.saturating_mul(1_000_000_000);
-        }
-        let device = if self.has_image("bottlerocket") { "/dev/xvdb" } else { "/dev/xvda" };
-        let disks = || items(&spec["blockDeviceMappings"]);
-        let own = disks()
-            .find(|one| one["rootVolume"] == true)
-            .or_else(|| disks().find(|one| one["deviceName"] == device));
-        let size = own.map_or(&spec["ephemeralStorage"]["size"], |one| &one["ebs"]["volumeSize"]);
-        amount(DISK, size).unwrap_or(20 * GIB)
-    }
-
-    /// What pods can use of a type that has no claim yet.
-    fn estimate(&self, entry: &Entry) -> Resources {
-        let mut allocatable =
-            if entry.allocatable.is_empty() { &entry.resources } else { &entry.allocatable }.clone();
-        if self.pool.class().is_aws() {
-            // The kubelet evicts at 10 % of free disk, and 1 GiB is reserved.
-            allocatable = with(&allocatable, DISK, self.disk(entry) / 10 * 9 - GIB);
-        }
-        let kubelet = &self.class["spec"]["kubelet"];
-        let stated = kubelet["maxPods"].as_i64().or(self.class["spec"]["maxPods"].as_i64());
-        let listed = Some(allocatable.get("pods")).filter(|pods| *pods > 0);
-        let per_core = kubelet["podsPerCore"].as_i64().filter(|pods| *pods > 0);
-        let most = per_core.map_or(i64::MAX, |pods| pods.saturating_mul(entry.resources.get("cpu") / 1000));
-        allocatable = with(&allocatable, "pods", stated.or(listed).unwrap_or(110).min(most));
-        for name in ["cpu", "memory"] {
-            let reserved = amount(name, &kubelet["systemReserved"][name]).unwrap_or(0);
-            allocatable = with(&allocatable, name, allocatable.get(name) - reserved);
-        }
-        allocatable
+    /// What pods can use of a type: what Karpenter has computed for one of its claims, or else an estimate.
+    pub(crate) fn allocatable(&self, entry: &Entry) -> Resources {
+        let estimate = self.sizing.estimate(entry);
+        // A claim has an EFA only if it asked for one.
+        let of_claim =
+            |claim: &&Claim| with(&claim.allocatable, EFA, estimate.get(EFA).max(claim.allocatable.get(EFA)));
+        self.claims.get(&*entry.instance_type).map(of_claim).unwrap_or(estimate)
     }
 
     pub(crate) fn offering(
         &self,
-        entry: &Entry,
+        (entry, allocatable): (&Entry, &Resources),
         (zone, capacity_type, price): (&str, CapacityType, f64),
     ) -> Offering {
         let name = &entry.instance_type;
-        let allocatable =
-            self.allocatable.get(&**name).map_or_else(|| self.estimate(entry), |&known| known.clone());
         let mut offering = Offering::default();
         (offering.instance_type, offering.zone) = (name.clone(), zone.to_owned());
         (offering.capacity_type, offering.price_per_hour) = (capacity_type, price);
         (offering.resources, offering.allocatable) =
-            (entry.resources.max(&allocatable).to_strings(), allocatable.to_strings());
+            (entry.resources.max(allocatable).to_strings(), allocatable.to_strings());
         if capacity_type == CapacityType::Spot {
-            let listed = self
-                .catalogue
-                .find(name, Some(capacity_type), zone)
-                .map(|it| it.interruption_probability.value());
+            let rows = [
+                self.lists.own.find(name, Some(capacity_type), zone),
+                self.lists.built_in(name, capacity_type),
+            ];
+            let mut listed = rows.into_iter().flatten().map(|row| row.interruption_probability.value());
             offering.interruption_probability =
-                listed.filter(|it| *it > 0.0).unwrap_or(INTERRUPTION_PROBABILITY);
+                listed.find(|it| *it > 0.0).unwrap_or(INTERRUPTION_PROBABILITY);
         }
         let prefix = if self.pool.class().is_auto_mode() { AUTO_MODE_PREFIX } else { AWS_PREFIX };
         offering.labels = self.zone_labels(zone);
         offering
             .labels
             .extend(entry.labels.iter().map(|(key, value)| (key.replace(AWS_PREFIX, prefix), value.clone())));
+        // Of several reservations, Karpenter chooses one.
+        if capacity_type == CapacityType::Reserved
+            && let [reservation] = self.reservations(name, zone)[..]
+        {
+            for (label, field) in [("id", "id"), ("type", "reservationType")] {
+                let key = format!("karpenter.k8s.aws/capacity-reservation-{label}");
+                offering.labels.extend(reservation[field].as_str().map(|value| (key, value.to_owned())));
+            }
+        }
         offering
     }
 
-    /// The offering of a claim that Karpenter has launched by itself. `None` if it has no price.
+    /// The offering that Karpenter has launched for a claim. `None` if it has no price.
     pub(crate) fn offering_of(&self, claim: &Claim) -> Option<Offering> {
         let [name, zone, capacity_type] = &claim.offering;
         let capacity_type = bigfleet_catalogue::parse_capacity_type(capacity_type)?;
@@ -319,14 +318,14 @@ impl<'a> Recipe<'a> {
                 .into_iter()
                 .find_map(|it| self.listed_price(name, zone, it))
         };
+        let quoted = quoted.map(|quote| quote.price).filter(|price| *price > 0.0);
         let price = match capacity_type {
             CapacityType::Reserved => 0.0,
-            _ => quoted.map(|quote| quote.price).filter(|price| *price > 0.0).or_else(listed)?,
+            _ => self.own_price(name, zone, capacity_type).or(quoted).or_else(listed)?,
         };
-        let mut offering = self.offering(self.catalogue.get(name)?, (zone, capacity_type, price));
-        if !claim.allocatable.is_empty() {
-            offering.allocatable = claim.allocatable.to_strings();
-        }
-        Some(offering)
+        let entry = self.entry(name)?;
+        let allocatable =
+            if claim.allocatable.is_empty() { self.allocatable(entry) } else { claim.allocatable.clone() };
+        Some(self.offering((entry, &allocatable), (zone, capacity_type, price)))
     }
 }

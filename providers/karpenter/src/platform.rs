@@ -1,6 +1,5 @@
 //! All clusters as one platform.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -10,7 +9,7 @@ use bigfleet_provider_kit::single_use::{
     Catalogue, Events, Host, Listing, NodeClass, Platform, Tags, Unlisted,
 };
 use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
-use bigfleet_types::{CapacityType, ClusterId};
+use bigfleet_types::ClusterId;
 use tokio::time::sleep;
 
 use crate::Settings;
@@ -75,27 +74,8 @@ fn problems(cluster: &Cluster, view: &View, pool: NodePool<'_>, recipe: &Recipe<
     let (name, class) = (pool.name(), pool.node_class(&cluster.id));
     let mut all =
         Vec::from_iter(cluster.obstacle(view, pool, recipe).map(|why| Unavailable::node_class(&class, why)));
-    let foreign = cluster.foreign(view, name).map(|(_, claim)| claim);
-    let unadopted = foreign.filter(|claim| claim.is_registered() && recipe.offering_of(claim).is_none());
-    let unpriced =
-        BTreeSet::from_iter(unadopted.map(|claim| claim.offering[0].clone()).chain(recipe.unpriced()));
-    if !unpriced.is_empty() {
-        let types = bigfleet_input::some_of(&unpriced, 5);
-        let why = format!(
-            "these types of NodePool {name} have no price, so they are neither bought nor removed: {types}; add them to --prices"
-        );
-        all.push(notice(&class, why));
-    }
-    if recipe.lacks_spot_prices() {
-        let cause =
-            if view.market_problem.is_empty() { "Karpenter exports none" } else { &view.market_problem };
-        let why = format!(
-            "no spot is bought without current prices ({cause}); set --karpenter-service, or give --prices"
-        );
-        let mut entry = Unavailable::node_class(&class, why);
-        entry.capacity_type = CapacityType::Spot;
-        all.push(entry);
-    }
+    let notices = cluster.unadoptable(view, name, recipe).into_iter().chain(view.warnings(name, recipe));
+    all.extend(notices.map(|why| notice(&class, why)));
     all
 }
 
@@ -136,8 +116,9 @@ pub(crate) fn catalogue(
             catalogue.unavailable.push(notice(&class.name, why));
         }
         for (one, window) in chosen {
+            let allocatable = recipe.allocatable(one.entry);
             for offer in &one.offers {
-                let mut offering = recipe.offering(one.entry, *offer);
+                let mut offering = recipe.offering((one.entry, &allocatable), *offer);
                 offering.free_slots = Some(window);
                 class.offerings.push(offering);
             }
@@ -176,11 +157,11 @@ impl Platform for Karpenter {
         Ok(listing)
     }
 
-    /// The blob is not used, because Karpenter makes the bootstrap data.
-    async fn launch(&self, operation: Operation<'_>, tags: &Tags, _blob: &Blob) -> Result<(), Error> {
+    /// Karpenter makes the bootstrap data, so the blob has only the pods' requirements.
+    async fn launch(&self, operation: Operation<'_>, tags: &Tags, blob: &Blob) -> Result<(), Error> {
         let (id, class) = (&operation.machine.only_cluster, &operation.machine.node_class);
         let pool = class.get(id.len() + 1..).unwrap_or_default();
-        Box::pin(self.0.get(id).map_err(Error::untouched)?.launch(pool, operation, tags)).await
+        Box::pin(self.0.get(id).map_err(Error::untouched)?.launch(pool, operation, tags, blob)).await
     }
 
     async fn terminate(&self, host: &Host, grace: Duration) -> Result<(), Error> {

@@ -6,24 +6,29 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bigfleet_catalogue::karpenter::{HASH_VERSION, NodePool};
-use bigfleet_provider_kit::pb;
 use bigfleet_provider_kit::single_use::{Catalogue, HostState, Offering, Tags, tags};
+use bigfleet_provider_kit::{Blob, pb};
 use bigfleet_types::CapacityType;
 use serde_json::{Value, json};
 
+use crate::choice::Choice;
 use crate::claim::{self, Claim};
 use crate::cluster::{Cluster, View};
-use crate::market::Market;
+use crate::lists::Lists;
+use crate::market::{Market, Service};
 use crate::secrets::Access;
 use crate::{Settings, platform};
 
 const LONG_AGO: &str = "2020-01-01T00:00:00Z";
 
-fn cluster() -> Cluster {
-    let catalogue = bigfleet_catalogue::Catalogue::ec2().unwrap();
-    let settings =
-        Settings { provider: "p".to_owned(), catalogue, metrics_path: String::new(), max_slots: 0 };
+fn cluster_with(prices: &str) -> Cluster {
+    let lists = Lists::new(bigfleet_catalogue::Catalogue::read(prices).unwrap_or_default()).unwrap();
+    let settings = Settings { provider: "p".to_owned(), lists, karpenter: Service::default(), max_slots: 0 };
     Cluster::new("prod", Arc::new(settings), Err(String::new()))
+}
+
+fn cluster() -> Cluster {
+    cluster_with("")
 }
 
 fn is_in(key: &str, values: &[&str]) -> Value {
@@ -35,7 +40,7 @@ fn node_pool(requirements: &[Value]) -> Value {
     let metadata = json!({"name": "web", "uid": "u", "annotations": {HASH_VERSION: "v3", "karpenter.sh/nodepool-hash": "7"}});
     let template =
         json!({"spec": {"nodeClassRef": class, "requirements": requirements, "expireAfter": "720h"}});
-    NodePool::new(&json!({"metadata": metadata, "spec": {"template": template}})).parked("prod")
+    NodePool::new(&json!({"metadata": metadata, "spec": {"template": template}})).taken_over()
 }
 
 /// The pool `web` with a node class in two zones.
@@ -91,7 +96,8 @@ fn a_broad_pool_offers_all_its_types_with_few_slots_for_the_expensive_ones() {
 
 #[test]
 fn a_tight_budget_keeps_every_ordinary_size_and_says_what_it_cuts() {
-    let catalogue = platform::catalogue(&[(&cluster(), &view(&[], &json!({})))], 400, |_| ());
+    let view = view(&[is_in("karpenter.sh/capacity-type", &["on-demand"])], &json!({}));
+    let catalogue = platform::catalogue(&[(&cluster(), &view)], 400, |_| ());
     let offerings = &catalogue.node_classes[0].offerings;
     assert!(offerings.iter().map(|it| it.free_slots.unwrap()).sum::<usize>() <= 400);
     for name in ["c6a.large", "m6a.48xlarge", "r6g.4xlarge"] {
@@ -100,27 +106,216 @@ fn a_tight_budget_keeps_every_ordinary_size_and_says_what_it_cuts() {
     assert!(reasons(&catalogue).contains("only 200 of 1345 instance types"), "{}", reasons(&catalogue));
 }
 
-#[test]
-fn spot_is_offered_only_at_karpenters_current_prices() {
-    let mut view = of_types(&["m5.large"]);
-    assert!(offerings(&view).iter().all(|it| it.capacity_type == CapacityType::OnDemand));
-    assert!(reasons(&catalogue(&view)).contains("no spot is bought"));
-    let sample = |name: &str, zone: &str, value: f64| {
+/// Karpenter's metrics with the spot price of each type in a zone of us-east-1. A price of 0 is sold out.
+fn market(quotes: &[(&str, &str, f64)], more: &str) -> Market {
+    let lines = quotes.iter().map(|(name, zone, price)| {
+        let labels = format!("{{capacity_type=\"spot\",instance_type=\"{name}\",zone=\"us-east-1{zone}\"}}");
+        let prefix = "karpenter_cloudprovider_instance_type_offering";
         format!(
-            "karpenter_cloudprovider_instance_type_offering_{name}{{capacity_type=\"spot\",instance_type=\"m5.large\",zone=\"us-east-1{zone}\"}} {value}\n"
+            "{prefix}_price_estimate{labels} {price}\n{prefix}_available{labels} {}\n",
+            u8::from(*price > 0.0)
         )
-    };
-    let samples = [
-        ("price_estimate", "a", 0.04),
-        ("price_estimate", "b", 0.03),
-        ("available", "a", 1.0),
-        ("available", "b", 0.0),
-    ];
-    view.market = Market::parse(&samples.map(|(name, zone, value)| sample(name, zone, value)).concat());
+    });
+    Market::parse(&(lines.collect::<String>() + more)).unwrap()
+}
+
+#[test]
+fn karpenters_prices_replace_the_built_in_ones_and_the_users_replace_those() {
+    let mut view = of_types(&["m5.large"]);
+    assert!(offerings(&view).iter().any(|it| it.capacity_type == CapacityType::Spot));
+    assert!(reasons(&catalogue(&view)).contains("is priced as in us-east-1"));
+    view.learned.market = Some(market(&[("m5.large", "a", 0.04), ("m5.large", "b", 0.0)], ""));
+    let own = cluster_with("name,cpu,memory,spot_price\nm5.large,2,8Gi,0.02\n");
+    let listed = platform::catalogue(&[(&own, &view)], 100, |_| ()).node_classes.remove(0).offerings;
+    assert_eq!((listed.len(), listed[0].price_per_hour, &*listed[0].allocatable["pods"]), (1, 0.02, "29"));
     let [offering] = &offerings(&view)[..] else { panic!("{:?}", offerings(&view)) };
     assert_eq!((&*offering.zone, offering.price_per_hour), ("us-east-1a", 0.04));
     assert_eq!(offering.labels["topology.k8s.aws/zone-id"], "use1-az1");
     assert_eq!(offering.labels["topology.kubernetes.io/region"], "us-east-1");
+}
+
+#[test]
+fn a_price_list_with_one_type_leaves_the_others() {
+    let own = cluster_with("name,cpu,memory,price\nr99g.large,2,16Gi,0.1\n");
+    let class = platform::catalogue(&[(&own, &of_types(&["m5.large", "r99g.large"]))], 100, |_| ())
+        .node_classes
+        .remove(0);
+    assert_eq!(
+        BTreeSet::from_iter(class.offerings.iter().map(|it| &*it.instance_type)),
+        ["m5.large", "r99g.large"].into()
+    );
+}
+
+#[test]
+fn a_new_type_is_learned_from_the_metrics_or_from_a_claim() {
+    let (mut view, lists) =
+        (of_types(&["r99g.large", "p99.48xlarge"]), Lists::new(Default::default()).unwrap());
+    let sizes = [("r99g.large", 2, "1.7179869184e+10"), ("p99.48xlarge", 192, "2.199023255552e+12")].map(
+        |(name, cpus, bytes)| {
+            let (prefix, labels) =
+                ("karpenter_cloudprovider_instance_type", format!("{{instance_type=\"{name}\"}}"));
+            format!("{prefix}_cpu_cores{labels} {cpus}\n{prefix}_memory_bytes{labels} {bytes}\n")
+        },
+    );
+    view.learned.set_market(
+        market(&[("r99g.large", "a", 0.05), ("p99.48xlarge", "a", 50.0)], &sizes.concat()),
+        &lists,
+    );
+    let [ordinary] = &offerings(&view)[..] else { panic!("{:?}", offerings(&view)) };
+    assert_eq!(ordinary.allocatable["memory"], offerings(&of_types(&["r8g.large"]))[0].allocatable["memory"]);
+
+    let mut object = claim_object("p99.48xlarge", &["Registered"]);
+    object["metadata"]["labels"]["karpenter.k8s.aws/instance-memory"] = "2097152".into();
+    object["status"]["capacity"] =
+        json!({"cpu": "192", "memory": "1940Gi", "nvidia.com/gpu": "8", "pods": "100"});
+    view.learned.observe(&Claim::read(&object), &lists);
+    assert!(
+        offerings(&view)
+            .iter()
+            .any(|it| it.allocatable.get("nvidia.com/gpu").is_some_and(|gpus| gpus == "8"))
+    );
+}
+
+#[test]
+fn the_estimate_is_what_karpenter_computes_for_each_type_by_default() {
+    let (cluster, view) = (cluster(), view(&[], &json!({})));
+    let recipe = cluster.recipe(&view, NodePool::new(&view.pools["web"]));
+    let ec2 = bigfleet_catalogue::Catalogue::ec2().unwrap();
+    for one in recipe.types().unwrap() {
+        let (name, estimate) = (&one.entry.instance_type, recipe.allocatable(one.entry));
+        let expected = &ec2.get(name).unwrap().allocatable;
+        let close = |resource, margin| (estimate.get(resource) - expected.get(resource)).abs() <= margin;
+        assert!(
+            close("cpu", 1) && close("pods", 0) && close("memory", 1 << 20),
+            "{name}: {estimate} is not {expected}"
+        );
+    }
+}
+
+#[test]
+fn the_estimate_follows_the_image_family_and_the_kubelet() {
+    let alias = |name: &str| json!([{"alias": name}]);
+    let expression = json!({"maxPods": "min(110, (default_enis - 1) * (ips_per_eni - 1) + 2)", "kubeReserved": {"memory": "max_pods * 50"}});
+    let disks = json!([{"ebs": {"volumeSize": "4Gi"}}, {"ebs": {"volumeSize": "100Gi"}}]);
+    for (class, name, expected) in [
+        (
+            json!({"amiSelectorTerms": alias("bottlerocket@latest"), "kubelet": {"maxPods": 160}}),
+            "memory",
+            "1673Mi",
+        ),
+        (json!({"kubelet": {"maxPods": 160}}), "memory", "3114Mi"),
+        (
+            json!({"kubelet": {"kubeReserved": {"cpu": "500m"}, "systemReserved": {"cpu": "100m"}}}),
+            "cpu",
+            "1400m",
+        ),
+        (json!({"kubelet": {"evictionHard": {"memory.available": "600Mi"}}}), "memory", "2614Mi"),
+        (json!({"kubelet": expression}), "pods", "20"),
+        (json!({"kubelet": expression}), "memory", "2680Mi"),
+        (json!({"amiFamily": "Custom", "blockDeviceMappings": disks}), "ephemeral-storage", "89Gi"),
+        (json!({"amiSelectorTerms": alias("windows2022@latest")}), "ephemeral-storage", "44Gi"),
+        (json!({"amiSelectorTerms": alias("windows2022@latest")}), "pods", "110"),
+        (
+            json!({"amiSelectorTerms": alias("windows2022@latest")}),
+            "vpc.amazonaws.com/PrivateIPv4Address",
+            "9",
+        ),
+    ] {
+        let view = view(&[is_in("node.kubernetes.io/instance-type", &["c6a.large"])], &class);
+        assert_eq!(offerings(&view)[0].allocatable[name], expected, "{class}");
+    }
+}
+
+#[test]
+fn a_claim_shows_karpenters_flags_and_hides_no_efa() {
+    let mut view = of_types(&["c5n.9xlarge", "c6a.large"]);
+    let mut object = claim_object("c5n.9xlarge", &["Registered"]);
+    // 10 % of the memory and one network interface are reserved.
+    object["status"]["capacity"] = json!({"memory": "88473Mi", "pods": "205"});
+    view.claims.insert("a".to_owned(), Claim::read(&object));
+    let of =
+        |name: &str| offerings(&view).into_iter().find(|it| it.instance_type == name).unwrap().allocatable;
+    assert_eq!((&*of("c6a.large")["pods"], &*of("c6a.large")["memory"]), ("20", "3012Mi"));
+    assert_eq!(of("c5n.9xlarge")["vpc.amazonaws.com/efa"], "1");
+}
+
+#[test]
+fn a_node_on_aks_has_its_reservations() {
+    let mut view = of_types(&["Standard_D4s_v5"]);
+    view.pools.get_mut("web").unwrap()["spec"]["template"]["spec"]["nodeClassRef"]["kind"] =
+        "AKSNodeClass".into();
+    let own = cluster_with("name,cpu,memory,price\nStandard_D4s_v5,4,16Gi,0.19\n");
+    let class = platform::catalogue(&[(&own, &view)], 100, |_| ()).node_classes.remove(0);
+    let allocatable = &class.offerings[0].allocatable;
+    assert_eq!((&*allocatable["cpu"], &*allocatable["pods"]), ("3860m", "250"));
+}
+
+fn spot_machine(group: &str) -> pb::Machine {
+    pb::Machine {
+        node_class: "prod.web".to_owned(),
+        instance_type: "m5.large".to_owned(),
+        zone: "us-east-1a".to_owned(),
+        capacity_type: pb::CapacityType::Spot.into(),
+        price_per_hour: 0.04,
+        shard_metadata: [("bigfleet.lucy.sh/assigned-group".to_owned(), group.to_owned())].into(),
+        ..pb::Machine::default()
+    }
+}
+
+#[test]
+fn a_spot_claim_allows_what_holds_its_pods_at_about_the_planned_price() {
+    let (cluster, mut view) = (cluster(), view(&[], &json!({})));
+    let types = [
+        ("m5.large", 0.04),
+        ("m6a.large", 0.042),
+        ("r5.large", 0.05),
+        ("c5.large", 0.03),
+        ("m6g.large", 0.03),
+        ("t3.large", 0.02),
+    ];
+    view.learned.market =
+        Some(market(&types.map(|(name, price)| [(name, "a", price), (name, "b", price)]).concat(), ""));
+    let recipe = cluster.recipe(&view, NodePool::new(&view.pools["web"]));
+    let choice = |blob: String| Choice::of_spot(&recipe, &spot_machine(""), &Blob::new(blob), false);
+    let allowed = |requirements: Value| {
+        let Choice { types, zones, .. } = choice(format!("# A comment\n{requirements}\n")).unwrap();
+        format!("{} in {}", types.join(" "), zones.join(" ").replace("us-east-1", ""))
+    };
+    assert_eq!(allowed(json!([])), "m5.large m6a.large in a b");
+    assert_eq!(allowed(json!([is_in("topology.k8s.aws/zone-id", &["use1-az1"])])), "m5.large m6a.large in a");
+    assert_eq!(
+        allowed(json!([{"key": "topology.kubernetes.io/zone", "operator": "Same"}])),
+        "m5.large m6a.large in a"
+    );
+    assert_eq!(
+        allowed(json!([is_in("bigfleet.lucy.sh/instance-cpu-manufacturer", &["intel"])])),
+        "m5.large in a b"
+    );
+    assert_eq!(choice("#cloud-config\n".to_owned()), None);
+    let sold_out = choice("[]".to_owned()).unwrap().refusal("InsufficientInstanceCapacity");
+    assert_eq!((&*sold_out.zone, sold_out.instance_types.len()), ("", 2));
+}
+
+#[test]
+fn a_refusal_withholds_all_that_its_error_covers() {
+    let planned = spot_machine("");
+    let other_type = pb::Machine { instance_type: "c5.large".to_owned(), ..planned.clone() };
+    let other_zone = pb::Machine { zone: "us-east-1b".to_owned(), ..planned.clone() };
+    let on_demand = pb::Machine { capacity_type: pb::CapacityType::OnDemand.into(), ..planned.clone() };
+    for (code, expected) in [
+        ("InsufficientInstanceCapacity", [false, false, false]),
+        ("MaxSpotInstanceCountExceeded", [true, true, false]),
+        ("InsufficientFreeAddressesInSubnet", [true, false, true]),
+        ("VcpuLimitExceeded", [false, true, false]),
+    ] {
+        let scope = Choice::planned(&planned).refusal(code);
+        assert!(scope.covers(&planned));
+        assert_eq!(
+            [&other_type, &other_zone, &on_demand].map(|machine| scope.covers(machine)),
+            expected,
+            "{code}"
+        );
+    }
 }
 
 #[test]
@@ -148,6 +343,8 @@ fn a_type_needs_an_image_and_reserved_capacity_needs_a_reservation() {
     assert!(offerings.iter().all(|it| it.instance_type == "m5.large"));
     let reserved = offerings.iter().filter(|it| it.capacity_type == CapacityType::Reserved);
     assert_eq!(Vec::from_iter(reserved.map(|it| (&*it.zone, it.price_per_hour))), [("us-east-1b", 0.0)]);
+    view.learned.set_full(["m5.large", "us-east-1b"].map(str::to_owned), &view.claims);
+    assert!(self::offerings(&view).iter().all(|it| it.capacity_type != CapacityType::Reserved));
 }
 
 #[test]
@@ -155,9 +352,8 @@ fn a_pool_that_is_not_bigfleets_is_named_offers_nothing_and_disowns_its_hosts() 
     let mut object = claim_object("m5.large", &["Registered", "Initialized"]);
     object["metadata"]["annotations"] = json!({tags::CLUSTER: "prod"});
     for (pointer, value, reason) in [
-        ("/spec/limits/cpu", json!(100), "is not parked"),
-        ("/spec/disruption/budgets", json!([{"nodes": "10%"}]), "is not parked"),
-        ("/spec", json!({"replicas": 1}), "has replicas"),
+        ("/spec/disruption/budgets", json!([{"nodes": "10%"}]), "has no disruption budget of zero"),
+        ("/spec", json!({"replicas": 1, "disruption": {"budgets": [{"nodes": "0"}]}}), "has replicas"),
         (
             "/metadata/annotations/karpenter.sh~1nodepool-hash-version",
             json!("v9"),
@@ -185,10 +381,11 @@ fn a_type_without_a_price_is_named_and_neither_adopted_nor_in_the_way() {
         "{reasons}"
     );
     assert!(cluster().hosts(&view).is_empty());
+    assert!(cluster().report_on(&view, NodePool::new(&view.pools["web"])).problems[0].contains("z8.huge"));
 }
 
 #[test]
-fn nothing_is_offered_while_karpenter_starts_a_node_of_its_own() {
+fn nothing_is_offered_until_a_node_that_karpenter_starts_is_adopted() {
     let mut view = of_types(&["m5.large"]);
     view.claims.insert("a".to_owned(), Claim::read(&claim_object("m5.large", &["Launched"])));
     let catalogue = catalogue(&view);
@@ -219,27 +416,24 @@ fn a_claims_status_is_the_state_of_its_host() {
 }
 
 #[test]
-fn a_new_claim_has_one_offering_and_the_labels_that_keep_it_from_drifting() {
+fn a_new_claim_has_what_its_pods_need_and_the_labels_that_keep_it_from_drifting() {
     let mut types = is_in("beta.kubernetes.io/instance-type", &["m5.large", "c5.large"]);
     types["minValues"] = 2.into();
     let pool = node_pool(&[types, is_in("team", &["a", "b"]), is_in("tier", &["x", "y"])]);
-    let machine = pb::Machine {
-        instance_type: "m5.large".to_owned(),
-        zone: "us-east-1a".to_owned(),
-        capacity_type: pb::CapacityType::Spot.into(),
-        shard_metadata: [("bigfleet.lucy.sh/assigned-group".to_owned(), "pool:web,team=b;pods".to_owned())]
-            .into(),
-        ..pb::Machine::default()
-    };
+    let machine = spot_machine(
+        "pool:web,bigfleet.lucy.sh/efa=true,karpenter.k8s.aws/instance-tenancy=dedicated,team=b;pods",
+    );
+    let [types, zones, spot] = ["m5.large", "us-east-1a", "spot"].map(|value| [value.to_owned()]);
     let name = claim::name("a-pool-with-a-very-l.ong-name", "op-1");
     assert_eq!((name.len(), name.contains(".-")), (33, false));
-    let claim = claim::new(&name, NodePool::new(&pool), &machine, &Tags::new());
+    let claim = claim::new(&name, NodePool::new(&pool), (&machine, [&types, &zones, &spot]), &Tags::new());
+    assert_eq!(claim["spec"]["resources"]["requests"], json!({"vpc.amazonaws.com/efa": "1"}));
     let labels = json!({"karpenter.sh/nodepool": "web", "karpenter.k8s.aws/ec2nodeclass": "default", "team": "b", "tier": "x"});
     assert_eq!(claim["metadata"]["labels"], labels);
     assert_eq!(claim["metadata"]["annotations"]["karpenter.sh/nodepool-hash"], "7");
     let values =
         Vec::from_iter(claim["spec"]["requirements"].as_array().unwrap().iter().map(|it| &it["values"][0]));
-    assert_eq!(values, ["m5.large", "us-east-1a", "spot", "a", "x"]);
+    assert_eq!(values, ["m5.large", "us-east-1a", "spot", "a", "x", "dedicated"]);
 }
 
 #[test]

@@ -24,6 +24,8 @@ metadata: {name: {{ quote $clusters }}}
   {{- $grant = append $grant (list "default" (list "") (list "events") (list "list")) }}
   {{- with .Values.karpenter }}
     {{- $grant = append $grant (list .namespace (list "") (list "services/proxy") (list "get") (printf "%s:%d" .service (int .port))) }}
+    {{- /* It is created by server-side apply, so the name restricts `create` too. */}}
+    {{- $grant = append $grant (list .namespace (list "coordination.k8s.io") (list "leases") (list "create" "patch") "bigfleet-karpenter-provider") }}
   {{- end }}
 {{- end }}
 {{- if $hasClusters }}

@@ -14,8 +14,8 @@ use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
-use super::{CONCURRENT_WRITES, Cluster, Link};
-use crate::api::{self, Api, Error, NODE_CLAIMS, text};
+use super::{CONCURRENT_WRITES, Cluster, Link, View};
+use crate::api::{self, Api, Error, NODE_CLAIMS, items, text};
 use crate::claim::Claim;
 use crate::market::Market;
 
@@ -165,23 +165,28 @@ impl Cluster {
     }
 
     async fn keep_up(&self, api: &Api, signals: &Signals) -> Result<Infallible, Error> {
-        let (mut read, mut obstacles) = (Instant::now(), Vec::new());
+        let (mut read, mut obstacles, mut reported) = (Instant::now(), Vec::new(), Value::Null);
         loop {
             let is_due = read.elapsed() >= READ_EVERY;
             if is_due {
                 read = Instant::now();
                 self.check_permissions(api).await?;
             }
-            self.read_classes(api, is_due).await?;
+            let has_new_class = self.read_classes(api, is_due).await?;
+            let has_room = self.learn_from_claims();
             self.adopt(api).await?;
             self.review_launches(api).await?;
+            let version = self.view.lock().report_version();
+            if std::mem::replace(&mut reported, version) != reported || is_due {
+                self.write_report(api).await;
+            }
             let (current, is_waiting) = {
                 let view = self.view.lock();
                 let current =
                     self.managed(&view).map(|pool| self.obstacle(&view, pool, &self.recipe(&view, pool)));
                 (Vec::from_iter(current), !view.doubtful_launches().is_empty())
             };
-            if std::mem::replace(&mut obstacles, current) != obstacles {
+            if std::mem::replace(&mut obstacles, current) != obstacles || has_new_class || has_room {
                 signals.catalogue.notify_one();
             }
             sleep(PAUSE).await;
@@ -189,6 +194,13 @@ impl Cluster {
                 let _ = timeout(READ_EVERY.saturating_sub(read.elapsed()), self.wake.notified()).await;
             }
         }
+    }
+
+    /// Returns whether a full reservation may have room again.
+    fn learn_from_claims(&self) -> bool {
+        let View { claims, learned, .. } = &mut *self.view.lock();
+        claims.values().for_each(|claim| learned.observe(claim, &self.settings.lists));
+        learned.review_reservations(claims)
     }
 
     /// Nodes must not be emptied or bought if their claims could not be deleted afterwards.
@@ -208,20 +220,28 @@ impl Cluster {
         Ok(())
     }
 
-    /// Reads the node classes of the annotated NodePools: all of them, or only those that are not known.
-    async fn read_classes(&self, api: &Api, is_all: bool) -> Result<(), Error> {
+    /// Reads the node classes of the NodePools: all of them, or only those that are not known to be Ready. Returns whether one has
+    /// changed.
+    async fn read_classes(&self, api: &Api, is_all: bool) -> Result<bool, Error> {
         let pools = {
             let view = self.view.lock();
             let is_known = |pool: &NodePool<'_>| {
                 let class = view.classes.get(pool.name());
                 class.is_some_and(|class| {
-                    class.as_ref().map_or(true, |it| it["metadata"]["name"] == pool.class().name)
+                    class
+                        .as_ref()
+                        .map_or(true, |it| it["metadata"]["name"] == pool.class().name && is_settled(it))
                 })
             };
             Vec::from_iter(
-                view.annotated().filter(|pool| is_all || !is_known(pool)).map(|pool| pool.object().clone()),
+                view.pools
+                    .values()
+                    .map(NodePool::new)
+                    .filter(|pool| is_all || !is_known(pool))
+                    .map(|pool| pool.object().clone()),
             )
         };
+        let mut has_changed = false;
         for pool in pools.iter().map(NodePool::new) {
             let class = match read_class(api, pool).await {
                 Ok(Some(class)) => Ok(class),
@@ -231,11 +251,19 @@ impl Cluster {
                 Err(error) if error.is_rejection() => Err(error.to_string()),
                 Err(error) => return Err(error),
             };
-            self.view.lock().classes.insert(pool.name().to_owned(), class);
+            let view = &mut *self.view.lock();
+            let reservations = |class: &Result<Value, String>| {
+                class.as_ref().ok().map(|class| class["status"]["capacityReservations"].clone())
+            };
+            let before = view.classes.insert(pool.name().to_owned(), class.clone());
+            if before.as_ref().is_some_and(|before| reservations(before) != reservations(&class)) {
+                view.learned.forget_reservations();
+            }
+            has_changed |= before != Some(class);
         }
         let view = &mut *self.view.lock();
         view.classes.retain(|name, _| view.pools.contains_key(name));
-        Ok(())
+        Ok(has_changed)
     }
 
     async fn follow_market(&self, api: &Api) -> Infallible {
@@ -252,21 +280,22 @@ impl Cluster {
     async fn read_market(&self, api: &Api, last: Option<Instant>) -> bool {
         let is_due = {
             let view = self.view.lock();
-            let is_recent = view.market.is_some() && last.is_none_or(|at| at.elapsed() < MARKET_EVERY);
-            !is_recent && view.pools.values().any(|pool| NodePool::new(pool).class().kind == "EC2NodeClass")
+            let is_recent =
+                view.learned.market.is_some() && last.is_none_or(|at| at.elapsed() < MARKET_EVERY);
+            !is_recent && view.pools.values().any(|pool| NodePool::new(pool).class().is_ec2())
         };
         if is_due {
-            let result = Market::read(api, &self.settings.metrics_path).await;
+            let result = Market::read(api, &self.settings.karpenter).await;
             let mut view = self.view.lock();
             match result {
-                Ok(market) => view.market = Some(market),
-                Err(problem) => view.market_problem = problem,
+                Ok(market) => view.learned.set_market(market, &self.settings.lists),
+                Err(problem) => view.learned.market_problem = problem,
             }
         }
         is_due
     }
 
-    /// Tags the claims that Karpenter launched before their NodePool was parked. The tags stay after a hand-back, so
+    /// Tags the claims that Karpenter has made by itself, or whose offering it has chosen. The tags stay after a hand-back, so
     /// that a provider which restarts can still tell the shard that the host is no longer BigFleet's.
     async fn adopt(&self, api: &Api) -> Result<(), Error> {
         let mut patches = Vec::new();
@@ -274,10 +303,13 @@ impl Cluster {
             let view = self.view.lock();
             for pool in self.managed(&view) {
                 let recipe = self.recipe(&view, pool);
+                let is_due = |claim: &Claim| {
+                    claim.has_open_choice || !(claim.is_tagged(&self.id) || claim.is_deleting)
+                };
                 for (name, claim) in
-                    self.foreign(&view, pool.name()).filter(|(_, claim)| claim.is_registered())
+                    view.claims_of(pool.name()).filter(|(_, claim)| claim.is_launched() && is_due(claim))
                 {
-                    let tags = self.adoption(&recipe, claim);
+                    let tags = self.tags_for(&recipe, claim);
                     patches
                         .extend(tags.map(|tags| (format!("{NODE_CLAIMS}/{name}"), claim.retagging(&tags))));
                 }
@@ -296,7 +328,15 @@ impl Cluster {
     }
 }
 
-async fn read_class(api: &Api, pool: NodePool<'_>) -> Result<Option<Value>, Error> {
+/// Whether Karpenter has found the present spec of a node class Ready, or says nothing about it.
+pub(super) fn is_settled(class: &Value) -> bool {
+    items(&class["status"]["conditions"]).filter(|one| one["type"] == "Ready").all(|one| {
+        one["status"] == "True"
+            && one["observedGeneration"].as_i64().is_none_or(|seen| class["metadata"]["generation"] == seen)
+    })
+}
+
+pub(super) async fn read_class(api: &Api, pool: NodePool<'_>) -> Result<Option<Value>, Error> {
     let class = pool.class();
     let plural = format!("{}es", class.kind.to_lowercase());
     let is_plain = |name: &str| name.chars().all(|c| c.is_ascii_alphanumeric() || "-.".contains(c));
