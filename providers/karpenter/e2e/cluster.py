@@ -65,6 +65,12 @@ class Cluster:
     def kubectl(self, *args: str | Path, stdin: str = "") -> str:
         return run("kubectl", f"--kubeconfig={self.kubeconfig}", *args, stdin=stdin)
 
+    def attempt(self, *args: str, stdin: str = "") -> str:
+        """Returns kubectl's error, which is empty after a success."""
+        command = ["kubectl", f"--kubeconfig={self.kubeconfig}", *args]
+        result = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
+        return result.stderr if result.returncode else ""
+
     def get(self, *args: str) -> Any:
         found = json.loads(self.kubectl("get", "-o=json", *args))
         return found.get("items", found)

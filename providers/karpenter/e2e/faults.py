@@ -152,7 +152,19 @@ def revert(prod: Cluster) -> None:
     """A GitOps tool applies the manifests, and reverts them while a node is being emptied."""
     prod.add_node_pool("git")
     original = prod.get("nodepool", "git")["spec"]
-    prod.kubectl("apply", "--validate=false", "-f-", stdin=prod.migrate("take-over", "git", "--manifests"))
+    manifest = prod.migrate("take-over", "git", "--manifests")
+    prod.kubectl("apply", "--validate=false", "-f-", stdin=manifest)
+    until("the pool is held", lambda: any(name(it) == "git" and holds(it, "Held") for it in prod.get("capacitypools")))
+
+    def generations() -> list[int]:
+        return [prod.get(kind, "git")["metadata"]["generation"] for kind in ["nodepool", "capacitypool"]]
+
+    first, apply = generations(), ["apply", "--validate=false", "-f-"]
+    during(
+        10,
+        "applying it again changes nothing",
+        lambda: "unchanged" in prod.kubectl(*apply, stdin=manifest) and generations() == first,
+    )
     # A pod with a finalizer does not end, so the scale-down stays in progress.
     prod.deploy("filler", "git", 2, annotations=PROTECTED)
     prod.await_pods("filler", 2)
@@ -166,7 +178,7 @@ def revert(prod: Cluster) -> None:
     # Karpenter would otherwise remove the node, and hide whether BigFleet does.
     original["disruption"]["consolidateAfter"] = "1h"
     prod.apply("karpenter.sh/v1", "NodePool", "git", spec=original)
-    prod.kubectl("delete", "capacitypool", "git")
+    until("the CapacityPool is gone", lambda: "git" not in map(name, prod.get("capacitypools")))
     until("BigFleet's marks are gone", lambda: not any(marks(node) for node in prod.nodes("git")))
     for pod in prod.get("pods", "-l=app=small"):
         prod.patch("pod", name(pod), {"metadata": {"finalizers": None}})
@@ -202,11 +214,14 @@ def refusal(prod: Cluster, *args: str) -> str:
 
 def bad_input(prod: Cluster) -> None:
     prod.add_node_pool("unpriced", is_in(TYPE, "z9.huge"))
-    assert "add --yes" in refusal(prod, "unpriced")
-    assert "has not taken over unpriced" in refusal(prod, "unpriced", "--yes", "--timeout=15s")
-    assert prod.get("nodepool", "unpriced")["spec"]["limits"] == {"cpu": "200"}
-    prod.kubectl("annotate", "nodepool", "unpriced", "bigfleet.lucy.sh/cluster-id=prod")
-    doctor_says("NodePool unpriced is not parked")
+    prod.add_node_pool("unasked")
+    assert "add --yes" in refusal(prod, "unasked")
+    prod.kubectl("delete", "nodepool", "unasked")
+    for mode in ["--yes", "--dry-run", "--manifests"]:
+        assert "no instance type with a price" in refusal(prod, "unpriced", mode)
+    assert prod.get("nodepool", "unpriced")["spec"]["disruption"]["budgets"] == [{"nodes": "50%"}]
+    prod.kubectl("annotate", "nodepool", "unpriced", "bigfleet.lucy.sh/cluster-id=*")
+    doctor_says("NodePool unpriced has no disruption budget of zero")
     prod.kubectl("delete", "nodepool", "unpriced")
 
     rules, before, pods = prod.get("clusterrole", ROLE)["rules"], len(prod.claims()), prod.running()
@@ -214,9 +229,9 @@ def bad_input(prod: Cluster) -> None:
     prod.patch("clusterrole", ROLE, {"rules": denied})
     doctor_says("may not delete nodeclaims")
     prod.deploy("denied", "web", 1)
-    during(20, "nothing is bought or evicted", lambda: len(prod.claims()) == before and prod.running() == pods)
-    prod.patch("clusterrole", ROLE, {"rules": rules})
     prod.await_pods("denied", 1)
+    assert len(prod.claims()) == before + 1 and pods.items() <= prod.running().items()
+    prod.patch("clusterrole", ROLE, {"rules": rules})
     prod.kubectl("delete", "deployment", "denied")
     prod.await_claims("", before)
 
@@ -236,6 +251,8 @@ def replace_pod(prod: Cluster) -> list[str]:
 def kills(prod: Cluster) -> None:
     """Kills the provider 35 times during launches and 15 times during releases."""
     add_pool(prod, "kills")
+    # Every launch is then the provider's.
+    prod.kubectl("label", "nodepool", "kills", "bigfleet.lucy.sh/fallback=never")
     args, pods, launched = replace_pod(prod), prod.running(), prod.logged("launched nodeclaim")
     provider = start_provider(*args)
     prod.deploy("changing", "kills", 0)

@@ -12,7 +12,7 @@ from select import select
 from faults import kill, start_provider
 from tools import run, say, start, until
 
-from cluster import Cluster, during
+from cluster import Cluster, during, holds
 
 CLUSTERS = "-n=bigfleet-system-clusters"
 
@@ -64,9 +64,11 @@ def add_context(prod: Cluster, dev: Cluster) -> Link:
 
 def start_operator(cluster: Cluster) -> subprocess.Popen[bytes]:
     cluster.kubectl("apply", "--server-side", "--force-conflicts", "-f", "deploy/helm/bigfleet-operator/files/crds")
+    cluster.attempt("create", "namespace", "bigfleet-system")
+    cluster.kubectl("apply", "-f", "deploy/rbac/operator-karpenter.yaml")
     flags = ["--shard-addr=127.0.0.1:7780", "--steering=false", "--pools=required", "--metrics-addr=0"]
     flags += [f"--cluster-id={cluster.id}", f"--kubeconfig={cluster.kubeconfig}", "--leader-elect=false"]
-    return start(f"operator-{cluster.id}", "bigfleet", "operator", *flags)
+    return start(f"operator-{cluster.id}", "bigfleet", "operator", "--namespace=bigfleet-system", *flags)
 
 
 def two_clusters(prod: Cluster, reference: Path) -> None:
@@ -85,7 +87,13 @@ def two_clusters(prod: Cluster, reference: Path) -> None:
     first = prod.get("secret", "dev", CLUSTERS)["data"]["kubeconfig"]
     for cluster in [prod, dev]:
         cluster.add_node_pool("shared")
-        cluster.migrate("take-over", "shared", "--yes", f"--cluster-id={cluster.id}")
+    manifest = prod.migrate("take-over", "shared", "--manifests")
+    for cluster in [prod, dev]:
+        cluster.kubectl("apply", "--validate=false", "-f-", stdin=manifest)
+    until(
+        "one manifest serves both clusters",
+        lambda: all(holds(it, "Held") for one in [prod, dev] for it in one.get("capacitypools") or [{}]),
+    )
     dev.deploy("app", "shared", 2)
     dev.await_pods("app", 2)
 
@@ -119,8 +127,8 @@ def two_clusters(prod: Cluster, reference: Path) -> None:
 
 def conformance(prod: Cluster) -> None:
     prod.add_node_pool("conformance")
-    manifests = prod.migrate("take-over", "conformance", "--manifests", "--cluster-id=conformance")
-    prod.kubectl("apply", "--validate=false", "-f-", stdin=manifests)
+    taken = {"annotations": {"bigfleet.lucy.sh/cluster-id": "*"}}
+    prod.patch("nodepool", "conformance", {"metadata": taken, "spec": {"disruption": {"budgets": [{"nodes": "0"}]}}})
     provider = start_provider(prod.kubeconfig, "--cluster-id=conformance")
     until("the provider listens", lambda: run("ss", "-Hltn", "sport = 9000"))
     flags = ["--target=127.0.0.1:9000", "--profile=single-use", "--settle-timeout=5m"]

@@ -20,8 +20,7 @@ from pathlib import Path
 
 import fleet
 import story
-from faults import EXECUTABLE
-from tools import KUBERNETES, PROGRAMS, PROVIDER, Json, api, items, run, say, start, until
+from tools import KUBERNETES, PROGRAMS, Json, api, items, run, say, start, until
 
 from cluster import CAPACITY, POOL, TYPE, ZONE, Cluster, holds, is_in, name
 
@@ -201,8 +200,7 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     bill = [str(PROGRAMS / "bill"), f"--load={kind}", f"--first={seed}", f"--hours={(minutes + 59) // 60}"]
     hour = json.loads(run(*bill, "--describe"))
     write_types(hour["types"])
-    Path("providers").symlink_to(PROVIDER.parent)
-    Path("image/rootfs", EXECUTABLE).symlink_to((PROGRAMS / EXECUTABLE).resolve())
+    story.link_provider()
     prod = Cluster("prod", 8090)
     start("proxy", "kubectl", f"--kubeconfig={prod.kubeconfig}", "proxy")
     prod.install_karpenter()
@@ -220,6 +218,7 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     if autoscaler == "bigfleet":
         story.follow(take_over)
 
+    launches = prod.decisions()[0]
     zero = time.monotonic() - hour["start"]
     samples: list[Json] = []
     reasons: dict[str, str] = {}
@@ -242,6 +241,9 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     print(run(*bill, "--record=record.json").replace("| real |", f"| {autoscaler} |"), flush=True)
     protected = [pod["name"] for pod in evicted if "Protected" in load.apps[pod["app"]]["kind"]]
     say(f"protected pods that were evicted: {', '.join(protected) or 'none'}")
+    launches = prod.decisions()[0] - launches
+    say(f"Karpenter has decided on {launches} launches")
+    assert autoscaler != "bigfleet" or not launches, "a healthy BigFleet has left a pod to Karpenter"
     assert autoscaler != "bigfleet" or not protected, "BigFleet has evicted a protected pod"
 
 

@@ -25,17 +25,17 @@ POOLS = {"general": ["c", "m", "r"], "compute": ["c"], "gpu": ["g", "p"]}
 IDLE_SECONDS = 60
 
 
-def node_pool(cluster: str, name: str) -> Json:
+def node_pool(name: str) -> Json:
     template = {
         "nodeClassRef": {"group": GROUP, "kind": "EC2NodeClass", "name": "default"},
         "requirements": [{"key": f"{GROUP}/instance-category", "operator": "In", "values": POOLS[name]}],
     }
-    annotations = {CLUSTER_ID: cluster, "karpenter.sh/nodepool-hash-version": "v3", "karpenter.sh/nodepool-hash": "1"}
+    annotations = {CLUSTER_ID: "*", "karpenter.sh/nodepool-hash-version": "v3", "karpenter.sh/nodepool-hash": "1"}
     return {
         "apiVersion": "karpenter.sh/v1",
         "kind": "NodePool",
         "metadata": {"name": name, "uid": name, "resourceVersion": "1", "annotations": annotations},
-        "spec": {"template": {"spec": template}, "limits": {"cpu": "0"}, "disruption": {"budgets": [{"nodes": "0"}]}},
+        "spec": {"template": {"spec": template}, "disruption": {"budgets": [{"nodes": "0"}]}},
     }
 
 
@@ -92,7 +92,7 @@ class Clusters(ThreadingHTTPServer):
         if last in objects or not last.endswith("s") or last == "metrics":
             return objects.get(last)
         items = {
-            "nodepools": lambda: [node_pool(cluster, name) for name in POOLS],
+            "nodepools": lambda: [node_pool(name) for name in POOLS],
             "capacitypools": lambda: [capacity_pool(cluster, name) for name in POOLS],
             "secrets": lambda: [self.secret(one) for one in self.ids],
         }

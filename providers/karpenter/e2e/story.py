@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import fallback
 import faults
 import fleet
 from faults import EXECUTABLE, marks
@@ -31,19 +32,21 @@ CHAPTERS = {
         faults.bad_input,
         faults.karpenter_down,
         faults.kills,
+        fallback.outages,
+        fallback.broken_gate,
+        fallback.changes_of_hands,
+        fallback.parked_pools,
     ]
 }
 ALL = [*CHAPTERS, "two_clusters", "conformance"]
-# What is added to the guide's commands. kwok's types need prices. On two cores a burst can delay the operator's Lease,
-# and nothing here would restart its pod.
-ADDITIONS = {
-    "karpenter/chart": "--set-file prices=prices.csv",
-    "bigfleet-stack": "--set operator.extraArgs='{--leader-elect=false}'",
-    "migrate": "--yes",
-}
+# Karpenter must launch nothing in any other chapter.
+WITH_FALLBACK = {"stock_out", "bad_input", "outages", "changes_of_hands", "parked_pools"}
+# What is added to the guide's commands. On two cores a burst can delay the operator's Lease, and nothing here would
+# restart its pod.
+ADDITIONS = {"bigfleet-stack": "--set operator.extraArgs='{--leader-elect=false}'", "migrate": "--yes"}
 
 
-def build(folder: Path) -> None:
+def build_provider(folder: Path) -> None:
     """Runs before the scene, which has no network. PROVIDER_EXECUTABLE names a provider that is already built."""
     executable = os.environ.get("PROVIDER_EXECUTABLE")
     if not executable:
@@ -51,16 +54,34 @@ def build(folder: Path) -> None:
         messages = run("cargo", "build", "--locked", manifest, "--message-format=json-render-diagnostics")
         executable = json.loads(messages.splitlines()[-2])["executable"]
     shutil.copy(executable, folder / EXECUTABLE)
+
+
+def build_tool(folder: str, module: str, compiler_flags: str) -> tuple[Path, Path]:
+    """Builds the tool that a folder's go.mod pins. Returns the folders of the executable and of the module's source."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "bigfleet/karpenter"
-    go = ["env", "GOTOOLCHAIN=local", "CGO_ENABLED=0", "GOGC=400", "go", "-C", f"{PROVIDER}/e2e/controller"]
-    flags = ["-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false -l", "-ldflags=-s -w"]
+    go = ["env", "GOTOOLCHAIN=local", "CGO_ENABLED=0", "GOGC=400", "go", "-C", f"{PROVIDER}/e2e/{folder}"]
+    flags = ["-buildvcs=false", "-trimpath", f"-gcflags=all=-dwarf=false {compiler_flags}", "-ldflags=-s -w"]
     run(*go, "build", *flags, "-o", f"{cache}/", "tool")
+    return cache, Path(run(*go, "list", "-m", "-f={{.Dir}}", module).strip())
+
+
+def build(folder: Path) -> None:
+    build_provider(folder)
+    cache, source = build_tool("controller", "sigs.k8s.io/karpenter", "-l")
     (folder / "kwok-karpenter").symlink_to(cache / "kwok")
-    (folder / "karpenter").symlink_to(run(*go, "list", "-m", "-f={{.Dir}}", "sigs.k8s.io/karpenter").strip())
+    (folder / "karpenter").symlink_to(source)
 
 
-def follow(command: str) -> None:
-    run("bash", "-ec", " ".join([command, *(more for part, more in ADDITIONS.items() if part in command)]))
+def link_provider() -> None:
+    """Makes the provider's chart and executable available to the guide's commands."""
+    Path("providers").symlink_to(PROVIDER.parent)
+    Path("image/rootfs", EXECUTABLE).symlink_to((PROGRAMS / EXECUTABLE).resolve())
+
+
+def follow(command: str, *, has_prices: bool = True) -> None:
+    """Runs a command of the guide. kwok's types need a price list."""
+    additions = ADDITIONS | ({"karpenter/chart": "--set-file prices=prices.csv"} if has_prices else {})
+    run("bash", "-ec", " ".join([command, *(more for part, more in additions.items() if part in command)]))
 
 
 def populate(prod: Cluster, nodes: dict[str, int]) -> None:
@@ -81,8 +102,7 @@ def play(chapters: list[str]) -> None:
     assert set(chapters) <= set(ALL), f"the chapters are: short, or some of {ALL}"
     assert "two_clusters" not in chapters or Path("dev").exists(), "two_clusters needs --second-cluster"
     write_types()
-    Path("providers").symlink_to(PROVIDER.parent)
-    Path("image/rootfs", EXECUTABLE).symlink_to((PROGRAMS / EXECUTABLE).resolve())
+    link_provider()
     prod = Cluster("prod", 8090)
     populate(prod, {"web": 30, "batch": 12, "data": 8} if chapters == ALL else {"web": 2, "batch": 1, "data": 1})
 
@@ -101,11 +121,13 @@ def play(chapters: list[str]) -> None:
     for chapter in filter(CHAPTERS.__contains__, chapters):
         say(f"chapter {chapter}")
         CHAPTERS[chapter](prod)
-    assert prod.decisions() == decisions, "Karpenter has bought or removed a node of a parked pool"
+        if chapter in WITH_FALLBACK:
+            decisions = prod.decisions()[0], decisions[1]
+        assert prod.decisions() == decisions, "Karpenter has bought or removed a node of a held pool"
 
     # The chart's hook, whose Job only pretends to run here.
     warning = subprocess.Popen(["bigfleet", "clean-up", "--namespace=default"], stdout=subprocess.PIPE, text=True)
-    assert "still parked, so nothing adds or removes their nodes: batch, data, web" in warning.communicate()[0]
+    assert "still taken over, so nothing removes their nodes: batch, data, web" in warning.communicate()[0]
     follow(give_back)
     follow(give_back)
     assert not any(marks(node) for node in prod.nodes()) and not prod.get("capacitypools")

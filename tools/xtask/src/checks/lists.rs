@@ -58,6 +58,7 @@ pub(super) const RELEASE: &[Check] = &[
         STORY,
         &["xtask e2e-nodes --script providers/karpenter/e2e/story.py --second-cluster"],
     ),
+    check("karpenter-aws", STORY, &["xtask e2e-nodes --script providers/karpenter/e2e/aws.py"]),
     check("kill9", &[], &["xtask kill9 --points 50", "xtask kill9 --provider --points 200"]),
     check("conformance", &[Need::Program("python3")], &["xtask certify", "xtask certify --tls"]),
     check("engine-seeds", &[], &["xtask properties --cases 10000", "xtask sim --first SEED --seeds 1000"]),
