@@ -76,6 +76,10 @@ rules:
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools]
     verbs: [get, create, update, delete]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [bigfleet-karpenter-provider]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -94,6 +94,31 @@ tests:
         eval_time: 80m
         exp_samples:
           - {labels: '{alertname="BigFleetOperatorPodsUnreported"}', value: 1}
+  - name: BigFleetPodsFitNoPool
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_pending_pods{state="blocked"}', values: 2x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetPodsFitNoPool"}', value: 1}
+  - name: BigFleetPoolNearLimit
+    interval: 1m
+    input_series:
+      - {series: 'bigfleet_operator_session_up', values: 1x90}
+      - {series: 'bigfleet_operator_pool_usage{pool="web",resource="cpu"}', values: 92x90}
+      - {series: 'bigfleet_operator_pool_limit{pool="web",resource="cpu"}', values: 100x90}
+      - {series: 'bigfleet_operator_pool_usage{pool="batch",resource="cpu"}', values: 80x90}
+      - {series: 'bigfleet_operator_pool_limit{pool="batch",resource="cpu"}', values: 100x90}
+      - {series: 'bigfleet_operator_pool_usage{pool="closed",resource="cpu"}', values: 4x90}
+      - {series: 'bigfleet_operator_pool_limit{pool="closed",resource="cpu"}', values: 0x90}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="BigFleetPoolNearLimit"}', value: 1}
   - name: BigFleetMassNodeFailure
     interval: 1m
     input_series:

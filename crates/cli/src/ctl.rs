@@ -10,6 +10,7 @@ mod args;
 mod audit;
 mod call_error;
 mod client;
+mod compare;
 mod coordinator;
 mod cost;
 mod doctor;
@@ -226,6 +227,7 @@ async fn dispatch(context: &Context, command: &str, flags: &ArgMatches) -> Outco
         "explain" => Box::pin(explain::run(context, flags)).await,
         "machines" => machines::run(context, flags).await,
         "cost" => cost::run(context, flags).await,
+        "compare" => compare::run(context, flags).await,
         "export" => export::run(context, flags).await,
         "actions" => actions::run(context, flags).await,
         "sessions" => sessions::run(context, flags).await,

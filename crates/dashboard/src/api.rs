@@ -2,6 +2,7 @@
 
 mod actions;
 mod clusters;
+mod comparison;
 mod contention;
 mod coordinator;
 mod cost;
@@ -38,6 +39,7 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::get("/health", "Whether the dashboard itself runs", service::health).public(),
         Route::post("/login", "Exchanges the token for a session cookie", Content::Nothing, service::login)
             .public(),
+        Route::post("/logout", "Deletes the session cookie", Content::Nothing, service::logout).public(),
     ];
     let by_cluster = [
         Route::get("/config", "The dashboard's version and sources", service::config),
@@ -78,11 +80,17 @@ pub(crate) fn routes() -> Vec<Route> {
         Route::get("/cost/summary", "Dollars an hour, waste and warnings", cost::summary),
         Route::get("/cost/breakdown", "Dollars an hour by one dimension", cost::breakdown),
         Route::get("/cost/history", "Dollars a day by cluster, namespace or workload", cost_history::history),
+        Route::get(
+            "/comparison",
+            "Karpenter's NodePools before and after their takeover",
+            comparison::compare,
+        ),
         Route::get("/dry-run", "What shards in a dry run would have done", dry_run::report),
         Route::raw("/export/needs.csv", "All Needs that match", spreadsheet, csv::needs),
         Route::raw("/export/machines.csv", "All machines that match", spreadsheet, csv::machines),
         Route::raw("/export/actions.csv", "All audit records that match", spreadsheet, csv::actions),
         Route::raw("/export/sessions.csv", "All clusters that match", spreadsheet, csv::sessions),
+        Route::raw("/export/pools.csv", "All CapacityPools that match", spreadsheet, csv::pools),
         Route::raw("/export/cost.csv", "Dollars an hour by one dimension", spreadsheet, csv::cost),
         Route::raw("/export/workloads.csv", "All workloads that match", spreadsheet, csv::workloads),
         Route::raw(

@@ -54,6 +54,7 @@ macro_rules! shard_queries {
 shard_queries! { WorkloadInspectClient, optional = true:
     list_workloads(ListWorkloadsRequest) -> ListWorkloadsResponse,
     get_cost_history(GetCostHistoryRequest) -> GetCostHistoryResponse,
+    get_comparison(GetComparisonRequest) -> GetComparisonResponse,
 }
 
 shard_queries! { ShardInspectClient, optional = false:

@@ -93,6 +93,12 @@ impl ScopedQuery for wire::GetCostHistoryRequest {
     }
 }
 
+impl ScopedQuery for wire::GetComparisonRequest {
+    fn cluster(&mut self) -> Option<&mut String> {
+        Some(&mut self.cluster_id)
+    }
+}
+
 impl ScopedQuery for wire::GetCostRequest {
     fn cluster(&mut self) -> Option<&mut String> {
         Some(&mut self.filter.get_or_insert_default().cluster_id)
@@ -158,16 +164,21 @@ impl ScopedQuery for wire::ListActionsRequest {
     }
 
     fn redact(&self, answer: &mut wire::ListActionsResponse, scope: &Scope) {
-        // Whether a search finds a preemption would give away the name of its victim.
+        // Whether a search finds a preemption would give away the name of its victim, or of its preemptor.
         if self.filter.as_ref().is_some_and(|filter| !filter.text.is_empty()) {
-            answer.actions.retain(|record| !scope.hides(&record.cluster_id));
+            let preemptor = |record: &wire::ActionRecord| {
+                record.need.as_ref().is_some_and(|need| scope.hides(&need.cluster_id))
+            };
+            answer.actions.retain(|record| !scope.hides(&record.cluster_id) && !preemptor(record));
         }
         answer.actions.retain(|record| record.kind != "Policy");
         answer.evicted = 0;
         for record in &mut answer.actions {
             scope.redact(&mut record.detail);
+            scope.redact(&mut record.why);
             if scope.hides(&record.cluster_id) {
                 record.cluster_id.clear();
+                record.node.clear();
                 (record.victim_interruption_penalty, record.victim_reclamation_penalty) = (None, None);
             }
             if scope.hide_need(&mut record.need) {

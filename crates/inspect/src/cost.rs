@@ -46,7 +46,7 @@ impl Dimension {
     }
 }
 
-/// Billed machines that have one value of a dimension. Money is in dollars an hour, at declared prices.
+/// Billed machines that have one value of a dimension. Money is in dollars an hour, with the shares of commitments.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "CostLine")]
@@ -61,7 +61,7 @@ pub struct Line {
     pub dollars_per_hour: f64,
     /// Idle on-demand and spot machines among them.
     pub idle_machines: i64,
-    /// The price of those.
+    /// The price of those, and of unused commitments.
     pub idle_waste_per_hour: f64,
 }
 
@@ -84,13 +84,48 @@ impl Line {
     }
 }
 
-/// The sum over all machines.
-#[must_use]
-pub fn total(answers: &[&GetCostResponse]) -> Line {
-    let mut line = Line { label: "(total)".to_owned(), ..Line::default() };
-    answers.iter().flat_map(|answer| &answer.total).for_each(|sum| line.add_billed(sum));
-    answers.iter().flat_map(|answer| &answer.total_waste).for_each(|sum| line.add_waste(sum));
-    line
+/// The cost responses of some shards.
+#[derive(Debug)]
+pub struct Bill<'a> {
+    /// One for each shard.
+    pub answers: Vec<&'a GetCostResponse>,
+    /// Whether they cover all clusters. The unused part of a commitment belongs to none, so it counts only then.
+    pub is_whole: bool,
+}
+
+impl Bill<'_> {
+    /// What is paid for commitments that no machine uses.
+    fn unused(&self) -> Line {
+        let commitments =
+            self.answers.iter().flat_map(|answer| &answer.commitments).filter(|_| self.is_whole);
+        let dollars = exact(commitments.map(|one| one.waste_per_hour).sum());
+        Line {
+            label: "(unused commitments)".to_owned(),
+            dollars_per_hour: dollars,
+            idle_waste_per_hour: dollars,
+            ..Line::default()
+        }
+    }
+
+    /// All that is paid.
+    #[must_use]
+    pub fn total(&self) -> Line {
+        let mut line = Line { label: "(total)".to_owned(), ..self.unused() };
+        self.answers.iter().flat_map(|answer| &answer.total).for_each(|sum| line.add_billed(sum));
+        self.answers.iter().flat_map(|answer| &answer.total_waste).for_each(|sum| line.add_waste(sum));
+        line
+    }
+
+    /// One line for each value of the dimension, most expensive first. The lines add up to [`Self::total`].
+    #[must_use]
+    pub fn lines(&self, by: Dimension) -> Vec<Line> {
+        let mut lines = of_machines(&self.answers, by);
+        lines.extend(Some(self.unused()).filter(|line| line.dollars_per_hour > 0.0));
+        lines.sort_by(|a, b| {
+            b.dollars_per_hour.total_cmp(&a.dollars_per_hour).then(b.machines.cmp(&a.machines))
+        });
+        lines
+    }
 }
 
 /// Iterates over a facet's sums by value. `None` is the sum of all values that the facet does not list.
@@ -101,9 +136,7 @@ fn sums(facets: &[Facet], by: Dimension) -> impl Iterator<Item = (Option<&str>, 
     })
 }
 
-/// Returns one line for each value of the dimension, most expensive first. The lines add up to [`total`].
-#[must_use]
-pub fn lines(answers: &[&GetCostResponse], by: Dimension) -> Vec<Line> {
+fn of_machines(answers: &[&GetCostResponse], by: Dimension) -> Vec<Line> {
     let mut lines: BTreeMap<Option<&str>, Line> = BTreeMap::new();
     for answer in answers {
         sums(&answer.billed, by).for_each(|(value, sum)| lines.entry(value).or_default().add_billed(sum));
@@ -126,9 +159,7 @@ pub fn lines(answers: &[&GetCostResponse], by: Dimension) -> Vec<Line> {
             ..line
         }
     };
-    let mut lines: Vec<Line> = lines.into_iter().map(named).collect();
-    lines.sort_by(|a, b| b.dollars_per_hour.total_cmp(&a.dollars_per_hour).then(b.machines.cmp(&a.machines)));
-    lines
+    lines.into_iter().map(named).collect()
 }
 
 /// What is known of a commitment's price, in dollars an hour.
@@ -173,7 +204,7 @@ mod tests {
         let billed = clusters(&[("a", 1, 0.1), ("", 2, 0.1)]);
         let one = GetCostResponse { billed, waste: clusters(&[("", 1, 0.05)]), ..Default::default() };
         let other = GetCostResponse { billed: clusters(&[("", 1, 0.2)]), ..Default::default() };
-        let lines = lines(&[&one, &other], Dimension::Cluster);
+        let lines = Bill { answers: vec![&one, &other], is_whole: true }.lines(Dimension::Cluster);
         let seen = lines
             .iter()
             .map(|line| (&*line.label, line.machines, line.dollars_per_hour, line.idle_waste_per_hour));

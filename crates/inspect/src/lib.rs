@@ -2,6 +2,7 @@
 //! shard responses, the cost report, and CSV that is safe to open in a spreadsheet.
 
 mod amounts;
+pub mod comparison;
 pub mod cost;
 pub mod describe;
 pub mod failure;

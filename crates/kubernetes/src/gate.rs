@@ -2,11 +2,14 @@
 //!
 //! The API server compares the Lease's time with that of each new NodeClaim. So the gate opens by itself when the renewals stop.
 
-use bigfleet_operator::placement::Gate;
-use bigfleet_types::keys;
+use std::collections::BTreeMap;
+
+use bigfleet_catalogue::karpenter::{PoolReport, REPORT_ANNOTATION, REPORT_LEASE};
+use bigfleet_operator::placement::{Gate, NodePoolPrices};
+use bigfleet_types::{NanoDollars, keys};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client};
 use serde_json::json;
 
@@ -91,4 +94,22 @@ pub(crate) async fn probe(client: &Client) -> Result<(), String> {
         Err(error) => Err(format!("the operator cannot test the admission policy ({})", describe(&error))),
         Ok(_) => Err(NOT_IN_FORCE.to_owned()),
     }
+}
+
+/// What the provider's Lease says about the NodePools. Empty if it has expired or cannot be read.
+pub(crate) async fn node_pool_prices(client: &Client) -> NodePoolPrices {
+    let params = ListParams::default().fields(&format!("metadata.name={REPORT_LEASE}"));
+    let leases = Api::<Lease>::all(client.clone()).list(&params).await;
+    let lease = leases.into_iter().flatten().find(|lease| expired_age(lease).is_none());
+    let price = |(name, report): (String, PoolReport)| {
+        Some((name, NanoDollars::from_nano(report.nano_dollars_per_hour?.max(0))))
+    };
+    lease.iter().flat_map(pool_reports).filter_map(price).collect()
+}
+
+/// The reports in the provider's Lease, by NodePool.
+#[must_use]
+pub fn pool_reports(lease: &Lease) -> BTreeMap<String, PoolReport> {
+    let text = lease.metadata.annotations.as_ref().and_then(|all| all.get(REPORT_ANNOTATION));
+    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
 }

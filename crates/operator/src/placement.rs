@@ -42,7 +42,9 @@ use bigfleet_types::{MachineId, UnixNanos};
 use self::disruption::controller::DisruptionController;
 use self::disruption::due::Due;
 pub(crate) use self::disruption::evacuation::Command;
+pub use self::disruption::payback::saving_for_eviction;
 pub use self::disruption::protection::{lasting_protection, volume_protections};
+pub use self::model::activity::{NodePoolPrices, cost_weight};
 use self::model::adjustments::Adjustments;
 use self::model::cluster::Cluster;
 pub use self::model::device_objects::{
@@ -53,7 +55,7 @@ pub use self::model::gate::Gate;
 use self::model::instance_types::InstanceTypes;
 pub use self::model::io::{
     CANDIDATE_TAINT, Config, DeploymentRestart, Effect, NodePatch, Observation, PodEvent, PodEviction,
-    PodToleration, PoolMode, PoolWrite, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
+    PodToleration, PoolMode, PoolStats, PoolWrite, SHORT_LIVED_TAINT, SHUTDOWN_TAINT, STEERING_TAINT, Stats,
 };
 use self::model::machines::Machines;
 pub(crate) use self::model::machines::{Binding, MachineView};

@@ -109,7 +109,7 @@ impl Audit {
 
     /// Queues a record without blocking.
     pub fn record(&self, time: UnixNanos, record: AuditRecord) {
-        self.record_entry(Arc::new(Entry { sequence: 0, time, record, action: None }));
+        self.record_entry(Arc::new(Entry { sequence: 0, time, record, action: None, node: String::new() }));
     }
 
     /// As [`Self::record`], with the details of the action.

@@ -3,6 +3,7 @@
 //! [`rates`] divides what the shard's machines cost now, the [`Ledger`] adds that up by day, and `file` keeps
 //! it across restarts. Everything here may block, and none of it runs on the decision thread.
 
+mod comparison;
 mod file;
 mod ledger;
 mod rates;
@@ -60,8 +61,10 @@ impl CostHistory {
 
     /// What the standby gets.
     pub(crate) fn summary(&self) -> Option<Vec<u8>> {
-        let days = Some(self.ledger()).filter(|ledger| ledger.has_sampled())?.days.clone();
-        standby::summary(days)
+        let ledger = Some(self.ledger()).filter(|ledger| ledger.has_sampled())?;
+        let (days, comparison) = (ledger.days.clone(), ledger.comparison.summary(standby::MAX_POOLS));
+        drop(ledger);
+        standby::summary(days, comparison)
     }
 
     pub(crate) fn save_error(&self) -> Option<String> {

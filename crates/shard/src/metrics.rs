@@ -142,7 +142,7 @@ metrics! {
     demand_rows: Gauge = gauge, "Rows of demand";
     unmet_needs: Gauges<1> = gauges, "Unsatisfied Needs by reason";
     deficit: Family<OwnedLabels<1>, FloatGauge> = float_owned, "Sum of all shortfalls by resource, in cores, bytes or units";
-    capacity_dollars_per_hour: Family<Labels<2>, FloatGauge> = floats, "Sum of the hourly prices that the provider declares, by state and capacity type";
+    capacity_dollars_per_hour: Family<Labels<2>, FloatGauge> = floats, "Sum of the hourly list prices that the provider declares, without commitments, by state and capacity type";
     expected_interruption_dollars_per_hour: Family<Labels<1>, FloatGauge> = floats, "Sum over bound machines of interruption probability times interruption penalty; pinned machines are excluded";
     shortfalls: Gauge = gauge, "Needs with a deficit that nothing in this shard can meet";
     shortfalls_aged: Gauges<1> = gauges, "Shortfalls by age in cycle intervals";
@@ -208,7 +208,7 @@ metrics! {
     provider_up: Family<OwnedLabels<1>, Gauge> = gauges, "With named providers: 1 while a provider is in normal use";
     provider_calls: Family<OwnedLabels<1>, Gauge> = gauges, "With named providers: outstanding lifecycle calls";
     provider_machines: Family<OwnedLabels<2>, Gauge> = gauges, "With named providers: machines by provider and state";
-    provider_dollars_per_hour: Family<OwnedLabels<1>, FloatGauge> = float_owned, "With named providers: the price of a provider's billed machines";
+    provider_dollars_per_hour: Family<OwnedLabels<1>, FloatGauge> = float_owned, "With named providers: the list price of a provider's billed machines";
 }
 
 impl Metrics {

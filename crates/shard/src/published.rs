@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bigfleet_engine::Decisions;
-use bigfleet_engine::fleet_policy::{FleetPolicy, Pricing};
+use bigfleet_engine::fleet_policy::FleetPolicy;
 use bigfleet_proto::v1alpha1::CommitmentStatus;
 use bigfleet_proto::v1alpha1::RowVerdict;
 use bigfleet_proto::validate::rollup::Extension;
@@ -44,11 +44,17 @@ pub(crate) struct Bills {
     pub(crate) commitments: Vec<CommitmentStatus>,
 }
 
+impl Bills {
+    /// What the shard pays.
+    pub(crate) fn total(&self) -> f64 {
+        self.clusters.values().sum::<f64>() + self.idle
+    }
+}
+
 /// What the fleet policy adds to list prices.
 #[derive(Debug, Default)]
 pub(crate) struct CostTerms {
     pub(crate) policy: Option<Arc<FleetPolicy>>,
-    pub(crate) pricing: Option<Arc<Pricing>>,
     pub(crate) commitments: Vec<CommitmentStatus>,
 }
 

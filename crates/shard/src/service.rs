@@ -72,7 +72,7 @@ const ACCESS: &[Rule] = &[
         READERS,
     ),
     ("bigfleet.v1alpha1.ShardInspect", &["ListActions", "FollowActions", "GetStatus", "GetHistory"], READERS),
-    ("bigfleet.v1alpha1.WorkloadInspect", &["ListWorkloads", "GetCostHistory"], READERS),
+    ("bigfleet.v1alpha1.WorkloadInspect", &["ListWorkloads", "GetCostHistory", "GetComparison"], READERS),
 ];
 
 /// Why a shard did not start. Nothing is left running.
@@ -232,7 +232,7 @@ impl Shard {
             ring: ring.clone(),
             sessions: sessions.clone(),
             inputs: inputs.clone(),
-            reports,
+            reports: reports.clone(),
             costs: history,
             stop: stops.streams.clone(),
         };
@@ -262,6 +262,7 @@ impl Shard {
         let (tell_superseded, superseded) = mpsc::channel(1);
         let mutations = TaskTracker::new();
         let shell = Shell {
+            reports,
             clock,
             runtime: tokio::runtime::Handle::current(),
             providers,

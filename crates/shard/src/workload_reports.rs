@@ -31,7 +31,7 @@ pub(crate) struct Known {
     /// Kept apart from the report, because an alert depends on it even if the report is dropped for its size.
     unreported_pods: u32,
     pub(crate) arrived: UnixNanos,
-    session: SessionId,
+    pub(crate) session: SessionId,
     /// When that session ended.
     closed: Option<UnixNanos>,
 }
@@ -72,6 +72,11 @@ impl Snapshot {
     /// The only report that may describe a machine: that of its own cluster.
     pub(crate) fn about(&self, machine: &Machine) -> Option<&Report> {
         self.get(machine.cluster.as_ref()?)?.report()
+    }
+
+    pub(crate) fn node_name(&self, cluster: &str, machine: &str) -> Option<String> {
+        let report = self.get(&ClusterId::parse(cluster).ok()?)?.report()?;
+        report.node_names(report.node_number(machine)?).map(|(_, name)| name.to_owned())
     }
 
     /// Why the cluster's workloads are not known by name, or only in part.

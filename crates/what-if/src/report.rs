@@ -33,7 +33,9 @@ pub(crate) struct Outcome {
     policy_change: i128,
     /// A note on each commitment whose price is missing or implausible.
     price_problems: Vec<String>,
-    /// Those of them that are in a cluster.
+    /// The part of each commitment that is used.
+    pub(crate) commitment_uses: Vec<f64>,
+    /// The billed machines that are in a cluster.
     pub(crate) bound: Vec<Arc<Machine>>,
     /// Machines by the victim's and the preemptor's cluster and priority.
     preempted: BTreeMap<(String, Option<i32>, String, i32), i64>,
@@ -104,6 +106,7 @@ impl Outcome {
         self.policy_change = waste.sum();
         let uses = pricing.iter().flat_map(|all| all.coverage.uses());
         for one in uses.filter(|one| !one.commitment.has_expired(now)) {
+            self.commitment_uses.push(one.used as f64 / one.commitment.amount.max(1) as f64);
             self.price_problems.extend(one.check.problem(one.commitment).map(|why| {
                 format!(
                     "the machines of the commitment {} count at list prices, because {why}",

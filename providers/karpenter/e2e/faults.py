@@ -219,7 +219,7 @@ def bad_input(prod: Cluster) -> None:
     prod.kubectl("delete", "nodepool", "unasked")
     for mode in ["--yes", "--dry-run", "--manifests"]:
         assert "no instance type with a price" in refusal(prod, "unpriced", mode)
-    assert prod.get("nodepool", "unpriced")["spec"]["disruption"]["budgets"] == [{"nodes": "50%"}]
+    assert [it["nodes"] for it in prod.get("nodepool", "unpriced")["spec"]["disruption"]["budgets"]] == ["50%"]
     prod.kubectl("annotate", "nodepool", "unpriced", "bigfleet.lucy.sh/cluster-id=*")
     doctor_says("NodePool unpriced has no disruption budget of zero")
     prod.kubectl("delete", "nodepool", "unpriced")

@@ -4,19 +4,22 @@
     cargo xtask e2e-nodes --script providers/karpenter/e2e/hour.py -- AUTOSCALER [--load L] [--seed N] [--minutes N]
 
 Every run of a seed starts from the nodes and pods that the simulator has after its warm-up, which buys what Karpenter
-would. Karpenter launches all hosts. With `bigfleet`, the pool is taken over by the guide.
+would. Karpenter launches all hosts. With `bigfleet`, the pool is taken over by the guide. With `observed`, BigFleet is
+installed and Karpenter decides. Both check what `compare` has recorded.
 """
 
 import argparse
 import json
 import re
 import shutil
+import subprocess
 import sys
 import threading
 import time
 import urllib.request
 from collections import defaultdict, deque
 from pathlib import Path
+from statistics import fmean
 
 import fleet
 import story
@@ -27,6 +30,7 @@ from cluster import CAPACITY, POOL, TYPE, ZONE, Cluster, holds, is_in, name
 POLICIES = {
     "bigfleet": "WhenEmptyOrUnderutilized",
     "karpenter": "WhenEmptyOrUnderutilized",
+    "observed": "WhenEmptyOrUnderutilized",
     "balanced": "Balanced",
     "when-empty": "WhenEmpty",
 }
@@ -196,6 +200,29 @@ def sample(second: float, load: Load, reasons: dict[str, str]) -> Json:
     return {"at": second, "hosts": hosts, "left": left, "nodes": nodes}
 
 
+def recorded(manager: str) -> tuple[float, float, int]:
+    """The hours, dollars and evictions that the shard has recorded."""
+    pools = json.loads(run("kubectl", "bigfleet", "compare", "--output=json"))
+    period = pools and pools[0][manager]
+    if not period:
+        return 0, 0, 0
+    return period["hours"], period["hours"] * (period["dollarsPerHour"] or 0), period["evictions"]
+
+
+def estimate() -> float:
+    """The share of the bill that `savings` promises now."""
+    report = json.loads(run("bigfleet", "savings", "--prices=prices.csv", "--output=json"))
+    return float(report["saving"]["dollarsPerHour"] / report["today"]["dollarsPerHour"])
+
+
+def check_record(manager: str, before: tuple[float, float, int], dollars_per_hour: float, evictions: int) -> None:
+    hours, dollars, evicted = (now - then for now, then in zip(recorded(manager), before, strict=True))
+    say(f"in {hours:.2f} h, the shard has recorded ${dollars / hours:.4f} an hour and {evicted} evictions")
+    say(f"this script has measured ${dollars_per_hour:.4f} an hour and {evictions} evictions")
+    assert abs(dollars / hours / dollars_per_hour - 1) <= 0.02, "the recorded bill is wrong"
+    assert abs(evicted - evictions) <= 0.02 * evictions, "the recorded evictions are wrong"
+
+
 def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     bill = [str(PROGRAMS / "bill"), f"--load={kind}", f"--first={seed}", f"--hours={(minutes + 59) // 60}"]
     hour = json.loads(run(*bill, "--describe"))
@@ -211,7 +238,8 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     start_nodes(prod, load, hour["nodes"])
     prod.patch("kwoknodeclass", "default", {"spec": {"nodeRegistrationDelay": f"{hour['boot'] - READY_AFTER}s"}})
     *install, take_over, _, _ = fleet.commands(story.DOCS / "karpenter.md")
-    for command in install if autoscaler == "bigfleet" else []:
+    manager = {"bigfleet": "bigfleet", "observed": "karpenter"}.get(autoscaler)
+    for command in install if manager else []:
         story.follow(command)
     disruption = {"consolidateAfter": "1m", "consolidationPolicy": POLICIES[autoscaler]}
     prod.patch("nodepool", "default", {"spec": {"limits": {"cpu": "10000"}, "disruption": disruption}})
@@ -219,6 +247,10 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
         story.follow(take_over)
 
     launches = prod.decisions()[0]
+    if manager:
+        until("the shard answers", lambda: subprocess.getstatusoutput("kubectl bigfleet compare")[0] == 0)
+        until("the shard records the pool", lambda: recorded(manager)[0] > 0)
+    before, estimates = recorded(manager) if manager else (0, 0, 0), []
     zero = time.monotonic() - hour["start"]
     samples: list[Json] = []
     reasons: dict[str, str] = {}
@@ -227,8 +259,13 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
         samples.append(sample(second, load, reasons))
         if len(samples) % 60 == 1:
             say(f"{len(load.running())} pods on {len(samples[-1]['hosts'])} hosts")
+            if autoscaler == "observed":
+                estimates.append(estimate())
         time.sleep(max(0, zero + second + SAMPLE_SECONDS - time.monotonic()))
 
+    if manager:
+        # The last roll-up is still to come.
+        time.sleep(15)
     pods, now = list(load.pods.values()), time.monotonic()
     evicted = [pod for pod in pods if "evicted" in pod]
     evictions = [(pod["evicted"] - zero, reasons.get(pod.get("node", ""), "other")) for pod in evicted]
@@ -245,6 +282,12 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     say(f"Karpenter has decided on {launches} launches")
     assert autoscaler != "bigfleet" or not launches, "a healthy BigFleet has left a pod to Karpenter"
     assert autoscaler != "bigfleet" or not protected, "BigFleet has evicted a protected pod"
+    if estimates:
+        say(f"`savings` has promised {100 * fmean(estimates):.1f} % on average")
+    if manager:
+        prices = {one["name"]: one["price"] for one in hour["types"]}
+        rate = fmean(sum(prices[host] for host in one["hosts"]) for one in samples)
+        check_record(manager, before, rate, len(evicted))
 
 
 if __name__ == "__main__":

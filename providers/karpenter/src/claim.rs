@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 use crate::api::{items, text};
+use crate::risk;
 
 /// The annotation of a claim that the provider has deleted. Any other that is being deleted is Karpenter's doing.
 pub(crate) const TERMINATED: &str = "bigfleet.lucy.sh/terminated";
@@ -53,6 +54,8 @@ pub(crate) struct Claim {
     /// On AWS, the labels of its instance type and its placement group.
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) has_open_choice: bool,
+    /// See [`risk::ANNOTATION`].
+    pub(crate) risk_baseline: Option<f64>,
     pub(crate) is_drifted: bool,
     pub(crate) is_deleting: bool,
     pub(crate) tags: Tags,
@@ -113,6 +116,7 @@ impl Claim {
             labels: labels.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
             has_open_choice: !metadata["annotations"][OPEN_CHOICE].is_null(),
             is_drifted: holds("Drifted"),
+            risk_baseline: risk::parse(text(&metadata["annotations"][risk::ANNOTATION])),
             is_deleting: !metadata["deletionTimestamp"].is_null(),
             tags: tags.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
             is_disrupted: holds("DisruptionReason"),
@@ -173,10 +177,11 @@ impl Claim {
     }
 
     /// The merge patch that replaces its tags with those of the offering that it has.
-    pub(crate) fn retagging(&self, tags: &Tags) -> Value {
+    pub(crate) fn retagging(&self, tags: &Tags, risk_baseline: f64) -> Value {
         let mut annotations = Map::from_iter(self.tags.keys().map(|key| (key.clone(), Value::Null)));
         annotations.extend(tags.iter().map(|(key, value)| (key.clone(), value.as_str().into())));
         annotations.insert(OPEN_CHOICE.to_owned(), Value::Null);
+        annotations.insert(risk::ANNOTATION.to_owned(), risk_baseline.to_string().into());
         json!({"metadata": {"uid": self.uid, "annotations": annotations}})
     }
 }

@@ -204,7 +204,7 @@ impl View {
         let without_market = recipe.lacks_market().then(|| {
             format!("NodePool {pool} is priced as in us-east-1, because Karpenter's prices are unknown ({cause}); check --karpenter-service, or give --prices")
         });
-        unpriced.into_iter().chain(without_market).collect()
+        unpriced.into_iter().chain(without_market).chain(recipe.risk_problem()).collect()
     }
 
     fn claims_of<'v>(&'v self, pool: &'v str) -> impl Iterator<Item = (&'v String, &'v Claim)> {

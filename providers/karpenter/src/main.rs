@@ -10,6 +10,7 @@ mod lists;
 mod market;
 mod offerings;
 mod platform;
+mod risk;
 mod secrets;
 mod sizing;
 mod slots;

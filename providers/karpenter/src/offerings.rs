@@ -15,13 +15,12 @@ use crate::claim::Claim;
 use crate::learned::Learned;
 use crate::lists::Lists;
 use crate::market::Market;
+use crate::risk;
 use crate::sizing::{Family, Sizing, with};
 
 const OS: &str = "kubernetes.io/os";
 const WINDOWS_BUILD: &str = "node.kubernetes.io/windows-build";
 const PLACEMENT_GROUP: &str = "karpenter.k8s.aws/placement-group-id";
-/// For a spot type that the catalogue says nothing about: the worst of the Spot Advisor's bands.
-const INTERRUPTION_PROBABILITY: f64 = 0.25 / 730.0;
 /// A node class has no limit of its own, because its CapacityPool has one.
 const MAX_MACHINES: usize = 100_000;
 
@@ -45,6 +44,8 @@ pub(crate) struct Recipe<'a> {
     /// For each type, a claim that has the present node class.
     claims: BTreeMap<&'a str, &'a Claim>,
     zones_in_use: BTreeSet<&'a str>,
+    /// The share of its spot CPUs that were interrupted in a month before its takeover.
+    pub(crate) risk_baseline: f64,
 }
 
 /// The region of a zone such as `us-east-1a`, `us-east-1-bos-1a` or Azure's `eastus-1`.
@@ -70,7 +71,9 @@ impl<'a> Recipe<'a> {
         all_claims: impl Iterator<Item = &'a Claim>,
     ) -> Self {
         let (mut claims, mut zones_in_use) = (BTreeMap::new(), BTreeSet::new());
-        for claim in all_claims.filter(|claim| claim.is_registered()) {
+        let all_claims = Vec::from_iter(all_claims);
+        let risk_baseline = risk::baseline(lists, &all_claims);
+        for claim in all_claims.into_iter().filter(|claim| claim.is_registered()) {
             let [instance_type, zone, _] = &claim.offering;
             zones_in_use.insert(zone.as_str());
             if !claim.is_drifted && !claim.allocatable.is_empty() {
@@ -84,7 +87,18 @@ impl<'a> Recipe<'a> {
         let (sizing, requirements) =
             (Sizing::new(pool.class(), &class["spec"], &samples), pool.requirements());
         let market = learned.market.as_ref().filter(|market| market.is_current() && is_aws);
-        Self { pool, class, lists, learned, market, requirements, sizing, claims, zones_in_use }
+        Self {
+            pool,
+            class,
+            lists,
+            learned,
+            market,
+            requirements,
+            sizing,
+            claims,
+            zones_in_use,
+            risk_baseline,
+        }
     }
 
     fn is_aws(&self) -> bool {
@@ -207,11 +221,17 @@ impl<'a> Recipe<'a> {
                 .filter_map(|(zone, kind)| Some((zone, kind, self.price(&entry.instance_type, zone, kind)?)));
             types.push(Type { entry, offers: offers.collect() });
         }
+        let limit = self.pool.annotation(risk::ANNOTATION).and_then(risk::parse);
+        risk::restrict(&mut types, self.lists, limit.unwrap_or(self.risk_baseline));
         types.retain(|one| !one.offers.is_empty());
         if types.is_empty() {
             return Err(format!("no type of NodePool {name} has an image, a price and stock in its zones"));
         }
         Ok(types)
+    }
+
+    pub(crate) fn risk_problem(&self) -> Option<String> {
+        risk::problem(self.pool)
     }
 
     /// The requested types that the catalogue lacks.
@@ -282,13 +302,7 @@ impl<'a> Recipe<'a> {
         (offering.resources, offering.allocatable) =
             (entry.resources.max(allocatable).to_strings(), allocatable.to_strings());
         if capacity_type == CapacityType::Spot {
-            let rows = [
-                self.lists.own.find(name, Some(capacity_type), zone),
-                self.lists.built_in(name, capacity_type),
-            ];
-            let mut listed = rows.into_iter().flatten().map(|row| row.interruption_probability.value());
-            offering.interruption_probability =
-                listed.find(|it| *it > 0.0).unwrap_or(INTERRUPTION_PROBABILITY);
+            offering.interruption_probability = risk::of_type(self.lists, name, zone) / risk::HOURS_PER_MONTH;
         }
         let prefix = if self.pool.class().is_auto_mode() { AUTO_MODE_PREFIX } else { AWS_PREFIX };
         offering.labels = self.zone_labels(zone);

@@ -15,8 +15,8 @@ use crate::offerings::Type;
 /// The free slots of each offering of a type that is likely to be bought.
 const PREFERRED_SLOTS: usize = 5;
 
-/// What makes one type unable to stand in for another. Ordinary and small types sort first.
-fn shape(entry: &Entry) -> impl Ord + use<> {
+/// What makes one type unable to stand in for another of its size. Ordinary types sort first.
+pub(crate) fn kind(entry: &Entry) -> ([bool; 4], String, [String; 3]) {
     let label = |key: &str| entry.label(key).unwrap_or_default().into_owned();
     let of_aws = |name: &str| label(&[AWS_PREFIX, name].concat());
     let specialities = [
@@ -25,8 +25,13 @@ fn shape(entry: &Entry) -> impl Ord + use<> {
         label(attributes::BURSTABLE) == "true",
         label(attributes::ACCELERATOR) == "true",
     ];
-    let size = (entry.resources.get("cpu"), entry.resources.get("memory"));
-    (specialities, size, label(attributes::ARCH), ["gpu-name", "gpu-count", "accelerator-name"].map(of_aws))
+    (specialities, label(attributes::ARCH), ["gpu-name", "gpu-count", "accelerator-name"].map(of_aws))
+}
+
+/// A kind and a size. Ordinary and small types sort first.
+fn shape(entry: &Entry) -> impl Ord + use<> {
+    let (specialities, architecture, devices) = kind(entry);
+    (specialities, (entry.resources.get("cpu"), entry.resources.get("memory")), architecture, devices)
 }
 
 /// The types of a node class, with the most useful first.

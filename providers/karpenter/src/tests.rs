@@ -17,7 +17,7 @@ use crate::cluster::{Cluster, View};
 use crate::lists::Lists;
 use crate::market::{Market, Service};
 use crate::secrets::Access;
-use crate::{Settings, platform};
+use crate::{Settings, platform, risk};
 
 const LONG_AGO: &str = "2020-01-01T00:00:00Z";
 
@@ -330,6 +330,42 @@ fn the_node_class_and_then_a_claim_correct_the_size() {
     );
     view.claims.insert("a".to_owned(), Claim::read(&claim_object("m5d.large", &["Registered"])));
     assert_eq!(offerings(&view)[0].allocatable["cpu"], "1500m");
+}
+
+#[test]
+fn a_riskier_spot_type_than_the_pools_own_is_offered_only_on_request_or_without_a_substitute() {
+    let prices = "instance_type,capacity_type,price,cpu,memory,interruption_probability\n\
+        own,spot,0.05,2,8Gi,0.0001\nrisky,spot,0.02,2,8Gi,0.0003\nhuge,spot,0.9,64,256Gi,0.0003\n";
+    let spot = |view: &View| {
+        let catalogue = platform::catalogue(&[(&cluster_with(prices), view)], 60_000, |_| ());
+        let offerings = catalogue.node_classes[0].offerings.iter();
+        (
+            Vec::from_iter(BTreeSet::from_iter(offerings.map(|it| it.instance_type.clone()))).join(" "),
+            reasons(&catalogue),
+        )
+    };
+    let with_claim = |instance_type: &str, remembered: Value| {
+        let (mut view, mut claim) =
+            (of_types(&["own", "risky", "huge"]), claim_object(instance_type, &["Registered"]));
+        claim["metadata"]["labels"]["karpenter.sh/capacity-type"] = "spot".into();
+        claim["metadata"]["annotations"] = json!({risk::ANNOTATION: remembered});
+        claim["status"]["capacity"] = json!({"cpu": "2"});
+        view.claims.insert("one".to_owned(), Claim::read(&claim));
+        view
+    };
+    assert_eq!(spot(&with_claim("own", Value::Null)).0, "huge own");
+    assert_eq!(spot(&with_claim("risky", Value::Null)).0, "huge own risky");
+    assert_eq!(
+        spot(&with_claim("own", "0.219".into())).0,
+        "huge own risky",
+        "a safer purchase does not lower the limit"
+    );
+    let mut view = with_claim("own", Value::Null);
+    for (limit, types, is_refused) in [("0.25", "huge own risky", false), ("25 %", "huge own", true)] {
+        view.pools.get_mut("web").unwrap()["metadata"]["annotations"][risk::ANNOTATION] = limit.into();
+        let (offered, reasons) = spot(&view);
+        assert_eq!((&*offered, reasons.contains("give a share from 0 to 1")), (types, is_refused));
+    }
 }
 
 #[test]

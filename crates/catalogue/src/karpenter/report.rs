@@ -16,6 +16,8 @@ pub struct PoolReport {
     pub uid: String,
     /// The generation that was checked.
     pub generation: i64,
+    /// The list price of its launched hosts, whoever manages them. `None` if one has no price.
+    pub nano_dollars_per_hour: Option<i64>,
     /// Why it could not, and what to do.
     pub problems: Vec<String>,
     /// What would work less well.

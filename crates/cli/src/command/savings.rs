@@ -1,5 +1,6 @@
 //! `bigfleet savings`.
 
+mod csv;
 mod text;
 
 use std::collections::BTreeMap;
@@ -50,7 +51,7 @@ pub(super) fn command() -> Command {
         .mut_arg("context", |arg| arg.action(ArgAction::Append).help("The kubeconfig's context, by default its current one; repeat it to report on a fleet"))
         .arg(Arg::new("burstable").long("burstable").action(ArgAction::SetTrue).help("Let pods move to burstable types, such as t3.large"))
         .arg(Arg::new("spot").long("spot").action(ArgAction::SetTrue).help("Let the pods of on-demand nodes move to spot machines"))
-        .arg(super::what_if::output_arg())
+        .arg(super::what_if::output_arg().value_parser(["table", "json", "yaml", "csv"]))
 }
 
 fn named_file(text: &str) -> Result<(String, PathBuf), String> {
@@ -127,6 +128,9 @@ pub(super) fn run(matches: &ArgMatches) -> Outcome {
     let now = UnixNanos(i64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX));
     let bill = policy.map(|file| savings::policy_bill(&clusters, (&catalogue, &options), file.whole(), now));
     let bill = bill.transpose().map_err(|error| failure("", error))?;
+    if matches.get_one::<String>("output").is_some_and(|format| format == "csv") {
+        return crate::console::print(&csv::fleet(&Fleet { policy: bill, ..Fleet::of(reports) })?);
+    }
     if reports.len() == 1
         && let Some((_, mut report)) = reports.pop_first()
     {

@@ -38,7 +38,7 @@ pub(super) fn filter(matches: &ArgMatches) -> Result<ActionFilter, Failure> {
         fingerprint_prefix: names::fingerprint_prefix(matches)?,
         since_unix_nanos: time::flag(matches, "since")?,
         until_unix_nanos: time::flag(matches, "until")?,
-        text: String::new(),
+        text: matches.try_get_one::<String>("search").ok().flatten().cloned().unwrap_or_default(),
     })
 }
 
@@ -50,7 +50,8 @@ pub(super) fn clock(line: &Line) -> String {
 pub(super) fn cells(line: &Line) -> [String; HEADERS.len()] {
     // The detail of an accepted action only says that it has not completed yet.
     let detail = Some(&*line.detail).filter(|detail| *detail != bigfleet_proto::ACCEPTED_DETAIL);
-    let details = Vec::from_iter([&*line.purpose].into_iter().chain(detail).filter(|text| !text.is_empty()));
+    let details =
+        Vec::from_iter([&*line.purpose, &line.why].into_iter().chain(detail).filter(|text| !text.is_empty()));
     [
         clock(line),
         line.kind.clone(),

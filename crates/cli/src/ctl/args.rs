@@ -83,6 +83,14 @@ pub(crate) fn command() -> Command {
                 )
                 .args([cluster(), wide()]),
             cost(),
+            Command::new("compare")
+                .about("Compare each NodePool's bill, evictions and waits before and after its takeover from Karpenter")
+                .after_help(
+                    "HOURS is the recorded time, and GAP what is left out. CORES are the requests, as the cores that would cost \
+                     the same. $/H is at list prices. EVICTIONS are for 1,000 pods in an hour. WAIT is the mean time from a \
+                     pod's creation to its binding, and SLOW the share of pods that waited for more than a minute.",
+                )
+                .arg(cluster()),
             Command::new("doctor").about("Check connections, certificates, versions, clocks, the provider, the fleet policy, and that Pending pods are reported").after_help(
                 "Checks the shard, and the coordinator and the provider if their flags are given. With only those \
                  flags, the shard is skipped. Exits with status 1 when a check fails; a warning does not change the status.",
@@ -104,6 +112,7 @@ pub(crate) fn command() -> Command {
                 .args(record_filters())
                 .args([
                     limit("Maximum number of records to show, counted from the newest").default_value("50"),
+                    option("search", "TEXT", "Show only records whose node, workload, reason or detail contains this text"),
                     switch("follow", "Keep running and print new records as they are written"),
                 ]),
             Command::new("sessions")
@@ -213,8 +222,8 @@ fn cost() -> Command {
     Command::new("cost")
         .about("Show the cost by cluster, namespace, workload or kind of machine, now or day by day")
         .after_help(
-            "The figures are sums of the provider's declared prices, not a bill. WASTE is the cost of Idle on-demand and \
-             spot machines.\n\n\
+            "The figures are the provider's prices with the fleet policy's commitments, not an invoice. WASTE is the cost of \
+             Idle on-demand and spot machines, and of unused commitments.\n\n\
              By namespace or workload, and with --days, pods are charged for what they request. Unused capacity is the \
              rest of a cluster's machines. Idle machines are billed and belong to no cluster.",
         )

@@ -2,7 +2,7 @@
 
 mod workloads;
 
-use bigfleet_inspect::cost::{self, CommitmentPrice, Dimension, Line};
+use bigfleet_inspect::cost::{Bill, CommitmentPrice, Dimension, Line};
 use bigfleet_inspect::spreadsheet::{self, Cell};
 use bigfleet_proto::v1alpha1::{CommitmentStatus, CostGrouping, GetCostRequest, MachineFilter};
 use clap::ArgMatches;
@@ -100,11 +100,10 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let answer =
         shard.ask("its costs", &cluster, async |client| client.get_cost(request.clone()).await).await?;
     client::computed(answer.freshness)?;
-    let mut rows = Vec::new();
+    let (mut rows, bill) = (Vec::new(), Bill { answers: vec![&answer], is_whole: cluster.is_empty() });
     for by in dimensions {
-        rows.extend(cost::lines(&[&answer], by).into_iter().map(|line| Row::new(by.name(), line)));
+        rows.extend(bill.lines(by).into_iter().map(|line| Row::new(by.name(), line)));
     }
-    let mut total = cost::total(&[&answer]);
     for one in answer.commitments.iter().filter(|one| !one.has_expired) {
         if !one.price_problem.is_empty() {
             notice(&printable(&format!(
@@ -112,14 +111,9 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
                 one.name, one.price_problem
             )));
         }
-        // What nobody uses of a commitment belongs to no cluster.
-        if cluster.is_empty() {
-            rows.push(Row::of_commitment(one));
-            total.dollars_per_hour = cost::exact(total.dollars_per_hour + one.waste_per_hour);
-            total.idle_waste_per_hour = cost::exact(total.idle_waste_per_hour + one.waste_per_hour);
-        }
+        rows.extend(bill.is_whole.then(|| Row::of_commitment(one)));
     }
-    rows.push(Row::new("total", total));
+    rows.push(Row::new("total", bill.total()));
     rows.extend(
         answer.node_cost.iter().map(|sum| Row::apart("nodeCost", "", sum.count, sum.dollars_per_hour)),
     );

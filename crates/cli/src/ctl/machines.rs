@@ -58,6 +58,8 @@ pub(super) struct Standing {
     pub(super) group: String,
     pub(super) priority: Option<i32>,
     pub(super) effective_cost: Option<Cost>,
+    /// With its share of commitments. `None` if it is not billed.
+    dollars_per_hour: Option<f64>,
     interruption_penalty: Option<Cost>,
     reclamation_penalty: Option<Cost>,
     pub(super) node_use: String,
@@ -92,6 +94,11 @@ impl Row {
     /// The name of its node; empty if that is not known.
     pub(super) fn node(&self) -> &str {
         self.load().map_or("", |node| &node.name)
+    }
+
+    /// What is paid for it in an hour, or else its list price.
+    pub(super) fn dollars_per_hour(&self) -> f64 {
+        self.standing.as_ref().and_then(|standing| standing.dollars_per_hour).unwrap_or(self.price_per_hour)
     }
 
     /// What pods can use of it.
@@ -264,7 +271,7 @@ fn cells(row: &Row) -> [String; HEADERS.len()] {
         or_dash(&row.instance_type),
         or_dash(&row.zone),
         row.capacity_type.clone(),
-        row.price_per_hour.to_string(),
+        row.dollars_per_hour().to_string(),
         optional(standing.and_then(|standing| standing.age_seconds).map(time::span)),
         optional(standing.map(|standing| &standing.why)),
         or_dash(&row.last_error),
@@ -287,6 +294,7 @@ pub(super) fn shard_row(machine: MachineRow, now: i64) -> Row {
         group: need.group,
         priority: machine.priority,
         effective_cost: machine.effective_cost.map(Cost),
+        dollars_per_hour: machine.dollars_per_hour,
         interruption_penalty: machine.interruption_penalty.map(Cost),
         reclamation_penalty: machine.reclamation_penalty.map(Cost),
         node_use: machine.node_use,

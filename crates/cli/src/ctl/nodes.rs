@@ -98,7 +98,7 @@ fn cells(row: &Row) -> [String; HEADERS.len()] {
         optional(load.map(|load| load.pods)),
         optional(load.and_then(|load| percent(load.requested_cpu_millis, load.allocatable_cpu_millis))),
         optional(load.and_then(|load| percent(load.requested_memory_mib, load.allocatable_memory_mib))),
-        money(row.price_per_hour),
+        money(row.dollars_per_hour()),
         or_dash(kept),
     ]
 }

@@ -102,7 +102,7 @@ fn changes(before: &Look, after: &Look) -> Vec<String> {
 fn text(look: &Look) -> String {
     let machines: Vec<_> = look.machines.iter().map(|(state, n)| format!("{n} {state}")).collect();
     let summary = format!(
-        "machines: {}; needs: {} ({} unmet); ${:.2} an hour\n",
+        "machines: {}; needs: {} ({} unmet); ${:.2} an hour at list prices\n",
         machines.join(", "),
         look.needs,
         look.unmet,

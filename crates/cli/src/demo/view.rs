@@ -117,7 +117,7 @@ fn header(picture: &Picture, width: u16) -> Line<'static> {
     let mut spans = vec![
         Span::styled(" BigFleet demo ", bold.add_modifier(Modifier::REVERSED)),
         Span::raw(format!("  {:.0} s up  ", picture.uptime.as_secs_f64())),
-        Span::styled(format!("${:.2} an hour", picture.dollars_per_hour), bold.fg(Color::Yellow)),
+        Span::styled(format!("list ${:.2} an hour", picture.dollars_per_hour), bold.fg(Color::Yellow)),
     ];
     if picture.cycle.is_none() {
         spans.push(Span::styled("  the shard does not answer", bold.fg(Color::Red)));

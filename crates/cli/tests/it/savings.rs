@@ -25,6 +25,20 @@ fn the_example_is_printed_from_a_file_or_standard_input() {
 }
 
 #[test]
+fn a_fleet_has_a_row_for_each_cluster_as_a_table_and_as_csv() {
+    let (cluster, prices) = (example("cluster.yaml"), example("prices.csv"));
+    let (east, west) = (format!("east={cluster}"), format!("+west={cluster}"));
+    let print = |format| {
+        stdout(&run(&["savings", "--cluster", &east, "--cluster", &west, "--prices", &prices, "-o", format]))
+    };
+    let (table, csv) = (print("table"), print("csv"));
+    assert!(table.lines().count() < 20, "{table}");
+    assert_has(&table, &["\neast ", "\n+west ", "from tighter packing", "Evictions:"]);
+    // A spreadsheet would take the name for a formula.
+    assert_has(&csv, &["east,", "'+west,"]);
+}
+
+#[test]
 fn bad_files_are_refused_with_their_name_and_line() {
     let folder = tempfile::tempdir().unwrap();
     let (bad, huge) = (folder.path().join("bad.yaml"), folder.path().join("huge.yaml"));

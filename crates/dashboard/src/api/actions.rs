@@ -37,6 +37,10 @@ pub(super) struct Action {
     shape: Amounts,
     /// The workloads that the machine is acquired for, or the nodes that it replaces.
     purpose: Option<String>,
+    /// Why this machine was chosen, or why it is removed.
+    why: Option<String>,
+    /// The name of the machine's Node.
+    node: Option<String>,
     pub(super) victim_priority: Option<i32>,
     victim_interruption_penalty: Option<Dollars>,
     victim_reclamation_penalty: Option<Dollars>,
@@ -54,6 +58,7 @@ struct Offer {
     instance_type: String,
     zone: String,
     capacity_type: String,
+    /// The list price.
     price_per_hour: f64,
     effective_cost: Option<Dollars>,
 }
@@ -90,6 +95,8 @@ impl From<&wire::ActionRecord> for Action {
             priority: record.priority,
             shape: amounts(record.shape.as_ref()),
             purpose: text(&record.purpose),
+            why: text(&record.why),
+            node: text(&record.node),
             victim_priority: record.victim_priority,
             victim_interruption_penalty: record.victim_interruption_penalty.map(Dollars::from),
             victim_reclamation_penalty: record.victim_reclamation_penalty.map(Dollars::from),
@@ -134,7 +141,7 @@ pub(super) struct ActionsQuery {
     pub(super) since: String,
     /// Before this RFC 3339 time.
     pub(super) until: String,
-    /// Searched in action id, machine, cluster, reason, detail and operation id.
+    /// Searched in action id, machine, node, cluster, reason, purpose, why, detail and operation id.
     pub(super) q: String,
     /// 1 to 2000; 100 by default.
     pub(super) limit: Option<u32>,

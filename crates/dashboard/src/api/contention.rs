@@ -28,7 +28,7 @@ struct ContestedShape {
     priorities: Vec<Count>,
     /// The instance type of one of those machines.
     instance_type: Option<String>,
-    /// At least this many more machines of that type are needed for all the Needs.
+    /// At least this many more machines of that type are needed for all the Needs. Null if a limit or a fault holds one up.
     machines_to_add: Option<i64>,
 }
 
@@ -65,7 +65,8 @@ async fn shape(ask: &Ask, needs: Vec<Need>) -> Result<ContestedShape, Problem> {
     let answers = ask.each(&ask.shards(&first.shard).await?, request).await.unwrap_or_default();
     let sample = answers.iter().find_map(|(_, answer)| answer.machines.first()?.machine.as_ref());
     let lack = needs.iter().fold(Resources::EMPTY, |sum, need| sum.add(&parse(&need.residual_deficit)));
-    let machines_to_add = sample.and_then(|machine| {
+    let lacks_only_machines = needs.iter().all(|need| !need.is_held_up);
+    let machines_to_add = sample.filter(|_| lacks_only_machines).and_then(|machine| {
         let stated = machine.allocatable.as_ref().filter(|stated| !stated.resources.is_empty());
         let size = parse(&amounts(stated.or(machine.resources.as_ref())));
         let each = lack.iter().filter_map(|(name, amount)| (amount - 1).checked_div(size.get(name.as_str())));

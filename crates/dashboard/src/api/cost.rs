@@ -1,8 +1,8 @@
-//! Dollars an hour, at the providers' declared prices.
+//! What the fleet pays in an hour.
 
 use std::collections::BTreeMap;
 
-use bigfleet_inspect::cost::{self, Dimension, Line, exact};
+use bigfleet_inspect::cost::{Bill, Dimension, Line, exact};
 use bigfleet_proto::v1alpha1::{GetCostRequest, GetCostResponse, MachineFilter};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,10 @@ pub(super) async fn read(ask: &Ask, cluster: String) -> Result<Answers<GetCostRe
 
 pub(super) fn bodies(answers: &Answers<GetCostResponse>) -> Vec<&GetCostResponse> {
     answers.iter().map(|(_, answer)| &**answer).collect()
+}
+
+fn bill<'a>(ask: &Ask, cluster: &str, answers: &'a Answers<GetCostResponse>) -> Bill<'a> {
+    Bill { answers: bodies(answers), is_whole: cluster.is_empty() && ask.scope.is_none() }
 }
 
 /// Machines whose cost deserves a look.
@@ -77,10 +81,9 @@ pub(super) struct CostSummary {
 }
 
 pub(super) async fn summary(ask: Ask, OfCluster { cluster }: OfCluster) -> Result<CostSummary, Problem> {
-    let answers = read(&ask, cluster).await?;
-    let bodies = bodies(&answers);
-    let lines =
-        |by: Dimension| (by.name(), cost::lines(&bodies, by).into_iter().take(SUMMARY_LINES).collect());
+    let answers = read(&ask, cluster.clone()).await?;
+    let bill = bill(&ask, &cluster, &answers);
+    let lines = |by: Dimension| (by.name(), bill.lines(by).into_iter().take(SUMMARY_LINES).collect());
     let warnings = answers.iter().flat_map(|(member, answer)| {
         answer.flags.iter().map(|flag| {
             let (title, remedy) = words(&flag.kind);
@@ -100,7 +103,7 @@ pub(super) async fn summary(ask: Ask, OfCluster { cluster }: OfCluster) -> Resul
         })
     });
     Ok(CostSummary {
-        total: (!bodies.is_empty()).then(|| cost::total(&bodies)),
+        total: (!answers.is_empty()).then(|| bill.total()),
         by: Dimension::all().map(lines).collect(),
         expected_interruption_per_hour: sum(&answers, |answer| answer.expected_interruption_per_hour)
             .map(exact),
@@ -127,10 +130,7 @@ pub(super) struct Breakdown {
 }
 
 pub(super) async fn breakdown(ask: Ask, query: BreakdownQuery) -> Result<Breakdown, Problem> {
-    let answers = read(&ask, query.cluster).await?;
-    let bodies = bodies(&answers);
-    Ok(Breakdown {
-        total: (!bodies.is_empty()).then(|| cost::total(&bodies)),
-        lines: cost::lines(&bodies, query.by),
-    })
+    let answers = read(&ask, query.cluster.clone()).await?;
+    let bill = bill(&ask, &query.cluster, &answers);
+    Ok(Breakdown { total: (!answers.is_empty()).then(|| bill.total()), lines: bill.lines(query.by) })
 }

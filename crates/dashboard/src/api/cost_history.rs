@@ -76,7 +76,7 @@ pub(super) struct CostSeries {
     pub(super) dollars: Vec<f64>,
     total_dollars: f64,
     /// The current rate.
-    dollars_per_hour: f64,
+    pub(super) dollars_per_hour: f64,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]

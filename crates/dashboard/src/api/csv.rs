@@ -14,6 +14,7 @@ use super::cost::BreakdownQuery;
 use super::cost_history::{CostHistory, CostHistoryQuery, MAX_SERIES};
 use super::machines::MachinesQuery;
 use super::needs::NeedsQuery;
+use super::pools::PoolsQuery;
 use super::workloads::WorkloadsQuery;
 use crate::ask::Ask;
 use crate::assets;
@@ -27,15 +28,25 @@ const PAGE: Option<u32> = Some(values::MAX_ROWS);
 const NEEDS: &str = "shard clusterId key status priority shape aggregateResources residualDeficit claimedMachineCount \
                      pendingPods unmetReason cause firstSeen";
 const MACHINES: &str = "shard id state since cluster instanceType zone capacityType pricePerHour interruptionProbability why \
-                        priority host lastError node/name";
+                        priority host lastError node/name pool cause dollarsPerHour";
 const ACTIONS: &str = "time shard kind outcome machine cluster priority victimPriority graceSeconds chosen/instanceType \
-                       chosen/pricePerHour chosen/effectiveCost reason detail";
+                       chosen/pricePerHour chosen/effectiveCost reason detail node purpose why";
+const POOLS: &str = "cluster name connected problem nodes allocatable dollarsPerHour committedNodes driftedNodes leavingNodes pendingPods";
 const SESSIONS: &str =
     "cluster shard connected since reported rollupAt rows pendingPods heldRollups configuredMachines";
 const WORKLOADS: &str = "cluster namespace kind name boundPods pendingPods cpuCores memoryBytes dollarsPerHour pending/0/state \
                          pending/0/message";
-const COST_HISTORY: [&str; 8] =
-    ["date", "category", "cluster", "namespace", "kind", "name", "dollars", "recordedSeconds"];
+const COST_HISTORY: [&str; 9] = [
+    "date",
+    "category",
+    "cluster",
+    "namespace",
+    "kind",
+    "name",
+    "dollars",
+    "recordedSeconds",
+    "dollarsPerHourNow",
+];
 const COST: &str = "label machines dollarsPerHour idleMachines idleWastePerHour";
 
 fn cell(value: Option<&Value>) -> Cell {
@@ -120,7 +131,11 @@ pub(super) async fn cost_history(
             let mut row =
                 vec![Cell::Text(day.date.clone()), cell(serde_json::to_value(one.category).ok().as_ref())];
             row.extend(names.map(|name| Cell::Text(name.clone().unwrap_or_default())));
-            row.extend([Cell::Number(one.dollars[at]), Cell::Number(day.recorded_seconds as f64)]);
+            row.extend([
+                Cell::Number(one.dollars[at]),
+                Cell::Number(day.recorded_seconds as f64),
+                Cell::Number(one.dollars_per_hour),
+            ]);
             row
         })
     });
@@ -147,6 +162,11 @@ pub(super) async fn sessions(ask: Ask, query: SessionsQuery, request: Parts) -> 
     let page =
         |page| super::clusters::sessions(ask.clone(), SessionsQuery { page, limit: PAGE, ..query.clone() });
     file(&ask, &request, SESSIONS, |token| page(token).map_ok(|page| (page.sessions, page.next_page))).await
+}
+
+pub(super) async fn pools(ask: Ask, query: PoolsQuery, request: Parts) -> Result<Response, Problem> {
+    let page = |page| super::pools::list(ask.clone(), PoolsQuery { page, limit: PAGE, ..query.clone() });
+    file(&ask, &request, POOLS, |token| page(token).map_ok(|page| (page.pools, page.next_page))).await
 }
 
 pub(super) async fn cost(ask: Ask, query: BreakdownQuery, request: Parts) -> Result<Response, Problem> {

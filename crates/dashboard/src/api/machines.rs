@@ -33,8 +33,10 @@ pub(super) struct Machine {
     /// The name of its provider, unless that is the unnamed one.
     provider: Option<String>,
     capacity_type: String,
-    /// A Speculative slot has a price, and costs nothing.
+    /// The list price.
     price_per_hour: f64,
+    /// What is paid for it, with its share of commitments. Null if it is not billed.
+    dollars_per_hour: Option<f64>,
     interruption_probability: f64,
     /// Price plus probability times the interruption penalty of its Need.
     effective_cost: Option<Dollars>,
@@ -99,6 +101,7 @@ impl Machine {
             cluster: text(&machine.cluster),
             capacity_type: values::capacity_type(machine.capacity_type).to_string(),
             price_per_hour: machine.price_per_hour,
+            dollars_per_hour: row.dollars_per_hour,
             interruption_probability: machine.interruption_probability,
             effective_cost: row.effective_cost.map(Dollars::from),
             why,

@@ -78,7 +78,11 @@ pub(super) async fn detail(
         group: group.to_owned(),
     };
     let members = ask.shards(&shard).await?;
-    let gone = || ask.absent(format!("cluster {cluster} has no such Need now; its pods may be gone"));
+    let gone = || {
+        ask.absent(format!(
+            "cluster {cluster} has no such Need now; a Need ends when its pods have their nodes, or are gone"
+        ))
+    };
     let need = Need::new(shard, find(&ask, &members, &wanted).await?.ok_or_else(gone)?);
     let list = async |filter: MachineFilter, facets_only| {
         let request =

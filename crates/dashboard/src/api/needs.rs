@@ -58,6 +58,9 @@ pub(super) struct Need {
     first_seen: Option<String>,
     /// Since when something has held up its machines.
     pub(super) held_up_since: Option<String>,
+    /// Whether a limit or a fault is the cause, so that more machines would not help.
+    #[serde(skip)]
+    pub(super) is_held_up: bool,
     /// Only for a Need that is not satisfied.
     matching_supply: Option<Supply>,
     preemption: Option<Preemption>,
@@ -140,6 +143,7 @@ impl Need {
         let (status, remedies) = (row.status(), remedy::for_need(&row));
         let mut view = row.view.unwrap_or_default();
         let cause = describe::cause(status, &describe::explain(&view)).to_owned();
+        let is_held_up = row.obstacle.is_some() || !view.note.is_empty();
         let need = view.need.take().unwrap_or_default();
         let spread = need.spread.iter().map(|term| Spread {
             topology_key: term.topology_key.clone(),
@@ -190,6 +194,7 @@ impl Need {
             age_cycles_unmet: view.age_cycles_unmet,
             arrival_unix_nanos: view.arrival_unix_nanos,
             first_seen: time(view.arrival_unix_nanos),
+            is_held_up,
             held_up_since: row.obstacle.and_then(|obstacle| time(obstacle.since_unix_nanos)),
             matching_supply: view.matching_supply.map(supply),
             preemption: view.preemption.map(|found| Preemption {

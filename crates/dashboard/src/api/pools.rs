@@ -12,7 +12,7 @@ use crate::values::{self, Amounts, amounts};
 
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-struct Pool {
+pub(super) struct Pool {
     name: String,
     cluster: String,
     shard: String,
@@ -39,19 +39,19 @@ struct Pool {
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub(super) struct PoolsQuery {
-    cluster: String,
+    pub(super) cluster: String,
     /// Clusters on a page: 1 to 2000; 100 by default.
-    limit: Option<u32>,
+    pub(super) limit: Option<u32>,
     /// The `nextPage` of the page before.
-    page: String,
+    pub(super) page: String,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Pools {
     /// By cluster and name.
-    pools: Vec<Pool>,
-    next_page: Option<String>,
+    pub(super) pools: Vec<Pool>,
+    pub(super) next_page: Option<String>,
 }
 
 fn pool(shard: &str, session: &wire::SessionRow, row: &wire::PoolRow) -> Pool {

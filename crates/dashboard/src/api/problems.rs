@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use bigfleet_inspect::remedy;
-use bigfleet_proto::v1alpha1::CoordinatorStatusRequest;
+use bigfleet_proto::v1alpha1::{CoordinatorStatusRequest, ListRaftMembersRequest};
 use jiff::Timestamp;
 
 use self::finding::{Finding, NAMED, Severity, counted, link};
@@ -170,6 +170,19 @@ async fn of_coordinator(ask: &Ask) -> Option<Finding> {
     Some(finding.since(&Some(format_time(since))))
 }
 
+async fn of_replicas(ask: &Ask) -> Option<Finding> {
+    let (list, _) = ask.app.fleet.ask_coordinator(ListRaftMembersRequest {}).await?.value?;
+    let silent =
+        Vec::from_iter(list.members.iter().filter(|member| !member.reachable).map(|member| &*member.name));
+    let title = format!("{} of {} coordinator replicas do not answer", silent.len(), list.members.len());
+    let (cause, remedy) = (
+        format!("the leader does not reach {}", silent.join(", ")),
+        "start them again, because without a majority the coordinator stops",
+    );
+    (!silent.is_empty())
+        .then(|| Finding::new(Severity::Warning, title, cause, remedy, "coordinator".to_owned()))
+}
+
 fn of_certificate(ask: &Ask) -> Option<Finding> {
     let (begin, end) = ask.app.fleet.tls.as_ref()?.certificate().validity?;
     // Short-lived certificates are always close to their end.
@@ -196,6 +209,7 @@ pub(super) async fn find(
     found.extend(pending::waiting(waiting, unmet, shards));
     if ask.scope.is_none() {
         found.extend(of_coordinator(ask).await);
+        found.extend(of_replicas(ask).await);
         found.extend(of_certificate(ask));
     }
     found.sort_by_key(|finding| finding.severity);

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::actions::{self, Action, ActionsQuery};
 use super::clusters::{self, Session, SessionsQuery};
 use super::machines::{self, Machine, MachinesQuery};
 use super::needs::{self, Need, NeedsQuery};
@@ -29,6 +30,8 @@ pub(super) struct Found {
     clusters: Vec<Session>,
     machines: Vec<Machine>,
     needs: Vec<Need>,
+    /// They also find a node that has been removed.
+    actions: Vec<Action>,
     namespaces: Vec<Namespace>,
     workloads: Vec<Workload>,
     /// The workloads that have a pod of exactly this name, each with its `pod`.
@@ -53,7 +56,7 @@ pub(super) async fn search(ask: Ask, SearchQuery { q }: SearchQuery) -> Result<F
         (WorkloadsQuery { namespace: namespace.to_owned(), ..Default::default() }, name.to_owned());
     let by_name = WorkloadsQuery { q: name.clone(), limit: SCANNED, ..within.clone() };
     let by_pod = WorkloadsQuery { pod: name.clone(), limit: LIMIT, ..within };
-    let (mut named, mut pods, clusters, machines, needs) = tokio::try_join!(
+    let (mut named, mut pods, clusters, machines, needs, actions) = tokio::try_join!(
         Box::pin(workloads::list(ask.clone(), by_name)),
         Box::pin(workloads::list(ask.clone(), by_pod)),
         Box::pin(clusters::sessions(
@@ -65,6 +68,10 @@ pub(super) async fn search(ask: Ask, SearchQuery { q }: SearchQuery) -> Result<F
             MachinesQuery { q: q.clone(), limit: LIMIT, ..Default::default() }
         )),
         Box::pin(needs::query(ask.clone(), NeedsQuery { q: q.clone(), limit: LIMIT, ..Default::default() })),
+        Box::pin(actions::list(
+            ask.clone(),
+            ActionsQuery { q: q.clone(), limit: LIMIT, ..Default::default() }
+        )),
     )?;
     let matching =
         named.workloads.iter().filter(|row| row.namespace.to_lowercase().contains(&name.to_lowercase()));
@@ -80,6 +87,7 @@ pub(super) async fn search(ask: Ask, SearchQuery { q }: SearchQuery) -> Result<F
         clusters: clusters.sessions,
         machines: machines.machines,
         needs: needs.needs,
+        actions: actions.actions,
         namespaces,
         workloads: named.workloads,
         pods: pods.workloads,

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::access::header_text;
+use crate::app::App;
 use crate::ask::Ask;
 use crate::assets;
 use crate::problem::Problem;
@@ -66,11 +67,21 @@ pub(super) async fn login(Ask { app, .. }: Ask, login: Login, request: Parts) ->
         let hint = "use the content of the dashboard's --auth-token-file";
         return Err(Problem::new(StatusCode::UNAUTHORIZED, "this is not the token", hint));
     }
+    Ok(set_cookie(&app, &request, &token.session(Timestamp::now().as_second()), LIFETIME_SECONDS))
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Logout {}
+
+pub(super) async fn logout(Ask { app, .. }: Ask, _: Logout, request: Parts) -> Result<Response, Problem> {
+    Ok(set_cookie(&app, &request, "", 0))
+}
+
+fn set_cookie(app: &App, request: &Parts, session: &str, seconds: i64) -> Response {
     // Whoever sends this header falsely only loses the use of their own cookie.
-    let secure = if header_text(&request, "x-forwarded-proto") == Some("https") { "; Secure" } else { "" };
-    let (session, path) = (token.session(Timestamp::now().as_second()), app.public_path(&request));
-    let cookie = format!(
-        "{COOKIE}={session}; Path={path}; Max-Age={LIFETIME_SECONDS}; HttpOnly; SameSite=Strict{secure}"
-    );
-    Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
+    let secure = if header_text(request, "x-forwarded-proto") == Some("https") { "; Secure" } else { "" };
+    let path = app.public_path(request);
+    let cookie =
+        format!("{COOKIE}={session}; Path={path}; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}");
+    (StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response()
 }

@@ -215,6 +215,8 @@ pub(super) struct WorkloadDetail {
     coming: Vec<WorkloadMachine>,
     /// The 20 machines with the most of its pods. The first 8 have their `choice`.
     nodes: Vec<WorkloadMachine>,
+    /// If it has pending pods: the last preemptions of its cluster's machines in the past hour.
+    preemptions: Vec<Action>,
 }
 
 /// The purchase or reuse that brought a machine to the workload's cluster.
@@ -234,6 +236,22 @@ async fn choice(ask: &Ask, workload: &Workload, machine: &str) -> Option<Action>
         matches!(&actions[..], [last, before] if last.kind == "Bootstrap" && before.kind == "Provision");
     actions.truncate(1 + usize::from(is_joining));
     actions.pop()
+}
+
+async fn preemptions(ask: &Ask, workload: &Workload) -> Vec<Action> {
+    let query = ActionsQuery {
+        shard: workload.shard.clone(),
+        cluster: workload.cluster.clone(),
+        kind: "Preempt".to_owned(),
+        // To the minute, so that the answer can be cached.
+        since: (jiff::Timestamp::now() - jiff::SignedDuration::from_hours(1))
+            .strftime("%FT%R:00Z")
+            .to_string(),
+        limit: Some(20),
+        ..ActionsQuery::default()
+    };
+    let all = actions::list(ask.clone(), query).await.map(|page| page.actions).unwrap_or_default();
+    all.into_iter().filter(|action| action.cluster.as_ref() == Some(&workload.cluster)).collect()
 }
 
 pub(super) async fn detail(ask: Ask, query: WorkloadQuery) -> Result<WorkloadDetail, Problem> {
@@ -267,5 +285,6 @@ pub(super) async fn detail(ask: Ask, query: WorkloadQuery) -> Result<WorkloadDet
         row.nodes.iter().enumerate().map(|(at, node)| describe(at, &node.machine_id, node.pods)),
     );
     let (coming, nodes) = (join_all(coming).await, join_all(nodes).await);
-    Ok(WorkloadDetail { workload, coming, nodes })
+    let preemptions = if row.pending_pods > 0 { preemptions(&ask, &workload).await } else { Vec::new() };
+    Ok(WorkloadDetail { workload, coming, nodes, preemptions })
 }

@@ -27,7 +27,8 @@ export interface Reading<T> {
 
 export const needsLogin = new Store(false);
 
-const TIMEOUT_MS = 40_000;
+/** The server waits less than this for a shard. Only a prediction takes longer. */
+const TIMEOUT_MS = { get: 12_000, post: 40_000 };
 
 export function apiUrl(path: string, params: Params = {}): string {
   const rest = { ...params };
@@ -43,7 +44,8 @@ export async function request<T>(url: string, body?: unknown): Promise<Reading<T
   const post = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
   let status = 0;
   try {
-    const response = await fetch(url, { ...(body === undefined ? {} : post), signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const signal = AbortSignal.timeout(TIMEOUT_MS[body === undefined ? "get" : "post"]);
+    const response = await fetch(url, { ...(body === undefined ? {} : post), signal });
     status = response.status;
     if (status === 401) needsLogin.set(true);
     if (status === 204) return {};
@@ -51,7 +53,8 @@ export async function request<T>(url: string, body?: unknown): Promise<Reading<T
     return response.ok ? { data: answer as T } : { failure: { ...(answer as Schema<"Problem">), status } };
   } catch {
     const error = status === 0 ? "the dashboard's server does not answer" : `the answer (HTTP ${status}) is not JSON`;
-    return { failure: { status: 0, error, code: "unreachable", hint: "this page tries again by itself" } };
+    const hint = body === undefined ? "this page tries again by itself" : "try again";
+    return { failure: { status: 0, error, code: "unreachable", hint } };
   }
 }
 

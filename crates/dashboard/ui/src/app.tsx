@@ -2,7 +2,7 @@
 
 import type { ComponentType, VNode } from "preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
-import { needsLogin, useApi } from "./api";
+import { needsLogin, request, useApi } from "./api";
 import { Icon, type IconName } from "./components/icon";
 import { Notice, Page } from "./components/layout";
 import { Banners } from "./components/banners";
@@ -78,9 +78,15 @@ const MENU: [string, [IconName, string][]][] = [
 /** These are refused to a reader who is limited to some clusters. */
 const WHOLE_FLEET = ["what-if", "contention", "topology", "coordinator", "providers"];
 
+async function logOut(): Promise<void> {
+  const { failure } = await request("api/v1/logout", {});
+  needsLogin.set(!failure);
+}
+
 function Menu({ screen, isLimited }: { screen: string; isLimited: boolean }): VNode {
   const [isOpen, setOpen] = useState(false);
   useEffect(() => setOpen(false), [screen]);
+  const hasLogin = useApi("/config").data?.auth === "token";
   return (
     <nav class="menu" aria-label="Screens">
       <a class="brand" href="./">
@@ -103,6 +109,7 @@ function Menu({ screen, isLimited }: { screen: string; isLimited: boolean }): VN
                 <Icon name={path} /> {title}
               </a>
             ))}
+          {group === "System" && hasLogin && <button class="link" onClick={() => void logOut()}>Log out</button>}
         </div>
       ))}
     </nav>

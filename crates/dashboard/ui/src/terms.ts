@@ -20,6 +20,7 @@ const LABELS = new Map(
     // What pending pods wait for.
     undecided: "not decided yet",
     scheduler: "waiting for the scheduler",
+    karpenter: "left to Karpenter",
     "machine-coming": "machine coming",
     "machine-delayed": "machine delayed",
     "no-machine": "no machine",

@@ -1,6 +1,6 @@
 // Dollars, against the provider's List and the metrics, and predictions.
 
-import { api, card, eventually, expect, test, tile } from "./fixtures";
+import { api, card, eventually, expect, menu, test, tile } from "./fixtures";
 import { offer, onType, pods, type Lab } from "./processes";
 
 /** From the provider's own List. */
@@ -123,13 +123,20 @@ test("a what-if predicts, can be shared as a link, and leaves the fleet alone", 
   await expect(page.getByRole("alert")).toContainText('there is no cluster "shpo"; use one of: batch, shop');
   await page.getByLabel("Cluster").fill("shop");
   await page.getByRole("button", { name: "Predict" }).click();
-  await expect(tile(page, "Run rate")).toHaveText("+$1.20/h");
+  await expect(tile(page, "Change in run rate")).toHaveText("+$1.20/h");
   const tab = await page.context().newPage();
   await tab.goto(page.url());
   await expect(tile(tab, "Machines bought")).toHaveText("+3");
   await expect(card(tab, "Who is preempted").getByRole("row").last()).toHaveText("batch-52shop0");
   await expect(card(tab, "Demand left unmet")).toContainText("16 cores");
   expect(actions()).toBe(before);
+  await page.getByLabel("Kubernetes manifest").fill("unsent");
+  await expect(tile(page, "Change in run rate")).toHaveCount(0);
+  await menu(page, "Home");
+  await page.goBack();
+  await expect(page.getByLabel("Kubernetes manifest")).toHaveValue("unsent");
+  await page.goto(tab.url());
+  await expect(tile(page, "Machines bought")).toHaveText("+3");
 });
 
 test("a what-if that is too large, or comes while another runs, is refused with the reason", async ({ lab }) => {

@@ -75,7 +75,15 @@ pub(super) fn enum_number<E: Into<i32> + TryFrom<i32>>(
         let found = (1..)
             .zip(names)
             .find(|(_, name)| may_be_short && letters(name.trim_start_matches(prefix)) == letters(&given));
-        let unknown = || Refused::here(format_args!("{}; use one of: {}", refused.reason, names.join(", ")));
+        let spelled = |name: &&str| match name.strip_prefix("OPERATOR_").filter(|_| node.is_lenient()) {
+            // As in Kubernetes.
+            Some(name) => {
+                name.split('_').map(|word| word[..1].to_owned() + &word[1..].to_ascii_lowercase()).collect()
+            }
+            None => (*name).to_owned(),
+        };
+        let names_given = || Vec::from_iter(names.iter().map(spelled)).join(", ");
+        let unknown = || Refused::here(format_args!("{}; use one of: {}", refused.reason, names_given()));
         found.map(|(number, _)| number).ok_or_else(unknown)
     })
 }

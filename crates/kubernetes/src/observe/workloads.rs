@@ -85,6 +85,7 @@ pub fn pod(object: &v1::Pod) -> Option<Observation> {
     pod.started = started.map(|at| bound.map_or(at, |bound| at.max(bound)));
     pod.gated = declared.scheduling_gates.as_ref().is_some_and(|gates| !gates.is_empty());
     pod.deletion = meta.deletion_timestamp.as_ref().map(unix_nanos);
+    pod.is_evicted = conditions().any(|one| one.type_ == "DisruptionTarget" && one.status == "True");
     pod.deletion_grace_seconds = meta.deletion_grace_period_seconds.and_then(|grace| grace.try_into().ok());
     let generated = |claim: &v1::PodResourceClaim| {
         status?

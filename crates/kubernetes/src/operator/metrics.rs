@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bigfleet_net::metrics::gauge;
-use bigfleet_operator::placement;
+use bigfleet_operator::placement::{self, PoolStats};
 use bigfleet_operator::service::Handle;
 use bigfleet_types::Clock;
 use prometheus_client::collector::Collector;
@@ -191,7 +191,7 @@ impl Out<'_> {
         let pairs = |values: &BTreeMap<&'static str, u64>| Vec::from_iter(values.clone());
         let help = "1 if roll-ups list pending pods and report node usage, 0 if they contain only totals";
         self.gauge("placement_active", help, u64::from(stats.active))?;
-        let help = "Unbound pods that count as demand, by state";
+        let help = "Unbound pods that count as demand, by state. No machine can help those that are blocked";
         self.gauges("pending_pods", help, "state", &pairs(&stats.pending_pods))?;
         let help =
             "Pending pods that nothing reports as demand: there is neither --pod-demand nor a pod controller";
@@ -209,12 +209,60 @@ impl Out<'_> {
         let help = "Pods that were offered to Karpenter because BigFleet had no machine for them";
         self.counter("fallback_pods", help, stats.fallback_pods)?;
         self.replacements(stats)?;
+        self.pools(&stats.pools)?;
         self.family(
             "reclaim_proposals",
             "The shard's proposals to remove a node, by result",
             "result",
             &stats.proposals,
         )
+    }
+
+    fn pools(&mut self, pools: &BTreeMap<String, PoolStats>) -> fmt::Result {
+        let each = |value: fn(&PoolStats) -> f64| {
+            pools.iter().map(move |(name, pool)| ([("pool", &**name)], value(pool)))
+        };
+        self.float_family(
+            "pool_nodes",
+            "A pool's machines that have joined",
+            each(|pool| pool.nodes as f64),
+        )?;
+        let help = "A pool's nodes that no longer match its template";
+        self.float_family("pool_drifted_nodes", help, each(|pool| pool.drifted_nodes as f64))?;
+        let help = "What is paid for a pool's nodes in an hour, with their shares of commitments";
+        self.float_family("pool_dollars_per_hour", help, each(|pool| pool.price.dollars()))?;
+        let (mut usage, mut limits) = (BTreeMap::new(), BTreeMap::new());
+        for (name, pool) in pools {
+            let entry = |resource, amount| {
+                ([("pool", &**name), ("resource", resource)], in_base_unit(resource, amount))
+            };
+            usage.extend(pool.resources.iter().map(|(resource, amount)| entry(resource.as_str(), amount)));
+            usage.extend(pool.limits.iter().map(|one| entry(&one.name, one.used)));
+            limits.extend(pool.limits.iter().map(|one| entry(&one.name, one.limit)));
+        }
+        let help =
+            "What a pool's nodes count against its limits, in cores, bytes, nodes or list dollars an hour";
+        self.float_family("pool_usage", help, usage.into_iter())?;
+        self.float_family("pool_limit", "A pool's limits, in the units of its usage", limits.into_iter())?;
+        let (name, help) = full(
+            "pool_evictions",
+            "Pods that anyone has evicted from a pool's nodes, without those of DaemonSets",
+        );
+        let mut metric = self.0.encode_descriptor(&name, &help, None, MetricType::Counter)?;
+        pools.iter().try_for_each(|(name, pool)| {
+            ConstCounter::new(pool.evictions).encode(metric.encode_family(&[("pool", &**name)])?)
+        })
+    }
+
+    fn float_family<'l, const N: usize>(
+        &mut self,
+        name: &str,
+        help: &str,
+        mut series: impl Iterator<Item = ([(&'l str, &'l str); N], f64)>,
+    ) -> fmt::Result {
+        let (name, help) = full(name, help);
+        let mut metric = self.0.encode_descriptor(&name, &help, None, MetricType::Gauge)?;
+        series.try_for_each(|(labels, value)| ConstGauge::new(value).encode(metric.encode_family(&labels)?))
     }
 
     fn replacements(&mut self, stats: &placement::Stats) -> fmt::Result {
@@ -295,6 +343,14 @@ impl Out<'_> {
             ConstCounter::new(*count).encode(metric.encode_family(&labels)?)?;
         }
         Ok(())
+    }
+}
+
+fn in_base_unit(resource: &str, amount: i64) -> f64 {
+    match resource {
+        "cpu" => amount as f64 / 1e3,
+        bigfleet_types::pool::DOLLARS => amount as f64 / 1e9,
+        _ => amount as f64,
     }
 }
 

@@ -31,7 +31,7 @@ mod node_marks;
 mod obstacle;
 mod offers;
 mod packing;
-mod payback;
+pub(super) mod payback;
 pub(super) mod preemption;
 pub(crate) mod protection;
 mod purchase;

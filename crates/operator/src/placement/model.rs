@@ -1,5 +1,6 @@
 //! What placement knows: the cluster's objects, its machines, and the shard's answers. It decides nothing.
 
+pub(crate) mod activity;
 pub(crate) mod adjustments;
 mod clocks;
 pub(super) mod cluster;

@@ -129,6 +129,10 @@ impl Placement {
                 self.dirty |= self.fallback.observe(result);
                 false
             }
+            Observation::NodePoolPrices(prices) => {
+                self.pools.karpenter.prices = prices;
+                return self.workloads.invalidate();
+            }
             Observation::NodeService(name, true) => cluster.load_balancers.services.insert(name),
             Observation::NodeService(name, false) => cluster.load_balancers.services.remove(&name),
             Observation::ServicesWatched(is) => {

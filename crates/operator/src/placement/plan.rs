@@ -14,7 +14,7 @@ use super::disruption::context::DisruptionContext;
 use super::disruption::controller::Progress;
 use super::model::cluster::PodState;
 use super::model::outages::MassFailure;
-use super::model::pools::PoolState;
+use super::model::pools::{PoolState, Pools};
 use super::model::reason::Reason;
 use super::{Effect, Placement, PodEvent, PoolMode, pools};
 use crate::drain::Drains;
@@ -83,6 +83,11 @@ impl Placement {
         let is_recounted = tick || pools_changed || !self.machines.changed.is_empty();
         if is_recounted {
             self.statuses.count(&self.pools, &self.cluster, &self.machines);
+            let Pools { objects, karpenter, .. } = &self.pools;
+            self.cluster
+                .activity
+                .retain(|name, _| objects.contains_key(name) || karpenter.node_pools.contains_key(name));
+            self.stats.pools = self.statuses.stats(&self.pools, &self.cluster);
         }
         let asks_anew = is_recounted
             && self

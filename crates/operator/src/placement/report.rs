@@ -2,6 +2,7 @@
 
 mod budget;
 mod names;
+mod node_pools;
 pub(super) mod node_report;
 mod rollup;
 pub(super) mod saved;

@@ -15,10 +15,10 @@ use bytes::Bytes;
 use self::report::{Entry, NamespaceEntry, NodeEntry};
 pub use self::report::{Namespace, Report, Workload};
 use super::cursor::{Cursor, Read, Unusual, delimited, varint};
-use super::rollup::{length, limit, text};
+use super::rollup::{MAX_POOLS, length, limit, text};
 use super::{Error, MAX_TEXT_BYTES, Problem, shown};
 use crate::names;
-use crate::v1alpha1::{NamespaceUsage, NodeLoad, PendingPods, WorkloadUsage};
+use crate::v1alpha1::{NamespaceUsage, NodeLoad, NodePoolActivity, PendingPods, WorkloadUsage};
 
 /// The maximum size of an encoded report, in bytes.
 pub const MAX_BYTES: usize = 4 << 20;
@@ -36,6 +36,7 @@ const NODES: u64 = delimited(2);
 const MESSAGES: u64 = delimited(3);
 const UNREPORTED_PODS: u64 = varint(4);
 const NAMES_OFF: u64 = varint(5);
+const NODE_POOLS: u64 = delimited(6);
 
 /// Removes the workload report from an encoded `ClusterCapacityNeeds` and returns it, still encoded. A roll-up
 /// that cannot be parsed in place is left as it is.
@@ -141,6 +142,11 @@ fn accept_fields(encoded: &[u8]) -> Result<Report, Error> {
                 let added = decode(&mut cursor).and_then(|node| add_node(&mut report, node));
                 added.map_err(|error| error.within(format_args!("nodes[{i}]")))?;
             }
+            NODE_POOLS => {
+                let i = report.node_pools.len();
+                let added = decode(&mut cursor).and_then(|pool| add_node_pool(&mut report, pool));
+                added.map_err(|error| error.within(format_args!("node_pools[{i}]")))?;
+            }
             MESSAGES => {
                 let message = cursor.text().map_err(malformed)?;
                 length(format_args!("messages[{}]", report.messages.len()), message, MAX_MESSAGE_BYTES)?;
@@ -226,6 +232,19 @@ fn add_node(report: &mut Report, mut node: NodeLoad) -> Result<(), Error> {
         rest: report.push_encoded(&node),
     };
     report.nodes.push(entry);
+    Ok(())
+}
+
+fn add_node_pool(report: &mut Report, pool: NodePoolActivity) -> Result<(), Error> {
+    /// Keeps every sum finite.
+    const MAX_DOLLARS: f64 = 1e12;
+    limit("", report.node_pools.len() + 1, MAX_POOLS)?;
+    text("name", &pool.name)?;
+    if let Some(dollars) = pool.dollars_per_hour.filter(|dollars| !(0.0..=MAX_DOLLARS).contains(dollars)) {
+        let problem = Problem::OutOfRange { found: dollars.to_string(), expected: "from 0 to 1e12" };
+        return Err(Error::at("dollars_per_hour", problem));
+    }
+    report.node_pools.push(pool);
     Ok(())
 }
 

@@ -16,7 +16,7 @@ pub(crate) const ALTERNATIVES: usize = 3;
 /// A machine and what it costs.
 #[derive(Debug, Clone)]
 pub(crate) struct Offer {
-    machine: MachineId,
+    pub(crate) machine: MachineId,
     /// `None` for the unnamed provider.
     provider: Option<Arc<str>>,
     state: MachineState,
@@ -41,6 +41,8 @@ pub struct Started {
     pub(crate) victim: Option<Box<Attribution>>,
     /// For a Bootstrap or Provision that started, or that a pause or dry run suppressed.
     pub(crate) choice: Option<Choice>,
+    /// Why the machine was chosen, or why it is removed. Empty for an action that failed before its start.
+    pub(crate) why: String,
 }
 
 /// What a machine was chosen for, and from what.
@@ -62,6 +64,8 @@ pub(crate) struct Entry {
     pub(crate) time: UnixNanos,
     pub(crate) record: AuditRecord,
     pub(crate) action: Option<Arc<Started>>,
+    /// The name of the machine's Node, if its cluster has reported one.
+    pub(crate) node: String,
 }
 
 /// Dollars an hour; infinite for a pinned Need on a machine that may be interrupted.
@@ -176,6 +180,8 @@ impl Entry {
             need: self.need_key().map(need_ref),
             priority: need.map(|need| need.profile.priority()),
             purpose: choice.map(|choice| choice.purpose.clone()).unwrap_or_default(),
+            why: action.map(|action| action.why.clone()).unwrap_or_default(),
+            node: self.node.clone(),
             shape: need.map(|need| shape(need)),
             victim_priority: victim.and_then(|victim| victim.priority),
             victim_interruption_penalty: victim

@@ -63,6 +63,12 @@ pub struct Line {
     /// The workloads that the machine is acquired for, or the nodes that it replaces.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub purpose: String,
+    /// Why this machine was chosen, or why it is removed.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub why: String,
+    /// The name of the machine's Node.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub node: String,
     /// For a Preempt: the same as `priority`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preemptor_priority: Option<i32>,
@@ -197,6 +203,8 @@ impl From<wire::ActionRecord> for Line {
             priority: record.priority,
             shape: record.shape.unwrap_or_default().resources,
             purpose: record.purpose,
+            why: record.why,
+            node: record.node,
             victim_priority: record.victim_priority,
             instance_type: chosen.instance_type,
             zone: chosen.zone,

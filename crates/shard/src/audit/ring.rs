@@ -30,9 +30,10 @@ impl Ring {
         time: UnixNanos,
         record: AuditRecord,
         action: Option<Arc<Started>>,
+        node: String,
     ) -> Arc<Entry> {
         // Only the decision thread pushes, so no other record can take this number.
-        let entry = Arc::new(Entry { sequence: self.sequences().end, time, record, action });
+        let entry = Arc::new(Entry { sequence: self.sequences().end, time, record, action, node });
         let mut kept = entry.clone();
         if entry.record.detail.len().max(entry.record.operation_id.len()) > TEXT_BYTES {
             let record = &mut Arc::make_mut(&mut kept).record;
@@ -89,7 +90,7 @@ pub(crate) mod tests {
                 detail: detail.to_owned(),
                 operation_id: String::new(),
             };
-            assert_eq!(ring.push(UnixNanos(0), record, None).record.detail, detail);
+            assert_eq!(ring.push(UnixNanos(0), record, None, String::new()).record.detail, detail);
         }
         ring
     }

@@ -12,5 +12,6 @@ pub(super) mod outcome;
 mod permit_model;
 pub(super) mod policy_guard;
 pub(super) mod poll;
+pub(super) mod reasons;
 pub(super) mod release;
 pub(super) mod watchdog;

@@ -276,8 +276,10 @@ impl Control {
 
     /// What a cost report needs of the fleet policy.
     pub(crate) fn cost_terms(&self, now: UnixNanos) -> CostTerms {
-        let (policy, pricing) = (self.ctx.fleet_policy.in_force.clone(), self.results.pricing.clone());
-        CostTerms { policy, pricing, commitments: CommitmentView!(self).statuses(now) }
+        CostTerms {
+            policy: self.ctx.fleet_policy.in_force.clone(),
+            commitments: CommitmentView!(self).statuses(now),
+        }
     }
 
     /// The fields of the status that the core knows.

@@ -402,7 +402,7 @@ impl Control {
         VerdictPublisher!(self).publish_verdicts(now);
         ProposalHandler!(self).review_proposals(now, &decisions.actions);
         if self.ctx.is_paused() || self.ctx.config.dry_run {
-            Dispatcher!(self).suppress(decisions, self.ctx.is_paused());
+            Dispatcher!(self).suppress(now, decisions, self.ctx.is_paused());
         } else {
             Dispatcher!(self).dispatch(now, decisions);
         }

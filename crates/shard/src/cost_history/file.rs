@@ -10,6 +10,7 @@ use std::{fs, io};
 use bigfleet_types::UnixNanos;
 use serde::{Deserialize, Serialize};
 
+use super::comparison::Comparison;
 use super::ledger::{DAY, Day, Ledger, day_of, start_of};
 use super::sheet::{self, Category, Key, LIMIT, Level, Sheet};
 
@@ -49,6 +50,8 @@ struct File<'a> {
     recorded_seconds: BTreeMap<&'a str, f64>,
     #[serde(borrow)]
     series: Vec<Series<'a>>,
+    #[serde(default, skip_serializing_if = "Comparison::is_empty")]
+    node_pools: Cow<'a, Comparison>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -79,6 +82,7 @@ pub(super) fn encode(ledger: &Ledger) -> serde_json::Result<Vec<u8>> {
     }
     serde_json::to_vec(&File {
         version: VERSION,
+        node_pools: Cow::Borrowed(&ledger.comparison),
         recorded_seconds: days
             .iter()
             .map(|(date, day)| (date.as_str(), day.recorded.as_secs_f64()))
@@ -130,6 +134,7 @@ fn decode(bytes: &[u8]) -> Result<Ledger, Problem> {
         }
     }
     let mut ledger = Ledger::default();
+    ledger.comparison = file.node_pools.into_owned();
     for (date, mut day) in days {
         sheet::fold(&mut day.dollars, &Sheet::new(), LIMIT);
         ledger.days.insert(parse_date(date).ok_or(Problem::Day)?, day);

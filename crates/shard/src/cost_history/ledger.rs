@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bigfleet_types::UnixNanos;
 
+use super::comparison::Comparison;
 use super::sheet::{self, LIMIT, Sheet};
 
 /// The days that are kept.
@@ -36,6 +37,7 @@ pub(crate) struct Ledger {
     pub(crate) days: BTreeMap<i64, Day>,
     /// Dollars an hour at the last sample.
     pub(crate) rates: Sheet,
+    pub(crate) comparison: Comparison,
     /// The time of this process's last sample. It is not stored, so downtime adds nothing.
     sampled: Option<UnixNanos>,
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::comparison::Comparison;
 use super::file;
 use super::ledger::{DAY, Day, Ledger};
 use super::sheet::{self, LIMIT, Sheet};
@@ -14,11 +15,13 @@ use crate::election::COST_SUMMARY;
 
 /// Compressed, this takes about a quarter of the Lease.
 const MAX_BYTES: usize = 160 << 10;
+/// The NodePools whose record takes about two thirds of that.
+pub(super) const MAX_POOLS: usize = 200;
 
 /// The history with the cheapest workloads folded into their namespaces and clusters, until it is small enough.
-pub(super) fn summary(days: BTreeMap<i64, Day>) -> Option<Vec<u8>> {
+pub(super) fn summary(days: BTreeMap<i64, Day>, comparison: Comparison) -> Option<Vec<u8>> {
     let (mut ledger, mut limit) = (Ledger::default(), LIMIT);
-    ledger.days = days;
+    (ledger.days, ledger.comparison) = (days, comparison);
     loop {
         let bytes = file::encode(&ledger).ok()?;
         if bytes.len() <= MAX_BYTES || limit == 0 {
@@ -48,6 +51,7 @@ pub(super) fn merge(ledger: &mut Ledger, path: &Path) {
 }
 
 fn add(ledger: &mut Ledger, theirs: Ledger, is_disjoint: bool) {
+    ledger.comparison.merge(theirs.comparison);
     for (number, other) in theirs.days {
         let own = ledger.days.entry(number).or_default();
         if is_disjoint {
@@ -86,7 +90,7 @@ mod tests {
     }
 
     fn take_over(folder: &Path, mut own: Ledger, theirs: Ledger) -> Ledger {
-        std::fs::write(folder.join(COST_SUMMARY), summary(theirs.days).unwrap()).unwrap();
+        std::fs::write(folder.join(COST_SUMMARY), summary(theirs.days, theirs.comparison).unwrap()).unwrap();
         merge(&mut own, &folder.join("cost-history.json"));
         own
     }
@@ -103,7 +107,7 @@ mod tests {
     #[test]
     fn a_large_history_fits_in_the_lease_with_its_totals() {
         let (folder, days) = (tempfile::tempdir().unwrap(), Vec::from_iter((1..=35).map(|day| (day, 100))));
-        assert!(summary(ledger(1000, &days).days).unwrap().len() <= MAX_BYTES);
+        assert!(summary(ledger(1000, &days).days, Comparison::default()).unwrap().len() <= MAX_BYTES);
         assert_eq!(
             totals(&take_over(folder.path(), Ledger::default(), ledger(1000, &days))),
             [100_000.0; 35]

@@ -40,7 +40,16 @@ impl Actions {
         let concerns = |cluster: &ClusterId| {
             record.cluster == cluster.as_str() || need.is_some_and(|key| key.cluster == *cluster)
         };
-        let texts = [&record.machine, &record.cluster, record.reason, &record.detail, &record.operation_id];
+        let texts = [
+            &record.machine,
+            &entry.node,
+            &record.cluster,
+            record.reason,
+            &record.detail,
+            &record.operation_id,
+        ];
+        let purpose = entry.action.iter().flat_map(|action| &action.choice).map(|choice| &*choice.purpose);
+        let texts = texts.into_iter().chain(purpose).chain(entry.action.iter().map(|action| &*action.why));
         self.cluster.as_ref().is_none_or(concerns)
             && (filter.machine_id.is_empty() || filter.machine_id == record.machine)
             && allows(&filter.kinds, &record.kind)

@@ -9,7 +9,7 @@ use bigfleet_proto::v1alpha1::{self as wire, CostFlag, Disposition, GetCostRespo
 use bigfleet_types::{CapacityType, Machine, MachineState, StampedPenalty, UnixNanos, keys};
 
 use super::facets::{Counter, Sum};
-use super::filter::{Collector, billed};
+use super::filter::Collector;
 use super::page::dollars;
 use crate::audit::penalty_in_dollars;
 use crate::control::MachineStanding;
@@ -209,14 +209,12 @@ impl Collector for Cost {
     fn collect<'a>(
         &mut self,
         machine: &Machine,
+        billed: Option<i64>,
         standing: impl Fn() -> &'a MachineStanding,
     ) -> ControlFlow<()> {
         self.add_to_offering(machine);
         let pool = || machine.cluster.as_ref().and_then(|_| standing().pool.as_deref()).unwrap_or_default();
-        let share =
-            |list| self.terms.pricing.as_ref().map_or(list, |all| all.coverage.billed(machine).nano());
-        let price = billed(machine, &standing).map(share);
-        let price = price.inspect(|price| self.billed.add(machine, pool(), *price)).unwrap_or(0);
+        let price = billed.inspect(|price| self.billed.add(machine, pool(), *price)).unwrap_or(0);
         if let Some((policy, cluster)) = self.terms.policy.as_ref().zip(machine.cluster.as_ref())
             && let cost @ 1.. = policy.rules(cluster).node_cost.nano()
             && is_elastic(machine.capacity_type)

@@ -7,7 +7,7 @@ use bigfleet_proto::v1alpha1::{DomainRow, ListDomainsRequest, ListDomainsRespons
 use bigfleet_types::{Machine, MachineState, keys};
 use tonic::Status;
 
-use super::filter::{Collector, billed};
+use super::filter::Collector;
 use super::needs::Deficit;
 use super::page;
 use crate::control::MachineStanding;
@@ -94,7 +94,8 @@ impl Collector for DomainPage {
     fn collect<'a>(
         &mut self,
         machine: &Machine,
-        standing: impl Fn() -> &'a MachineStanding,
+        billed: Option<i64>,
+        _: impl Fn() -> &'a MachineStanding,
     ) -> ControlFlow<()> {
         let value = machine.attribute(&self.key).unwrap_or_default();
         self.unlabelled += i64::from(value.is_empty());
@@ -103,7 +104,7 @@ impl Collector for DomainPage {
             self.domains.insert(value.to_owned(), Domain::default());
         }
         if let Some(Domain { row, price, .. }) = self.domains.get_mut(value) {
-            *price += i128::from(billed(machine, standing).unwrap_or(0));
+            *price += i128::from(billed.unwrap_or(0));
             *match machine.state {
                 MachineState::Idle => &mut row.idle,
                 MachineState::Speculative => &mut row.speculative,

@@ -34,10 +34,11 @@ pub(super) struct Filter {
 
 /// Collects the machines that match. It runs on the decision thread: it must be quick.
 pub(super) trait Collector: Send + 'static {
-    /// `standing` is computed on its first call.
+    /// `billed` is what is paid for the machine, in nano-dollars an hour. `standing` is computed on its first call.
     fn collect<'a>(
         &mut self,
         machine: &Machine,
+        billed: Option<i64>,
         standing: impl Fn() -> &'a MachineStanding,
     ) -> ControlFlow<()>;
 }
@@ -111,7 +112,7 @@ impl Filter {
                 let next = core.scan_machines(now, &filter.scope, &after, |scanned| {
                     let standing = LazyCell::new(|| scanned.standing());
                     match filter.matches(scanned.machine(), || &*standing) {
-                        true => collector.collect(scanned.machine(), || &*standing),
+                        true => collector.collect(scanned.machine(), scanned.billed(), || &*standing),
                         false => ControlFlow::Continue(()),
                     }
                 });
@@ -122,15 +123,5 @@ impl Filter {
                 (collected, Some(next)) => (collector, after) = (collected, next),
             }
         }
-    }
-}
-
-/// Nanodollars per hour. `None` for a slot, which has a price but is not billed until the provider accepts its
-/// Create, and for other machines without a host.
-pub(super) fn billed<'a>(machine: &Machine, standing: impl Fn() -> &'a MachineStanding) -> Option<i64> {
-    match machine.state {
-        _ if !machine.incurs_cost() => None,
-        MachineState::Creating if standing().unaccepted => None,
-        _ => Some(machine.price.nano()),
     }
 }

@@ -8,7 +8,7 @@ use bigfleet_types::placement::NodeUse;
 use tonic::Status;
 
 use super::facets::{Counter, Sum};
-use super::filter::{Collector, billed};
+use super::filter::Collector;
 use super::page;
 use crate::audit::{cost_in_dollars, effective_cost, need_ref, penalty_in_dollars};
 use crate::control::MachineStanding;
@@ -23,7 +23,7 @@ pub(super) struct MachinePage {
     /// 0 for facets only.
     size: usize,
     /// One more than `size` tells that there is a next page.
-    rows: Vec<(Machine, MachineStanding)>,
+    rows: Vec<(Machine, MachineStanding, Option<i64>)>,
     facets: Option<(Sum, [Counter; FACETS.len()])>,
 }
 
@@ -44,14 +44,16 @@ impl MachinePage {
     }
 
     pub(super) fn finish(self, reports: &Snapshot) -> ListMachinesResponse {
-        let (machines, more) =
-            page::fill(&self.rows, self.size, |(machine, standing)| row(machine, standing, reports));
+        let (machines, more) = page::fill(&self.rows, self.size, |(machine, standing, billed)| MachineRow {
+            dollars_per_hour: billed.map(|price| page::dollars(price.into())),
+            ..row(machine, standing, reports)
+        });
         let last = self.rows[..machines.len()].last().filter(|_| more);
         let (total, facets) = self.facets.unzip();
         ListMachinesResponse {
             freshness: None,
             machines,
-            next_page_token: last.map(|(machine, _)| machine.id.to_string()).unwrap_or_default(),
+            next_page_token: last.map(|(machine, ..)| machine.id.to_string()).unwrap_or_default(),
             total: total.map(|total| total.to_wire(String::new())),
             facets: facets.into_iter().flatten().map(Counter::finish).collect(),
         }
@@ -62,10 +64,11 @@ impl Collector for MachinePage {
     fn collect<'a>(
         &mut self,
         machine: &Machine,
+        billed: Option<i64>,
         standing: impl Fn() -> &'a MachineStanding,
     ) -> ControlFlow<()> {
         if self.rows.len() <= self.size && machine.id.as_str() > self.after.as_str() {
-            self.rows.push((machine.clone(), standing().clone()));
+            self.rows.push((machine.clone(), standing().clone(), billed));
         }
         let Some((total, facets)) = &mut self.facets else {
             return if self.rows.len() > self.size {
@@ -85,7 +88,7 @@ impl Collector for MachinePage {
             &priority,
             &machine.last_error,
         ];
-        let sum = Sum::one(billed(machine, standing).unwrap_or(0));
+        let sum = Sum::one(billed.unwrap_or(0));
         total.add(sum);
         facets.iter_mut().zip(values).for_each(|(facet, value)| facet.add(value, sum));
         ControlFlow::Continue(())
@@ -126,6 +129,7 @@ fn row(machine: &Machine, standing: &MachineStanding, reports: &Snapshot) -> Mac
         reclamation_penalty: machine.attribution.reclamation.map(penalty_in_dollars),
         node_use: standing.node_use.map_or("", |node_use| node_use.name()).to_owned(),
         pool: standing.pool.as_deref().unwrap_or_default().to_owned(),
+        dollars_per_hour: None,
         node: reports.about(machine).and_then(|report| report.node(machine.id.as_str())),
     }
 }

@@ -26,6 +26,7 @@ const OTHER_NAMESPACES: &str = "other namespaces";
 /// The handles, and the series that they export.
 #[derive(Debug)]
 pub(crate) struct CostMetrics {
+    total: FloatGauge,
     clusters: Series<1, FloatGauge>,
     unused: Series<1, FloatGauge>,
     idle: FloatGauge,
@@ -39,6 +40,11 @@ pub(crate) struct CostMetrics {
 impl CostMetrics {
     pub(crate) fn register(registry: &mut Registry) -> Self {
         let r = registry.sub_registry_with_prefix("bigfleet_shard");
+        let total = float(
+            r,
+            "dollars_per_hour",
+            "What the shard pays in an hour, with commitments, whether they are used or not",
+        );
         let clusters = float_owned(r, "cluster_dollars_per_hour", "Hourly price of a cluster's machines");
         let unused = float_owned(
             r,
@@ -73,6 +79,7 @@ impl CostMetrics {
             "Hourly price of the unused part of a commitment",
         );
         Self {
+            total,
             commitment_use: Series::new(commitment_use, ["commitment"], Commitment::MAX),
             commitment_waste: Series::new(commitment_waste, ["commitment"], Commitment::MAX),
             clusters: Series::new(clusters, ["cluster"], CLUSTERS),
@@ -91,6 +98,7 @@ impl CostMetrics {
 
     pub(crate) fn publish_costs(&mut self, bills: &Bills, rates: &Sheet) {
         let of = |category| rates.iter().filter(move |(key, _)| key.category == category);
+        self.total.set(bills.total());
         self.idle.set(bills.idle);
         let active = bills.commitments.iter().filter(|one| !one.has_expired);
         let uses = active.clone().filter_map(|one| {

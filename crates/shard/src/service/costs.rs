@@ -66,7 +66,9 @@ impl Sampler {
                 if let Some(bills) = bills {
                     let rates = rates(&bills, &reports);
                     self.metrics.publish_costs(&bills, &rates);
-                    self.history.ledger().record(now, rates);
+                    let mut ledger = self.history.ledger();
+                    ledger.record(now, rates);
+                    ledger.comparison.record(now, &reports);
                 }
                 self
             };

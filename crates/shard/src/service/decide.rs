@@ -43,6 +43,8 @@ pub(super) struct Shell {
     pub(super) unread_timeout: Duration,
     pub(super) audit: Option<Audit>,
     pub(super) ring: Ring,
+    /// For the names of nodes in audit records.
+    pub(super) reports: crate::workload_reports::WorkloadReports,
     pub(super) store: Store,
     pub(super) published: watch::Sender<Arc<Published>>,
     pub(super) placement: watch::Sender<Arc<PlacementView>>,
@@ -152,7 +154,8 @@ impl Shell {
 
     /// Hands an audit record to readers and to the log.
     fn record(&self, record: AuditRecord, action: Option<Arc<Started>>) {
-        let entry = self.ring.push(self.clock.now(), record, action);
+        let node = self.reports.snapshot().node_name(&record.cluster, &record.machine).unwrap_or_default();
+        let entry = self.ring.push(self.clock.now(), record, action, node);
         if let Some(audit) = &self.audit {
             audit.record_entry(entry);
         }

@@ -1,15 +1,15 @@
 //! The nodes, pods and volumes of a cluster, as `kubectl get` or the API server gives them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use bigfleet_input::{Limits, ParseError, Refused};
 use bigfleet_kubernetes::observe;
 use bigfleet_operator::io::Input;
 use bigfleet_operator::placement::{
-    Budget, CapacityPool, Claim, Conversion, Labels, Observation, Volume, volume_protections,
+    Budget, CapacityPool, Claim, Conversion, Labels, Observation, PodSpec, Volume, volume_protections,
 };
-use bigfleet_types::{Resources, keys};
+use bigfleet_types::{Resources, UnixNanos, keys};
 use k8s_openapi::api::core::v1;
 
 use crate::objects;
@@ -34,6 +34,8 @@ pub(super) struct Pod {
     pub(super) node: Option<String>,
     /// For a DaemonSet or static pod, a name that it shares with those of the other nodes.
     pub(super) daemon: Option<String>,
+    /// `None` if the input does not say.
+    pub(super) created: Option<UnixNanos>,
 }
 
 /// What has been read of one cluster. An object that is read twice counts once.
@@ -49,6 +51,8 @@ pub struct Cluster {
     /// CapacityPools, and NodePools as they would be converted.
     pub(super) pools: BTreeMap<String, CapacityPool>,
     has_node_pool: bool,
+    /// Replicas share their spec, which is most of a pod.
+    specs: HashSet<Arc<PodSpec>>,
     pub(super) assumptions: Vec<String>,
 }
 
@@ -161,7 +165,14 @@ impl Cluster {
         let node = pod.spec.as_mut().and_then(|spec| spec.node_name.take()).filter(|name| !name.is_empty());
         let (kind, name) = owner(&pod);
         let display = objects::display(kind, Some(&format!("{}/{name}", key.0)));
-        let Some(workload) = Workload::of(display.as_str().into(), &pod) else { return Ok(()) };
+        let Some(mut workload) = Workload::of(display.as_str().into(), &pod) else { return Ok(()) };
+        workload.spec = self.specs.get(&workload.spec).cloned().unwrap_or(workload.spec);
+        self.specs.insert(workload.spec.clone());
+        let created = pod
+            .metadata
+            .creation_timestamp
+            .as_ref()
+            .and_then(|time| Some(UnixNanos(time.0.as_nanosecond().try_into().ok()?)));
         let daemon = match kind {
             // A static pod's name ends in that of its node.
             _ if workload.spec.mirror => {
@@ -169,7 +180,7 @@ impl Cluster {
             }
             _ => (kind == "DaemonSet" || workload.spec.daemon).then_some(display),
         };
-        self.pods.insert(key, Pod { workload, node, daemon });
+        self.pods.insert(key, Pod { workload, node, daemon, created });
         match self.pods.len() as u64 {
             ..=MAX_PODS => Ok(()),
             _ => Err(Refused::here(format_args!("is above the limit of {MAX_PODS} pods; give one cluster"))),

@@ -8,13 +8,13 @@ use std::rc::Rc;
 
 use bigfleet_input::some_of;
 use bigfleet_operator::placement::{CapacityPool, Labels, PodSpec, lasting_protection};
-use bigfleet_types::{CapacityType, ResourceName, Resources, keys};
+use bigfleet_types::{CapacityType, Machine, ResourceName, Resources, keys};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::cluster::{Cluster, Node, Pod};
 use super::labels::{self, Scope};
-use super::{Catalogue, Entry};
+use super::{Catalogue, Entry, Options};
 use crate::objects;
 
 /// A node that counts on neither side, together with its pods.
@@ -56,6 +56,8 @@ pub(super) struct Priced<'a> {
     pub(super) zone: &'a str,
     pub(super) entry: &'a Entry,
     pub(super) group: usize,
+    /// Whether it is in a capacity reservation. It is paid for anyway, so it stays, and other pods may use its room.
+    pub(super) is_reserved: bool,
 }
 
 #[derive(Debug, Default)]
@@ -86,10 +88,16 @@ pub(super) struct Today<'a> {
     pub(super) selected: BTreeSet<&'a str>,
     pub(super) left_out: Vec<LeftOut>,
     pub(super) protected: Vec<Protected>,
+    /// Whether some pool removes only empty nodes.
+    pub(super) has_when_empty: bool,
 }
 
 impl<'a> Today<'a> {
-    pub(super) fn of(cluster: &'a Cluster, catalogue: &'a Catalogue) -> Result<Self, String> {
+    pub(super) fn of(
+        cluster: &'a Cluster,
+        catalogue: &'a Catalogue,
+        options: &Options,
+    ) -> Result<Self, String> {
         if cluster.nodes.is_empty() {
             return Err(format!("the input has no Node; save it with: {COMMAND}"));
         }
@@ -116,21 +124,27 @@ impl<'a> Today<'a> {
             };
             let (own, taints) = (today.group_labels(node, entry), lasting_taints(node));
             let pool = labels::pool(&node.object.labels);
-            let group =
-                *numbers.entry((own.clone(), taints, entry.capacity_type, pool)).or_insert_with(|| {
-                    today.groups.push(Group {
-                        pool: pool
-                            .and_then(|name| cluster.pools.get(name))
-                            .filter(|pool| pool.check().is_ok()),
-                        labels: own,
-                        capacity_type: entry.capacity_type,
-                        ..Group::default()
-                    });
-                    today.groups.len() - 1
+            let is_reserved = labels::capacity_type(&node.object.labels) == Some(CapacityType::Reserved);
+            let capacity_type = if is_reserved { CapacityType::OnDemand } else { entry.capacity_type };
+            let group = *numbers.entry((own.clone(), taints, capacity_type, pool)).or_insert_with(|| {
+                today.groups.push(Group {
+                    pool: pool.and_then(|name| cluster.pools.get(name)).filter(|pool| pool.check().is_ok()),
+                    labels: own,
+                    capacity_type,
+                    ..Group::default()
                 });
+                today.groups.len() - 1
+            });
             let (labels, allocatable) = (&node.object.labels, &node.allocatable);
-            let priced =
-                Rc::new(Priced { name, labels, allocatable, zone: labels::zone(labels), entry, group });
+            let priced = Rc::new(Priced {
+                name,
+                labels,
+                allocatable,
+                zone: labels::zone(labels),
+                entry,
+                group,
+                is_reserved,
+            });
             today.groups[group].nodes.push(priced.clone());
             nodes.insert(name, priced);
         }
@@ -150,17 +164,26 @@ impl<'a> Today<'a> {
                 None => today.pods.push((pod, node.clone())),
             }
         }
-        today.find_protected(cluster, by_node);
+        today.find_protected(cluster, by_node, options);
         Ok(today)
     }
 
-    fn find_protected(&mut self, cluster: &Cluster, mut pods: BTreeMap<&str, Vec<(&str, &PodSpec)>>) {
+    fn find_protected(
+        &mut self,
+        cluster: &Cluster,
+        mut pods: BTreeMap<&str, Vec<(&str, &PodSpec)>>,
+        options: &Options,
+    ) {
         let used = BTreeSet::from_iter(self.pods.iter().map(|(_, node)| node.name));
         let has_karpenter = cluster.has_karpenter();
         let mut kept_for_volumes = cluster.kept_for_volumes();
         let mut kept_by_pool: BTreeMap<&str, usize> = BTreeMap::new();
         for Group { nodes, pool, .. } in &self.groups {
-            let fixed = pool.filter(|pool| pool.is_consolidated() == Ok(false));
+            let removes_empty = pool.is_some_and(|pool| pool.removes_empty_nodes() == Ok(true));
+            let fixed = pool.filter(|pool| {
+                pool.is_consolidated() == Ok(false) && !(options.consolidation && removes_empty)
+            });
+            self.has_when_empty |= fixed.is_some() && removes_empty;
             let named = |pool: &CapacityPool| objects::display("pool", Some(&pool.name));
             let least = pool.and_then(|pool| Some((pool, pool.min_nodes().ok()?)));
             for node in nodes {
@@ -174,6 +197,11 @@ impl<'a> Today<'a> {
                         Some(format!("its {} moves no pods to save money", named(pool)))
                     })
                     .or_else(|| {
+                        let is_karpenters = !node.labels.contains_key(keys::POOL);
+                        (removes_empty && is_karpenters && !node.is_reserved && !used.contains(node.name))
+                            .then(|| "it is empty, and Karpenter removes it too".to_owned())
+                    })
+                    .or_else(|| {
                         let (pool, least) = least?;
                         let kept = kept_by_pool.entry(&pool.name).and_modify(|kept| *kept += 1).or_insert(1);
                         (*kept <= least).then(|| format!("its {} has minNodes {least}", named(pool)))
@@ -185,6 +213,10 @@ impl<'a> Today<'a> {
 
     pub(super) fn nodes(&self) -> impl Iterator<Item = &Priced<'a>> {
         self.groups.iter().flat_map(|group| &group.nodes).map(|node| &**node)
+    }
+
+    pub(super) fn reserved(&self) -> impl Iterator<Item = &'a str> {
+        self.nodes().filter(|node| node.is_reserved).map(|node| node.name)
     }
 
     /// The labels of a node that pods select, of one scope.
@@ -203,6 +235,11 @@ impl<'a> Today<'a> {
         own.insert(labels::OS.to_owned(), labels::system(all).to_owned());
         own
     }
+}
+
+/// The number of the group for which a machine was offered.
+pub(super) fn group_of(machine: &Machine) -> Option<usize> {
+    machine.labels.get(GROUP)?.parse().ok()
 }
 
 /// Why BigFleet would not replace a node, or why the report cannot tell by what.
@@ -239,6 +276,11 @@ fn price<'a>(node: &Node, catalogue: &'a Catalogue) -> Result<&'a Entry, String>
     catalogue
         .find_for(name, capacity, zone, labels::system(all))
         .or_else(|| catalogue.find(name, capacity, zone))
+        .or_else(|| {
+            catalogue
+                .find(name, Some(CapacityType::OnDemand), zone)
+                .filter(|_| capacity == Some(CapacityType::Reserved))
+        })
         .ok_or_else(|| {
             let capacity = capacity.unwrap_or(CapacityType::OnDemand).label().unwrap_or_default();
             let place = if zone.is_empty() {

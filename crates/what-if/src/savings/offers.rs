@@ -2,18 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
+use std::sync::Arc;
 
 use bigfleet_engine::Facts;
 use bigfleet_engine::fleet_policy::Commitment;
 use bigfleet_operator::placement::Labels;
 use bigfleet_types::attributes;
-use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, ResourceName, Resources, is_extended};
+use bigfleet_types::{
+    CapacityType, Machine, MachineId, MachineState, NanoDollars, ResourceName, Resources, is_extended,
+};
 
 use super::Options;
 use super::cluster::Pod;
 use super::groups::{GROUP, Group, Priced, Today};
 use super::labels::{self, Scope};
-use super::requirements::{Requirements, type_label};
+use super::requirements::{Requirements, risk, type_label};
 use super::{Catalogue, Entry};
 
 /// The most machines on offer. Above it every type has fewer, which can only raise BigFleet's cost.
@@ -41,7 +44,7 @@ struct Demand {
 /// Returns the machines, and a sentence for each requirement that could not be checked.
 pub(super) fn machines(
     today: &Today<'_>,
-    pods: &[(&Pod, &Priced<'_>)],
+    (pods, kept): (&[(&Pod, &Priced<'_>)], &BTreeSet<&str>),
     catalogue: &Catalogue,
     options: &Options,
     commitments: &[Commitment],
@@ -64,7 +67,11 @@ pub(super) fn machines(
         today.groups.iter().zip(&demand).enumerate().filter(|(_, (_, it))| it.pods > 0)
     {
         let zones = BTreeMap::from_iter(group.nodes.iter().map(|node| (node.zone, &**node)));
-        let builder = Builder { today, group, number, demand, samples: &samples };
+        let builder = Builder { today, group, number, demand, samples: &samples, commitments };
+        let most_risk =
+            spot_risk(group.nodes.iter().map(|node| node.entry)).filter(|_| !options.riskier_spot);
+        let reserved = group.nodes.iter().filter(|node| node.is_reserved && !kept.contains(node.name));
+        offers.extend(reserved.filter_map(|node| builder.reserved(node)));
         let requirements = Requirements::of(group);
         // A group that has such nodes has accepted them.
         let has = |is: fn(&Entry) -> bool| group.nodes.iter().any(|node| is(node.entry));
@@ -80,6 +87,7 @@ pub(super) fn machines(
             let entries = catalogue.entries().filter(|entry| {
                 builder.may_use(entry, in_zone.zone, catalogue, options)
                     && !unwanted.iter().any(|is| is(entry))
+                    && most_risk.is_none_or(|most| risk(entry) <= most * (1.0 + 1e-9))
                     && requirements.allow(entry, builder.architecture(entry), in_zone, options)
             });
             let all = entries.filter_map(|entry| builder.offer(entry, in_zone));
@@ -95,6 +103,26 @@ pub(super) fn machines(
         (Machine { id: MachineId::trusted(format!("new-{number}")), ..machine.clone() }, Facts::default())
     };
     (machines.map(named).collect(), unchecked)
+}
+
+/// The hourly probability that a CPU of these types' spot machines is interrupted. `None` without any, or if it is unknown.
+pub(super) fn spot_risk<'e>(entries: impl Iterator<Item = &'e Entry>) -> Option<f64> {
+    let spot = entries.filter(|entry| entry.capacity_type == CapacityType::Spot);
+    let cpus = spot.map(|entry| (entry.resources.get("cpu") as f64, risk(entry)));
+    let (all, lost) =
+        cpus.fold((0.0, 0.0), |sum, (cpus, probability)| (sum.0 + cpus, sum.1 + cpus * probability));
+    (lost > 0.0).then(|| lost / all)
+}
+
+/// The labels that the commitments ask about, as a provider would declare them for a type in the zone of a node.
+pub(super) fn commitment_labels(commitments: &[Commitment], entry: &Entry, of_node: &Labels) -> Labels {
+    let keys = commitments.iter().flat_map(|one| &one.requirements).map(|one| &*one.key);
+    let value = |key: &str| match labels::scope(key) {
+        Scope::Zone => of_node.get(key).cloned(),
+        Scope::CapacityType => None,
+        _ => type_label(entry, key).map(Into::into),
+    };
+    keys.filter_map(|key| Some((key.to_owned(), value(key)?))).collect()
 }
 
 fn is_burstable(entry: &Entry) -> bool {
@@ -115,6 +143,7 @@ struct Builder<'a, 't> {
     number: usize,
     demand: &'a Demand,
     samples: &'a BTreeMap<&'t str, &'a Priced<'t>>,
+    commitments: &'a [Commitment],
 }
 
 impl Builder<'_, '_> {
@@ -146,6 +175,22 @@ impl Builder<'_, '_> {
             && priced().is_some_and(|priced| priced.zones.is_empty() == entry.zones.is_empty())
     }
 
+    /// A reserved node as a machine that costs nothing more.
+    fn reserved<'c>(&self, node: &Priced<'c>) -> Option<Offer<'c>> {
+        let mut offer = self.offer(node.entry, node)?;
+        let own = self
+            .today
+            .labels_of(node.labels, Scope::CapacityType)
+            .into_iter()
+            .map(|(key, value)| (key.into(), value.into()));
+        let labels = offer.machine.labels.iter().map(|(key, value)| (key.clone(), value.clone())).chain(own);
+        let labels = BTreeMap::<Arc<str>, Arc<str>>::from_iter(labels);
+        offer.machine =
+            Machine { capacity_type: CapacityType::Reserved, price: NanoDollars::default(), ..offer.machine }
+                .with_labels(labels.into_iter().collect());
+        Some(Offer { count: 1, ..offer })
+    }
+
     /// `None` if the per-node pods alone fill it.
     fn offer<'c>(&self, entry: &'c Entry, in_zone: &Priced<'_>) -> Option<Offer<'c>> {
         let own = self.group.nodes.iter().map(|node| &**node).find(|node| {
@@ -174,12 +219,14 @@ impl Builder<'_, '_> {
                 self.group
                     .nodes
                     .iter()
+                    .filter(|node| !node.is_reserved)
                     .flat_map(|node| self.today.labels_of(node.labels, Scope::CapacityType)),
             );
         }
         for key in [labels::ARCH, labels::ARCH_BETA] {
             all.entry(key.to_owned()).and_modify(|value| self.architecture(entry).clone_into(value));
         }
+        all.extend(commitment_labels(self.commitments, entry, in_zone.labels));
         all.insert(GROUP.to_owned(), self.number.to_string());
         // Twice what the requests add up to allows for poor packing, and today's number for pods that avoid each other.
         let pods = amount(PODS, i64::try_from(self.demand.pods).unwrap_or(i64::MAX));

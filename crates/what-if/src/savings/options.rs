@@ -9,4 +9,8 @@ pub struct Options {
     pub burstable: bool,
     /// Whether the pods of amd64 nodes may move to arm64 machines.
     pub(super) arm64: bool,
+    /// Whether spot machines may be interrupted more often than today's nodes of their group.
+    pub(super) riskier_spot: bool,
+    /// Whether pods move also in the pools that remove only empty nodes.
+    pub(super) consolidation: bool,
 }

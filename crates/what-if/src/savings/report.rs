@@ -1,20 +1,19 @@
 //! The result of a savings report.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use bigfleet_proto::validate::rollup::MAX_POOLS;
-use bigfleet_types::{Machine, NanoDollars, keys};
+use bigfleet_types::{CapacityType, NanoDollars, keys};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::groups::{LeftOut, Protected, Today};
+use super::causes::{Causes, HOURS_PER_MONTH};
+use super::groups::{LeftOut, Priced, Protected, Today};
+use super::offers::spot_risk;
+use super::plan::Plan;
 use super::{Catalogue, Cluster, Options, labels};
 use crate::objects;
 use crate::report::dollars;
-
-/// A twelfth of a year.
-const HOURS_PER_MONTH: i128 = 730;
 
 /// Nodes and their price.
 #[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
@@ -65,6 +64,19 @@ pub struct Report {
     pub bigfleet: Side,
     /// `today` less `bigfleet`. Its dollars are never negative.
     pub saving: Side,
+    /// Where that saving comes from.
+    pub causes: Causes,
+    /// The pods that are evicted for it, each once.
+    pub evictions: usize,
+    /// The share of the spot CPUs that is interrupted in a month, today and with BigFleet. `None` if no node is known to be.
+    pub spot_interruptions: Option<[f64; 2]>,
+    /// The further saving if spot machines may be interrupted more often than today, and that share then.
+    pub riskier_spot: Option<(Side, f64)>,
+    /// The further saving once every node has been replaced for another reason, such as its age. A cluster whose pods keep
+    /// changing reaches only a part of it.
+    pub eventual_saving: Option<Side>,
+    /// The further saving if the pools that remove only empty nodes were consolidated. `None` without such a pool.
+    pub consolidation_saving: Option<Side>,
     /// The further saving if the pods of on-demand nodes may move to spot machines. `None` if they already may, or the
     /// catalogue has no spot price.
     pub spot_saving: Option<Side>,
@@ -78,6 +90,10 @@ pub struct Report {
     pub kept_nodes: Vec<String>,
     /// The nodes that stay because no cheaper machines were found for their node group.
     pub unchanged_nodes: Vec<String>,
+    /// The nodes that stay because they run a Job, or their removal would not pay for its evictions.
+    pub unprofitable_nodes: Vec<String>,
+    /// The nodes of capacity reservations. They stay, and count at their on-demand price unless the catalogue has another.
+    pub reserved_nodes: Vec<String>,
     /// The nodes that stay because BigFleet would not empty them, or because their pool is unknown.
     pub protected: Vec<Protected>,
     /// Control plane nodes, and nodes without a price.
@@ -103,10 +119,23 @@ pub struct PolicyBill {
     pub saving: Side,
     /// The part of `saving` that plans for each cluster at list prices would not reach.
     pub added_by_sharing: Side,
+    /// The commitments that are counted.
+    pub commitments: Vec<CommitmentShare>,
     /// The commitments that have expired, and are not counted.
     pub expired: Vec<String>,
     /// The commitments whose price is missing or implausible. Their machines count at list prices.
     pub not_counted: Vec<NotCounted>,
+}
+
+/// How much of a commitment is used, from 0 to 1.
+#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+pub struct CommitmentShare {
+    /// Its name in the policy.
+    pub name: String,
+    /// By today's nodes.
+    pub today: f64,
+    /// With BigFleet.
+    pub bigfleet: f64,
 }
 
 /// A commitment that is left out of the bill.
@@ -127,6 +156,10 @@ pub struct Fleet {
     pub bigfleet: Side,
     /// `today` less `bigfleet`.
     pub saving: Side,
+    /// Where that saving comes from.
+    pub causes: Causes,
+    /// The pods that are evicted for it.
+    pub evictions: usize,
     /// By name.
     pub clusters: BTreeMap<String, Report>,
     /// The bill of all of them under a fleet policy, if the caller has added it.
@@ -145,6 +178,8 @@ impl Fleet {
             today: sum(|one| &one.today),
             bigfleet: sum(|one| &one.bigfleet),
             saving: sum(|one| &one.saving),
+            causes: clusters.values().map(|one| one.causes).sum(),
+            evictions: clusters.values().map(|one| one.evictions).sum(),
             clusters,
             policy: None,
         }
@@ -161,17 +196,31 @@ impl Side {
 pub(super) type Sum = (i64, i128);
 
 pub(super) fn side((nodes, price): Sum) -> Side {
-    Side { nodes, dollars_per_hour: dollars(price), dollars_per_month: dollars(price * HOURS_PER_MONTH) }
+    Side {
+        nodes,
+        dollars_per_hour: dollars(price),
+        dollars_per_month: dollars(price * i128::from(HOURS_PER_MONTH)),
+    }
 }
 
 impl Report {
     pub(super) fn new(
-        today: &Today<'_>,
-        machines: &[Arc<Machine>],
-        [kept, unchanged]: [&BTreeSet<&str>; 2],
-        unplaced: BTreeMap<Arc<str>, (u64, String)>,
+        (today, catalogue): (&Today<'_>, &Catalogue),
+        Plan { machines, kept, unprofitable, unplaced, unchecked }: Plan<'_>,
+        unchanged: &BTreeSet<&str>,
         assumptions: Vec<String>,
     ) -> Self {
+        let stays =
+            |node: &Priced<'_>| kept.contains(node.name) || unchanged.contains(node.name) || node.is_reserved;
+        let (staying, removed): (Vec<_>, Vec<_>) = today.nodes().partition(|node| stays(node));
+        let bought = Vec::from_iter(
+            machines
+                .iter()
+                .filter_map(|one| catalogue.find(&one.instance_type, Some(one.capacity_type), &one.zone)),
+        );
+        let monthly = |risk: Option<f64>| risk.map(|hourly| hourly * f64::from(HOURS_PER_MONTH));
+        let risk_after =
+            monthly(spot_risk(staying.iter().map(|node| node.entry).chain(bought.iter().copied())));
         let (mut rows, mut totals) = (BTreeMap::<_, [Sum; 2]>::new(), [(0, 0); 2]);
         let mut add = |key, side: usize, (nodes, price): Sum| {
             for sum in [&mut rows.entry(key).or_default()[side], &mut totals[side]] {
@@ -179,11 +228,14 @@ impl Report {
             }
         };
         for node in today.nodes() {
-            let key = (labels::instance_type(node.labels).unwrap_or_default(), node.entry.capacity_type);
-            let sides = if kept.contains(node.name) || unchanged.contains(node.name) { 0..2 } else { 0..1 };
+            let key = (
+                labels::instance_type(node.labels).unwrap_or_default(),
+                if node.is_reserved { CapacityType::Reserved } else { node.entry.capacity_type },
+            );
+            let sides = if stays(node) { 0..2 } else { 0..1 };
             sides.for_each(|side| add(key, side, (1, node.entry.price.nano().into())));
         }
-        for machine in machines {
+        for machine in &machines {
             add((&machine.instance_type, machine.capacity_type), 1, (1, machine.price.nano().into()));
         }
         let changes = rows.into_iter().map(|((name, capacity_type), [today, bigfleet])| Row {
@@ -200,18 +252,31 @@ impl Report {
             today: side(before),
             bigfleet: side(after),
             saving: side((before.0 - after.0, before.1 - after.1)),
+            causes: Causes::of(&removed, &today.pods.iter().map(|(_, node)| node.name).collect(), &bought),
+            evictions: today.pods.iter().filter(|(_, node)| !stays(node)).count(),
+            spot_interruptions: monthly(spot_risk(today.nodes().map(|node| node.entry)))
+                .map(|risk| [risk, risk_after.unwrap_or(0.0)]),
+            riskier_spot: None,
+            eventual_saving: None,
+            consolidation_saving: None,
             spot_saving: None,
             arm64_saving: None,
             changes: changes.collect(),
             unplaced: unplaced
                 .map(|(name, (pods, reason))| Unplaced { workload: name.to_string(), pods, reason })
                 .collect(),
-            kept_nodes: kept.difference(&protected).map(|name| (*name).to_owned()).collect(),
+            kept_nodes: kept
+                .difference(&protected)
+                .filter(|name| !unprofitable.contains(*name))
+                .map(|name| (*name).to_owned())
+                .collect(),
             unchanged_nodes: unchanged.iter().map(|name| (*name).to_owned()).collect(),
+            unprofitable_nodes: unprofitable.iter().map(|name| (*name).to_owned()).collect(),
+            reserved_nodes: today.reserved().map(str::to_owned).collect(),
             protected: today.protected.clone(),
             left_out: today.left_out.clone(),
             prices: None,
-            assumptions,
+            assumptions: unchecked.into_iter().chain(assumptions).collect(),
             policy: None,
         }
     }
@@ -295,7 +360,7 @@ pub(super) fn assumptions(
             false => "No pod moves from on-demand to spot; --spot allows that.",
         },
         "Pods are rescheduled by their requests, their required constraints and the preferences that are met today, \
-         with no spare room. A running cluster gets there gradually. A protected node gets no further pods.",
+         with no spare room. A node that stays gets no further pods, unless it is reserved.",
         "A type has the allocatable resources of today's nodes. For other types, the kubelet's reservations are \
          estimated from the node that is closest in size.",
         "Both sides use the catalogue's prices, for 730 hours a month of this moment's pods. Discounts, disks and \

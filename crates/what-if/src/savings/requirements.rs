@@ -22,6 +22,14 @@ pub(super) fn type_label<'e>(entry: &'e Entry, key: &str) -> Option<Cow<'e, str>
     declared.or_else(|| EC2.get(&entry.instance_type)?.label(key)).or_else(|| entry.label(key))
 }
 
+/// The hourly probability of an interruption. 0 if it is not known.
+pub(super) fn risk(entry: &Entry) -> f64 {
+    let of_ec2 = EC2.find(&entry.instance_type, Some(entry.capacity_type), "");
+    let mut known =
+        [Some(entry), of_ec2].into_iter().flatten().map(|one| one.interruption_probability.value());
+    known.find(|risk| *risk > 0.0).unwrap_or(0.0)
+}
+
 /// What is known about a label of a machine.
 enum Value<'a> {
     Is(Cow<'a, str>),

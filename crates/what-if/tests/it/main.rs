@@ -8,3 +8,4 @@ mod migration;
 mod pools;
 mod savings;
 mod savings_limits;
+mod savings_review;

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use crate::savings::{PRICES, costs, four_nodes, node, pod, run, run_with};
 
-const IN_POOL: &str = "karpenter.sh/nodepool";
+pub(crate) const IN_POOL: &str = "karpenter.sh/nodepool";
 
-fn node_pool(spec: &Value) -> Value {
+pub(crate) fn node_pool(spec: &Value) -> Value {
     json!({ "apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": { "name": "web" }, "spec": spec })
 }
 
@@ -18,7 +18,7 @@ fn requiring(label: &str, operator: &str, value: &str) -> Value {
     node_pool(&json!({ "template": { "spec": { "requirements": [requirement] } } }))
 }
 
-fn cluster(items: &[Value]) -> Cluster {
+pub(crate) fn cluster(items: &[Value]) -> Cluster {
     let mut cluster = Cluster::default();
     cluster.read(&json!({ "kind": "List", "items": items }).to_string()).unwrap();
     cluster

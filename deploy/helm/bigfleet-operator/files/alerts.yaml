@@ -57,6 +57,22 @@ groups:
         annotations:
           summary: "Pods are Pending, and nothing requests machines for them"
           runbook_url: docs/runbooks.md#bigfleetoperatorpodsunreported
+      - alert: BigFleetPodsFitNoPool
+        expr: >-
+          bigfleet_operator_pending_pods{state="blocked"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Pods are Pending, and no pool has a machine that could run them"
+          runbook_url: docs/runbooks.md#bigfleetpodsfitnopool
+      - alert: BigFleetPoolNearLimit
+        expr: >-
+          bigfleet_operator_pool_usage / (bigfleet_operator_pool_limit > 0) >= 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A pool uses 90 % of a limit"
+          runbook_url: docs/runbooks.md#bigfleetpoolnearlimit
       - alert: BigFleetMassNodeFailure
         expr: >-
           bigfleet_operator_mass_node_failure == 1

@@ -47,6 +47,11 @@ rules:
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools]
     verbs: [get, create, update, delete]
+  # The prices of the NodePools' hosts.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [bigfleet-karpenter-provider]
+    verbs: [list]
   {{- end }}
   - apiGroups: [bigfleet.lucy.sh]
     resources: [capacitypools/status]

@@ -310,8 +310,9 @@ impl Cluster {
                     view.claims_of(pool.name()).filter(|(_, claim)| claim.is_launched() && is_due(claim))
                 {
                     let tags = self.tags_for(&recipe, claim);
-                    patches
-                        .extend(tags.map(|tags| (format!("{NODE_CLAIMS}/{name}"), claim.retagging(&tags))));
+                    patches.extend(tags.map(|tags| {
+                        (format!("{NODE_CLAIMS}/{name}"), claim.retagging(&tags, recipe.risk_baseline))
+                    }));
                 }
             }
         }

@@ -186,7 +186,10 @@ impl Cluster {
         Self::await_class(&api, pool).await.map_err(Error::untouched)?;
         let choice = self.choose(pool, machine, blob);
         let capacity_type = [choice.capacity_type.label().unwrap_or_default().to_owned()];
-        let claim = claim::new(name, pool, (machine, [&choice.types, &choice.zones, &capacity_type]), tags);
+        let mut claim =
+            claim::new(name, pool, (machine, [&choice.types, &choice.zones, &capacity_type]), tags);
+        let risk_baseline = self.recipe(&self.view.lock(), pool).risk_baseline;
+        claim["metadata"]["annotations"][crate::risk::ANNOTATION] = risk_baseline.to_string().into();
         self.view
             .lock()
             .launches

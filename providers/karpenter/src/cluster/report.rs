@@ -1,8 +1,10 @@
-//! Says in a Lease whether the provider could serve each NodePool, so that `bigfleet migrate take-over` can check that first.
+//! Says in a Lease whether the provider could serve each NodePool, so that `bigfleet migrate take-over` can check that first. It also
+//! has what each pool costs, which the operator reports.
 
 use std::collections::BTreeMap;
 
 use bigfleet_catalogue::karpenter::{NodePool, PoolReport, REPORT_ANNOTATION, REPORT_LEASE};
+use bigfleet_types::NanoDollars;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
@@ -45,10 +47,14 @@ impl Cluster {
         }));
         let (uid, generation) =
             (text(&metadata["uid"]).to_owned(), metadata["generation"].as_i64().unwrap_or(0));
-        PoolReport { uid, generation, problems: Vec::from_iter(problem), warnings }
+        let launched = view.claims_of(name).map(|(_, claim)| claim).filter(|claim| claim.is_launched());
+        let prices =
+            launched.map(|claim| NanoDollars::from_dollars(recipe.offering_of(claim)?.price_per_hour));
+        let nano_dollars_per_hour = prices.map(|price| price.map(NanoDollars::nano)).sum();
+        PoolReport { uid, generation, nano_dollars_per_hour, problems: Vec::from_iter(problem), warnings }
     }
 
-    /// Only a takeover needs the report, so a failure is just logged.
+    /// No decision depends on the report, so a failure is just logged.
     pub(super) async fn write_report(&self, api: &Api) {
         let reports = {
             let view = self.view.lock();

@@ -1,11 +1,10 @@
 //! Checks that BigFleet could serve some NodePools, before they are taken over. The operator and the provider each keep their
 //! state in a Lease.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::Result;
-use bigfleet_catalogue::karpenter::{self, NodePool, PoolReport, REPORT_ANNOTATION, REPORT_LEASE};
+use bigfleet_catalogue::karpenter::{self, NodePool, PoolReport, REPORT_LEASE};
 use bigfleet_kubernetes::gate;
 use bigfleet_types::keys;
 use serde_json::Value;
@@ -83,9 +82,7 @@ impl Findings {
                     "the provider knows this cluster as {holder}, and the operator as {id}; correct one"
                 ));
             }
-            let text = lease.metadata.annotations.as_ref().and_then(|all| all.get(REPORT_ANNOTATION));
-            let mut all: BTreeMap<String, PoolReport> =
-                text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+            let mut all = gate::pool_reports(lease);
             let report = |pool: &NodePool<'_>| {
                 let metadata = &pool.object()["metadata"];
                 let is_current = |one: &PoolReport| {

@@ -76,7 +76,7 @@ pub(super) async fn explain(
         alternatives.extend(today.into_iter().take(if has_alternatives { 1 } else { COMPARED }));
     }
     let mut reason = match record {
-        Some(record) => reason(record, holds_largest, has_alternatives),
+        Some(record) => reason(record, holds_largest),
         None => "the shard has no record of it (it keeps its recent actions until it restarts; see `bigfleet ctl audit`)"
             .to_owned(),
     };
@@ -124,7 +124,7 @@ async fn offerings(
     }
 }
 
-fn reason(record: &Line, holds_largest: bool, has_alternatives: bool) -> String {
+fn reason(record: &Line, holds_largest: bool) -> String {
     let how = match (record.kind.as_str(), record.outcome.as_str()) {
         ("Provision", "dryrun" | "suppressed") => "it would be bought",
         (_, "dryrun" | "suppressed") => "it is idle, and would be used before any is bought",
@@ -137,14 +137,8 @@ fn reason(record: &Line, holds_largest: bool, has_alternatives: bool) -> String 
     } else {
         format!(", for pods of up to {}", vector(&record.shape))
     };
-    let is_cheapest =
-        record.alternatives.iter().all(|other| cost(other.effective_cost, other.price) >= own_cost(record));
-    let rank = match (has_alternatives, record.alternatives.is_empty()) {
-        (true, true) => "; no other free machine could run them",
-        (true, false) if is_cheapest => "; no free machine that could run them cost less",
-        _ => "",
-    };
-    format!("{how}{pods}{rank}")
+    let why = Some(&record.why).filter(|why| !why.is_empty() && record.kind == "Provision");
+    format!("{how}{pods}{}", why.map(|why| format!("; {why}")).unwrap_or_default())
 }
 
 fn cost(effective: Option<Cost>, price: f64) -> f64 {
@@ -202,7 +196,7 @@ fn comparison(record: &Line, other: &Alternative, smaller: Option<&Amounts>) -> 
     } else if let Some(size) = smaller {
         format!("costs less, but is smaller ({}) and holds fewer of the pods", vector(size))
     } else {
-        "costs less; a spread or affinity rule of the pods can exclude it".to_owned()
+        "costs less for one machine".to_owned()
     }
 }
 

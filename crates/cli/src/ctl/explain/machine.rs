@@ -135,7 +135,7 @@ pub(super) fn summary(Explained { machine, choice, .. }: &Explained) -> Vec<Stri
         field("Machine", headline(machine)),
         field("Use", load(machine).unwrap_or_default()),
         field("Error", &machine.last_error),
-        field("Type", format!("{instance_type} in {zone}, {capacity_type}, ${price} an hour")),
+        field("Type", format!("{instance_type} in {zone}, {capacity_type}, list price ${price} an hour")),
     ];
     lines.into_iter().flatten().chain(choice.iter().flat_map(choice::lines)).collect()
 }

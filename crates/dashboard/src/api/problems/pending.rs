@@ -82,7 +82,7 @@ fn groups<'a>(waiting: &'a [Workload], unmet: &Needs, shards: &[Shard]) -> Group
     groups
 }
 
-fn of_workloads(groups: &Groups<'_>) -> Vec<Finding> {
+fn of_workloads(groups: &Groups<'_>, unmet: &Needs, shards: &[Shard]) -> Vec<Finding> {
     let mut found = Vec::new();
     for ((severity, cluster, message), (workloads, pods)) in groups.iter().take(NAMED as usize) {
         let Some((first, others)) = workloads.split_first() else { continue };
@@ -102,7 +102,10 @@ fn of_workloads(groups: &Groups<'_>) -> Vec<Finding> {
             let title = format!("{name} and {others} have {pods} in cluster {cluster}");
             (title, link("workloads", &[("cluster", cluster), ("pending", "true")]))
         };
-        found.push(Finding::new(*severity, title, message.trim_end_matches('.'), "", link));
+        let needs =
+            unmet.needs.iter().filter(|need| need.cluster_id == *cluster && need.pending_pods > Some(0));
+        let since = needs.filter_map(|need| waits_since(need, shards)).min();
+        found.push(Finding::new(*severity, title, message.trim_end_matches('.'), "", link).since(&since));
     }
     if let Some((severity, ..)) = groups.keys().nth(NAMED as usize) {
         let (title, link) =
@@ -112,7 +115,7 @@ fn of_workloads(groups: &Groups<'_>) -> Vec<Finding> {
     found
 }
 
-fn of_need(need: &Need, shards: &[Shard]) -> Finding {
+fn waits_since(need: &Need, shards: &[Shard]) -> Option<String> {
     let shard = shards.iter().find(|shard| shard.pod == need.shard);
     let age = shard
         .and_then(|shard| shard.cycle_interval_seconds)
@@ -120,6 +123,10 @@ fn of_need(need: &Need, shards: &[Shard]) -> Finding {
     let since = age
         .and_then(|age| Timestamp::now().checked_sub(Duration::try_from_secs_f64(age).ok()?).ok())
         .map(format_time);
+    need.held_up_since.clone().or(since)
+}
+
+fn of_need(need: &Need, shards: &[Shard]) -> Finding {
     let lack = match describe::vector(&need.residual_deficit) {
         missing if missing.is_empty() => format!("waits for machines for {}", need.shape),
         missing => format!("lacks {missing}"),
@@ -132,13 +139,13 @@ fn of_need(need: &Need, shards: &[Shard]) -> Finding {
         need.remedies.first().unwrap_or(&""),
         link("need", &[("shard", &need.shard), ("cluster", &need.cluster_id), ("key", &need.key)]),
     );
-    finding.since(&need.held_up_since.clone().or(since))
+    finding.since(&waits_since(need, shards))
 }
 
 pub(super) fn waiting(workloads: &[Workload], unmet: &Needs, shards: &[Shard]) -> Vec<Finding> {
     let groups = groups(workloads, unmet, shards);
     let is_named = |cluster: &str, severity| groups.keys().any(|key| key.1 == cluster && key.0 <= severity);
-    let mut found = of_workloads(&groups);
+    let mut found = of_workloads(&groups, unmet, shards);
     for need in &unmet.needs {
         let finding = of_need(need, shards);
         // Demand without pods, such as a CapacityRequest for headroom, has no workload.

@@ -81,8 +81,11 @@ export function Input({ label, name, type = "search", placeholder }: InputProps)
   const shown = isTime ? localTime(inUrl) : inUrl;
   const [draft, setDraft] = useState(shown);
   useEffect(() => setDraft(shown), [shown]);
-  const apply = (text: string): void =>
+  const apply = (text: string): void => {
+    // A browser reports each digit of a year as a change.
+    if (isTime && text && !/^[1-9]\d{3}-/.test(text)) return;
     navigate(withParams({ [name]: isTime && text ? new Date(text).toISOString() : text.trim() }));
+  };
   return (
     <Field label={label}>
       {(id) => (
@@ -99,11 +102,32 @@ export function Input({ label, name, type = "search", placeholder }: InputProps)
   );
 }
 
-export function CsvLink({ view, params }: { view: string; params: Params }): VNode {
+/** Downloads with a script, because a browser gives no reason when the server refuses a link. */
+export function CsvLink({ view, params, name = view }: { view: string; params: Params; name?: string }): VNode {
+  const [error, setError] = useState("");
+  const [url, file] = [apiUrl(`/export/${view}.csv`, { ...params, page: "" }), `${name}.csv`];
+  const download = async (): Promise<string> => {
+    const response = await fetch(url);
+    if (!response.ok) {
+      const { error, hint } = (await response.json()) as Schema<"Problem">;
+      return [error, hint].filter(Boolean).join("; ");
+    }
+    const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(await response.blob()), download: file });
+    link.click();
+    URL.revokeObjectURL(link.href);
+    return "";
+  };
+  const click = (event: MouseEvent): void => {
+    event.preventDefault();
+    download().then(setError, () => setError("the dashboard's server did not send the whole file; try again"));
+  };
   return (
-    <a class="button" href={apiUrl(`/export/${view}.csv`, { ...params, page: "" })} download={`${view}.csv`}>
-      Download CSV
-    </a>
+    <>
+      <a class="button" href={url} download={file} onClick={click}>
+        Download CSV
+      </a>
+      {error && <p role="alert" class="small">Not downloaded: {error}.</p>}
+    </>
   );
 }
 

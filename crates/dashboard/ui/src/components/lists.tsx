@@ -67,10 +67,6 @@ export function NeedTable({ rows, empty }: Props<Schema<"Need">>): VNode {
   );
 }
 
-const REASONS: Record<string, string> = {
-  Reclaim: "its cluster no longer needs this node",
-  Delete: "no cluster has needed it for a while",
-};
 
 const DETAILS = new Map([
   ["not_found", "the provider does not know this machine"],
@@ -83,13 +79,10 @@ function summary(action: Schema<"Action">): string {
       ? "the policy file was read, and is in force"
       : "the policy file is invalid; the last valid one stays in force";
   if (action.outcome !== "success" && action.detail) return DETAILS.get(action.detail) ?? action.detail;
-  if (action.purpose) return action.purpose;
+  if (!action.need || action.kind === "Preempt") return action.why ?? "";
   const size = resources(action.shape);
-  if (action.kind !== "Preempt")
-    return (
-      REASONS[action.kind] ?? `pods${size && ` of up to ${size}`} at priority ${count(action.priority)} need a node`
-    );
-  return `priority ${count(action.victimPriority)} gives way to priority ${count(action.priority)} in ${action.need?.cluster ?? "another cluster"}`;
+  const purpose = action.purpose ?? `pods${size && ` of up to ${size}`} at priority ${count(action.priority)} need a node`;
+  return action.why ? `${purpose}; ${action.why}` : purpose;
 }
 
 export function OfferTable({ action }: { action: Schema<"Action"> }): VNode {
@@ -103,7 +96,7 @@ export function OfferTable({ action }: { action: Schema<"Action"> }): VNode {
         ["Type", (offer) => `${offer.instanceType} (${offer.capacityType})`],
         ["Zone", (offer) => offer.zone],
         ["Machine", (offer) => (offer.state === "Speculative" ? "new" : label(offer.state).toLowerCase())],
-        ["Price", (offer) => price(offer.pricePerHour), "number"],
+        ["List price", (offer) => price(offer.pricePerHour), "number"],
         ["With interruption risk", (offer) => price(offer.effectiveCost), "number"],
       ]}
     />
@@ -130,6 +123,7 @@ function ActionDetails({ action }: { action: Schema<"Action"> }): VNode {
             action.kind === "Preempt" &&
             `priority gap ${count(gap)}, interruption penalty ${dollars(action.victimInterruptionPenalty)}, reclamation penalty ` +
               `${dollars(action.victimReclamationPenalty)}. The widest gap and the lowest penalties go first.`,
+          Why: action.outcome !== "success" && action.why && sentence(action.why),
           Grace: isDrain && duration(action.graceSeconds),
           Took: action.durationMs != null && duration(action.durationMs / 1000),
           Detail: action.detail,
@@ -151,9 +145,9 @@ export function ActionTable({ rows, empty }: Props<Schema<"Action">>): VNode {
         ["Time", (action) => <Clock of={action.time} />],
         ["Action", (action) => <b>{action.kind}</b>],
         ["Outcome", (action) => <Status of={action.outcome} />],
-        ["Machine", (action) => <Name of="machine" id={action.machine} />],
+        ["Machine", ({ machine, node }) => (<><Name of="machine" id={machine} />{node && node !== machine && <p class="muted small name below">Node {node}</p>}</>)],
         ["Cluster", (action) => <Name of="cluster" id={action.cluster} />],
-        ["Price", (action) => price(action.chosen?.pricePerHour), "number"],
+        ["List price", (action) => price(action.chosen?.pricePerHour), "number"],
         ["Why", (action) => sentence(summary(action)), "prose"],
       ]}
     />

@@ -66,7 +66,7 @@ export function NodeName({ machine: { id, node } }: { machine: Machine }): VNode
       <a class="name" href={href("machine", { id })}>
         {node?.name ?? id}
       </a>
-      {node?.name && node.name !== id && <p class="muted small">machine {id}</p>}
+      {node?.name && node.name !== id && <p class="muted small name below">machine {id}</p>}
     </>
   );
 }
@@ -74,6 +74,17 @@ export function NodeName({ machine: { id, node } }: { machine: Machine }): VNode
 function details(machine: Machine): VNode {
   return machine.cluster ? <WorkloadsOn machine={machine} /> : <p class="muted">It is in no cluster.</p>;
 }
+
+const COST: Column<Machine> = [
+  "Cost",
+  ({ dollarsPerHour, pricePerHour }) => (
+    <>
+      {dollarsPerHour != null && price(dollarsPerHour)}
+      {price(dollarsPerHour) !== price(pricePerHour) && <p class="muted small">list {price(pricePerHour)}</p>}
+    </>
+  ),
+  "number",
+];
 
 export function MachineTable({ rows, empty }: Props): VNode {
   return (
@@ -86,9 +97,10 @@ export function MachineTable({ rows, empty }: Props): VNode {
           ({ id, node }) => (
             <>
               <Name of="machine" id={id} />
-              {node?.name && <p class="muted small">Node {node.name}</p>}
+              {node?.name && <p class="muted small name below" title={node.name}>Node {node.name}</p>}
             </>
           ),
+          "subject",
         ],
         ["State", (machine) => <Status of={machine.state} />],
         [
@@ -101,13 +113,7 @@ export function MachineTable({ rows, empty }: Props): VNode {
           ),
         ],
         ["Type", (machine) => <Type machine={machine} />],
-        [
-          "Price",
-          (machine) => (
-            <span class={machine.state === "Speculative" ? "muted" : ""}>{price(machine.pricePerHour)}</span>
-          ),
-          "number",
-        ],
+        COST,
         ["For", (machine) => <Age of={machine.since} />, "number"],
         ["Why it is kept", (machine) => <Kept machine={machine} />, "prose"],
       ]}
@@ -127,13 +133,13 @@ export function NodeTable({ rows, empty, pods = ALL_PODS }: Props & { pods?: Col
       {...{ rows, empty, details, label: "Nodes" }}
       id={(machine) => `${machine.shard} ${machine.id}`}
       columns={[
-        ["Node", (machine) => <NodeName machine={machine} />],
+        ["Node", (machine) => <NodeName machine={machine} />, "subject"],
         ...(rows.some(({ pool }) => pool) ? [POOL] : []),
         ["Type", (machine) => <Type machine={machine} />],
         pods,
         ["CPU requested", ({ node }) => <Requested of="cpu" node={node} />],
         ["Memory requested", ({ node }) => <Requested of="memory" node={node} />],
-        ["Price", (machine) => price(machine.pricePerHour), "number"],
+        COST,
         [
           "What keeps it",
           (machine) => (machine.why === "in-transition" ? <Status of={machine.state} /> : <Kept machine={machine} />),

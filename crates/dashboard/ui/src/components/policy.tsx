@@ -11,7 +11,7 @@ function Bound({ of, kind }: { of: Schema<"BoundUse">; kind: "limit" | "floor" }
   const { measure, used, bound } = of;
   const [label, use, value] =
     measure === "dollarsPerHour"
-      ? ["Run rate", perHour(used), perHour(bound)]
+      ? ["List prices", perHour(used), perHour(bound)]
       : [measure === "machines" ? "Machines" : measure, of.usedText, of.boundText];
   // A limit of 0 that nothing uses forbids something, and is no warning.
   const isReached = kind === "limit" && used >= bound && used > 0;

@@ -5,8 +5,8 @@ import { useState } from "preact/hooks";
 import { useParams, withParams } from "../router";
 import { NoRows } from "./layout";
 
-/** Header, cell, and how it is set: `number` to the right, `prose` with line breaks, `rest` cut off. */
-export type Column<Row> = [string, (row: Row) => ComponentChildren, ("number" | "prose" | "rest")?];
+/** Header, cell, and how it is set: `number` to the right, `prose` with line breaks, `rest` cut off, `subject` always in view. */
+export type Column<Row> = [string, (row: Row) => ComponentChildren, ("number" | "prose" | "rest" | "subject")?];
 
 interface Props<Row> {
   label: string;

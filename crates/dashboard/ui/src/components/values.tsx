@@ -22,7 +22,7 @@ export const STATES = [
 
 const TONES: Record<Exclude<Tone, "neutral">, string[]> = {
   good: ["Configured", "satisfied", "success", "live", "connected", "leader"],
-  info: ["Idle", "coming", "pending", "dryrun", "replacement", "undecided", "scheduler", "machine-coming"],
+  info: ["Idle", "coming", "pending", "dryrun", "replacement", "undecided", "scheduler", "karpenter", "machine-coming"],
   warn: [
     "Creating",
     "Configuring",

@@ -37,7 +37,7 @@ export function Actions(): VNode {
         <Choice label="Action" name="kind" options={KINDS} />
         <Choice label="Outcome" name="outcome" options={OUTCOMES} />
         <Input label="Cluster" name="cluster" />
-        <Input label="Contains" name="q" placeholder="machine, error" />
+        <Input label="Contains" name="q" placeholder="node, workload, reason" />
         <Input label="From" name="since" type="datetime-local" />
         <Input label="Before" name="until" type="datetime-local" />
       </Filters>

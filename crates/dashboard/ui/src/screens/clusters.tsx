@@ -105,7 +105,7 @@ function Report({ session }: { session: Schema<"Session"> }): VNode {
           label="Run rate"
           link={href("cost", { by: "namespace", cluster })}
           value={perHour(cost.data?.total?.dollarsPerHour)}
-          note="at declared prices"
+          note="with its share of commitments"
         />
       </Tiles>
       {session.policy && <ClusterPolicy of={session.policy} />}

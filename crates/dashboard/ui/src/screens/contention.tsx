@@ -6,7 +6,7 @@ import { Card, Columns, Empty, Page } from "../components/layout";
 import { Loaded } from "../components/loaded";
 import { Table } from "../components/table";
 import { Name, Resources } from "../components/values";
-import { count, counted, perHour, resources } from "../format";
+import { count, counted, perHour, resources, sentence } from "../format";
 import { href } from "../router";
 
 function Shape({ shape }: { shape: Schema<"ContestedShape"> }): VNode | null {
@@ -42,6 +42,7 @@ function Shape({ shape }: { shape: Schema<"ContestedShape"> }): VNode | null {
               ],
               ["Priority", ({ priority }) => count(priority), "number"],
               ["Lacks", ({ residualDeficit }) => <Resources of={residualDeficit} />],
+              ["Why", ({ cause }) => sentence(cause), "prose"],
             ]}
           />
         </Card>
@@ -52,11 +53,11 @@ function Shape({ shape }: { shape: Schema<"ContestedShape"> }): VNode | null {
           <Table
             label={`Who holds machines for: ${title}, in ${first.clusterId}, ${first.key}`}
             rows={holders}
-            empty="No cluster holds a machine that would fit. Open a cluster on the left for the cause."
+            empty="No cluster holds a machine that would fit."
             columns={[
               ["Cluster", ({ value }) => (value ? <Name of="cluster" id={value} /> : "others")],
               ["Machines", (row) => count(row.count), "number"],
-              ["Price", (row) => perHour(row.dollarsPerHour), "number"],
+              ["Cost", (row) => perHour(row.dollarsPerHour), "number"],
             ]}
           />
         </Card>

@@ -17,7 +17,7 @@ type Series = Schema<"CostSeries">;
 const GROUPINGS = ["cluster", "namespace", "workload"];
 const COLOURS = ["blue", "green", "amber", "violet", "teal", "orange", "red"];
 const ROWS = "25";
-const APART = { other: "Others", unused: "Unused capacity", idle: "Idle machines" };
+const APART = { other: "Others", unused: "Unused capacity", idle: "Idle machines and unused commitments" };
 const MEANINGS = {
   other: "smaller, or not known by name",
   unused: "on nodes, and requested by no pod",
@@ -109,7 +109,7 @@ function Report({ days, series, by }: Schema<"CostHistory"> & { by: string }): V
         </>
       ),
     ],
-    ["Now", (one) => share(one.dollarsPerHour), "number"],
+    ["An hour, now", (one) => share(one.dollarsPerHour), "number"],
   ];
   return (
     <>
@@ -174,7 +174,7 @@ export function CostHistory(): VNode {
               </a>
             ))}
           </span>
-          <CsvLink view="cost-history" params={{ by, cluster, namespace }} />
+          <CsvLink view="cost-history" params={{ by, cluster, namespace }} name={`cost-history-by-${by}`} />
         </div>
       }
     >

@@ -8,13 +8,15 @@ import { Card, Columns, Meter, Notice, Page, Tile, Tiles } from "../components/l
 import { Loaded } from "../components/loaded";
 import { Commitments } from "../components/policy";
 import { Table } from "../components/table";
-import { Name } from "../components/values";
+import { Name, STATES } from "../components/values";
 import { count, counted, dollars, HOURS_A_MONTH, percent, perHour } from "../format";
 import { href, useParams } from "../router";
 import { label as labelOf } from "../terms";
+import { Comparison } from "./comparison";
 import { CostHistory } from "./cost-history";
 
 const SHOWN = 12;
+const BILLED = STATES.filter((state) => state !== "Speculative").join(",");
 const DIMENSIONS = {
   cluster: "Cluster",
   type: "Instance type",
@@ -47,14 +49,14 @@ function withRest(lines: Line[], total: Line): Line[] {
       rest((line) => line.idleWastePerHour),
     ),
   };
-  return others.machines > 0 ? [...shown, others] : shown;
+  return lines.length > SHOWN || others.machines > 0 ? [...shown, others] : shown;
 }
 
 function Breakdown({ by, title, lines, total }: { by: string; title: string; lines: Line[]; total: Line }): VNode {
   const share = (line: Line): number | null =>
     total.dollarsPerHour > 0 ? line.dollarsPerHour / total.dollarsPerHour : null;
   return (
-    <Card title={`By ${title.toLowerCase()}`} aside={<CsvLink view="cost" params={{ by }} />}>
+    <Card title={`By ${title.toLowerCase()}`} aside={<CsvLink view="cost" params={{ by }} name={`cost-by-${by}`} />}>
       <Table
         label={`Cost by ${title.toLowerCase()}`}
         rows={withRest(lines, total)}
@@ -64,7 +66,7 @@ function Breakdown({ by, title, lines, total }: { by: string; title: string; lin
             title,
             ({ value, label }) =>
               value ? (
-                <a class="name" href={href("machines", { [by]: value })}>
+                <a class="name" href={href("machines", { state: BILLED, [by]: value })}>
                   {by === "state" ? labelOf(value) : value}
                 </a>
               ) : (
@@ -103,7 +105,7 @@ function Totals({ summary }: { summary: Schema<"CostSummary"> }): VNode {
           link="machines?state=Idle&capacity=on-demand,spot"
           value={perHour(total?.idleWastePerHour)}
           tone={total?.idleWastePerHour ? "warn" : undefined}
-          note={`${count(total?.idleMachines)} Idle on-demand or spot`}
+          note={`${count(total?.idleMachines)} Idle on-demand or spot, and unused commitments`}
         />
         <Tile
           label="Spot saving"
@@ -155,6 +157,7 @@ function Fleet(): VNode {
     <>
       <Loaded reading={summary}>{(summary) => <Totals summary={summary} />}</Loaded>
       <Commitments shards={shards.data?.shards ?? []} />
+      <Comparison />
       <CostHistory />
       <div class="section-head">
         <h2>Machines now</h2>
@@ -187,7 +190,7 @@ export function Cost(): VNode {
   return (
     <Page
       title="Cost"
-      question="What do we spend, on what, and for whom? These are the providers' declared prices, not the bill."
+      question="What do we spend, on what, and for whom? Amounts follow the providers' prices and the policy's commitments."
     >
       {cluster || namespace ? <CostHistory /> : <Fleet />}
     </Page>

@@ -26,7 +26,7 @@ function Report({ lines, since, truncated, dollarsPerHourChange }: Schema<"DryRu
         <Tile
           label="Change in run rate"
           value={signed(dollarsPerHourChange, perHour)}
-          note="creations less deletions"
+          note="creations less deletions, at list prices"
         />
         <Tile
           label="Would create"

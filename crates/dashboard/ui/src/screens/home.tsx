@@ -20,8 +20,8 @@ const VERDICTS: Record<Schema<"Verdict">, [Tone, string]> = {
   blind: ["bad", "No current view of the fleet"],
 };
 
-function Findings({ overview }: { overview: Answer<"/overview"> }): VNode {
-  const [tone, verdict] = VERDICTS[overview.verdict];
+function Findings({ overview, isStale }: { overview: Answer<"/overview">; isStale: boolean }): VNode {
+  const [tone, verdict] = VERDICTS[isStale ? "blind" : overview.verdict];
   const meaning = {
     ok: `${overview.pendingPods ? "No pending pod is stuck" : "No pod lacks a machine"}, and every cluster is connected.`,
     degraded: overview.findings.length > 1 && `${counted(overview.findings.length, "finding")}, the most severe first.`,
@@ -33,7 +33,7 @@ function Findings({ overview }: { overview: Answer<"/overview"> }): VNode {
         <ToneIcon tone={tone} />
         <h2>{verdict}</h2>
         <p>
-          {overview.verdict === "ok" && overview.findings.length > 0
+          {isStale ? "The dashboard does not answer, so the findings may be old." : overview.verdict === "ok" && overview.findings.length > 0
             ? "Nothing is failing."
             : meaning[overview.verdict]}
         </p>
@@ -99,8 +99,8 @@ function Totals({ overview, history }: { overview: Answer<"/overview">; history?
       >
         {spark("machines/Configured")}
       </Tile>
-      <Tile label="Run rate" link="cost" value={perHour(totals.dollarsPerHour)} note="at declared prices">
-        {spark("dollars_per_hour/")}
+      <Tile label="Run rate" link="cost" value={perHour(totals.dollarsPerHour)} note="with commitments">
+        {history && <Sparkline times={history.timestamps} values={history.series.dollars_per_hour ?? []} />}
       </Tile>
       <Tile label="Clusters" link="clusters" value={count(totals.clusters)} note="connected">
         {spark("sessions")}
@@ -119,6 +119,7 @@ function Totals({ overview, history }: { overview: Answer<"/overview">; history?
 
 export function Home(): VNode {
   const [overview, history] = [useApi("/overview"), useApi("/history")];
+  const isStale = Boolean(overview.failure);
   const [actions, shards] = [useApi("/actions", { limit: "8" }), useApi("/shards")];
   const safety = [...new Set(shards.data?.shards.flatMap((shard) => (shard.limits ? limits(shard.limits) : [])))];
   return (
@@ -126,7 +127,7 @@ export function Home(): VNode {
       <Loaded reading={overview} showsUnknown>
         {(overview) => (
           <>
-            <Findings overview={overview} />
+            <Findings overview={overview} isStale={isStale} />
             <Totals overview={overview} history={history.data} />
             <FleetPolicy shards={shards.data?.shards ?? []} />
             {overview.waiting.length > 0 && (

@@ -51,7 +51,7 @@ export function Machines(): VNode {
   );
   const machines = useApi("/machines", { ...filter, page });
   const [matching, fleet] = [useApi("/machine-facets", filter).data, useApi("/machine-facets")];
-  const facets = fleet.data?.facets;
+  const [facets, states] = [fleet.data?.facets, useApi("/machine-facets", { ...filter, state: "" })];
   const errors = matching?.facets.last_error?.filter(({ value }) => value) ?? [];
   return (
     <Page
@@ -59,7 +59,7 @@ export function Machines(): VNode {
       question="What is there, what does it cost, and why is each machine kept?"
       tools={<CsvLink view="machines" params={filter} />}
     >
-      <Loaded reading={fleet}>{({ facets }) => <States facet={facets.state} />}</Loaded>
+      <Loaded reading={states}>{({ facets }) => <States facet={facets.state} />}</Loaded>
       <Filters>
         <Choice label="State" name="state" options={counts(facets?.state, label)} />
         <Choice label="Why" name="why" options={counts(facets?.disposition, label)} />
@@ -79,7 +79,7 @@ export function Machines(): VNode {
             columns={[
               ["Error", ({ value }) => value, "prose"],
               ["Machines", (row) => count(row.count), "number"],
-              ["Price", (row) => perHour(row.dollarsPerHour), "number"],
+              ["Cost", (row) => perHour(row.dollarsPerHour), "number"],
             ]}
           />
         </Card>
@@ -174,7 +174,8 @@ function Report({ machine, actions, command }: Schema<"MachineDetail">): VNode {
               Zone: machine.zone,
               ...(machine.pool ? { Pool: machine.pool } : {}),
               ...(machine.provider ? { Provider: machine.provider } : {}),
-              Price: price(machine.pricePerHour),
+              Cost: machine.dollarsPerHour != null && price(machine.dollarsPerHour),
+              "List price": price(machine.pricePerHour),
               Interruption: `${percent(machine.interruptionProbability)} an hour`,
               Allocatable: <Resources of={machine.allocatable} />,
               Host: machine.host,

@@ -2,7 +2,7 @@
 
 import type { VNode } from "preact";
 import { useApi, type Schema } from "../api";
-import { Filters, Input } from "../components/filters";
+import { CsvLink, Filters, Input } from "../components/filters";
 import { Badge, Card, Page } from "../components/layout";
 import { Loaded } from "../components/loaded";
 import { bounds, Commitments } from "../components/policy";
@@ -71,9 +71,10 @@ const COLUMNS: Column<Pool>[] = [
 ];
 
 export function Pools(): VNode {
-  const [pools, shards] = [useApi("/pools", useParams("cluster", "page")), useApi("/shards")];
+  const params = useParams("cluster", "page");
+  const [pools, shards] = [useApi("/pools", params), useApi("/shards")];
   return (
-    <Page title="Pools" question="How full is each pool, what does it cost, and is it being renewed?">
+    <Page title="Pools" question="How full is each pool, what does it cost, and is it being renewed?" tools={<CsvLink view="pools" params={params} />}>
       <Filters>
         <Input label="Cluster" name="cluster" placeholder="id" />
       </Filters>

@@ -11,10 +11,13 @@ function Machines({
   title,
   rows,
   empty,
+  sign = 1,
 }: {
   title: string;
   rows: Schema<"WhatIfMachines">[];
   empty?: string;
+  /** -1 for machines that leave the fleet. */
+  sign?: number;
 }): VNode | null {
   if (rows.length === 0 && !empty) return null;
   return (
@@ -25,8 +28,8 @@ function Machines({
           ["Cluster", (row) => <Name of="cluster" id={row.cluster} />],
           ["Type", (row) => `${row.instanceType} (${[row.capacityType, row.provider].filter(Boolean).join(", ")})`],
           ["Zone", (row) => row.zone],
-          ["Machines", (row) => signed(row.machines), "number"],
-          ["Price", (row) => signed(row.dollarsPerHour, perHour), "number"],
+          ["Machines", (row) => signed(sign * row.machines), "number"],
+          ["List price", (row) => signed(sign * row.dollarsPerHour || 0, perHour), "number"],
         ]}
       />
     </Card>
@@ -68,9 +71,9 @@ export function Prediction({ shard, asOf, prediction }: Schema<"WhatIf">): VNode
     <>
       <Tiles>
         <Tile
-          label="Run rate"
+          label="Change in run rate"
           value={signed(prediction.dollarsPerHourChange, perHour)}
-          note={`${perHour(changed.dollarsPerHour)} with the changes, ${perHour(without.dollarsPerHour)} without`}
+          note={`${perHour(changed.dollarsPerHour)} with the changes, ${perHour(without.dollarsPerHour)} without; commitments are counted`}
         />
         {tile("Machines bought", "bought", false)}
         {tile("Machines preempted", "preempted", true)}
@@ -93,9 +96,9 @@ export function Prediction({ shard, asOf, prediction }: Schema<"WhatIf">): VNode
           />
         </Card>
       )}
-      <Machines title="Lost" rows={prediction.lost} />
+      <Machines title="Lost" rows={prediction.lost} sign={-1} />
       <Machines title="Bought" rows={prediction.bought} />
-      <Machines title="Given back" rows={prediction.released} />
+      <Machines title="Given back" rows={prediction.released} sign={-1} />
       <Demand title="Demand that is unmet only without the changes" rows={prediction.met} />
       <Machines title="The fleet at rest" rows={prediction.fleet} empty="It is the same as without the changes." />
       <Card title="Assumptions">

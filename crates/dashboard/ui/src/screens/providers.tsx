@@ -95,7 +95,7 @@ function Provider({ provider }: { provider: Schema<"Provider"> }): VNode {
                 </>
               ),
             ],
-            ["Price", (row) => range(row.pricePerHour, price), "number"],
+            ["List price", (row) => range(row.pricePerHour, price), "number"],
             ["Interruption", (row) => range(row.interruptionProbability, percent), "number"],
             ["In use", (row) => count(row.configured), "number"],
             ["Changing", (row) => count(row.inTransition), "number"],

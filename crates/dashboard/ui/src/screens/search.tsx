@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useApi, type Schema } from "../api";
 import { Card, Empty, NoRows, Page } from "../components/layout";
-import { ClusterTable, NeedTable } from "../components/lists";
+import { ActionTable, ClusterTable, NeedTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
 import { MachineTable } from "../components/machines";
 import { Table } from "../components/table";
@@ -32,7 +32,7 @@ function Whereabouts({ workload: { pod, pending } }: { workload: Schema<"Workloa
 }
 
 function Results({ q, found }: { q: string; found: Schema<"Found"> }): VNode {
-  const { pods, namespaces, workloads, clusters, machines, needs } = found;
+  const { pods, namespaces, workloads, clusters, machines, needs, actions } = found;
   const all = (screen: string): VNode => <a href={href(screen, { q })}>All matching {screen}</a>;
   const [namespace, name] = q.includes("/") ? q.split("/") : ["", q];
   return (
@@ -106,7 +106,8 @@ function Results({ q, found }: { q: string; found: Schema<"Found"> }): VNode {
           <NeedTable rows={needs} empty="" />
         </Card>
       )}
-      {[pods, workloads, clusters, machines, needs].flat().length === 0 && (
+      {actions.length > 0 && (<Card title="Actions" aside={all("actions")}><ActionTable rows={actions} empty="" /></Card>)}
+      {[pods, workloads, clusters, machines, needs, actions].flat().length === 0 && (
         <NoRows>Nothing matches. A pod is found only by its whole name.</NoRows>
       )}
     </>

@@ -1,12 +1,12 @@
 // The question of a what-if. It is kept in the URL's fragment, which has room for a manifest and is never sent or logged.
 
 import type { VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { request, useApi, type Reading, type Schema } from "../api";
 import { Field } from "../components/filters";
 import { Card, Empty, Page } from "../components/layout";
 import { FailureNotice } from "../components/loaded";
-import { navigate } from "../router";
+import { navigate, useScreen } from "../router";
 import { Prediction } from "./prediction";
 
 /** A change as it is typed. */
@@ -22,7 +22,8 @@ interface Input {
   label: string;
   /** The facet of the machines whose values are offered. */
   offers?: string;
-  isNumber?: boolean;
+  /** For a number: its smallest step. */
+  step?: "any" | "1";
   isFile?: boolean;
   isOptional?: boolean;
 }
@@ -41,7 +42,7 @@ const KINDS = new Map<string, [string, Input[]]>([
       [
         TYPE,
         { name: "capacityType", label: "Capacity type", offers: "capacity_type", isOptional: true },
-        { name: "dollarsPerHour", label: "Dollars an hour", isNumber: true },
+        { name: "dollarsPerHour", label: "Dollars an hour", step: "any" },
       ],
     ],
   ],
@@ -51,8 +52,8 @@ const KINDS = new Map<string, [string, Input[]]>([
       "Change a priority",
       [
         CLUSTER,
-        { name: "from", label: "From priority", offers: "priority", isNumber: true },
-        { name: "to", label: "To priority", isNumber: true },
+        { name: "from", label: "From priority", offers: "priority", step: "1" },
+        { name: "to", label: "To priority", step: "1" },
       ],
     ],
   ],
@@ -80,7 +81,7 @@ function toChange(draft: Draft): Record<string, unknown> {
   const given = inputs(draft).filter(({ name }) => draft[name]);
   return {
     kind: draft.kind,
-    ...Object.fromEntries(given.map(({ name, isNumber }) => [name, isNumber ? Number(draft[name]) : draft[name]])),
+    ...Object.fromEntries(given.map(({ name, step }) => [name, step ? Number(draft[name]) : draft[name]])),
   };
 }
 
@@ -100,7 +101,7 @@ function fromUrl(): Question | undefined {
 }
 
 function ChangeFields({ draft, edit }: { draft: Draft; edit: (changes: Draft) => void }): VNode {
-  const control = ({ name, offers, isNumber, isFile, isOptional }: Input, id: string): VNode => {
+  const control = ({ name, offers, step, isFile, isOptional }: Input, id: string): VNode => {
     const common = {
       id,
       value: draft[name] ?? "",
@@ -109,8 +110,8 @@ function ChangeFields({ draft, edit }: { draft: Draft; edit: (changes: Draft) =>
     };
     if (isFile) return <textarea {...common} rows={12} spellcheck={false} />;
     const list = offers && `offers-${offers}`;
-    return isNumber ? (
-      <input {...common} type="number" step="any" list={list} />
+    return step ? (
+      <input {...common} type="number" step={step} list={list} />
     ) : (
       <input {...common} type="text" list={list} autocomplete="off" placeholder={isOptional ? "all" : ""} />
     );
@@ -137,14 +138,11 @@ function ChangeFields({ draft, edit }: { draft: Draft; edit: (changes: Draft) =>
   );
 }
 
-function Offers({ shard }: { shard: string }): VNode {
+function Offers({ shard, clusters }: { shard: string; clusters: { value: string }[] }): VNode {
   const facets = useApi("/machine-facets", { shard }).data?.facets ?? {};
-  const clusters = useApi("/sessions", { shard, limit: "500" }).data?.sessions.map(({ cluster }) => ({
-    value: cluster,
-  }));
   return (
     <>
-      {Object.entries({ ...facets, cluster: clusters ?? [] }).map(([name, values]) => (
+      {Object.entries({ ...facets, cluster: clusters }).map(([name, values]) => (
         <datalist key={name} id={`offers-${name}`}>
           {values.map(({ value }) => value && <option key={value} value={value} />)}
         </datalist>
@@ -153,27 +151,44 @@ function Offers({ shard }: { shard: string }): VNode {
   );
 }
 
+/** What was last typed. It outlives the screen, so that it survives Back and a new login. */
+let unsent: Question = { shard: "", drafts: [{ kind: "addManifest", manifest: EXAMPLE }] };
+
 export function WhatIf(): VNode {
-  const [question, setQuestion] = useState<Question>(
-    () => fromUrl() ?? { shard: "", drafts: [{ kind: "addManifest", manifest: EXAMPLE }] },
-  );
+  useScreen();
+  const [question, showQuestion] = useState(() => fromUrl() ?? unsent);
   const [answer, setAnswer] = useState<Reading<Schema<"WhatIf">> | "running">({});
+  const [latest, shown] = [useRef(question), useRef("")];
   const shards = useApi("/shards").data?.shards.map(({ pod }) => pod) ?? [];
+  const sessions = useApi("/sessions", { limit: "500" }).data?.sessions ?? [];
   const { drafts } = question;
-  const shard = question.shard || (shards[0] ?? "");
+  const owner = sessions.find(({ cluster }) => drafts.some((draft) => inputs(draft).includes(CLUSTER) && draft.cluster === cluster));
+  const shard = owner?.shard ?? (question.shard || (shards[0] ?? ""));
+  const show = (question: Question, fragment: string): void => {
+    [unsent, latest.current, shown.current] = [question, question, fragment && `#${fragment}`];
+    navigate(`what-if${shown.current}`, true);
+    showQuestion(question);
+    setAnswer({});
+  };
+  // A prediction and its link are those of the form as it was sent.
+  const setQuestion = (question: Question): void => show(question, "");
   const setDrafts = (drafts: Draft[]): void => setQuestion({ ...question, drafts });
-  const run = async (): Promise<void> => {
-    const used = drafts.map((draft) =>
+  const run = async (question: Question): Promise<void> => {
+    const used = question.drafts.map((draft) =>
       Object.fromEntries(["kind", ...inputs(draft).map(({ name }) => name)].map((name) => [name, draft[name] ?? ""])),
     );
-    navigate(`what-if#${encodeURIComponent(JSON.stringify({ shard, drafts: used }))}`, true);
+    show(question, encodeURIComponent(JSON.stringify({ shard: question.shard, drafts: used })));
     setAnswer("running");
-    setAnswer(await request("api/v1/what-if", { shard, changes: drafts.map(toChange) }));
+    const result = await request<Schema<"WhatIf">>("api/v1/what-if", { shard: question.shard, changes: question.drafts.map(toChange) });
+    if (latest.current === question) setAnswer(result);
   };
-  useEffect(() => void (fromUrl() && run()), []);
+  useEffect(() => {
+    const linked = location.hash === shown.current ? undefined : fromUrl();
+    if (linked) void run(linked);
+  }, [location.hash]);
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
-    if (answer !== "running") void run();
+    if (answer !== "running") void run({ shard, drafts });
   };
   return (
     <Page
@@ -199,6 +214,7 @@ export function WhatIf(): VNode {
                   <select
                     id={id}
                     value={shard}
+                    disabled={Boolean(owner)}
                     onChange={(event) => setQuestion({ ...question, shard: event.currentTarget.value })}
                   >
                     {shards.map((name) => (
@@ -213,7 +229,7 @@ export function WhatIf(): VNode {
               Add another change
             </button>
           </div>
-          <Offers shard={shard} />
+          <Offers shard={shard} clusters={sessions.map(({ cluster }) => ({ value: cluster }))} />
         </form>
       </Card>
       <div class="result" aria-live="polite">

@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useApi, type Schema } from "../api";
 import { Card, Notice, Page, Text, Tile, Tiles } from "../components/layout";
-import { OfferTable } from "../components/lists";
+import { ActionTable, OfferTable } from "../components/lists";
 import { Loaded } from "../components/loaded";
 import { NodeTable } from "../components/machines";
 import { Table } from "../components/table";
@@ -19,29 +19,8 @@ function offering({ instanceType, capacityType, zone }: Offer): string {
   return `${instanceType} (${[capacityType, zone].filter(Boolean).join(", ")})`;
 }
 
-/** Compares the choice with the cheapest alternative, preferably of another type. */
-function reason(chosen: Offer, alternatives: Offer[]): string {
-  const isOther = (offer: Offer): boolean =>
-    offer.instanceType !== chosen.instanceType || offer.capacityType !== chosen.capacityType;
-  const next = alternatives.find(isOther) ?? alternatives[0];
-  if (!next) return "No other kind of machine that fits was available.";
-  const cost = ({ effectiveCost, pricePerHour }: Offer): number =>
-    typeof effectiveCost === "string" ? Infinity : (effectiveCost ?? pricePerHour);
-  const other = `${offering(next)}, at ${price(next.pricePerHour)}`;
-  if (cost(next) >= cost(chosen)) {
-    const hasRiskier = alternatives.some(
-      (offer) => offer.pricePerHour < chosen.pricePerHour && cost(offer) > cost(chosen),
-    );
-    const cheapest = `It is the cheapest that fits${hasRiskier ? " once the risk of an interruption is counted" : ""}`;
-    return `${cheapest}. ${cost(next) > cost(chosen) ? `The next cheapest is ${other}` : `${other}, costs the same`}.`;
-  }
-  if (chosen.state === "Idle" && next.state !== "Idle")
-    return `It was already running, and idle machines are used before new ones such as ${other}.`;
-  return `${other}, costs less for one machine. The pods would have needed more of those, or it breaks their topology rules.`;
-}
-
 function Choice({ action }: { action: Schema<"Action"> }): VNode | null {
-  const { chosen, alternatives } = action;
+  const { chosen, why } = action;
   if (!chosen) return null;
   return (
     <Card
@@ -53,9 +32,7 @@ function Choice({ action }: { action: Schema<"Action"> }): VNode | null {
         </>
       }
     >
-      <Text>
-        <p>{reason(chosen, alternatives)}</p>
-      </Text>
+      {why && <Text><p>{sentence(why)}.</p></Text>}
       <OfferTable action={action} />
     </Card>
   );
@@ -75,14 +52,14 @@ function Coming({ rows }: { rows: Schema<"WorkloadMachine">[] }): VNode {
           ["For", ({ machine }) => <Age of={machine?.since} />, "number"],
           ["Type", ({ offer }) => (offer ? `${offer.instanceType} (${offer.capacityType})` : <Unknown />)],
           ["Zone", ({ offer }) => offer?.zone],
-          ["Price", ({ offer }) => price(offer?.pricePerHour), "number"],
+          ["List price", ({ offer }) => price(offer?.pricePerHour), "number"],
         ]}
       />
     </Card>
   );
 }
 
-function Report({ workload, coming, nodes }: Schema<"WorkloadDetail">): VNode {
+function Report({ workload, coming, nodes, preemptions }: Schema<"WorkloadDetail">): VNode {
   const { cluster, namespace, boundPods, pendingPods, dollarsPerHour } = workload;
   const choices = [...coming, ...nodes].flatMap(({ choice }) => (choice?.chosen ? [choice] : []));
   const types = choices.map(({ chosen }) => `${chosen?.instanceType} ${chosen?.capacityType}`);
@@ -126,6 +103,7 @@ function Report({ workload, coming, nodes }: Schema<"WorkloadDetail">): VNode {
           note={`its share of its nodes; ${dollars(dollarsPerHour * HOURS_A_MONTH)} a month`}
         />
       </Tiles>
+      {preemptions.length > 0 && (<Card title="Machines were preempted from its cluster" aside="in the last hour"><ActionTable rows={preemptions} empty="" /></Card>)}
       {coming.length > 0 && <Coming rows={coming} />}
       {choices.map((action, at) => types.indexOf(types[at] ?? "") === at && <Choice key={action.id} action={action} />)}
       <Card title="Its nodes" aside={nodes.length === 20 && "the 20 with the most of its pods"}>

@@ -62,6 +62,7 @@ async fn renew_each(inner: Arc<Inner>, mut renewals: watch::Receiver<Gate>) {
         if let Some(sink) = sink {
             // It is closed only when the operator stops.
             let _ = sink.send(Observation::Gate(result.map(|()| gate.held))).await;
+            let _ = sink.send(Observation::NodePoolPrices(gate::node_pool_prices(&inner.client).await)).await;
         }
     }
 }

@@ -8,6 +8,8 @@ use super::context::DisruptionContext;
 use super::obstacle::Unprofitable;
 use super::successors::Successors;
 use crate::placement::model::cluster::{NodeState, PodState};
+use crate::placement::model::policy::DisruptionPolicy;
+use crate::placement::model::pool::{CapacityPool, Pool};
 
 /// A saving counts for at least this long,
 const SHORTEST: Duration = Duration::from_hours(2);
@@ -47,6 +49,16 @@ fn hours(time: Duration) -> f64 {
 /// as much.
 pub(super) fn horizon(context: DisruptionContext<'_>, node: &NodeState) -> Duration {
     context.now.since(node.pods_changed).clamp(SHORTEST, LONGEST)
+}
+
+/// The dollars an hour that a move must save for each eviction, just after a takeover, if the pods of the node have been
+/// `unchanged` for so long. A missing or invalid pool has the default `evictionCost`.
+#[must_use]
+pub fn saving_for_eviction(pool: Option<&CapacityPool>, unchanged: Duration) -> f64 {
+    let default = DisruptionPolicy::default();
+    let own = pool.and_then(|pool| Pool::parse(pool, &default).ok());
+    own.map_or(default.eviction_cost, |pool| pool.policy.eviction_cost).dollars()
+        / hours(unchanged.clamp(AFTER_TAKEOVER, LONGEST))
 }
 
 /// When a node was taken over, if it was.

@@ -5,11 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
-use bigfleet_types::{Resources, UnixNanos};
+use bigfleet_types::{Resources, UnixNanos, keys};
 use hashbrown::{DefaultHashBuilder, HashMap};
 use indexmap::IndexMap;
 
+use super::activity::Activity;
 use super::clocks::{Transitions, date_pod};
 use super::daemon_sets::DaemonSets;
 use super::device_objects::SliceDevice;
@@ -92,6 +94,8 @@ pub(crate) struct Cluster {
     pub(crate) last_retry_bound: Option<UnixNanos>,
     /// When a workload pod last began to leave a node that someone else has cordoned.
     pub(crate) last_drained: Option<UnixNanos>,
+    /// By the name of a NodePool or CapacityPool.
+    pub(crate) activity: BTreeMap<String, Activity>,
 }
 
 /// Updates a node's entries in the index of free room.
@@ -136,6 +140,9 @@ impl Cluster {
         pod.spec = template.spec.clone();
         let before = self.remove_pod(now, &pod.uid);
         let since = before.as_ref().filter(|before| !before.pod.gated).map_or(now, |before| before.since);
+        if let Some(before) = before.as_ref().filter(|_| !template.is_per_node()) {
+            self.count_activity(&before.pod, &pod, now.since(since));
+        }
         let mut state = PodState { pod, template, since, occupies: false, is_stuck: false };
         state.is_stuck = state.pod.deletion.is_some() && !state.is_leaving(now);
         let uid = state.pod.uid.clone();
@@ -178,6 +185,19 @@ impl Cluster {
         }
         self.pods.insert(uid, state);
         true
+    }
+
+    fn count_activity(&mut self, before: &Pod, pod: &Pod, age: Duration) {
+        let (is_bound, is_evicted) = (before.node.is_none(), pod.is_evicted && !before.is_evicted);
+        let node = pod.node.as_ref().filter(|_| is_bound || is_evicted).and_then(|name| self.node(name));
+        let Some(pool) = node.and_then(|(_, node)| node.labels.get(keys::POOL_KARPENTER)).cloned() else {
+            return;
+        };
+        let activity = self.activity.entry(pool).or_default();
+        activity.evictions += u64::from(is_evicted);
+        if is_bound {
+            activity.count_binding(age);
+        }
     }
 
     pub(crate) fn remove_pod(&mut self, now: UnixNanos, uid: &str) -> Option<PodState> {

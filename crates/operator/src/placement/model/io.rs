@@ -85,6 +85,8 @@ pub enum Observation {
     NodePool(String, Option<Box<NodePool>>),
     /// The result of an [`Effect::RenewGate`]: the NodePools whose claims the API server now refuses, or why it refuses none.
     Gate(Result<Vec<String>, String>),
+    /// What the provider reports about Karpenter's NodePools. It follows each [`Self::Gate`].
+    NodePoolPrices(super::activity::NodePoolPrices),
     /// A LimitRange by namespace and name: the default requests of a container.
     LimitRange((String, String), Option<Resources>),
     /// A ResourceQuota without scopes, by namespace and name: what is left of each resource that it limits, in the units of
@@ -357,7 +359,7 @@ impl Default for Config {
 pub struct Stats {
     /// Gauge: whether roll-ups carry units and node reports.
     pub active: bool,
-    /// Gauge: unbound pods that count as demand, by state: `waiting`, `assigned`, `listed`, `unserved`, `blocked`.
+    /// Gauge: unbound pods that count as demand, by state: `waiting`, `assigned`, `listed`, `unserved`, `blocked`, and `karpenter` for those that it serves.
     pub pending_pods: BTreeMap<&'static str, u64>,
     /// Gauge: the cluster's machines by use, and `joining`.
     pub nodes: BTreeMap<&'static str, u64>,
@@ -381,6 +383,25 @@ pub struct Stats {
     pub node_pools: BTreeMap<&'static str, u64>,
     /// Counter: pods that were offered to Karpenter because BigFleet had no machine for them.
     pub fallback_pods: u64,
+    /// The CapacityPools by name.
+    pub pools: BTreeMap<String, PoolStats>,
+}
+
+/// The figures of one CapacityPool.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PoolStats {
+    /// Gauge: its machines that have joined.
+    pub nodes: u64,
+    /// Gauge: those that no longer match its template.
+    pub drifted_nodes: u64,
+    /// Gauge: what is paid for them in an hour.
+    pub price: bigfleet_types::NanoDollars,
+    /// Gauge: their resources, as its limits count them.
+    pub resources: Resources,
+    /// Gauge: its limits, and how much of each is used.
+    pub limits: Vec<bigfleet_types::pool::Limit>,
+    /// Counter: pods that anyone has evicted from its nodes.
+    pub evictions: u64,
 }
 
 impl Stats {

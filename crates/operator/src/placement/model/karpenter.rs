@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bigfleet_types::Resources;
 use hashbrown::HashSet;
 
+use super::activity::NodePoolPrices;
 use super::io::Config;
 use super::node_pool::NodePool;
 use super::pool::Pool;
@@ -23,6 +24,7 @@ pub(crate) struct Karpenter {
     pub(crate) launching: BTreeSet<String>,
     /// The NodePools that have launched nothing for pods with these requests, although Karpenter tries them first.
     pub(crate) passed_over: HashSet<(String, Resources)>,
+    pub(crate) prices: NodePoolPrices,
 }
 
 impl Karpenter {

@@ -43,6 +43,8 @@ pub struct Pod {
     pub generated_claims: Vec<String>,
     /// `metadata.deletionGracePeriodSeconds`.
     pub deletion_grace_seconds: Option<u32>,
+    /// Whether its condition `DisruptionTarget` is true.
+    pub is_evicted: bool,
 }
 
 /// Whether a pod serves.

@@ -157,6 +157,17 @@ impl CapacityPool {
             && !policy.never_allows(Reason::Underused))
     }
 
+    /// Whether its empty nodes are removed.
+    ///
+    /// # Errors
+    /// As [`Self::check`].
+    pub fn removes_empty_nodes(&self) -> Result<bool, String> {
+        let Pool { is_static, policy, .. } = Pool::parse(self, &DisruptionPolicy::default())?;
+        Ok(!is_static
+            && policy.consolidation.after != Some(Duration::MAX)
+            && !policy.never_allows(Reason::Empty))
+    }
+
     /// Its spec as it is stored.
     #[must_use]
     pub fn spec(&self) -> Value {

@@ -159,9 +159,11 @@ impl<'a> Steps<'a> {
         stats: &mut Stats,
     ) -> bool {
         let DisruptionContext { now, config, cluster, machines, .. } = self.context;
-        let events = pending.events((config, machines), self.builder, outcomes, &self.orders.listing);
+        let of_karpenter = pending::of_karpenter(self.builder, outcomes);
+        let events =
+            pending.events((config, machines), self.builder, (outcomes, &of_karpenter), &self.orders.listing);
         self.effects.extend(events.into_iter().map(Effect::PodEvent));
-        stats.pending_pods = pending::counts(cluster, outcomes);
+        stats.pending_pods = pending::counts(cluster, outcomes, &of_karpenter);
         let unreported = pending.count_unreported(now, config, cluster, outcomes);
         if unreported > 0 && stats.unreported_pods == 0 {
             tracing::warn!(

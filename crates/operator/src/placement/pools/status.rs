@@ -11,7 +11,7 @@ use bigfleet_types::{NanoDollars, Resources, UnixNanos, pool};
 use crate::node_annotations::print_time;
 use crate::node_labels::node_pool;
 use crate::placement::model::cluster::Cluster;
-use crate::placement::model::io::Effect;
+use crate::placement::model::io::{Effect, PoolStats};
 use crate::placement::model::machines::{Health, Machine, Machines};
 use crate::placement::model::pool::{CapacityPool, PoolCondition, PoolStatus};
 use crate::placement::model::pools::{PoolState, Pools, Problem};
@@ -25,7 +25,10 @@ const WRITE_EVERY: Duration = Duration::from_secs(5);
 struct Totals {
     nodes: usize,
     drifted: usize,
+    /// At list prices, which its limit counts.
     nano_dollars: i64,
+    /// With the shares of commitments.
+    billed: i64,
     resources: Resources,
 }
 
@@ -83,11 +86,30 @@ impl Statuses {
             );
             totals.nano_dollars =
                 totals.nano_dollars.saturating_add(machine.list_price().map_or(0, NanoDollars::nano));
+            let billed = machine.list_price().map_or(0, |list| machine.adjustment.billed(list).nano());
+            totals.billed = totals.billed.saturating_add(billed);
             // The limits of a NodePool count capacity, and other pools count what is allocatable.
             let of_karpenter = node.filter(|(_, object)| node_pool(object).is_some());
             let capacity = of_karpenter.map(|(node, _)| machine.resources.max(&node.status.capacity));
             totals.resources = totals.resources.add(capacity.as_ref().unwrap_or(&machine.resources));
         }
+    }
+
+    pub(crate) fn stats(&self, pools: &Pools, cluster: &Cluster) -> BTreeMap<String, PoolStats> {
+        let of_pool = |pool: &PoolState| {
+            let (name, none) = (&*pool.spec.name, Totals::default());
+            let totals = self.totals.get(name).unwrap_or(&none);
+            let stats = PoolStats {
+                nodes: totals.nodes as u64,
+                drifted_nodes: totals.drifted as u64,
+                price: NanoDollars::from_nano(totals.billed),
+                resources: totals.resources.clone(),
+                limits: totals.limits(Some(pool)).collect(),
+                evictions: cluster.activity.get(name).map_or(0, |activity| activity.evictions),
+            };
+            (name.to_owned(), stats)
+        };
+        pools.valid.iter().filter(|pool| !pool.spec.name.is_empty()).map(of_pool).collect()
     }
 
     /// Whether a pool's limits may leave room for this many more machines, which hold `size` together. The shard decides,
@@ -206,14 +228,15 @@ impl Statuses {
             drifted_nodes: totals.drifted,
             resources: totals.resources.to_strings(),
             limits: Vec::from_iter(totals.limits(pool).map(|limit| limit.to_string())).join(", "),
-            dollars_per_hour: format!("{:.2}", NanoDollars::from_nano(totals.nano_dollars).dollars()),
+            dollars_per_hour: format!("{:.2}", NanoDollars::from_nano(totals.billed).dollars()),
             conditions: conditions.into_iter().map(condition).collect(),
         }
     }
 }
 
 fn unknown_resource(pool: &PoolState, supply: &Supply) -> Option<Problem> {
-    let mut names = pool.spec.limits.iter().map(|limit| &*limit.name);
+    // A pool without machines has a condition of its own.
+    let mut names = pool.spec.limits.iter().filter(|_| pool.kinds.listed() > 0).map(|limit| &*limit.name);
     let name = names
         .find(|name| ![pool::NODES, pool::DOLLARS].contains(name) && !supply.prices.has_resource(name))?;
     Some((

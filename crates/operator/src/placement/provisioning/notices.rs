@@ -36,6 +36,7 @@ const NO_MACHINE: &str = "BigFleetNoMachine";
 const NO_SHARD: &str = "BigFleetShardUnreachable";
 const CANNOT_HELP: &str = "BigFleetCannotHelp";
 const NOT_REPORTED: &str = "BigFleetNotReported";
+const OF_KARPENTER: &str = "BigFleetKarpenterServes";
 
 /// The last Event of a pod.
 #[derive(Debug)]
@@ -68,8 +69,13 @@ pub(crate) struct Notices {
 }
 
 impl Notices {
-    /// The Events that are due.
-    pub(crate) fn due(&mut self, explainer: Explainer<'_>, outcomes: &Outcomes<'_>) -> Vec<PodEvent> {
+    /// The Events that are due. `of_karpenter` are the templates of the pods that Karpenter serves.
+    pub(crate) fn due(
+        &mut self,
+        explainer: Explainer<'_>,
+        outcomes: &Outcomes<'_>,
+        of_karpenter: &HashSet<u64>,
+    ) -> Vec<PodEvent> {
         let Explainer { now, cluster, config, .. } = explainer;
         self.sent.retain(|uid, _| cluster.pending.contains(uid));
         let saved_up = self.used_until.map_or(Duration::MAX, |at| now.since(at)).min(Duration::from_secs(1));
@@ -87,6 +93,8 @@ impl Notices {
             else {
                 continue;
             };
+            let is_karpenters = reason == CANNOT_HELP && of_karpenter.contains(&pod.template.id);
+            let reason = if is_karpenters { OF_KARPENTER } else { reason };
             let same = last.filter(|last| last.reason == reason);
             if same.is_some_and(|last| last.subject == subject || last.is_recent(now)) {
                 continue;
@@ -147,7 +155,7 @@ impl Notices {
 fn event(pod: &PodState, reason: &'static str, message: String) -> PodEvent {
     let (uid, namespace, name) =
         (pod.pod.uid.clone(), pod.pod.spec.namespace.clone(), pod.pod.name.to_string());
-    PodEvent { uid, namespace, name, warning: reason != COMING, reason, message }
+    PodEvent { uid, namespace, name, warning: ![COMING, OF_KARPENTER].contains(&reason), reason, message }
 }
 
 fn owner(pod: &PodState) -> Option<&Uid> {

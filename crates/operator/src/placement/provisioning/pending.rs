@@ -271,11 +271,11 @@ impl Pending {
         &mut self,
         model: (&Config, &Machines),
         builder: RequirementBuilder<'_>,
-        outcomes: &Outcomes<'_>,
+        (outcomes, of_karpenter): (&Outcomes<'_>, &HashSet<u64>),
         listing: &Listing,
     ) -> Vec<PodEvent> {
         let mut notices = std::mem::take(&mut self.notices);
-        let events = notices.due(self.explainer(model, builder, listing), outcomes);
+        let events = notices.due(self.explainer(model, builder, listing), outcomes, of_karpenter);
         self.notices = notices;
         events
     }
@@ -346,16 +346,32 @@ fn mass_failure_budget(cluster: &Cluster, machines: &Machines, elapsed: Duration
     largest.scale(i64::try_from(count).unwrap_or(i64::MAX))
 }
 
+/// The templates of the pods that get no machine because Karpenter serves them.
+pub(crate) fn of_karpenter(builder: RequirementBuilder<'_>, outcomes: &Outcomes<'_>) -> HashSet<u64> {
+    let blocked = outcomes.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Blocked(_)));
+    let specs = HashMap::<_, _>::from_iter(blocked.map(|(pod, _)| (pod.template.id, &pod.pod.spec)));
+    specs
+        .into_iter()
+        .filter(|(_, spec)| builder.karpenters_choice(spec).is_some())
+        .map(|(id, _)| id)
+        .collect()
+}
+
 /// How many pending pods that count as demand are in each state.
-pub(crate) fn counts(cluster: &Cluster, outcomes: &Outcomes<'_>) -> BTreeMap<&'static str, u64> {
+pub(crate) fn counts(
+    cluster: &Cluster,
+    outcomes: &Outcomes<'_>,
+    of_karpenter: &HashSet<u64>,
+) -> BTreeMap<&'static str, u64> {
     let mut counts =
         BTreeMap::from(["waiting", "assigned", "listed", "unserved", "blocked"].map(|state| (state, 0)));
-    for (_, outcome) in outcomes.iter().filter(|(pod, _)| cluster.requests.of(&pod.pod).is_some()) {
+    for (pod, outcome) in outcomes.iter().filter(|(pod, _)| cluster.requests.of(&pod.pod).is_some()) {
         let state = match outcome {
             Outcome::Waiting => "waiting",
             Outcome::Assigned(_) => "assigned",
             Outcome::Listed { short: false, .. } => "listed",
             Outcome::Listed { short: true, .. } => "unserved",
+            Outcome::Blocked(_) if of_karpenter.contains(&pod.template.id) => "karpenter",
             Outcome::Blocked(_) => "blocked",
         };
         *counts.entry(state).or_default() += 1;

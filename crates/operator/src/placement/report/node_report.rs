@@ -22,7 +22,7 @@ pub(crate) fn usage(context: DisruptionContext<'_>, id: &MachineId, classified: 
         Disposition::Keep(reason) | Disposition::Kept(_, reason) | Disposition::Spare(reason) => {
             (Use::Busy, reason)
         }
-        Disposition::Empty => (Use::Empty, String::new()),
+        Disposition::Empty => (Use::Empty, progress),
         Disposition::Movable => (Use::Movable, progress),
         Disposition::Drained => (Use::Drained, String::new()),
         Disposition::Failed(reason) => (Use::Failed, reason),

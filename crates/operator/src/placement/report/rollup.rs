@@ -106,6 +106,6 @@ impl Placement {
             reserver: &self.reserver,
             assignments: &self.assignments,
         };
-        workloads.refresh(explainer, machines, &pending.outcomes, reserved)
+        workloads.refresh(explainer, machines, &pending.outcomes, (reserved, &self.pools.karpenter))
     }
 }

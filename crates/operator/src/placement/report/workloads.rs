@@ -12,8 +12,10 @@ use super::budget::{self, Group, Key, Workload};
 use super::names;
 use crate::objects::Uid;
 use crate::placement::assignments::{Assignment, Assignments, Owner, PodKey};
+use crate::placement::model::activity::{CORES_PER_GPU, cost_weight};
 use crate::placement::model::cluster::{Cluster, PodState};
 use crate::placement::model::device_objects::ClaimSource;
+use crate::placement::model::karpenter::Karpenter;
 use crate::placement::model::machines::Machines;
 use crate::placement::model::objects::PodSpec;
 use crate::placement::model::reservations::{Asked, MAX_PODS, Reservations};
@@ -27,9 +29,6 @@ const GAPS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(
 const MAX_GROUPS: usize = 8;
 const MAX_MACHINES: usize = 4;
 const MIB: u64 = 1 << 20;
-/// The relative prices of resources in the large clouds: a core costs as much as 7.5 GiB, and a GPU as 30 cores.
-const BYTES_PER_CORE: f64 = 7.5 * (1_u64 << 30) as f64;
-const CORES_PER_GPU: f64 = 30.0;
 
 const GATED: Wait<'_> = Wait::CannotHelp("it has scheduling gates, and counts once they are removed");
 const PER_NODE: Wait<'_> =
@@ -63,13 +62,14 @@ impl Workloads {
         explainer: Explainer<'_>,
         machines: &Machines,
         outcomes: &[(Uid, Outcome)],
-        reserved: Reserved<'_>,
+        (reserved, karpenter): (Reserved<'_>, &Karpenter),
     ) -> (u64, &WorkloadReport) {
         let pods = u32::try_from(explainer.cluster.pods.len()).unwrap_or(u32::MAX);
         let gap = GAP_PER_POD.saturating_mul(pods).clamp(GAPS.0, GAPS.1);
         if self.is_stale && self.built.is_none_or(|at| explainer.now.since(at) >= gap) {
             (self.is_stale, self.built) = (false, Some(explainer.now));
-            let report = build(explainer, machines, outcomes, reserved);
+            let node_pools = super::node_pools::activity(explainer.cluster, karpenter);
+            let report = WorkloadReport { node_pools, ..build(explainer, machines, outcomes, reserved) };
             self.version += u64::from(report != self.report);
             self.report = report;
         }
@@ -150,7 +150,7 @@ fn reserved(
     workload
 }
 
-/// A node's number in the report, counted from 1, and the nano-dollars an hour for each unit of [`weight`].
+/// A node's number in the report, counted from 1, and the nano-dollars an hour for each unit of [`cost_weight`].
 type Rate = (u32, f64);
 
 fn nodes<'a>(cluster: &'a Cluster, machines: &Machines) -> (Vec<NodeLoad>, HashMap<&'a str, Rate>) {
@@ -170,7 +170,7 @@ fn nodes<'a>(cluster: &'a Cluster, machines: &Machines) -> (Vec<NodeLoad>, HashM
         let gpus =
             cluster.devices.on_node(&node.name).filter(|one| one.device.driver.contains("gpu")).count();
         // Pods that were bound without the scheduler can request more than the node has.
-        let whole = (weight(allocatable) + gpus as f64 * CORES_PER_GPU).max(weight(used));
+        let whole = (cost_weight(allocatable) + gpus as f64 * CORES_PER_GPU).max(cost_weight(used));
         let price = machine.list_price().map_or(0, |list| machine.adjustment.billed(list).nano()) as f64;
         let rate = if whole > 0.0 { price / whole } else { 0.0 };
         rates.insert(&*node.name, (u32::try_from(loads.len()).unwrap_or(0), rate));
@@ -182,18 +182,7 @@ fn amount(resources: &Resources, name: &str) -> u64 {
     u64::try_from(resources.get(name)).unwrap_or(0)
 }
 
-/// Resources as the number of cores that would cost the same.
-fn weight(resources: &Resources) -> f64 {
-    let one = |(name, amount): (&str, f64)| match name {
-        "cpu" => amount / 1000.0,
-        "memory" => amount / BYTES_PER_CORE,
-        _ if name.ends_with("/gpu") => amount * CORES_PER_GPU,
-        _ => 0.0,
-    };
-    resources.iter().map(|(name, amount)| one((name.as_str(), amount as f64))).sum()
-}
-
-/// The [`weight`] of a pod's requests and of the GPUs in its own DRA claims.
+/// The [`cost_weight`] of a pod's requests and of the GPUs in its own DRA claims.
 fn pod_weight(cluster: &Cluster, spec: &PodSpec) -> f64 {
     let claims = spec.device_claims.iter().filter_map(|source| match source {
         ClaimSource::Template(name) => cluster.devices.templates.get(&(spec.namespace.clone(), name.clone())),
@@ -202,7 +191,7 @@ fn pod_weight(cluster: &Cluster, spec: &PodSpec) -> f64 {
     let requests = claims.flat_map(|claim| &claim.requests).filter_map(|alternatives| alternatives.first());
     let gpus: f64 =
         requests.filter(|one| one.class.contains("gpu")).map(|one| f64::from(one.count.unwrap_or(1))).sum();
-    weight(&spec.requests) + gpus * CORES_PER_GPU
+    cost_weight(&spec.requests) + gpus * CORES_PER_GPU
 }
 
 #[derive(Default)]

@@ -8,7 +8,7 @@ use std::ops::Range;
 use prost::Message as _;
 
 use crate::names::DEFAULT_KIND;
-use crate::v1alpha1::{NodeLoad, WorkloadUsage};
+use crate::v1alpha1::{NodeLoad, NodePoolActivity, WorkloadUsage};
 
 /// A range in one of a report's buffers or lists.
 #[derive(Debug, Clone, Copy)]
@@ -62,6 +62,8 @@ pub struct Report {
     pub omitted_workloads: u64,
     /// The cost of all workloads, including those left out, as the operator states it.
     pub dollars_per_hour: f64,
+    /// Karpenter's NodePools.
+    pub node_pools: Vec<NodePoolActivity>,
     text: String,
     encoded: Vec<u8>,
     pub(super) namespaces: Vec<NamespaceEntry>,
@@ -152,6 +154,7 @@ impl Report {
             + size_of_val(&*self.nodes)
             + size_of_val(&*self.by_machine)
             + size_of_val(&*self.messages)
+            + self.node_pools.iter().map(|pool| size_of_val(pool) + pool.name.len()).sum::<usize>()
     }
 
     /// The namespaces, by name.

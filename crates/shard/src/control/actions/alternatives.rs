@@ -11,6 +11,7 @@ use itertools::Itertools as _;
 
 use crate::audit::{ALTERNATIVES, Choice, Offer};
 use crate::control::handler::handler;
+use crate::control::state::effects::audit_trail::PlannedPods;
 use crate::control::state::{BufferedEngine, Context, Demand, Effects, Inventory, Placement, Sessions};
 
 /// How many offerings to ask the engine for, until enough are left. It lists a type once for each zone.
@@ -34,7 +35,8 @@ impl AlternativeFinder<'_> {
             self.effects.audit_trail.planned_pods = self.planned_pods();
         }
         // A row with units has no `min_unit`, and its nodes offer less than the provider declares.
-        let planned = self.effects.audit_trail.planned_pods.get(&action.machine).cloned();
+        let planned =
+            self.effects.audit_trail.planned_pods.get(&action.machine).map(|pods| pods.largest.clone());
         let report = self.placement.reports.applied.get(&key.cluster).filter(|_| planned.is_some());
         let pod = planned.unwrap_or_else(|| need.min_unit.clone());
         let units = self.demand.pending().get(key).and_then(|row| row.demand.as_ref());
@@ -53,16 +55,19 @@ impl AlternativeFinder<'_> {
         Some(Choice { pod, cheapest, purpose })
     }
 
-    /// For each machine, the largest requests among the pods that the last decision planned for it.
-    fn planned_pods(&self) -> HashMap<MachineId, Resources> {
-        let mut largest: HashMap<MachineId, Resources> = HashMap::new();
+    /// The pods that the last decision planned for each machine.
+    fn planned_pods(&self) -> HashMap<MachineId, PlannedPods> {
+        let mut planned: HashMap<MachineId, PlannedPods> = HashMap::new();
         for unit in self.engine.last().packings.iter().flat_map(|packing| &packing.units) {
             for placed in &unit.machines {
-                let known = largest.entry(placed.machine.clone()).or_default();
-                *known = Resources::max(known, &unit.unit.resources);
+                let (known, size) =
+                    (planned.entry(placed.machine.clone()).or_default(), &unit.unit.resources);
+                known.largest = Resources::max(&known.largest, size);
+                known.total = known.total.add(&size.scale(i64::try_from(placed.pods).unwrap_or(i64::MAX)));
+                known.count += placed.pods;
             }
         }
-        largest
+        planned
     }
 
     /// One more than is shown: the chosen machine's own type is usually among them.

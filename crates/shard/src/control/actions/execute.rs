@@ -12,14 +12,15 @@ use crate::control::actions::bootstrap::BootstrapHandler;
 use crate::control::actions::calls::CallSender;
 use crate::control::actions::drain::DrainHandler;
 use crate::control::actions::policy_guard::PolicyGuard;
+use crate::control::actions::reasons::ActionExplainer;
 use crate::control::actions::release::ReleaseHandler;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
 use crate::control::machines::update::{MachineUpdater, with_state};
 use crate::control::state::inventory::operation::{Operation, Stage, Work};
 use crate::control::state::{
-    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
-    Providers, Restrictions, Sessions, Tombstones,
+    BufferedEngine, Context, CycleResults, Demand, Dispatch, Effects, Inventory, Operators, Ownership,
+    Placement, Providers, Restrictions, Sessions, Tombstones,
 };
 use crate::io::Mutation;
 
@@ -30,7 +31,7 @@ const PREEMPTS_PER_CLUSTER: usize = 256;
 handler! {
     /// Takes actions from the queue while workers are free.
     struct Executor {
-        reads { ctx: Context, sessions: Sessions, demand: Demand }
+        reads { ctx: Context, sessions: Sessions, demand: Demand, results: CycleResults }
         writes {
             effects: Effects,
             inventory: Inventory,
@@ -141,7 +142,8 @@ impl Executor<'_> {
             self.placement.last_growth = Some(now);
         }
         let choice = AlternativeFinder!(self).choice(&work.action);
-        let work = ActionRecorder!(self).mark_started(Some(now), work, choice);
+        let why = ActionExplainer!(self).why(now, &work.action, choice.as_ref());
+        let work = ActionRecorder!(self).mark_started(Some(now), work, (choice, why));
         match work.kind() {
             ActionKind::Reclaim | ActionKind::Delete if is_unusable => {
                 ReleaseHandler!(self).start_release(now, work)

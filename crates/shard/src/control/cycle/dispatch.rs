@@ -8,6 +8,7 @@ use tracing::info;
 
 use crate::control::actions::admission::Admission;
 use crate::control::actions::alternatives::AlternativeFinder;
+use crate::control::actions::reasons::ActionExplainer;
 use crate::control::cycle::used_hosts::HostReplacer;
 use crate::control::effects::recorder::ActionRecorder;
 use crate::control::handler::handler;
@@ -19,8 +20,8 @@ use crate::control::state::inventory::operation::Work;
 use crate::control::state::inventory::record::Record;
 use crate::control::state::placement::proposals::ReclaimStep;
 use crate::control::state::{
-    BufferedEngine, Context, Demand, Dispatch, Effects, Inventory, Operators, Ownership, Placement,
-    Providers, Restrictions, Sessions,
+    BufferedEngine, Context, CycleResults, Demand, Dispatch, Effects, Inventory, Operators, Ownership,
+    Placement, Providers, Restrictions, Sessions,
 };
 use crate::ownership::Stage;
 
@@ -44,6 +45,7 @@ handler! {
             operators: Operators,
             providers: Providers,
             demand: Demand,
+            results: CycleResults,
         }
         writes { effects: Effects, dispatch: Dispatch }
     }
@@ -139,7 +141,7 @@ impl Dispatcher<'_> {
 
     /// Queues nothing, for a pause or dry run. Each action is counted and audited in the first cycle that
     /// decides it.
-    pub(crate) fn suppress(&mut self, decisions: &Decisions, paused: bool) {
+    pub(crate) fn suppress(&mut self, now: UnixNanos, decisions: &Decisions, paused: bool) {
         self.dispatch.queue.clear();
         self.dispatch.posted.clear();
         let (was_paused, mut recorded) = std::mem::take(&mut self.dispatch.suppressed);
@@ -151,7 +153,8 @@ impl Dispatcher<'_> {
             let labels = [("kind", action.kind.name())];
             let (work, choice) =
                 (Work::new(action.clone(), self.ctx.cycle), AlternativeFinder!(self).choice(action));
-            let work = ActionRecorder!(self).mark_started(None, work, choice);
+            let why = ActionExplainer!(self).why(now, action, choice.as_ref());
+            let work = ActionRecorder!(self).mark_started(None, work, (choice, why));
             if paused {
                 self.ctx.metrics.actions_suppressed.get_or_create(&labels).inc();
                 ActionRecorder!(self).write_audit_record(&work, "suppressed", "", "");

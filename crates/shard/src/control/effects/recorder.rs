@@ -26,12 +26,12 @@ impl ActionRecorder<'_> {
         &mut self,
         now: Option<UnixNanos>,
         work: Work,
-        choice: Option<Choice>,
+        (choice, why): (Option<Choice>, String),
     ) -> Work {
         if work.started.is_some() {
             return work;
         }
-        let started = Started { at: now, choice, ..self.describe_action(&work) };
+        let started = Started { at: now, choice, why, ..self.describe_action(&work) };
         Work { started: Some(Arc::new(started)), ..work }
     }
 
@@ -86,6 +86,7 @@ impl ActionRecorder<'_> {
             chosen: machine.map(|machine| Offer::new(machine, action.need.as_deref())),
             victim: victim.map(|machine| Box::new(machine.attribution.clone())),
             choice: None,
+            why: String::new(),
         }
     }
 }

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use bigfleet_engine::fleet_policy::{Commitment, CommitmentUse, Pricing, is_elastic};
 use bigfleet_proto::v1alpha1::{CommitmentStatus, ShardProblem};
-use bigfleet_types::{ClusterId, Machine, MachineState, UnixNanos, attributes};
+use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, NanoDollars, UnixNanos, attributes};
 use serde_json::Value;
 
 use super::fleet_policy::bound_use;
 use crate::control::handler::handler;
+use crate::control::state::inventory::record::Record;
 use crate::control::state::{CycleResults, Inventory, Placement, Reconcile};
 use crate::convert::dollars;
 use crate::problem::{Kind, problem};
@@ -25,6 +26,39 @@ handler! {
     struct CommitmentView {
         reads { inventory: Inventory, placement: Placement, reconcile: Reconcile, results: CycleResults }
     }
+}
+
+/// What is paid for a machine in an hour, with its share of the commitments. `None` if it is not billed, as a slot is not
+/// until the provider accepts its Create.
+pub(super) fn billed(pricing: Option<&Pricing>, record: &Record) -> Option<NanoDollars> {
+    let machine = Some(&record.machine).filter(|machine| record.is_billed() && machine.incurs_cost())?;
+    let Some(pricing) = pricing else { return Some(machine.price) };
+    let hosts = machine.cluster.as_ref().and_then(|cluster| pricing.hosts.get(cluster));
+    // The last decision has priced most hosts, and matching the commitments again takes longer.
+    let known =
+        hosts.and_then(|all| Some(&all[all.binary_search_by(|host| host.machine.cmp(&machine.id)).ok()?]));
+    Some(known.map_or_else(|| pricing.coverage.billed(machine), |host| host.billed))
+}
+
+/// The machines whose bill differs from their list price, each with the difference in nano-dollars an hour. With commitments
+/// it visits every machine.
+pub(super) fn discounts<'a>(
+    results: &'a CycleResults,
+    inventory: &'a Inventory,
+) -> impl Iterator<Item = (&'a Machine, i128)> {
+    results.pricing.iter().flat_map(|pricing| {
+        let on_demand = inventory
+            .iter()
+            .map(|(_, record)| record)
+            .filter(|one| one.machine.capacity_type == CapacityType::OnDemand);
+        let discount = |record: &'a Record| {
+            Some((
+                &*record.machine,
+                i128::from(record.machine.price.nano() - billed(Some(pricing), record)?.nano()),
+            ))
+        };
+        on_demand.filter_map(discount).filter(|(_, discount)| *discount != 0)
+    })
 }
 
 impl CommitmentView<'_> {

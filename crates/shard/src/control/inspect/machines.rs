@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bigfleet_engine::Standing;
 use bigfleet_proto::v1alpha1::Disposition;
 use bigfleet_types::placement::NodeUse;
-use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, Need, NeedKey, UnixNanos};
+use bigfleet_types::{ClusterId, Machine, MachineId, MachineState, NanoDollars, Need, NeedKey, UnixNanos};
 
 use crate::control::handler::handler;
 use crate::control::state::inventory::record::Record;
-use crate::control::state::{BufferedEngine, Context, Inventory, Ownership, Placement};
+use crate::control::state::{BufferedEngine, Context, CycleResults, Inventory, Ownership, Placement};
 
 /// The cost limit of one slice. Skipping one machine by its state costs 1.
 const SLICE_BUDGET: usize = 65_536;
@@ -68,6 +68,12 @@ pub(crate) struct Scanned<'a> {
 impl Scanned<'_> {
     pub(crate) fn machine(&self) -> &Machine {
         &self.record.machine
+    }
+
+    /// What is paid for it in an hour, in nano-dollars. `None` if it is not billed.
+    pub(crate) fn billed(&self) -> Option<i64> {
+        super::commitments::billed(self.scanner.results.pricing.as_deref(), self.record)
+            .map(NanoDollars::nano)
     }
 
     pub(crate) fn standing(&self) -> MachineStanding {
@@ -156,7 +162,7 @@ impl Scanned<'_> {
 handler! {
     /// Reads machines for inspection.
     struct MachineScanner {
-        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, ownership: Ownership, placement: Placement }
+        reads { ctx: Context, inventory: Inventory, engine: BufferedEngine, ownership: Ownership, placement: Placement, results: CycleResults }
     }
 }
 

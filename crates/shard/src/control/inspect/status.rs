@@ -10,6 +10,7 @@ use bigfleet_proto::v1alpha1::{
 use bigfleet_types::provider::DEFAULT;
 use bigfleet_types::{CapacityType, MachineState, NeedKey, UnixNanos};
 
+use super::commitments::discounts;
 use crate::cause::Cause;
 use crate::control::handler::handler;
 use crate::control::state::obstacle::Obstacle;
@@ -102,6 +103,12 @@ impl StatusView<'_> {
     }
 
     fn provider_rows(&self, now: UnixNanos) -> Vec<wire::ShardProvider> {
+        let mut discounted: BTreeMap<&str, i128> = BTreeMap::new();
+        for (machine, discount) in
+            discounts(self.results, self.inventory).take_while(|_| self.ctx.has_named_providers())
+        {
+            *discounted.entry(machine.provider()).or_default() += discount;
+        }
         let all = self.providers.all.iter().zip(&self.reconcile.sources);
         let rows = all.filter(|_| self.ctx.has_named_providers()).map(|(provider, source)| {
             let totals = self.inventory.gauges().of_provider(&provider.name);
@@ -117,7 +124,7 @@ impl StatusView<'_> {
                 avoided: provider.is_avoided(),
                 machines: totals.machines,
                 bound_machines: totals.bound,
-                dollars_per_hour: dollars(totals.price),
+                dollars_per_hour: dollars(totals.price - discounted.get(&*provider.name).unwrap_or(&0)),
                 clusters: count(lists.filter(|names| names.contains(&*provider.name)).count()),
             }
         });
@@ -188,6 +195,11 @@ impl StatusView<'_> {
         {
             cells.entry(*cell).or_default().1 = *price;
         }
+        for (machine, discount) in discounts(self.results, self.inventory) {
+            cells.entry((machine.state, machine.capacity_type)).or_default().1 -= discount;
+        }
+        let uses = self.results.pricing.iter().flat_map(|pricing| pricing.coverage.uses());
+        let unused: i128 = uses.map(|one| i128::from(one.waste.nano())).sum();
         cells.retain(|_, (machines, _)| *machines > 0);
         let machines = cells.iter().map(|((state, capacity_type), (machines, price))| MachineCount {
             state: wire::MachineState::from(*state).into(),
@@ -197,7 +209,7 @@ impl StatusView<'_> {
         });
         FleetTotals {
             machines: machines.collect(),
-            dollars_per_hour: dollars(cells.values().map(|(_, price)| price).sum()),
+            dollars_per_hour: dollars(cells.values().map(|(_, price)| price).sum::<i128>() + unused),
             demand_rows: self.ctx.metrics.demand_rows.get(),
             shortfalls: self.ctx.metrics.shortfalls.get(),
             held_rollups: count(self.demand.iter().filter(|(_, demand)| demand.guard.held() > 0).count()),

@@ -8,6 +8,7 @@ use tonic::{Request, Response};
 use super::{Answer, InspectService, admit};
 use crate::control::Control;
 use crate::inspect::cost_history::CostQuery;
+use crate::inspect::page;
 use crate::inspect::workloads::{WorkloadQuery, keep_machines, named_machines};
 
 #[tonic::async_trait]
@@ -42,6 +43,16 @@ impl WorkloadInspect for InspectService {
             keep_machines(&mut response.workloads, &self.gateway.ask(own).await?);
         }
         Ok(Response::new(wire::ListWorkloadsResponse { freshness: Some(self.freshness()), ..response }))
+    }
+
+    async fn get_comparison(
+        &self,
+        request: Request<wire::GetComparisonRequest>,
+    ) -> Answer<wire::GetComparisonResponse> {
+        let _reading = admit(&self.readers)?;
+        let (cluster, costs) = (page::cluster(&request.get_ref().cluster_id)?, self.sources.costs.clone());
+        let pools = self.scan(move || costs.ledger().comparison.read(cluster.as_ref())).await?;
+        Ok(Response::new(wire::GetComparisonResponse { freshness: Some(self.freshness()), pools }))
     }
 
     async fn get_cost_history(

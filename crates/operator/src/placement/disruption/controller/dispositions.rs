@@ -25,7 +25,7 @@ use crate::placement::model::reason::{Cause, Reason};
 #[derive(Debug)]
 pub(crate) struct Classified {
     pub(crate) disposition: Disposition,
-    /// For display: the replacement that a movable node is part of.
+    /// For display: why a movable or empty node goes, and how far that has got.
     pub(crate) progress: String,
     /// Whether its host should be deleted without an idle hold.
     pub(crate) retire: bool,
@@ -100,8 +100,9 @@ impl DisruptionController {
         }
         let step = self.lifecycle.offers.disruptions.step(name);
         let evacuation = step.and_then(Move::evacuation);
-        let cause = step.and_then(Move::cause).filter(|cause| cause.reason.is_replacement());
+        let cause = step.and_then(Move::cause).or(due.map(|reason| Cause::new(reason, None)));
         let stage = match evacuation.map(|_| grace::late_pod(context, node)) {
+            _ if matches!(disposition, Disposition::Empty) => "it has no pods".to_owned(),
             Some(Some(pod)) => format!("pod {} gets the rest of its terminationGracePeriod", pod.display()),
             Some(None) => "its pods are being evicted".to_owned(),
             None => "its pods have room elsewhere".to_owned(),
