@@ -7,7 +7,7 @@ use prost::Message as _;
 use tonic_prost_build::manual::{Builder, Method, Service};
 
 /// Order does not matter; a file that is not listed here is not part of the protocol.
-const FILES: [&str; 10] = [
+const FILES: [&str; 11] = [
     "capacity",
     "provider",
     "shard",
@@ -18,6 +18,7 @@ const FILES: [&str; 10] = [
     "coordinator",
     "coordinatoradmin",
     "certificates",
+    "tunnel",
 ];
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -1,4 +1,5 @@
-# The values of the chart bigfleet-stack for this provider, installed as the release karpenter-provider in bigfleet-system.
+# The values of the chart bigfleet-stack if this provider is a release of its own, karpenter-provider in bigfleet-system. For one
+# release, use deploy/helm/bigfleet-stack/values-karpenter.yaml.
 shard:
   # Nothing is bought or removed until a NodePool is taken over, and each pool then keeps its limits.
   dryRun: false

@@ -11,7 +11,7 @@ use bigfleet_types::Quantity;
 use serde_json::{Value, json};
 
 pub use crate::list::{AUTO_MODE_PREFIX, AWS_PREFIX};
-pub use report::{PoolReport, REPORT_ANNOTATION, REPORT_LEASE};
+pub use report::{PoolReport, REPORT_ANNOTATION, REPORT_LEASE, split_service};
 pub use requirements::{Requirement, Requirements};
 
 /// The annotation by which a NodePool is given to BigFleet. Its value is [`ANY_CLUSTER`], or the id of the only cluster in

@@ -14,6 +14,8 @@ const ALIASES: [(&str, &[&str]); 4] = [
 const PROVIDER_PREFIX: &str = "bigfleet-provider-";
 /// kubectl runs an executable of this name for `kubectl bigfleet`.
 pub(crate) const KUBECTL_PLUGIN: &str = "kubectl-bigfleet";
+/// And one of this name to complete its arguments.
+pub(crate) const KUBECTL_COMPLETION: &str = "kubectl_complete-bigfleet";
 
 /// Rewrites the arguments as if `bigfleet SUBCOMMAND` had been typed, with two dashes before every long flag.
 /// Those of [`KUBECTL_PLUGIN`] begin with that name and are unchanged, so that `-ojson` means what it does in kubectl.
@@ -24,7 +26,7 @@ pub(crate) fn normalise(arguments: impl Iterator<Item = OsString>) -> Result<Vec
     let program = texts.next().transpose()?.unwrap_or_default();
     let name =
         Path::new(&program).file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    if name == KUBECTL_PLUGIN {
+    if name == KUBECTL_PLUGIN || name == KUBECTL_COMPLETION {
         return std::iter::once(Ok(name)).chain(texts).collect();
     }
     let mut out = vec!["bigfleet".to_owned()];

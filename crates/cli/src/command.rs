@@ -54,9 +54,9 @@ pub(crate) fn tree() -> Command {
         .subcommand(completions::command())
 }
 
-/// The command line of `kubectl bigfleet`.
-pub(crate) fn kubectl_plugin() -> Command {
-    ctl::command().name(crate::arguments::KUBECTL_PLUGIN).bin_name(ctl::PLUGIN).version(version::LINE)
+/// The commands of `ctl`, as `kubectl bigfleet` and `bigfleet` have them.
+pub(crate) fn through_kubectl() -> Command {
+    ctl::command().name(crate::arguments::KUBECTL_PLUGIN).version(version::LINE)
 }
 
 /// Runs the selected subcommand.
@@ -81,7 +81,7 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
         Some(("simulate", m)) => simulate::run(m),
         Some(("ctl", m)) => ctl::run(m),
         Some(("version", m)) => version::run(m),
-        Some(("completions", m)) => completions::run(m, tree()),
+        Some(("completions", m)) => completions::run(m, crate::overview::all(false)),
         _ => Err(Failure::Usage(format!("no subcommand given\n\n{}", tree().render_help()))),
     }
 }

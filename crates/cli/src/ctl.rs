@@ -121,9 +121,9 @@ pub(crate) fn run(matches: &ArgMatches) -> Outcome {
     start(matches, false)
 }
 
-/// Runs `kubectl bigfleet`.
-pub(crate) fn run_as_plugin(matches: &ArgMatches) -> Outcome {
-    output::show_as("`bigfleet ctl ", &format!("`{PLUGIN} "));
+/// Runs a command of `ctl` that follows the name of `program` directly.
+pub(crate) fn run_through_kubectl(matches: &ArgMatches, program: &str) -> Outcome {
+    output::show_as("`bigfleet ctl ", &format!("`{program} "));
     start(matches, true)
 }
 

@@ -11,8 +11,10 @@ mod console;
 mod ctl;
 mod demo;
 mod embedded_dashboard;
+mod join_token;
 mod logging;
 mod outcome;
+mod overview;
 mod reporting;
 mod stop;
 mod transport;
@@ -20,6 +22,7 @@ mod transport;
 use std::process::ExitCode;
 
 use outcome::{Failure, finish, say};
+use overview::Tree;
 
 fn main() -> ExitCode {
     // This must precede reading any key. If the kernel refuses, running is still better than not running.
@@ -33,8 +36,25 @@ fn main() -> ExitCode {
         Ok(arguments) => arguments,
         Err(message) => return finish(Err(Failure::Usage(message))),
     };
-    let is_plugin = arguments.first().is_some_and(|name| name == arguments::KUBECTL_PLUGIN);
-    let tree = if is_plugin { command::kubectl_plugin() } else { command::tree() };
+    let (name, words) = arguments.split_first().map_or(("", &[][..]), |(name, words)| (name, words));
+    if name == arguments::KUBECTL_COMPLETION {
+        return finish(console::print(&overview::complete(words)));
+    }
+    let is_plugin = name == arguments::KUBECTL_PLUGIN;
+    let (kind, program) =
+        (overview::tree_for(is_plugin, words), if is_plugin { ctl::PLUGIN } else { "bigfleet" });
+    let tree = match kind {
+        Tree::Main => command::tree(),
+        Tree::Kubectl => command::through_kubectl(),
+    };
+    let tree = tree.bin_name(program);
+    // It builds both trees, which a server's start does without.
+    let asks_for_overview = words.iter().all(|word| ["help", "-h", "--help"].contains(&word.as_str()));
+    let tree = if asks_for_overview {
+        overview::with_help(tree, is_plugin).arg_required_else_help(true)
+    } else {
+        tree
+    };
     let matches = match tree.try_get_matches_from(arguments) {
         Ok(matches) => matches,
         Err(error) => {
@@ -43,5 +63,8 @@ fn main() -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
-    finish(if is_plugin { ctl::run_as_plugin(&matches) } else { command::run(&matches) })
+    finish(match kind {
+        Tree::Main => command::run(&matches),
+        Tree::Kubectl => ctl::run_through_kubectl(&matches, program),
+    })
 }

@@ -5,6 +5,7 @@ mod metrics;
 mod statics;
 mod steering;
 mod tokens;
+mod tunnel;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,6 +32,7 @@ pub use endpoint::external_endpoint;
 use metrics::Running;
 pub use statics::statics;
 pub use tokens::Minting;
+pub use tunnel::KarpenterService;
 
 /// The shutdown timeout for the session with the shard.
 const SESSION_END: Duration = Duration::from_secs(4);
@@ -62,6 +64,8 @@ pub struct Options {
     pub tokens: Option<Minting>,
     /// Whether placement steers only if the operator may patch pods when it becomes the leader.
     pub steers_if_permitted: bool,
+    /// If set, the leader opens a tunnel for the Karpenter provider.
+    pub karpenter: Option<KarpenterService>,
 }
 
 /// The reason that the operator exited without being asked to stop.
@@ -106,6 +110,7 @@ pub async fn run(
     let _transport =
         bigfleet_net::tls::monitor(options.service.session.channel.tls.as_ref(), None, &mut registry);
     let calls = client::calls(&mut registry, "bigfleet_operator");
+    let tunnel = options.karpenter.map(|karpenter| tunnel::Tunnel { client: client.clone(), karpenter });
     let client = client::limited(client, options.limits, calls);
     let readiness = Readiness::settable(match &options.lease {
         Some(lease) => format!("not read yet: Lease {}/{}", lease.namespace, lease.name),
@@ -159,6 +164,7 @@ pub async fn run(
         clock,
         rendering,
         tokens: options.tokens,
+        tunnel,
         steers_if_permitted: options.steers_if_permitted,
         stop: stop.clone(),
     };
@@ -206,6 +212,7 @@ struct Leader {
     clock: Arc<SystemClock>,
     rendering: Histogram,
     tokens: Option<Minting>,
+    tunnel: Option<tunnel::Tunnel>,
     steers_if_permitted: bool,
     stop: CancellationToken,
 }
@@ -262,6 +269,8 @@ impl Leader {
         bootstrap: Bootstrap,
         lost: &CancellationToken,
     ) -> Result<(), End> {
+        let tunnel = self.tunnel.clone().map(|tunnel| tunnel.run(options.session.clone()));
+        let _tunnel = tunnel.map(|tunnel| AbortOnDropHandle::new(tokio::spawn(tunnel)));
         let (mut token, _minter) = self.tokens.clone().map(|minting| self.start_minting(minting)).unzip();
         let prepare = async {
             self.shell.prime().await;

@@ -24,3 +24,4 @@ pub mod log_limit;
 pub mod metrics;
 pub mod open_files;
 pub mod tls;
+pub mod tunnel;

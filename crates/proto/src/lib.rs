@@ -15,6 +15,7 @@ pub mod names;
 mod note_kind;
 pub mod protection;
 pub mod schema;
+pub mod scope;
 pub mod validate;
 
 /// Generated messages, enums, clients and servers of package `bigfleet.v1alpha1`.

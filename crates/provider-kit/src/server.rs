@@ -16,6 +16,7 @@ mod reconcile;
 mod scan;
 mod service;
 mod timeouts;
+mod tunnels;
 mod work;
 
 use std::collections::HashMap;
@@ -194,6 +195,10 @@ pub(crate) struct Shared {
     /// Held during repairs and releases, so that a repair cannot return a host to use while a release deletes it.
     repairing: tokio::sync::Mutex<()>,
     releases: cleanup::Requested,
+    /// Set once the clusters have had time to open their tunnels.
+    has_clusters: tokio::sync::OnceCell<()>,
+    /// Cancelled when the gRPC server is to end, which open tunnels would delay.
+    ending: CancellationToken,
     stop: CancellationToken,
 }
 
@@ -266,6 +271,8 @@ impl Provider {
             reconciling: tokio::sync::Mutex::default(),
             repairing: tokio::sync::Mutex::default(),
             releases: cleanup::Requested::default(),
+            has_clusters: tokio::sync::OnceCell::new(),
+            ending: CancellationToken::new(),
             stop: CancellationToken::new(),
         };
         let provider = Self { shared: Arc::new(shared) };

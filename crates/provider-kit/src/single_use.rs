@@ -9,6 +9,7 @@
 
 mod catalogue;
 pub mod tags;
+mod tunnel;
 mod unlisted;
 
 use std::time::Duration;
@@ -24,6 +25,7 @@ use crate::unavailable::Unavailable;
 
 pub use catalogue::{Catalogue, NodeClass, Offering, Taint};
 pub use tags::Tags;
+pub use tunnel::{Tunnel, Tunnels};
 pub use unlisted::Unlisted;
 
 /// The calls to a platform with single-use hosts. None of them waits for a host to boot or to end.
@@ -60,6 +62,11 @@ pub trait Platform: Send + Sync + 'static {
     /// Reports events as they happen. The kit calls it once, and drops the future when the provider stops.
     async fn watch(&self, events: Events) {
         let _ = events;
+    }
+
+    /// What takes the connections of clusters that only dial out. By default they are refused.
+    fn tunnels(&self) -> Option<&dyn Tunnels> {
+        None
     }
 
     /// How long a host may be missing from listings, after its launch or later, before it counts as gone. Default 2 min.

@@ -142,6 +142,7 @@ pub(crate) fn price_adjustments(node_cost: NanoDollars, hosts: &[HostPrice]) -> 
         marginal: host.marginal,
         // Every purchase changes each host's share a little, which is not worth a message to every cluster.
         billed: (100.0 * host.billed.nano() as f64 / host.list.nano().max(1) as f64).round() / 100.0,
+        reservation_per_hour: if host.list.nano() == 0 { host.billed.dollars() } else { 0.0 },
     };
     let machines = hosts.iter().map(machine).collect();
     PriceAdjustments { node_cost_per_hour: node_cost.dollars(), machines, ..PriceAdjustments::default() }

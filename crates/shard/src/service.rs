@@ -17,6 +17,7 @@ mod pinned_group;
 mod policy_file;
 mod providers;
 mod supervise;
+mod tunnels;
 mod used_hosts;
 
 use std::net::SocketAddr;
@@ -60,19 +61,31 @@ const INPUTS: usize = 4096;
 /// How long the start waits to learn the admin listener's port.
 const ADMIN_BOUND_WITHIN: Duration = Duration::from_secs(1);
 
+/// A cluster is told only about itself.
+const READERS_AND_CLUSTERS: &[Role] = &[Role::Readonly, Role::Admin, Role::Cluster];
 /// Who may call what under TLS. A session must also be for the certificate's own cluster.
 const ACCESS: &[Rule] = &[
     ("bigfleet.v1alpha1.Shard", &["Session"], &[Role::Cluster]),
     ("bigfleet.v1alpha1.ClusterCertificates", &["RenewCertificate"], &[Role::Cluster]),
+    ("bigfleet.v1alpha1.ClusterCertificates", &["JoinCluster"], &[Role::Join]),
+    ("bigfleet.v1alpha1.ClusterTunnel", &["OpenTunnel"], &[Role::Cluster]),
     ("bigfleet.v1alpha1.ShardAdmin", &["ReleaseCluster", "ForgetProvider"], ADMINS),
     ("bigfleet.v1alpha1.ShardRead", &["InspectNeeds"], READERS),
     (
         "bigfleet.v1alpha1.ShardInspect",
-        &["ListNeeds", "ListMachines", "ListSessions", "ListDomains", "GetCost", "ExportState"],
+        &["ListDomains", "ExportState", "FollowActions", "GetHistory"],
         READERS,
     ),
-    ("bigfleet.v1alpha1.ShardInspect", &["ListActions", "FollowActions", "GetStatus", "GetHistory"], READERS),
-    ("bigfleet.v1alpha1.WorkloadInspect", &["ListWorkloads", "GetCostHistory", "GetComparison"], READERS),
+    (
+        "bigfleet.v1alpha1.ShardInspect",
+        &["ListNeeds", "ListMachines", "ListSessions", "GetCost", "ListActions", "GetStatus"],
+        READERS_AND_CLUSTERS,
+    ),
+    (
+        "bigfleet.v1alpha1.WorkloadInspect",
+        &["ListWorkloads", "GetCostHistory", "GetComparison"],
+        READERS_AND_CLUSTERS,
+    ),
 ];
 
 /// Why a shard did not start. Nothing is left running.
@@ -234,6 +247,7 @@ impl Shard {
             inputs: inputs.clone(),
             reports: reports.clone(),
             costs: history,
+            keys: keys.clone(),
             stop: stops.streams.clone(),
         };
         let (shard_inspect, workload_inspect) = InspectService::start(sources, &options);
@@ -245,6 +259,12 @@ impl Shard {
                     .into_server(options.max_rollup_bytes),
             )
             .add_service(ShardAdminServer::new(commands::AdminService(inputs.clone())))
+            .add_service(tunnels::server(
+                Access::new("shard", tls),
+                keys.clone(),
+                entries.clone(),
+                stops.streams.clone(),
+            ))
             .add_service(certificates::server(Access::new("shard", tls), keys, issuer))
             .add_service(needs.into_server())
             .add_service(shard_inspect)

@@ -1,8 +1,13 @@
 # Start with these. docs/settings.md has an example.
 
-# The cluster's id in the fleet, for life. Required.
+# From `bigfleet certs join-token`. It gives the cluster its id, its shard and its certificate, and works once.
+joinToken: ""
+# Instead of joinToken: a Secret of your own with the key `token`. It may be deleted once the cluster has joined.
+joinTokenSecretName: ""
+# The cluster's id in the fleet, for life. Required without a join token.
 clusterID: ""
-# The cluster's shard, as host:port. Several addresses, separated by commas, are tried in turn. Required.
+# The cluster's shard, as host:port. Several addresses, separated by commas, are tried in turn. Required without a join
+# token, and otherwise replaces the address in it.
 shardAddress: ""
 image:
   # Required. No image is published: `cargo xtask dist --push REGISTRY/bigfleet` builds and pushes one.
@@ -36,11 +41,17 @@ bootstrap:
   nodeTaints: []
   # The shard's providers whose machines can join; default is the unnamed one, and the only one if this is empty.
   providers: []
+  # For some of them, another way to join: a distribution (kubeadm or k3s), eksHybrid or a template. See docs/rack.md.
+  byProvider: {}
   # Any text, such as the name of the node image. With disruption.drift, a change replaces the existing nodes.
   revision: ""
 
 # Most installations need none of the values below.
 
+# With the distribution karpenter: Karpenter's Service, whose metrics have its prices. It is named after its Helm release.
+karpenter: {namespace: kube-system, service: karpenter, port: 8080}
+# Lets `kubectl bigfleet` ask about this cluster through a port-forward to the operator; 0 turns that off.
+ctlPort: 7781
 # Requires the certificate of shard/ID.
 shardID: ""
 # Takes demand from the pods directly, except in aggregate mode. With false, install the pod controller's chart too; see
@@ -140,6 +151,10 @@ rbac:
   create: true
   # Lets the operator patch Deployments, for pods annotated bigfleet.lucy.sh/move-by: rollout.
   restartDeployments: false
+  # With the distribution karpenter: the API groups and resources of your node classes, if they are not those of AWS, Azure,
+  # GCP or kwok.
+  apiGroups: []
+  resources: []
 serviceAccount:
   create: true
   # By default bigfleet-operator.

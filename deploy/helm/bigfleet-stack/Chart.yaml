@@ -11,3 +11,4 @@ dependencies:
   - {name: bigfleet, version: 0.4.0}
   - {name: bigfleet-operator, version: 0.4.0, alias: operator}
   - {name: bigfleet-dashboard, version: 0.4.0, alias: dashboard}
+  - {name: bigfleet-karpenter, version: 0.4.0, alias: karpenterProvider}

@@ -54,6 +54,11 @@ operator:
 dashboard:
   enabled: true
 
+# The values of the chart bigfleet-karpenter, the provider for clusters that run Karpenter. values-karpenter.yaml enables it.
+# This chart sets clusterID, karpenter and tls.enabled, and by default the image: its own, with "-karpenter" appended.
+karpenterProvider:
+  enabled: false
+
 global:
   # Tells the subcharts that this chart renders their templates. Do not change it.
   bigfleetStack: true

@@ -9,6 +9,8 @@ use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::runtime::watcher;
 use serde_json::Value;
 
+use crate::market::Service;
+
 pub(crate) const NODE_POOLS: &str = "/apis/karpenter.sh/v1/nodepools";
 pub(crate) const NODE_CLAIMS: &str = "/apis/karpenter.sh/v1/nodeclaims";
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
@@ -67,7 +69,7 @@ impl Error {
 }
 
 pub(crate) fn denial(action: &str) -> String {
-    format!("the provider may not {action}; add that to its role")
+    format!("the provider may not {action}; add that to its role, or with a tunnel to that of the operator")
 }
 
 impl fmt::Display for Error {
@@ -77,7 +79,10 @@ impl fmt::Display for Error {
 }
 
 #[derive(Clone)]
-pub(crate) struct Api(pub(crate) kube::Client);
+pub(crate) struct Api {
+    pub(crate) client: kube::Client,
+    pub(crate) karpenter: Service,
+}
 
 impl Api {
     pub(crate) async fn send_text(&self, method: Method, path: &str, body: &Value) -> Result<String, Error> {
@@ -95,7 +100,7 @@ impl Api {
         let request = http::Request::builder().method(method).uri(path);
         let body = if body.is_null() { Vec::new() } else { body.to_string().into_bytes() };
         let request = request.header("content-type", format!("application/{format}")).body(body);
-        let response = self.0.request_text(request.map_err(Error::unanswered)?);
+        let response = self.client.request_text(request.map_err(Error::unanswered)?);
         let response = tokio::time::timeout(TIMEOUT, response).await;
         response.map_err(|_| Error::unanswered("it does not respond"))?.map_err(Error::of)
     }
@@ -125,7 +130,7 @@ impl Api {
     ) -> BoxStream<'static, Result<watcher::Event<DynamicObject>, Error>> {
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("karpenter.sh", "v1", kind));
         let action = format!("list and watch {}", resource.plural);
-        let api = kube::Api::<DynamicObject>::all_with(self.0.clone(), &resource);
+        let api = kube::Api::<DynamicObject>::all_with(self.client.clone(), &resource);
         let explain = move |error| match Error::of_watch(error) {
             Error { code: 404, .. } => {
                 let message = "it does not serve karpenter.sh/v1; install Karpenter 1.0 or newer".to_owned();

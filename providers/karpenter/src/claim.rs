@@ -135,9 +135,12 @@ impl Claim {
         matches!(self.progress, Progress::Registered | Progress::Initialized)
     }
 
-    /// Whether BigFleet has launched or adopted it in the cluster with this id.
+    /// Whether BigFleet has launched or adopted it in the cluster with this id. Whoever administers that cluster can write its tags, so
+    /// they must not name the machine of another.
     pub(crate) fn is_tagged(&self, cluster: &str) -> bool {
+        let is_own = |id: &String| id.strip_prefix(cluster).is_some_and(|rest| rest.starts_with('.'));
         self.tags.get(tags::CLUSTER).is_some_and(|own| own == cluster)
+            && self.tags.get(tags::MACHINE).is_none_or(is_own)
     }
 
     /// `is_managed` tells whether its NodePool is BigFleet's, and `refusal` why Karpenter gave up its launch.

@@ -28,8 +28,10 @@ pub(crate) struct Cluster {
     pub(crate) id: String,
     pub(crate) view: Mutex<View>,
     settings: Arc<Settings>,
-    /// The client, or why there is none. It changes with the cluster's Secret.
+    /// The client, or why there is none. It changes with each tunnel.
     api: watch::Sender<Result<Api, String>>,
+    /// Counts the clients. Held while `api` changes.
+    apis: Mutex<u64>,
     /// Asks for a round of upkeep.
     wake: Notify,
     writes: Semaphore,
@@ -61,20 +63,33 @@ pub(crate) enum Link {
 }
 
 impl Cluster {
-    pub(crate) fn new(id: &str, settings: Arc<Settings>, api: Result<Api, String>) -> Self {
+    pub(crate) fn new(id: &str, settings: Arc<Settings>) -> Self {
         Self {
             id: id.to_owned(),
             view: Mutex::default(),
             settings,
-            api: watch::Sender::new(api),
+            api: watch::Sender::new(Err(String::new())),
+            apis: Mutex::default(),
             wake: Notify::new(),
             writes: Semaphore::new(CONCURRENT_WRITES),
             reserved_launch: tokio::sync::Mutex::default(),
         }
     }
 
-    pub(crate) fn set_api(&self, api: Result<Api, String>) {
-        drop(self.api.send_replace(api));
+    /// Returns the client's number.
+    pub(crate) fn set_api(&self, api: Api) -> u64 {
+        let mut number = self.apis.lock();
+        drop(self.api.send_replace(Ok(api)));
+        *number += 1;
+        *number
+    }
+
+    /// Records that a client's connection has ended, unless the cluster has a newer one.
+    pub(crate) fn lose_api(&self, number: u64, why: &str) {
+        let newest = self.apis.lock();
+        if *newest == number {
+            drop(self.api.send_replace(Err(why.to_owned())));
+        }
     }
 
     /// # Errors

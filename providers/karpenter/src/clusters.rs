@@ -20,15 +20,18 @@ impl Clusters {
         Self { settings: Arc::new(settings), signals: Arc::default(), all: Mutex::default() }
     }
 
-    /// Adds a cluster, or changes how it is reached.
-    pub(crate) fn set(&self, id: &str, api: Result<Api, String>) {
+    /// Adds a cluster, or changes how it is reached. Returns it, and the number for [`Cluster::lose_api`].
+    pub(crate) fn set(&self, id: &str, api: Api) -> (Arc<Cluster>, u64) {
         let mut all = self.all.lock();
-        if let Some(cluster) = all.get(id) {
-            return cluster.set_api(api);
+        let is_new = !all.contains_key(id);
+        let cluster = all
+            .entry(id.to_owned())
+            .or_insert_with(|| Arc::new(Cluster::new(id, Arc::clone(&self.settings))));
+        let number = cluster.set_api(api);
+        if is_new {
+            tokio::spawn(Arc::clone(cluster).follow(Arc::clone(&self.signals)));
         }
-        let cluster = Arc::new(Cluster::new(id, Arc::clone(&self.settings), api));
-        tokio::spawn(Arc::clone(&cluster).follow(Arc::clone(&self.signals)));
-        all.insert(id.to_owned(), cluster);
+        (Arc::clone(cluster), number)
     }
 
     pub(crate) fn list(&self) -> Vec<Arc<Cluster>> {

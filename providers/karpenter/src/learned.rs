@@ -14,6 +14,10 @@ use crate::sizing::with;
 
 /// A full reservation is tried again after this long, because its other users may have left, or it may have grown.
 const FULL_FOR: Duration = Duration::from_mins(30);
+/// For this long after any cluster's reserved host has ended, a refusal may only mean that Karpenter has not noticed.
+const SETTLES_IN: Duration = Duration::from_mins(3);
+/// The wait after such a refusal.
+const UNSETTLED_FULL_FOR: Duration = Duration::from_secs(20);
 
 #[derive(Default)]
 pub(crate) struct Learned {
@@ -78,10 +82,17 @@ impl Learned {
         self.full.keys().any(|place| *place == [instance_type, zone])
     }
 
-    /// Forgets the reservations that may have room again. Returns whether there were any.
-    pub(crate) fn review_reservations(&mut self, claims: &BTreeMap<String, Claim>) -> bool {
+    /// Forgets the reservations that may have room again. Returns whether there were any. `freed` is when a reserved host of any
+    /// cluster last ended.
+    pub(crate) fn review_reservations(
+        &mut self,
+        claims: &BTreeMap<String, Claim>,
+        freed: Option<Instant>,
+    ) -> bool {
         let has_room = |place: &[String; 2], (size, at): &mut (usize, Instant)| {
-            reserved_claims(claims, place) < *size || at.elapsed() >= FULL_FOR
+            let is_unsettled = freed.is_some_and(|freed| *at < freed + SETTLES_IN);
+            reserved_claims(claims, place) < *size
+                || at.elapsed() >= if is_unsettled { UNSETTLED_FULL_FOR } else { FULL_FOR }
         };
         self.full.extract_if(.., has_room).count() > 0
     }

@@ -11,11 +11,11 @@ mod market;
 mod offerings;
 mod platform;
 mod risk;
-mod secrets;
 mod sizing;
 mod slots;
 #[cfg(test)]
 mod tests;
+mod tunnel;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -28,16 +28,13 @@ use bigfleet_types::ClusterId;
 
 #[derive(Debug, clap::Args)]
 struct Flags {
-    /// Serve the cluster that the provider runs in, or that of KUBECONFIG, under this id
-    #[arg(long, value_name = "ID", value_parser = ClusterId::parse, required_unless_present = "clusters_namespace")]
+    /// Reach the cluster that the provider runs in, or that of KUBECONFIG, directly and under this id. Every other cluster's operator opens a tunnel
+    #[arg(long, value_name = "ID", value_parser = ClusterId::parse)]
     cluster_id: Option<ClusterId>,
-    /// Also serve a cluster for each Secret in this namespace that has the label bigfleet.lucy.sh/cluster-id
-    #[arg(long, value_name = "NAME")]
-    clusters_namespace: Option<String>,
     /// Instance types and prices, in the format of `bigfleet savings --prices`. On AWS they extend the built-in list, and override Karpenter's prices
     #[arg(long, value_name = "FILE")]
     prices: Option<PathBuf>,
-    /// The Service whose metrics have Karpenter's prices of EC2
+    /// With --cluster-id, the Service whose metrics have Karpenter's prices of EC2
     #[arg(long, value_name = "NAMESPACE/NAME:PORT", default_value = "kube-system/karpenter:8080", value_parser = market::Service::parse)]
     karpenter_service: market::Service,
     /// The most free slots of all node classes together. Beyond it, only the cheapest types of each shape are offered
@@ -50,7 +47,6 @@ pub(crate) struct Settings {
     /// The provider's name in the tags of hosts.
     provider: String,
     lists: lists::Lists,
-    karpenter: market::Service,
     max_slots: usize,
 }
 
@@ -69,14 +65,16 @@ fn main() -> ExitCode {
             lists: lists::Lists::new(
                 flags.prices.as_deref().map(read_prices).transpose()?.unwrap_or_default(),
             )?,
-            karpenter: flags.karpenter_service,
             max_slots: flags.max_slots,
         };
-        let client = kube::Client::try_default()
-            .await
-            .map_err(|error| format!("cannot find a cluster: {error}; run in one, or set KUBECONFIG"))?;
-        let platform =
-            platform::Karpenter::start(settings, client, flags.cluster_id, flags.clusters_namespace).await?;
+        let mut local = None;
+        if let Some(id) = flags.cluster_id {
+            let client = kube::Client::try_default().await;
+            let client = client
+                .map_err(|error| format!("cannot find a cluster: {error}; run in one, or set KUBECONFIG"))?;
+            local = Some((id, api::Api { client, karpenter: flags.karpenter_service }));
+        }
+        let platform = platform::Karpenter::start(settings, local).await;
         Ok(Some(Arc::new(platform) as Arc<dyn Platform>))
     })
 }

@@ -29,11 +29,7 @@ pub(crate) struct Service {
 impl Service {
     /// Reads `NAMESPACE/NAME:PORT`.
     pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
-        let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "-/:".contains(c));
-        let parts =
-            text.split_once('/').filter(|(_, name)| is_plain && name.contains(':') && !name.contains('/'));
-        let (namespace, name) =
-            parts.ok_or("expected NAMESPACE/NAME:PORT, such as kube-system/karpenter:8080")?;
+        let (namespace, name) = bigfleet_catalogue::karpenter::split_service(text)?;
         Ok(Self { namespace: namespace.to_owned(), name: name.to_owned() })
     }
 }
@@ -108,7 +104,8 @@ impl Market {
         (!quotes.is_empty()).then(|| Self { quotes, sizes, read: Instant::now() })
     }
 
-    pub(crate) async fn read(api: &Api, Service { namespace, name }: &Service) -> Result<Self, String> {
+    pub(crate) async fn read(api: &Api) -> Result<Self, String> {
+        let Service { namespace, name } = &api.karpenter;
         let path = &format!("/api/v1/namespaces/{namespace}/services/{name}/proxy/metrics");
         for _ in 0..ATTEMPTS {
             let metrics = api.send_text(Method::GET, path, &Value::Null).await;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use bigfleet_catalogue::karpenter::NodePool;
 use bigfleet_provider_kit::backend::Error;
 use bigfleet_provider_kit::single_use::{
-    Catalogue, Events, Host, Listing, NodeClass, Platform, Tags, Unlisted,
+    Catalogue, Events, Host, Listing, NodeClass, Platform, Tags, Tunnel, Tunnels, Unlisted,
 };
 use bigfleet_provider_kit::{Blob, Operation, Unavailable, async_trait};
 use bigfleet_types::ClusterId;
@@ -17,48 +17,56 @@ use crate::api::{self, Api};
 use crate::cluster::{Cluster, Link, View};
 use crate::clusters::Clusters;
 use crate::offerings::Recipe;
-use crate::secrets::{LIST_EVERY, Secrets};
 use crate::slots::{Ranking, fair_share};
 
 /// A shard tells an operator of at most 8,192 pairs of an instance type and a capacity type.
 const MOST_TYPES_IN_A_CLUSTER: usize = 4000;
 
-pub(crate) struct Karpenter(Arc<Clusters>);
+pub(crate) struct Karpenter {
+    clusters: Clusters,
+    /// The cluster that is reached directly.
+    local: Option<ClusterId>,
+}
 
 impl Karpenter {
-    /// Starts to follow the clusters, and waits until each has been read or has failed. A shard would take the
-    /// machines of a cluster that is not read yet for lost.
-    ///
-    /// # Errors
-    /// The Secrets of further clusters cannot be listed.
-    pub(crate) async fn start(
-        settings: Settings,
-        client: kube::Client,
-        local: Option<ClusterId>,
-        namespace: Option<String>,
-    ) -> Result<Self, String> {
-        let clusters = Arc::new(Clusters::new(settings));
-        if let Some(id) = &local {
-            clusters.set(id.as_str(), Ok(Api(client.clone())));
+    pub(crate) async fn start(settings: Settings, local: Option<(ClusterId, Api)>) -> Self {
+        let this =
+            Self { clusters: Clusters::new(settings), local: local.as_ref().map(|(id, _)| id.clone()) };
+        if let Some((id, api)) = local {
+            this.clusters.set(id.as_str(), api);
         }
-        if let Some(namespace) = namespace {
-            let mut secrets = Secrets::new(Api(client), namespace, Arc::clone(&clusters), local);
-            Box::pin(secrets.sync()).await?;
-            tokio::spawn(async move {
-                loop {
-                    sleep(LIST_EVERY).await;
-                    if let Err(error) = Box::pin(secrets.sync()).await {
-                        tracing::warn!(error, "cannot read the Secrets of further clusters; trying again");
-                    }
-                }
-            });
-        }
+        this.until_read().await;
+        this
+    }
+}
+
+#[async_trait]
+impl Tunnels for Karpenter {
+    fn reaches(&self, cluster: &ClusterId) -> bool {
+        self.local.as_ref() == Some(cluster)
+    }
+
+    fn accept(&self, tunnel: Tunnel) -> Result<(), String> {
+        let id = tunnel.cluster.clone();
+        let (api, connection) = crate::tunnel::connect(tunnel)?;
+        let (cluster, number) = self.clusters.set(id.as_str(), api);
+        tokio::spawn(async move {
+            connection.await;
+            cluster.lose_api(
+                number,
+                "its operator has no tunnel to the provider; check that it runs and reaches its shard",
+            );
+        });
+        Ok(())
+    }
+
+    /// Also returns for a cluster that has failed, or is too slow.
+    async fn until_read(&self) {
         let (began, is_unread) =
             (Instant::now(), |cluster: &Arc<Cluster>| cluster.view.lock().link == Link::Unread);
-        while began.elapsed() < api::TIMEOUT && clusters.list().iter().any(is_unread) {
+        while began.elapsed() < api::TIMEOUT && self.clusters.list().iter().any(is_unread) {
             sleep(Duration::from_millis(50)).await;
         }
-        Ok(Self(clusters))
     }
 }
 
@@ -132,10 +140,10 @@ pub(crate) fn catalogue(
 #[async_trait]
 impl Platform for Karpenter {
     async fn catalogue(&self) -> Result<Catalogue, Error> {
-        let clusters = self.0.list();
+        let clusters = self.clusters.list();
         let views = Vec::from_iter(clusters.iter().map(|cluster| cluster.view.lock()));
         let both = Vec::from_iter(clusters.iter().zip(&views).map(|(cluster, view)| (&**cluster, &**view)));
-        Ok(catalogue(&both, self.0.settings.max_slots, NodeClass::compact))
+        Ok(catalogue(&both, self.clusters.settings.max_slots, NodeClass::compact))
     }
 
     async fn hosts(&self) -> Result<Vec<Host>, Error> {
@@ -144,7 +152,7 @@ impl Platform for Karpenter {
 
     async fn listing(&self) -> Result<Listing, Error> {
         let mut listing = Listing::default();
-        for cluster in self.0.list() {
+        for cluster in self.clusters.list() {
             let view = cluster.view.lock();
             match &view.link {
                 Link::Up => listing.hosts.extend(cluster.hosts(&view)),
@@ -161,21 +169,25 @@ impl Platform for Karpenter {
     async fn launch(&self, operation: Operation<'_>, tags: &Tags, blob: &Blob) -> Result<(), Error> {
         let (id, class) = (&operation.machine.only_cluster, &operation.machine.node_class);
         let pool = class.get(id.len() + 1..).unwrap_or_default();
-        Box::pin(self.0.get(id).map_err(Error::untouched)?.launch(pool, operation, tags, blob)).await
+        Box::pin(self.clusters.get(id).map_err(Error::untouched)?.launch(pool, operation, tags, blob)).await
     }
 
     async fn terminate(&self, host: &Host, grace: Duration) -> Result<(), Error> {
         let (id, name) = host.id.rsplit_once('/').unwrap_or_default();
-        Box::pin(self.0.get(id).map_err(Error::new)?.terminate(name, grace)).await.map_err(Error::new)
+        Box::pin(self.clusters.get(id).map_err(Error::new)?.terminate(name, grace)).await.map_err(Error::new)
     }
 
     async fn watch(&self, events: Events) {
         loop {
             tokio::select! {
-                () = self.0.signals.catalogue.notified() => events.changed(),
-                () = self.0.signals.hosts.notified() => events.hosts_changed(),
+                () = self.clusters.signals.catalogue.notified() => events.changed(),
+                () = self.clusters.signals.hosts.notified() => events.hosts_changed(),
             }
         }
+    }
+
+    fn tunnels(&self) -> Option<&dyn Tunnels> {
+        Some(self)
     }
 
     /// A launch is listed from its request on, and a claim leaves the watch only when it is gone.

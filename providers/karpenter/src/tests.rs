@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bigfleet_catalogue::karpenter::{HASH_VERSION, NodePool};
 use bigfleet_provider_kit::single_use::{Catalogue, HostState, Offering, Tags, tags};
 use bigfleet_provider_kit::{Blob, pb};
@@ -15,16 +13,15 @@ use crate::choice::Choice;
 use crate::claim::{self, Claim};
 use crate::cluster::{Cluster, View};
 use crate::lists::Lists;
-use crate::market::{Market, Service};
-use crate::secrets::Access;
+use crate::market::Market;
 use crate::{Settings, platform, risk};
 
 const LONG_AGO: &str = "2020-01-01T00:00:00Z";
 
 fn cluster_with(prices: &str) -> Cluster {
     let lists = Lists::new(bigfleet_catalogue::Catalogue::read(prices).unwrap_or_default()).unwrap();
-    let settings = Settings { provider: "p".to_owned(), lists, karpenter: Service::default(), max_slots: 0 };
-    Cluster::new("prod", Arc::new(settings), Err(String::new()))
+    let settings = Settings { provider: "p".to_owned(), lists, max_slots: 0 };
+    Cluster::new("prod", Arc::new(settings))
 }
 
 fn cluster() -> Cluster {
@@ -473,14 +470,11 @@ fn a_new_claim_has_what_its_pods_need_and_the_labels_that_keep_it_from_drifting(
 }
 
 #[test]
-fn a_kubeconfig_must_be_self_contained_and_its_token_is_renewed_at_half_time() {
-    let kubeconfig = |user: Value| json!({"users": [{"name": "u", "user": user}]}).to_string();
-    let claims = json!({"iat": 1000, "exp": 2000, "sub": "system:serviceaccount:n:s"});
-    let token = format!("h.{}.s", URL_SAFE_NO_PAD.encode(claims.to_string()));
-    let access = Access::read(&kubeconfig(json!({"token": token}))).unwrap();
-    assert_eq!(access.renewal(1499), None);
-    assert_eq!(access.renewal(1500).unwrap().0, "/api/v1/namespaces/n/serviceaccounts/s/token");
-    for user in [json!({"token": token, "exec": {"command": "aws"}}), json!({"tokenFile": "token"})] {
-        assert!(Access::read(&kubeconfig(user)).err().unwrap().contains("no program or file"));
+fn a_claim_cannot_stand_for_the_machine_of_another_cluster() {
+    for (machine, hosts) in [("prod.web-1-000", 1), ("dev.web-1-000", 0), ("production.web-1-000", 0)] {
+        let (mut view, mut claim) = (of_types(&["m5.large"]), claim_object("m5.large", &["Registered"]));
+        claim["metadata"]["annotations"] = json!({tags::CLUSTER: "prod", tags::MACHINE: machine});
+        view.claims.insert("one".to_owned(), Claim::read(&claim));
+        assert_eq!(cluster().hosts(&view).len(), hosts, "{machine}");
     }
 }

@@ -2,10 +2,12 @@
 
 mod add_cluster;
 mod cluster_keys;
+mod installation;
 mod issuer;
+mod join_token;
 mod keep;
 mod names;
-mod secrets;
+pub(super) mod secrets;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -35,7 +37,7 @@ pub(super) fn command() -> Command {
              DIR/control_plane/ for servers and in DIR/ID/secret.yaml for a cluster or readonly. DIR/ca.key can issue any identity: \
              keep it off the clusters.",
         )
-        .subcommands([add_cluster::command(), keep::PROGRAM.command()])
+        .subcommands([join_token::command(), add_cluster::command(), keep::PROGRAM.command()])
         .args_conflicts_with_subcommands(true)
         .args([
             Arg::new("identities")
@@ -63,6 +65,7 @@ pub(super) fn command() -> Command {
 pub(super) fn run(matches: &ArgMatches) -> Outcome {
     match matches.subcommand() {
         Some(("add-cluster", matches)) => add_cluster::run(matches),
+        Some(("join-token", matches)) => join_token::run(matches),
         Some((_, matches)) => keep::PROGRAM.start(matches),
         None => write_files(matches),
     }

@@ -1,17 +1,21 @@
 //! `bigfleet operator`.
 
+mod ctl_proxy;
 mod joining;
+mod membership;
 mod renewal;
 
 use std::time::Duration;
 
+use anyhow::Context as _;
 use bigfleet_kubernetes::client::Limits;
 use bigfleet_kubernetes::default_pool::DefaultPool;
 use bigfleet_kubernetes::disruption_file::DisruptionFile;
-use bigfleet_kubernetes::operator::{self, Options};
+use bigfleet_kubernetes::operator::{self, KarpenterService, Options};
 use bigfleet_kubernetes::pods::direct::PodDemand;
 use bigfleet_kubernetes::{connect, crd, lease, shell};
-use bigfleet_net::tls::{Expect, Role};
+use bigfleet_net::tls::{Expect, Role, Tls};
+use bigfleet_net::{admin, channel, listen};
 use bigfleet_operator::placement::PoolMode;
 use bigfleet_operator::{placement, service, session};
 use bigfleet_types::ClusterId;
@@ -29,6 +33,7 @@ use crate::outcome::one_line;
 use crate::stop::Signals;
 use crate::transport::{self, TlsFlags};
 use joining::{Joining, JoiningFlags};
+use membership::Membership;
 use renewal::Renewal;
 
 /// The interval that `--rollup-interval=0` selects.
@@ -65,10 +70,19 @@ impl Choice for PoolMode {
 
 settings! {
     pub(super) struct Flags {
-        /// ID of this cluster in the fleet. It must not change during the cluster's life
-        "cluster-id" => cluster_id: Line,
-        /// Address (host:port) of the shard that serves this cluster. Several, separated by commas, are tried in turn
-        "shard-addr" => shard_addr: Line,
+        /// ID of this cluster in the fleet. It must not change during the cluster's life. Required without --join-token-file
+        "cluster-id" => cluster_id: Optional<Line> = "",
+        /// Address (host:port) of the shard that serves this cluster. Several, separated by commas, are tried in turn. Required
+        /// without --join-token-file
+        "shard-addr" => shard_addr: Optional<Line> = "",
+        /// File with a token of `bigfleet certs join-token`, which gives the cluster's ID, its shard and its certificate. They are
+        /// kept in the Secret bigfleet-operator-identity, so the file is needed only once
+        "join-token-file" => join_token_file: Optional<FilePath> = "",
+        /// Karpenter's Service, as NAMESPACE/NAME:PORT. The operator then passes the Karpenter provider's requests to the API server,
+        /// over a connection to the shard
+        "karpenter-service" => karpenter_service: Optional<Line> = "",
+        /// Address at which `kubectl bigfleet` can ask the shard about this cluster, without authentication; 0 disables it
+        "ctl-addr" => ctl_addr: ListenOrOff = "0",
         /// With TLS, require the shard to present the certificate of shard/ID. By default any shard's certificate is
         /// accepted that names the host of --shard-addr
         "shard-id" => shard_id: Optional<Line> = "",
@@ -159,6 +173,7 @@ pub(super) const PROGRAM: Program<Flags> = Program {
     common: &[
         "cluster-id",
         "shard-addr",
+        "join-token-file",
         "bootstrap-template-file",
         "steering",
         "kubeconfig",
@@ -171,9 +186,18 @@ pub(super) const PROGRAM: Program<Flags> = Program {
 };
 
 /// The options of the operator's core and of its session with the shard.
-fn service_options(flags: &Flags) -> Result<service::Options, Failure> {
-    let cluster = ClusterId::parse(&flags.cluster_id)
-        .map_err(|error| Failure::Usage(format!("--cluster-id: {error}")))?;
+fn service_options(flags: &Flags, member: Option<&Membership>) -> Result<service::Options, Failure> {
+    let required = |flag: &str, value: Option<&String>| {
+        value.cloned().ok_or_else(|| {
+            Failure::Usage(format!("--{flag}: is required, unless you give --join-token-file"))
+        })
+    };
+    let cluster_id =
+        required("cluster-id", flags.cluster_id.as_ref().or(member.map(|member| &member.cluster)))?;
+    let shard_addr =
+        required("shard-addr", flags.shard_addr.as_ref().or(member.map(|member| &member.shard_addr)))?;
+    let cluster =
+        ClusterId::parse(&cluster_id).map_err(|error| Failure::Usage(format!("--cluster-id: {error}")))?;
     let interval = match flags.rollup_interval {
         Duration::ZERO => ROLLUP_INTERVAL,
         other if (ROLLUP_INTERVALS.0..=ROLLUP_INTERVALS.1).contains(&other) => other,
@@ -183,7 +207,12 @@ fn service_options(flags: &Flags) -> Result<service::Options, Failure> {
             ));
         }
     };
-    let tls = if flags.renew_certificate {
+    let tls = if let Some(member) = member {
+        Some(
+            Tls::guarded(member.files.clone(), flags.tls.guards())
+                .map_err(|error| Failure::Usage(error.to_string()))?,
+        )
+    } else if flags.renew_certificate {
         // The certificate in the files may have expired, so `start_renewal` does the checks.
         let missing =
             "--renew-certificate: there is no certificate; give --tls-cert, --tls-key and --tls-ca too";
@@ -191,8 +220,14 @@ fn service_options(flags: &Flags) -> Result<service::Options, Failure> {
     } else {
         flags.tls.load_as(Role::Cluster, cluster.as_str())?
     };
-    let shard = flags.tls.server_identity(Role::Shard, flags.shard_id.as_deref())?;
-    let mut options = service::Options::new(cluster, &flags.shard_addr);
+    let shard = match member {
+        Some(member) => Some(
+            transport::identity(Role::Shard, flags.shard_id.as_ref().unwrap_or(&member.shard_id))
+                .map_err(Failure::Usage)?,
+        ),
+        None => flags.tls.server_identity(Role::Shard, flags.shard_id.as_deref())?,
+    };
+    let mut options = service::Options::new(cluster, &shard_addr);
     let core = &mut options.core;
     core.rollup_interval = interval;
     core.rollup_on_increase = flags.rollup_on_increase;
@@ -304,7 +339,8 @@ fn lease_options(flags: &Flags, namespace: &str) -> Option<lease::Options> {
 
 /// With `--renew-certificate`, checks the certificate as last renewed, and keeps renewing it in the background.
 async fn start_renewal(flags: &Flags, session: &session::Options, client: &kube::Client) -> Outcome {
-    let Some(tls) = session.channel.tls.as_ref().filter(|_| flags.renew_certificate) else { return Ok(()) };
+    let renews = flags.renew_certificate || flags.join_token_file.is_some();
+    let Some(tls) = session.channel.tls.as_ref().filter(|_| renews) else { return Ok(()) };
     let renewal = Renewal::new(tls.clone(), session.clone(), client.clone());
     let restored = renewal.restore().await;
     match (restored, transport::require_identity(tls, Role::Cluster, session.cluster_id.as_str())) {
@@ -323,9 +359,43 @@ async fn start_renewal(flags: &Flags, session: &session::Options, client: &kube:
     Ok(())
 }
 
+async fn cluster_config(flags: &Flags) -> Result<kube::Config, Failure> {
+    let mut config = connect::config(flags.kubeconfig.as_deref()).await?;
+    if let Some(namespace) = &flags.namespace {
+        config.default_namespace.clone_from(namespace);
+    }
+    Ok(config)
+}
+
+/// With `--join-token-file`, joins the fleet unless the cluster has done so.
+fn membership(flags: &Flags) -> Result<Option<Membership>, Failure> {
+    let (Some(file), mut member) = (&flags.join_token_file, None) else { return Ok(None) };
+    block_on(async {
+        let client = connect::client_of(cluster_config(flags).await?)?;
+        let address = flags.shard_addr.as_deref().and_then(|all| all.split(',').next());
+        member =
+            Some(Box::pin(Membership::obtain(client, file, address)).await.context("--join-token-file")?);
+        Ok(())
+    })?;
+    Ok(member)
+}
+
+async fn start_ctl_proxy(flags: &Flags, session: &session::Options) -> Outcome {
+    let admin::Addr::On(addr) = &flags.ctl_addr else { return Ok(()) };
+    let shard = channel::connect_lazy(
+        session.shard_addr.split(',').next().unwrap_or_default().trim(),
+        &session.channel,
+    )?;
+    tokio::spawn(ctl_proxy::serve(listen::bind_addr(addr).await.context("--ctl-addr")?, shard));
+    Ok(())
+}
+
 fn run(flags: &Flags) -> Outcome {
     flags.log.start();
-    let mut service = service_options(flags)?;
+    let karpenter = flags.karpenter_service.as_deref().map(KarpenterService::parse).transpose();
+    let karpenter = karpenter.map_err(|problem| Failure::Usage(format!("--karpenter-service: {problem}")))?;
+    let member = membership(flags)?;
+    let mut service = service_options(flags, member.as_ref())?;
     let limits = Limits { qps: flags.qps, burst: flags.burst, timeout: CALL_TIMEOUT };
     let metrics_addr = flags.metrics_addr.clone();
     let joining = Joining::read(&flags.joining)?;
@@ -336,15 +406,13 @@ fn run(flags: &Flags) -> Outcome {
         let mut signals = Signals::listen()?;
         // Report a typo before the wait for the Lease.
         service.session.validate().map_err(|error| Failure::Usage(format!("--shard-addr: {error}")))?;
-        let mut config = connect::config(flags.kubeconfig.as_deref()).await?;
-        if let Some(namespace) = &flags.namespace {
-            config.default_namespace.clone_from(namespace);
-        }
+        let config = cluster_config(flags).await?;
         let lease = lease_options(flags, &config.default_namespace);
         let own_pod = flags.pod_name.clone().map(|pod| (config.default_namespace.clone(), pod));
         let client = connect::client_of(config.clone())?;
         let prepare = async {
             start_renewal(flags, &service.session, &client).await?;
+            start_ctl_proxy(flags, &service.session).await?;
             joining.bootstrap(service.core.cluster.clone(), &client, &config).await
         };
         let bootstrap = tokio::select! {
@@ -361,8 +429,17 @@ fn run(flags: &Flags) -> Outcome {
         });
         let shell = shell::Options { own_pod, daemon_sets: service.core.daemonset_overhead, ..shell };
         let steers_if_permitted = flags.steering.is_none() && flags.rollup_mode == RollupMode::Pods;
-        let options =
-            Options { service, limits, lease, shell, metrics_addr, bootstrap, tokens, steers_if_permitted };
+        let options = Options {
+            service,
+            limits,
+            lease,
+            shell,
+            metrics_addr,
+            bootstrap,
+            tokens,
+            steers_if_permitted,
+            karpenter,
+        };
         let listening = |addr| {
             if ready("operator-metrics", addr).is_err() {
                 tracing::warn!("standard output is closed; the metrics address was not printed");

@@ -6,12 +6,15 @@ const TUNING: &str = "Tuning";
 const SECTIONS: [(&str, &str); 10] = [
     (
         "Addresses and storage",
-        "id shard-id coordinator-id listen addr metrics-addr shard-listen shard-metrics-addr provider-listen \
+        "id shard-id coordinator-id listen addr metrics-addr ctl-addr shard-listen shard-metrics-addr provider-listen \
          dashboard-listen coordinator-listen coordinator-metrics-addr advertise-addr grpc-advertise raft-bind \
          raft-advertise data-dir state admin-socket audit-log audit-log-max-mb snapshot-export-dir \
          snapshot-export-interval snapshot-export-keep",
     ),
-    ("Kubernetes", "kubeconfig namespace pod-name qps burst leader-elect leader-elect-lease-duration"),
+    (
+        "Kubernetes",
+        "kubeconfig namespace pod-name karpenter-service qps burst leader-elect leader-elect-lease-duration",
+    ),
     (
         "Demand",
         "rollup-mode pod-demand pools default-pool default-pool-file capacity-buffers provisioning-requests \

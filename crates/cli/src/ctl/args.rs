@@ -1,5 +1,6 @@
 //! The command line of `bigfleet ctl`.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgGroup, Command, value_parser};
@@ -27,6 +28,17 @@ fn timeout_seconds(text: &str) -> Result<u64, &'static str> {
     let duration = || bigfleet_types::duration::parse(text).ok().filter(|time| time.subsec_nanos() == 0);
     let seconds = text.parse().ok().or_else(|| duration().map(|time| time.as_secs()));
     seconds.filter(|seconds| (1..=600).contains(seconds)).ok_or("write 1 to 600 seconds, such as 30 or 2m")
+}
+
+fn labels(text: &str) -> Result<BTreeMap<String, String>, &'static str> {
+    let pair = |term: &str| {
+        let (key, value) = term.split_once('=').filter(|(key, _)| !key.is_empty() && !key.ends_with('!'))?;
+        Some((key.trim().to_owned(), value.trim_start_matches('=').trim().to_owned()))
+    };
+    text.split(',')
+        .map(pair)
+        .collect::<Option<_>>()
+        .ok_or("write KEY=VALUE, and separate several with commas")
 }
 
 /// The filters that `actions` and `audit` share.
@@ -213,6 +225,9 @@ fn nodes() -> Command {
                 "TEXT",
                 "Show only nodes whose name, machine, cluster, pool, type or zone contains this text",
             ),
+            option("selector", "KEY=VALUE,...", "Show only nodes whose machines have these labels")
+                .short('l')
+                .value_parser(labels),
             limit("Maximum number of nodes to show"),
             wide(),
         ])

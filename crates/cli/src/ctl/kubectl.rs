@@ -77,7 +77,11 @@ impl Kubectl {
     /// Connects to the shard whose Service is `wanted` (`[NAMESPACE/]NAME`), or to the only one if it is empty.
     pub(super) async fn connect(&self, wanted: &str, needs_certificate: bool) -> anyhow::Result<Tunnel> {
         let service = service::find(self, wanted).await?;
-        let secret = if needs_certificate { certificate::find(self, &service).await } else { Ok(None) };
+        let secret = if needs_certificate && !service.is_operator() {
+            certificate::find(self, &service).await
+        } else {
+            Ok(None)
+        };
         let certificate = match secret {
             Ok(secret) => Ok(secret.as_ref().map(certificate::load).transpose()?),
             Err(problem) => Err(problem),

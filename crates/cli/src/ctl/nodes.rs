@@ -31,7 +31,9 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     let (shard, mut is_unnamed) = (Shard::new(context)?, false);
     let mut list = List::new(context, HEADERS).narrow(&["ZONE", "CAPACITY", "STATE", "AGE"]);
     let (cluster, search) = (text(matches, "cluster"), text(matches, "search"));
-    each_page(&shard, &cluster, &search, client::limit(matches), |rows| {
+    let labels = matches.get_one("selector").cloned().unwrap_or_default();
+    let filter = MachineFilter { labels, ..named(&cluster, &search) };
+    each_page(&shard, filter, client::limit(matches), |rows| {
         is_unnamed |= rows.iter().any(|row| row.node().is_empty());
         list.page(&rows, cells)
     })
@@ -45,21 +47,25 @@ pub(super) async fn run(context: &Context, matches: &ArgMatches) -> Outcome {
     Ok(())
 }
 
-/// Passes up to `limit` machines of `cluster`, or of all clusters, to `take`, page by page.
-pub(super) async fn each_page(
-    shard: &Shard<'_>,
-    cluster: &str,
-    search: &str,
-    mut limit: usize,
-    mut take: impl FnMut(Vec<Row>) -> Outcome,
-) -> Result<(), Failure> {
+/// Matches the nodes of `cluster`, or of all clusters, whose name or id contains `search`.
+pub(super) fn named(cluster: &str, search: &str) -> MachineFilter {
     let states = [MachineState::Configuring, MachineState::Configured, MachineState::Draining];
-    let filter = MachineFilter {
+    MachineFilter {
         states: states.map(Into::into).into(),
         cluster_id: cluster.to_owned(),
         text: search.to_owned(),
         ..MachineFilter::default()
-    };
+    }
+}
+
+/// Passes up to `limit` machines that match `filter` to `take`, page by page.
+pub(super) async fn each_page(
+    shard: &Shard<'_>,
+    filter: MachineFilter,
+    mut limit: usize,
+    mut take: impl FnMut(Vec<Row>) -> Outcome,
+) -> Result<(), Failure> {
+    let cluster = &filter.cluster_id.clone();
     let mut request = ListMachinesRequest { filter: Some(filter), ..ListMachinesRequest::default() };
     loop {
         request.page_size = client::page_size(limit);

@@ -1,8 +1,9 @@
 //! Reads a policy file, and the members `fleetPolicy` and `excludedProviders` of a saved fleet.
 
 mod commitments;
+mod incidents;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,8 +22,20 @@ const FORMAT: &str = "bigfleet.policy/v1";
 const CAPACITY_TYPES: [CapacityType; 4] =
     [CapacityType::BareMetal, CapacityType::Reserved, CapacityType::OnDemand, CapacityType::Spot];
 /// The keys that hold other keys, and so are empty when those are commented out.
-const SECTIONS: [&str; 9] =
-    ["commitments", "fleet", "shares", "defaults", "clusters", "limits", "floor", "resources", "preemption"];
+const SECTIONS: [&str; 12] = [
+    "commitments",
+    "reservations",
+    "exclusions",
+    "freezes",
+    "fleet",
+    "shares",
+    "defaults",
+    "clusters",
+    "limits",
+    "floor",
+    "resources",
+    "preemption",
+];
 
 /// The policy with the limits of the whole fleet, and the positive weights by shard id, in billionths.
 type Content = (Arc<FleetPolicy>, BTreeMap<String, i64>);
@@ -94,7 +107,16 @@ fn sections(mut object: Object<'_>) -> Result<Content, Refused> {
         shares = fleet.take("shares", weights).unwrap_or_default();
         fleet.finish()
     });
-    policy.commitments = object.take("commitments", commitments::list).unwrap_or_default().into();
+    let mut names = BTreeSet::new();
+    let prepaid = [
+        object.take("commitments", |node| commitments::list(node, commitments::commitment, &mut names)),
+        object.take("reservations", |node| commitments::list(node, commitments::reservation, &mut names)),
+    ];
+    policy.commitments = prepaid.into_iter().flatten().flatten().collect();
+    policy.exclusions =
+        object.take("exclusions", |node| node.each(|_, node| incidents::exclusion(node))).unwrap_or_default();
+    policy.freezes =
+        object.take("freezes", |node| node.each(|_, node| incidents::freeze(node))).unwrap_or_default();
     let defaults = object.take("defaults", |node| rules(node, ClusterRules::default()));
     policy.defaults = Arc::new(defaults.unwrap_or_default());
     let clusters = object.take("clusters", Ok);

@@ -1,6 +1,8 @@
 //! Writes the members `fleetPolicy` and `excludedProviders` of a saved fleet.
 
-use bigfleet_engine::fleet_policy::{Bounds, ClusterRules, Commitment, FleetPolicy, Measure, ProviderAccess};
+use bigfleet_engine::fleet_policy::{
+    Bounds, ClusterRules, Commitment, Exclusion, FleetPolicy, Incident, Measure, ProviderAccess,
+};
 use bigfleet_input::Node;
 use bigfleet_types::{NanoDollars, Protection, Resources, duration};
 use jiff::Timestamp;
@@ -15,8 +17,17 @@ pub(super) fn member(policy: &FleetPolicy, beside: &mut Vec<String>) -> String {
     );
     let fleet = json!({ "limits": bounds(&policy.fleet_limits) });
     let mut all = json!({ "fleet": fleet, "defaults": rules(&policy.defaults, &ClusterRules::default()), "clusters": clusters });
-    if !policy.commitments.is_empty() {
-        all["commitments"] = policy.commitments.iter().map(commitment).collect();
+    let prepaid = |is_reservation| {
+        policy.commitments.iter().filter(move |one| one.is_reservation == is_reservation).map(commitment)
+    };
+    let lists: [(&str, Vec<Value>); 4] = [
+        ("commitments", prepaid(false).collect()),
+        ("reservations", prepaid(true).collect()),
+        ("exclusions", policy.exclusions.iter().map(exclusion).collect()),
+        ("freezes", policy.freezes.iter().map(incident).collect()),
+    ];
+    for (key, list) in lists.into_iter().filter(|(_, list)| !list.is_empty()) {
+        all[key] = list.into();
     }
     let text = all.to_string();
     if !Node::parse(&text).and_then(crate::input::fleet_policy::member).is_ok_and(|read| *read == *policy) {
@@ -79,11 +90,16 @@ fn commitment(one: &Commitment) -> Value {
         _ => json!({ "machines": one.amount }),
     };
     let requirements = Vec::from_iter(one.requirements.iter().map(requirement));
-    let mut all = json!({ "name": &*one.name, "requirements": requirements, "covers": covers });
+    let mut all = json!({ "name": &*one.name, "requirements": requirements });
+    if one.is_reservation {
+        all["machines"] = one.amount.into();
+    } else {
+        all["covers"] = covers;
+    }
     if let Some(price) = one.price {
         all["dollarsPerHour"] = price.dollars().into();
     }
-    if one.is_price_confirmed {
+    if one.is_price_confirmed && !one.is_reservation {
         all["priceConfirmed"] = true.into();
     }
     if let Some(provider) = one.provider.as_deref() {
@@ -91,6 +107,25 @@ fn commitment(one: &Commitment) -> Value {
     }
     if let Some(until) = one.until.and_then(|until| Timestamp::from_nanosecond(until.0.into()).ok()) {
         all["until"] = until.to_string().into();
+    }
+    all
+}
+
+fn incident(one: &Incident) -> Value {
+    let mut all =
+        json!({ "until": Timestamp::from_nanosecond(one.until.0.into()).unwrap_or_default().to_string() });
+    if !one.clusters.is_empty() {
+        all["clusters"] = one.clusters.iter().map(ToString::to_string).collect();
+    }
+    all
+}
+
+fn exclusion(one: &Exclusion) -> Value {
+    let mut all = incident(&one.incident);
+    for (key, names) in [("zones", &one.zones), ("instanceTypes", &one.instance_types)] {
+        if !names.is_empty() {
+            all[key] = names.iter().map(|name| &**name).collect();
+        }
     }
     all
 }

@@ -79,7 +79,10 @@ impl Engine {
             unbound_change += i128::from(count) * i128::from(change);
             matched |= host.matched;
             let part = coverage.of_next(host);
-            if let Some(name) = symbols.value_text(class.traits.instance_type).filter(|_| part < 1.0) {
+            if let Some(name) = symbols
+                .value_text(class.traits.instance_type)
+                .filter(|_| part < 1.0 && class.traits.reservation().is_none())
+            {
                 let least = instance_types.entry(name.clone()).or_insert(part);
                 *least = part.min(*least);
             }

@@ -4,7 +4,7 @@
 //! shared.
 
 use bigfleet_types::placement::{NodeUsage, NodeUse};
-use bigfleet_types::{CapacityType, Machine, MachineId, MachineState, NanoDollars, UnixNanos};
+use bigfleet_types::{Machine, MachineId, MachineState, NanoDollars, UnixNanos};
 
 use super::changes::Changes;
 use super::ids::Ids;
@@ -303,11 +303,6 @@ impl Fleet {
     /// The hostname of a machine.
     pub(crate) fn host(&self, slot: Slot) -> &str {
         self.hosts.get(&slot).map_or_else(|| self.ids.text(slot), Box::as_ref)
-    }
-
-    /// How a machine is paid for.
-    pub(crate) fn capacity_type(&self, slot: Slot) -> CapacityType {
-        self.classes.get(self.class(slot)).traits.capacity_type
     }
 
     pub(crate) fn price(&self, slot: Slot) -> NanoDollars {

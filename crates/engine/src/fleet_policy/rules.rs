@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bigfleet_types::{CapacityType, ClusterId, NanoDollars, Protections, ResourceName, UnixNanos};
 
+use super::incidents::{Exclusion, Incident};
 use crate::model::commitments::Commitment;
 use crate::model::measure::Measure;
 
@@ -103,7 +104,7 @@ impl ClusterRules {
 /// The policy of one shard. The default has the effect of none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FleetPolicy {
-    /// No purchase takes the shard's on-demand and spot hosts above these.
+    /// No purchase takes the shard's hosts that are launched on request above these.
     pub fleet_limits: Bounds,
     /// The rules of clusters without an entry.
     pub defaults: Arc<ClusterRules>,
@@ -111,6 +112,10 @@ pub struct FleetPolicy {
     pub clusters: BTreeMap<ClusterId, Arc<ClusterRules>>,
     /// The shard's part of what the fleet has prepaid, in the order in which it applies.
     pub commitments: Arc<[Commitment]>,
+    /// What is not acquired for now.
+    pub exclusions: Vec<Exclusion>,
+    /// While one applies to a cluster, none of its nodes is removed or preempted.
+    pub freezes: Vec<Incident>,
 }
 
 impl FleetPolicy {
@@ -118,6 +123,29 @@ impl FleetPolicy {
     #[must_use]
     pub fn rules(&self, cluster: &ClusterId) -> &Arc<ClusterRules> {
         self.clusters.get(cluster).unwrap_or(&self.defaults)
+    }
+
+    /// The exclusions that hold for a cluster at `now`, each with its position.
+    pub fn exclusions_of<'p>(
+        &'p self,
+        cluster: &ClusterId,
+        now: UnixNanos,
+    ) -> impl Iterator<Item = (usize, &'p Exclusion)> {
+        self.exclusions.iter().enumerate().filter(move |(_, one)| one.incident.applies(cluster, now))
+    }
+
+    /// The end of a cluster's freeze, if it has one at `now`.
+    #[must_use]
+    pub fn frozen_until(&self, cluster: &ClusterId, now: UnixNanos) -> Option<UnixNanos> {
+        self.freezes.iter().filter(|one| one.applies(cluster, now)).map(|one| one.until).max()
+    }
+
+    /// The first time after `now` at which one of its rules ends.
+    #[must_use]
+    pub fn next_end(&self, now: UnixNanos) -> Option<UnixNanos> {
+        let incidents = self.exclusions.iter().map(|one| &one.incident).chain(&self.freezes);
+        let ends = incidents.map(|one| one.until).chain(self.commitments.iter().filter_map(|one| one.until));
+        ends.filter(|end| *end > now).min()
     }
 
     /// Whether a disk that one of two clusters has used may reach the other.

@@ -9,10 +9,18 @@ use super::rules::PreemptionRate;
 use crate::model::event::{CreatedFor, Facts, Purpose};
 use crate::model::measure::Measure;
 
-/// Whether machines of a type are bought on request, and so count against the fleet's limits.
+/// Whether machines of a type are paid for by the hour.
 #[must_use]
 pub fn is_elastic(capacity_type: CapacityType) -> bool {
     matches!(capacity_type, CapacityType::OnDemand | CapacityType::Spot)
+}
+
+/// Whether a machine's host exists only while the fleet wants it, so that it counts against the fleet's limits. That includes a host
+/// in a cloud's capacity reservation.
+#[must_use]
+pub fn is_launched_on_request(machine: &Machine) -> bool {
+    is_elastic(machine.capacity_type)
+        || (machine.capacity_type == CapacityType::Reserved && machine.launch.is_single_use)
 }
 
 /// The sums of some machines.
@@ -130,7 +138,7 @@ impl Usage {
             MachineState::Failed => machine.host.is_some(),
             _ => true,
         };
-        if has_host && is_elastic(machine.capacity_type) {
+        if has_host && is_launched_on_request(machine) {
             self.fleet.count(machine, sign);
             self.has_changed = true;
         }
@@ -154,7 +162,7 @@ impl Usage {
         rate.available(self.cluster(cluster).empty_at.or(self.started), now)
     }
 
-    /// The on-demand and spot hosts.
+    /// The hosts that are launched on request.
     #[must_use]
     pub fn fleet(&self) -> &Tally {
         &self.fleet

@@ -90,6 +90,19 @@ impl Traits {
         }
     }
 
+    /// See [`crate::fleet_policy::is_launched_on_request`].
+    pub(crate) fn is_launched_on_request(&self) -> bool {
+        match self.capacity_type {
+            CapacityType::OnDemand | CapacityType::Spot => true,
+            other => other == CapacityType::Reserved && self.is_single_use,
+        }
+    }
+
+    /// What a host takes of the policy's reservations, if one applies.
+    pub(crate) fn reservation(&self) -> Option<&Consumption> {
+        self.consumption.as_ref().filter(|_| self.capacity_type == CapacityType::Reserved)
+    }
+
     /// How long an Idle machine is kept; `None` for ever.
     pub(crate) fn idle_hold(&self, policy: &Policy) -> Option<Duration> {
         if self.is_single_use { Some(Duration::ZERO) } else { policy.idle_hold(self.capacity_type) }

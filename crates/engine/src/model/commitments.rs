@@ -15,7 +15,10 @@ use super::shape::MachineShape;
 pub struct Commitment {
     /// Unique in a policy.
     pub name: Arc<str>,
-    /// It applies to the on-demand machines that meet all of these.
+    /// Whether it is a capacity reservation. That applies to reserved machines in place of on-demand ones, and no more of those can
+    /// be had than it covers.
+    pub is_reservation: bool,
+    /// It applies to the machines that meet all of these.
     pub requirements: Vec<Requirement>,
     /// If set, it applies to this provider's machines only.
     pub provider: Option<Arc<str>>,
@@ -39,7 +42,29 @@ impl Commitment {
     #[must_use]
     pub fn new(name: &str, measure: Measure, amount: i64) -> Self {
         let (requirements, provider, price, is_price_confirmed, until) = Default::default();
-        Self { name: name.into(), requirements, provider, measure, amount, price, is_price_confirmed, until }
+        Self {
+            name: name.into(),
+            is_reservation: false,
+            requirements,
+            provider,
+            measure,
+            amount,
+            price,
+            is_price_confirmed,
+            until,
+        }
+    }
+
+    /// What users call it.
+    #[must_use]
+    pub fn noun(&self) -> &'static str {
+        if self.is_reservation { "reservation" } else { "commitment" }
+    }
+
+    /// The kind of machines to which it applies.
+    #[must_use]
+    pub fn capacity_type(&self) -> CapacityType {
+        if self.is_reservation { CapacityType::Reserved } else { CapacityType::OnDemand }
     }
 
     /// Whether it has ended at `now`.
@@ -90,7 +115,7 @@ impl Consumption {
         value: impl Fn(&str) -> Option<Cow<'v, str>>,
     ) -> Option<Self> {
         let all = commitments.iter().enumerate().take(Commitment::MAX);
-        let matching = all.filter(|(_, one)| capacity_type == CapacityType::OnDemand && one.matches(&value));
+        let matching = all.filter(|(_, one)| capacity_type == one.capacity_type() && one.matches(&value));
         let amounts = matching.map(|(at, one)| (at, one.measure.of_parts(price, capacity)));
         let amounts: Box<[_]> = amounts.filter(|(_, amount)| *amount > 0).collect();
         let matched = amounts.iter().fold(0, |bits, (at, _)| bits | 1 << at);
@@ -218,6 +243,13 @@ impl Coverage {
     /// How many further hosts like this one the commitments would cover, with fractions.
     pub(crate) fn room_for(&self, host: &Consumption) -> f64 {
         host.amounts.iter().map(|(at, amount)| self.unused(*at) / *amount as f64).sum()
+    }
+
+    /// How many further hosts like this one their reservations have room for, and the position of the one to name as full.
+    pub(crate) fn reserved_room(&self, host: &Consumption) -> (i64, usize) {
+        let positions = || host.amounts.iter().map(|(at, _)| *at);
+        let named = positions().find(|at| self.size(*at) > 0.0).or_else(|| positions().next());
+        (part_of(1, (self.room_for(host) + 1e-6).floor()), named.unwrap_or(0))
     }
 
     /// The part of its list price that a further host costs.

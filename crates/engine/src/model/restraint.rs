@@ -49,6 +49,15 @@ pub enum Restraint {
     },
     /// The matching hosts have the disks of a cluster outside the Need's trust group.
     UsedDisks,
+    /// The matching machines are excluded for now. The text says which.
+    Excluded(String),
+    /// The matching machines are in a reservation that has no room.
+    Reservation {
+        /// Its name.
+        name: Arc<str>,
+        /// How many machines it has; 0 once it has ended.
+        size: i64,
+    },
     /// A limit of the Need's CapacityPool.
     PoolLimit {
         /// The pool's name.
@@ -77,6 +86,8 @@ impl Restraint {
             Self::Uncounted => "UNCOUNTED",
             Self::Protected { .. } => "PROTECTED",
             Self::UsedDisks => "USED_DISKS",
+            Self::Excluded(_) => "EXCLUDED",
+            Self::Reservation { .. } => "RESERVATION",
             Self::PoolLimit { .. } => "POOL_LIMIT",
         }
     }
@@ -91,6 +102,7 @@ impl fmt::Display for Restraint {
                 | Self::PoolLimit { .. }
                 | Self::Protected { .. }
                 | Self::UsedDisks
+                | Self::Reservation { .. }
         ) {
             f.write_str("the fleet policy ")?;
         }
@@ -108,6 +120,9 @@ impl fmt::Display for Restraint {
                 "the matching hosts have another cluster's data on their disks, and can be neither wiped nor replaced; \
                  the same `trustGroup` for both clusters in the fleet policy would allow their reuse",
             ),
+            Self::Excluded(what) => write!(f, "excludes {what} for now"),
+            Self::Reservation { name, size: 0 } => write!(f, "the reservation {name} in the fleet policy has ended or is empty"),
+            Self::Reservation { name, size } => write!(f, "all {size} machines of the reservation {name} are in use, and none can be preempted for these pods now"),
             Self::Uncounted => {
                 f.write_str("nothing is acquired until the machines of all providers are counted")
             }

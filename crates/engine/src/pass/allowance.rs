@@ -11,7 +11,7 @@ use super::budgets::{Account, Meter, PoolAccount, Refusal, Room, Rooms, charge};
 use super::context::Pass;
 use crate::base::index::{CapacityIx, ClassIx, ClusterIx, RowIx, Slot};
 use crate::demand::{Mode, Row};
-use crate::fleet_policy::{Coverage, is_elastic};
+use crate::fleet_policy::Coverage;
 use crate::model::class::Class;
 
 /// The default allows everything, and is what every row gets without a policy.
@@ -26,6 +26,9 @@ struct Spending {
     is_plain: bool,
     /// Whether some free host may have a disk that its cluster must not get.
     meets_foreign_disks: bool,
+    /// The positions of the exclusions that hold for its cluster.
+    exclusions: Vec<usize>,
+    has_reservations: bool,
     own: Account,
     fleet: Rooms,
     /// Without the hosts in `replaced`, so that a successor can take over their part of a commitment.
@@ -47,7 +50,7 @@ struct Spending {
 }
 
 /// Machines with equal values cost an allowance the same. `None`: nothing.
-pub(crate) type Charge = Option<(NanoDollars, CapacityIx, bool)>;
+pub(crate) type Charge = Option<(NanoDollars, CapacityIx, bool, u64)>;
 
 /// How many machines of a class fit into all rooms, and the index of the room that decides.
 fn fitting(rooms: &[Room], class: &Class, surges: bool) -> Option<(i128, usize)> {
@@ -60,7 +63,8 @@ fn fitting(rooms: &[Room], class: &Class, surges: bool) -> Option<(i128, usize)>
 }
 
 fn is_purchase(pass: &Pass<'_>, slot: Slot) -> bool {
-    pass.fleet.state(slot) == MachineState::Speculative && is_elastic(pass.fleet.capacity_type(slot))
+    pass.fleet.state(slot) == MachineState::Speculative
+        && pass.fleet.classes.get(pass.fleet.class(slot)).traits.is_launched_on_request()
 }
 
 /// Only a node report shows that a machine runs no pod.
@@ -130,7 +134,14 @@ impl Spending {
             wanted = wanted.min(self.own.to_floor.iter().filter_map(lacking).max().unwrap_or(0));
         }
         let victim = self.victim(pass, slot).map(|(_, account)| account);
+        let excluded = self.exclusions.iter().find(|at| pass.budgets.excludes(**at, class));
+        let reserved =
+            self.coverage.as_ref().zip(class.traits.reservation()).filter(|_| is_purchase(pass, slot));
         let bounds = [
+            excluded.map(|at| (0, Refusal::Excluded(*at))),
+            reserved
+                .map(|(coverage, host)| coverage.reserved_room(host))
+                .map(|(most, at)| (most.into(), Refusal::Reservation(at))),
             self.provider_refusal(pass, slot, class).map(|refusal| (0, refusal)),
             (!self.own.rules.allows(class.traits.capacity_type)).then_some((0, Refusal::CapacityTypes)),
             self.has_foreign_disk(pass, slot, class).then_some((0, Refusal::UsedDisks)),
@@ -224,8 +235,19 @@ impl Allowance {
     /// Whether it may refuse a free machine.
     pub(crate) fn restricts_acquisition(&self) -> bool {
         self.0.as_deref().is_some_and(
-            |Spending { own, fleet, floors_only, pool, meets_foreign_disks, .. }| {
+            |Spending {
+                 own,
+                 fleet,
+                 floors_only,
+                 pool,
+                 meets_foreign_disks,
+                 exclusions,
+                 has_reservations,
+                 ..
+             }| {
                 *floors_only
+                    || *has_reservations
+                    || !exclusions.is_empty()
                     || *meets_foreign_disks
                     || pool.is_some()
                     || !own.limits.is_empty()
@@ -281,7 +303,8 @@ impl Allowance {
         let is_charged = self.0.as_ref().is_some_and(|spending| {
             !spending.is_counted(pass, slot) || spending.pool_for(pass, slot).is_some()
         });
-        is_charged.then(|| (class.price, class.capacity, is_purchase(pass, slot)))
+        let reservations = class.traits.reservation().map_or(0, |host| host.matched);
+        is_charged.then(|| (class.price, class.capacity, is_purchase(pass, slot), reservations))
     }
 
     /// Keeps the reason for which a discarded copy refused a machine.
@@ -320,6 +343,8 @@ impl Pass<'_> {
                 .disk_users
                 .iter()
                 .any(|user| !budgets.trusts(row.cluster, user)),
+            exclusions: budgets.exclusions(row.cluster),
+            has_reservations: budgets.has_reservations(),
             surges: (may_surge && !own.holds_pods, may_surge && !budgets.fleet_holds_pods),
             own,
             fleet: budgets.fleet.clone(),
@@ -335,7 +360,7 @@ impl Pass<'_> {
         })
     }
 
-    /// Adds `count` hosts of each class.
+    /// Adds `count` hosts of each class. A successor cannot take over the place of a reserved host while that runs.
     fn with_hosts(
         &self,
         coverage: Option<Arc<Coverage>>,
@@ -343,8 +368,9 @@ impl Pass<'_> {
         count: i64,
     ) -> Option<Arc<Coverage>> {
         let mut coverage = coverage?;
+        let traits = classes.iter().map(|class| &self.fleet.classes.get(*class).traits);
         for host in
-            classes.iter().filter_map(|class| self.fleet.classes.get(*class).traits.consumption.as_ref())
+            traits.filter(|one| one.reservation().is_none()).filter_map(|one| one.consumption.as_ref())
         {
             Arc::make_mut(&mut coverage).count(host, count);
         }

@@ -149,6 +149,10 @@ pub(crate) enum Refusal {
     PoolLimit(usize),
     FleetLimit(usize),
     Uncounted,
+    /// With its index among the commitments.
+    Reservation(usize),
+    /// With its index among the exclusions.
+    Excluded(usize),
     PreemptionRate,
     Floor,
     CapacityTypes,
@@ -248,6 +252,26 @@ impl<'a> Budgets<'a> {
     /// `None` without a policy.
     pub(crate) fn rules(&self, cluster: ClusterIx) -> Option<&'a ClusterRules> {
         Some(&self.input?.rules[cluster.at()])
+    }
+
+    /// The positions of the exclusions that hold for a cluster.
+    pub(super) fn exclusions(&self, cluster: ClusterIx) -> Vec<usize> {
+        let all = self
+            .input
+            .into_iter()
+            .flat_map(|input| input.policy.exclusions_of(self.symbols.name(cluster), self.now));
+        all.map(|(at, _)| at).collect()
+    }
+
+    pub(super) fn excludes(&self, at: usize, class: &Class) -> bool {
+        let text = |value| self.symbols.value_text(value).map_or("", |text| &**text);
+        self.input.is_some_and(|input| {
+            input.policy.exclusions[at].covers(text(class.traits.instance_type), text(class.traits.zone))
+        })
+    }
+
+    pub(super) fn has_reservations(&self) -> bool {
+        self.input.is_some_and(|input| input.policy.commitments.iter().any(|one| one.is_reservation))
     }
 
     /// Whether a cluster may get a disk that the cluster named `user` has used.
@@ -354,6 +378,14 @@ impl<'a> Budgets<'a> {
             Refusal::CapacityTypes => Restraint::CapacityTypes,
             Refusal::UsedDisks => Restraint::UsedDisks,
             Refusal::Uncounted => Restraint::Uncounted,
+            Refusal::Excluded(at) => Restraint::Excluded(self.input?.policy.exclusions[at].to_string()),
+            Refusal::Reservation(at) => {
+                let one = self.input?.policy.commitments.get(at)?;
+                Restraint::Reservation {
+                    name: one.name.clone(),
+                    size: if one.has_expired(self.now) { 0 } else { one.amount },
+                }
+            }
             Refusal::Provider(at) => {
                 Restraint::Provider(self.account(cluster)?.access?.excluded[at].0.clone())
             }

@@ -163,6 +163,7 @@ fn disruption() -> Value {
             "interruption": field("boolean", "Whether a spot node is drained when its interruption is announced."),
             "evictionCost": with(field("number", "The dollars that a move must save for each pod that it evicts."), json!({"minimum": 0})),
             "ignorePreferences": field("boolean", "Whether pods' soft constraints are ignored."),
+            "removeReservedFirst": field("boolean", "Whether a due node of a full reservation is removed before it is replaced."),
             "deregistrationDelay": duration("How long an emptied node waits to leave its load balancers.", false),
         }),
     )

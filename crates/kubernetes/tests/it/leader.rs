@@ -184,6 +184,7 @@ pub(crate) fn options() -> operator::Options {
         shell: shell::Options::default(),
         tokens: None,
         steers_if_permitted: false,
+        karpenter: None,
         metrics_addr: Addr::On("127.0.0.1:0".parse().unwrap()),
         bootstrap: Bootstrap::new(cluster, None, statics, 600 * S),
     }

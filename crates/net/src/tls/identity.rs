@@ -23,12 +23,21 @@ pub enum Role {
     Admin,
     /// A user or program with read-only access. It has no id.
     Readonly,
+    /// The holder of a join token, who can only get the first certificate of the cluster with this id.
+    Join,
 }
 
 impl Role {
     /// Every role.
-    pub const ALL: &'static [Self] =
-        &[Self::Cluster, Self::Shard, Self::Coordinator, Self::Provider, Self::Admin, Self::Readonly];
+    pub const ALL: &'static [Self] = &[
+        Self::Cluster,
+        Self::Shard,
+        Self::Coordinator,
+        Self::Provider,
+        Self::Admin,
+        Self::Readonly,
+        Self::Join,
+    ];
 
     /// The role's name in a URI.
     #[must_use]
@@ -40,6 +49,7 @@ impl Role {
             Self::Provider => "provider",
             Self::Admin => "admin",
             Self::Readonly => "readonly",
+            Self::Join => "join",
         }
     }
 

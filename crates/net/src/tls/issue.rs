@@ -138,19 +138,10 @@ impl Authority {
     /// # Errors
     /// The certificate is not that of `cluster/CLUSTER`, has expired, or is from another authority.
     pub fn renew(&self, cluster: &str, certificate: &[u8]) -> Result<Vec<u8>, Refusal> {
-        let failed = |error: &dyn std::fmt::Display| Refusal(format!("the CA cannot be used: {error}"));
         let certificate = CertificateDer::from(certificate);
-        let old = renewal::parse(&certificate)?;
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(self.bundle.as_bytes()).flatten());
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), crypto());
-        renewal::verify(&certificate, &*verifier.build().map_err(|error| failed(&error))?)?;
-
-        let identity = Identity { role: Role::Cluster, id: cluster.to_owned() };
-        let peer = Peer::of(Some(std::slice::from_ref(&certificate)));
-        if peer.0.as_ref() != Ok(&identity) {
-            return Err(Refusal(format!("it is not the certificate of that cluster, but shows: {peer}")));
-        }
+        let (old, identity) =
+            (renewal::parse(&certificate)?, Identity { role: Role::Cluster, id: cluster.to_owned() });
+        self.verify(&certificate, &identity)?;
         let lifetime = validity(&certificate).and_then(|(begin, end)| end.duration_since(begin).ok());
         let until = SystemTime::now() + lifetime.unwrap_or_default().saturating_sub(BACKDATE);
         let sign = || {
@@ -160,6 +151,63 @@ impl Authority {
         };
         sign().map(|renewed| renewed.der().to_vec()).map_err(|error| failed(&error))
     }
+
+    /// The first certificate of a cluster, in DER, for the holder of its join token. `token` is the token's certificate, and
+    /// `public_key` a SubjectPublicKeyInfo, both in DER.
+    ///
+    /// # Errors
+    /// The token is not that of `cluster`, has expired or is from another authority, or the key is invalid.
+    pub fn join(
+        &self,
+        cluster: &str,
+        token: &[u8],
+        public_key: &[u8],
+        until: SystemTime,
+    ) -> Result<Vec<u8>, Refusal> {
+        self.verify(&token.into(), &Identity { role: Role::Join, id: cluster.to_owned() })?;
+        let key = SubjectPublicKeyInfo::from_der(public_key)
+            .map_err(|error| Refusal(format!("the public key is invalid ({error})")))?;
+        let identity = Identity { role: Role::Cluster, id: cluster.to_owned() };
+        let mut params = leaf_parameters(&identity, &[], until).map_err(|error| failed(&error))?;
+        params.serial_number = Some(keys::serial_number(key.der_bytes(), SystemTime::now()).into());
+        params
+            .signed_by(&key, &self.issuer)
+            .map(|signed| signed.der().to_vec())
+            .map_err(|error| failed(&error))
+    }
+
+    /// Checks that a certificate is from this authority, is valid now, and has an identity.
+    fn verify(&self, certificate: &CertificateDer<'_>, identity: &Identity) -> Result<(), Refusal> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(self.bundle.as_bytes()).flatten());
+        let verifier = WebPkiClientVerifier::builder_with_provider(roots.into(), crypto());
+        renewal::verify(certificate, &*verifier.build().map_err(|error| failed(&error))?)?;
+        let peer = Peer::of(Some(std::slice::from_ref(certificate)));
+        if peer.0.as_ref() != Ok(identity) {
+            return Err(Refusal(format!("it is not the certificate of that cluster, but shows: {peer}")));
+        }
+        Ok(())
+    }
+}
+
+fn failed(error: &dyn std::fmt::Display) -> Refusal {
+    Refusal(format!("the CA cannot be used: {error}"))
+}
+
+/// A new private key in PEM.
+///
+/// # Errors
+/// The operating system provides no random numbers.
+pub fn new_key() -> Result<String, rcgen::Error> {
+    KeyPair::generate().map(|key| key.serialize_pem())
+}
+
+/// The SubjectPublicKeyInfo of a private key in PEM, in DER.
+///
+/// # Errors
+/// The key is invalid.
+pub fn public_key(key: &str) -> Result<Vec<u8>, rcgen::Error> {
+    KeyPair::from_pem(key).map(|key| key.subject_public_key_info())
 }
 
 fn leaf_parameters(
@@ -172,7 +220,7 @@ fn leaf_parameters(
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    if !matches!(identity.role, Role::Cluster | Role::Readonly) {
+    if !matches!(identity.role, Role::Cluster | Role::Readonly | Role::Join) {
         params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
     }

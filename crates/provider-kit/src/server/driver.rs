@@ -24,7 +24,7 @@ use crate::blob::Blob;
 use crate::instance::Instance;
 use crate::kind::Kind;
 use crate::scrub::scrub;
-use crate::single_use::{HostState, Platform, Unlisted, tags};
+use crate::single_use::{HostState, Platform, Tunnels, Unlisted, tags};
 use crate::table::{Outcome, Work, adopted_drain, placeholder};
 use crate::unavailable::Unavailable;
 use adoption::Owner;
@@ -108,6 +108,10 @@ impl Driver {
     fn provider(&self) -> Result<Provider, Error> {
         let shared = self.shared.get().and_then(Weak::upgrade);
         shared.map(|shared| Provider { shared }).ok_or_else(|| Error::new("the provider has stopped"))
+    }
+
+    pub(super) fn tunnels(&self) -> Option<&dyn Tunnels> {
+        self.platform.tunnels()
     }
 
     pub(super) fn max_blob_bytes(&self) -> usize {

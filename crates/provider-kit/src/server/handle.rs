@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bigfleet_net::admin::{self, BuildInfo, Pages, Readiness, Supervised};
 use bigfleet_net::listen::Listener;
-use bigfleet_net::{grpc, limits};
+use bigfleet_net::{grpc, limits, tunnel};
 use bigfleet_proto::v1alpha1::capacity_provider_server::CapacityProviderServer;
+use bigfleet_proto::v1alpha1::cluster_tunnel_server::ClusterTunnelServer;
 use prometheus_client::registry::Registry;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -129,11 +130,16 @@ impl Provider {
         let service = CapacityProviderServer::new(Service(provider.clone()))
             .max_decoding_message_size(limits::PROVIDER_REQUEST_BYTES)
             .max_encoding_message_size(limits::LIST_BYTES);
-        let stop = CancellationToken::new();
+        let stop = provider.shared.ending.clone();
+        // Each tunnel has a connection.
+        let connections = provider.tunnels().map_or(limits::PROVIDER_CONNECTIONS, |_| limits::CONNECTIONS);
+        let tunnels = ClusterTunnelServer::new(Service(provider.clone()))
+            .max_decoding_message_size(tunnel::MESSAGE_BYTES);
         let mut server = grpc::Server::new(listener)
             .tls(tls)
-            .connections(limits::PROVIDER_CONNECTIONS, provider.shared.security.connections.clone())
+            .connections(connections, provider.shared.security.connections.clone())
             .add_service(Lists(service))
+            .add_service(tunnels)
             .add_service(health_service);
         if reflection {
             let schema = || {

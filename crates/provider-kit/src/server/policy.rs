@@ -35,6 +35,15 @@ impl Policy {
         self.0.require_own(extensions.get(), method.name(), Role::Shard, shard)
     }
 
+    /// Checks that the caller is a shard, which vouches for a tunnel's cluster.
+    ///
+    /// # Errors
+    /// As [`Policy::check_write`].
+    pub(super) fn check_tunnel(&self, extensions: &Extensions) -> Result<(), Status> {
+        let is_shard = |identity: &Identity| identity.role == Role::Shard;
+        self.0.require(extensions.get(), "OpenTunnel", is_shard, || "a certificate of a shard".to_owned())
+    }
+
     /// Checks that the caller may call Get and List.
     ///
     /// # Errors

@@ -36,6 +36,7 @@ impl Service {
         machine: String,
         work: impl Future<Output = Result<T, Status>> + Send + 'static,
     ) -> Result<T, Status> {
+        self.0.await_clusters().await;
         let begun = Instant::now();
         let shared = &self.0.shared;
         let result = async {

@@ -353,6 +353,7 @@ impl Control {
         self.ctx.cycle += 1;
         self.schedule.last_cycle = Some(now);
         self.ctx.metrics.actuation_paused.set(i64::from(self.ctx.is_paused()));
+        self.end_policy_rules(now);
         IdentityHandler!(self).review_identities(now);
         EvidenceHandler!(self).apply_claims(now);
         OrphanFinder!(self).review_orphans(now);

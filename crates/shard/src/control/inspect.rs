@@ -6,6 +6,7 @@ pub(super) mod engine_state;
 pub(super) mod export;
 pub(super) mod fleet_policy;
 pub(super) mod health;
+mod incidents;
 pub(super) mod kept_hosts;
 pub(super) mod machines;
 pub(super) mod pools;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bigfleet_decide::policy::PolicyFile;
 use bigfleet_engine::fleet_policy::{FleetPolicy, Measure};
 use bigfleet_proto::v1alpha1::PolicyStatus;
-use bigfleet_types::UnixNanos;
+use bigfleet_types::{MachineState, UnixNanos};
 use tracing::{error, info, warn};
 
 use crate::audit::POLICY_KIND;
@@ -24,7 +24,13 @@ impl Control {
             of_clusters.chain([&policy.fleet_limits]).any(|limits| limits.contains_key(&Measure::Dollars))
         });
         let trusts_all = policy.as_deref().is_some_and(FleetPolicy::trusts_all);
+        let has_freezes =
+            policy.iter().chain(&self.ctx.fleet_policy.in_force).any(|one| !one.freezes.is_empty());
+        self.ctx.fleet_policy.next_end = policy.as_ref().and_then(|policy| policy.next_end(now));
         self.ctx.fleet_policy.in_force = policy;
+        if has_freezes {
+            EngineSync!(self).refresh_where(now, |record| record.state() == MachineState::Configured);
+        }
         if std::mem::replace(&mut self.ctx.fleet_policy.trusts_all, trusts_all) != trusts_all {
             EngineSync!(self).refresh_where(now, Record::has_used_disk);
         }
@@ -35,6 +41,13 @@ impl Control {
         self.dispatch.queue.clear();
         self.sent.prices.end_refusals();
         self.effects.needs_cycle = true;
+    }
+
+    /// Applies the policy again once one of its rules has ended.
+    pub(super) fn end_policy_rules(&mut self, now: UnixNanos) {
+        if self.ctx.fleet_policy.next_end.is_some_and(|end| end <= now) {
+            self.set_fleet_policy(now, self.ctx.fleet_policy.in_force.clone());
+        }
     }
 
     /// Applies and audits a new content of the policy file, given with its SHA-256. After an error, the last valid

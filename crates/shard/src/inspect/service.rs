@@ -1,5 +1,6 @@
 //! The `ShardInspect` service: admission control, and the routing of each call to its data.
 
+mod readers;
 mod workloads;
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
@@ -12,10 +13,11 @@ use bigfleet_proto::v1alpha1::workload_inspect_server::WorkloadInspectServer;
 use bigfleet_proto::v1alpha1::{self as wire, Freshness};
 use bigfleet_types::{Clock as _, ClusterId, ShardId, UnixNanos};
 use futures::Stream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
+use self::readers::{CLUSTER_READERS, READERS, admit};
 use super::ReadService;
 use super::actions::Actions;
 use super::cost::Cost;
@@ -28,14 +30,13 @@ use super::machines::MachinePage;
 use super::needs::{NeedQuery, Snapshot};
 use super::page::{self, Text};
 use crate::audit::Ring;
+use crate::cluster_keys::ClusterKeys;
 use crate::control::{Config, Control, SessionQuery};
 use crate::cost_history::CostHistory;
 use crate::options::Options;
 use crate::session::{Message, Sessions};
 use crate::workload_reports::WorkloadReports;
 
-/// The most concurrent calls, and separately the most followers.
-const READERS: usize = 16;
 /// Requests are filters and tokens.
 const REQUEST_BYTES: usize = 64 << 10;
 
@@ -50,6 +51,7 @@ pub(crate) struct Sources {
     pub(crate) inputs: mpsc::Sender<Message>,
     pub(crate) reports: WorkloadReports,
     pub(crate) costs: CostHistory,
+    pub(crate) keys: ClusterKeys,
     /// Ends the followers and the history.
     pub(crate) stop: CancellationToken,
 }
@@ -63,21 +65,13 @@ pub(crate) struct InspectService {
     started: UnixNanos,
     gateway: Gateway,
     readers: Arc<Semaphore>,
+    cluster_readers: Arc<Semaphore>,
     followers: Arc<Semaphore>,
     /// One scan of the verdicts, workloads or costs runs at a time, so that readers cannot take every core.
     scanner: Arc<Semaphore>,
     history: Arc<Mutex<History>>,
     /// An export holds a copy of the fleet, so one runs at a time.
     exporter: Arc<Semaphore>,
-}
-
-fn admit(places: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Status> {
-    let busy = |_| {
-        Status::resource_exhausted(format!(
-            "the limit of {READERS} concurrent readers is reached; try again later"
-        ))
-    };
-    places.clone().try_acquire_owned().map_err(busy)
 }
 
 impl InspectService {
@@ -94,6 +88,7 @@ impl InspectService {
             started: sources.clock.now(),
             gateway: Gateway::new(sources.inputs.clone()),
             readers: Arc::new(Semaphore::new(READERS)),
+            cluster_readers: Arc::new(Semaphore::new(CLUSTER_READERS)),
             followers: Arc::new(Semaphore::new(READERS)),
             scanner: Arc::new(Semaphore::new(1)),
             history: Arc::default(),
@@ -223,15 +218,15 @@ impl ShardInspect for InspectService {
     type ExportStateStream = Pin<Box<dyn Stream<Item = Result<wire::ExportStateResponse, Status>> + Send>>;
 
     async fn get_cost(&self, request: Request<wire::GetCostRequest>) -> Answer<wire::GetCostResponse> {
-        let _reading = admit(&self.readers)?;
+        let (request, reader) = self.admit(request).await?;
         let freshness = self.freshness();
         let cost =
             Cost::new(self.sources.clock.now(), self.gateway.ask(|core, now| core.cost_terms(now)).await?);
-        let response = match self.machine_filter(request.into_inner().filter).await? {
+        let response = match self.machine_filter(request.filter).await? {
             Some(filter) => filter.scan(&self.gateway, String::new(), cost).await?.finish(),
             None => wire::GetCostResponse::default(),
         };
-        Ok(Response::new(wire::GetCostResponse { freshness: Some(freshness), ..response }))
+        Ok(reader.answer(wire::GetCostResponse { freshness: Some(freshness), ..response }))
     }
 
     async fn export_state(&self, _: Request<wire::ExportStateRequest>) -> Answer<Self::ExportStateStream> {
@@ -246,8 +241,8 @@ impl ShardInspect for InspectService {
     }
 
     async fn list_needs(&self, request: Request<wire::ListNeedsRequest>) -> Answer<wire::ListNeedsResponse> {
-        let _reading = admit(&self.readers)?;
-        let query = NeedQuery::try_from(request.into_inner())?;
+        let (request, reader) = self.admit(request).await?;
+        let query = NeedQuery::try_from(request)?;
         self.check_cluster(query.cluster.as_ref()).await?;
         let clock = self.sources.clock;
         let list =
@@ -272,15 +267,14 @@ impl ShardInspect for InspectService {
                 }
             }
         }
-        Ok(Response::new(wire::ListNeedsResponse { freshness: Some(freshness), ..response }))
+        Ok(reader.answer(wire::ListNeedsResponse { freshness: Some(freshness), ..response }))
     }
 
     async fn list_machines(
         &self,
         request: Request<wire::ListMachinesRequest>,
     ) -> Answer<wire::ListMachinesResponse> {
-        let _reading = admit(&self.readers)?;
-        let request = request.into_inner();
+        let (request, reader) = self.admit(request).await?;
         let page = MachinePage::new(&request)?;
         let freshness = self.freshness();
         let response = match self.machine_filter(request.filter).await? {
@@ -289,17 +283,16 @@ impl ShardInspect for InspectService {
             }
             None => wire::ListMachinesResponse::default(),
         };
-        Ok(Response::new(wire::ListMachinesResponse { freshness: Some(freshness), ..response }))
+        Ok(reader.answer(wire::ListMachinesResponse { freshness: Some(freshness), ..response }))
     }
 
     async fn list_actions(
         &self,
         request: Request<wire::ListActionsRequest>,
     ) -> Answer<wire::ListActionsResponse> {
-        let _reading = admit(&self.readers)?;
-        let request = request.into_inner();
+        let (request, reader) = self.admit(request).await?;
         let response = self.actions(request.filter).await?.list(request.page_size, &request.page_token)?;
-        Ok(Response::new(wire::ListActionsResponse { freshness: Some(self.freshness()), ..response }))
+        Ok(reader.answer(wire::ListActionsResponse { freshness: Some(self.freshness()), ..response }))
     }
 
     async fn follow_actions(
@@ -321,8 +314,7 @@ impl ShardInspect for InspectService {
         &self,
         request: Request<wire::ListSessionsRequest>,
     ) -> Answer<wire::ListSessionsResponse> {
-        let _reading = admit(&self.readers)?;
-        let request = request.into_inner();
+        let (request, reader) = self.admit(request).await?;
         let (cluster, text) = (page::cluster(&request.cluster_id)?, Text::parse(&request.text)?);
         let query = SessionQuery {
             cluster,
@@ -343,7 +335,7 @@ impl ShardInspect for InspectService {
             row.outbox_frames =
                 page::count(session.map_or(0, |session| self.sources.sessions.waiting_frames(session)));
         }
-        Ok(Response::new(wire::ListSessionsResponse { freshness: Some(self.freshness()), ..response }))
+        Ok(reader.answer(wire::ListSessionsResponse { freshness: Some(self.freshness()), ..response }))
     }
 
     async fn list_domains(
@@ -364,8 +356,8 @@ impl ShardInspect for InspectService {
         Ok(Response::new(wire::ListDomainsResponse { freshness: Some(freshness), ..response }))
     }
 
-    async fn get_status(&self, _: Request<wire::GetStatusRequest>) -> Answer<wire::GetStatusResponse> {
-        let _reading = admit(&self.readers)?;
+    async fn get_status(&self, request: Request<wire::GetStatusRequest>) -> Answer<wire::GetStatusResponse> {
+        let (_, reader) = self.admit(request).await?;
         let mut status = self.gateway.ask(|core, now| core.status(now)).await?;
         if let Some(totals) = &mut status.totals {
             for (_, known) in self.sources.reports.snapshot().iter() {
@@ -373,7 +365,7 @@ impl ShardInspect for InspectService {
                 totals.clusters_with_unreported_pods += i64::from(known.unreported_pods() > 0);
             }
         }
-        Ok(Response::new(wire::GetStatusResponse {
+        Ok(reader.answer(wire::GetStatusResponse {
             freshness: Some(self.freshness()),
             shard_id: self.shard.to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),

@@ -1,12 +1,15 @@
-//! The `ClusterCertificates` service. A shard has no key of the CA, so it passes each renewal to the issuer.
+//! The `ClusterCertificates` service. A shard has no key of the CA, so it passes each call to the issuer.
 
 use std::time::Duration;
 
+use bigfleet_net::grpc::Connection;
 use bigfleet_net::tls::{Access, Expect, Identity, Role, Tls};
 use bigfleet_net::{channel, describe};
 use bigfleet_proto::v1alpha1::cluster_certificates_client::ClusterCertificatesClient;
 use bigfleet_proto::v1alpha1::cluster_certificates_server::{ClusterCertificates, ClusterCertificatesServer};
-use bigfleet_proto::v1alpha1::{RenewCertificateRequest, RenewCertificateResponse};
+use bigfleet_proto::v1alpha1::{
+    JoinClusterRequest, JoinClusterResponse, RenewCertificateRequest, RenewCertificateResponse,
+};
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
@@ -61,21 +64,42 @@ impl ClusterCertificates for Service {
             return Err(Status::failed_precondition(replaced.to_string()));
         }
         key.record_if_first().await;
-        let mut issuer = self.issuer.clone().ok_or_else(|| {
+        relay(self.issuer()?.renew_certificate(request)).await
+    }
+
+    async fn join_cluster(
+        &self,
+        request: Request<JoinClusterRequest>,
+    ) -> Result<Response<JoinClusterResponse>, Status> {
+        let (_, extensions, mut request) = request.into_parts();
+        self.access.require_own(extensions.get(), "JoinCluster", Role::Join, &request.cluster_id)?;
+        // Only the connection proves that the caller has the token's key.
+        let token = extensions.get::<Connection>().and_then(|connection| connection.certificate.as_deref());
+        request.token_certificate = token.unwrap_or_default().to_vec().into();
+        relay(self.issuer()?.join_cluster(request)).await
+    }
+}
+
+impl Service {
+    fn issuer(&self) -> Result<ClusterCertificatesClient<Channel>, Status> {
+        self.issuer.clone().ok_or_else(|| {
             Status::failed_precondition(
                 "the shard has no --certificate-issuer-addr; the chart bigfleet-stack sets it if certs.enabled is true",
             )
-        })?;
-        let problem = match tokio::time::timeout(TIMEOUT, issuer.renew_certificate(request)).await {
-            Ok(Ok(response)) => return Ok(Response::new(response.into_inner())),
-            Ok(Err(refusal)) if refusal.code() == Code::FailedPrecondition => {
-                return Err(Status::failed_precondition(refusal.message()));
-            }
-            Ok(Err(status)) => describe::status(&status),
-            Err(_) => format!("no answer within {}", describe::duration(TIMEOUT)),
-        };
-        Err(Status::unavailable(format!(
-            "the shard cannot reach the issuer; check the pod bigfleet-certs beside it: {problem}"
-        )))
+        })
     }
+}
+
+async fn relay<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<Response<T>, Status> {
+    let problem = match tokio::time::timeout(TIMEOUT, call).await {
+        Ok(Ok(response)) => return Ok(Response::new(response.into_inner())),
+        Ok(Err(refusal)) if refusal.code() == Code::FailedPrecondition => {
+            return Err(Status::failed_precondition(refusal.message()));
+        }
+        Ok(Err(status)) => describe::status(&status),
+        Err(_) => format!("no answer within {}", describe::duration(TIMEOUT)),
+    };
+    Err(Status::unavailable(format!(
+        "the shard cannot reach the issuer; check the pod bigfleet-certs beside it: {problem}"
+    )))
 }

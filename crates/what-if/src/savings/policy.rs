@@ -83,6 +83,8 @@ pub fn policy_bill(
         others[at] = nodes(&todays[at], Some(&protected)).collect();
         // The planned cluster has another name, so that its protected nodes are in a cluster that reports nothing.
         let mut own = FleetPolicy::clone(&policy);
+        // Reserved nodes stay in any plan.
+        own.commitments = policy.commitments.iter().filter(|one| !one.is_reservation).cloned().collect();
         own.defaults = policy.rules(&ids[at]).clone();
         let silent = vec![ClusterId::trusted("others"); ids.len()];
         let shared = plan_of(

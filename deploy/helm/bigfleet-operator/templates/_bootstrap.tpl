@@ -1,5 +1,20 @@
 {{/* The bootstrap template's text; empty for none. */}}
 {{- define "bigfleet.bootstrapTemplate" -}}
+{{- range $provider, $own := .Values.bootstrap.byProvider }}
+  {{- printf "{{ if eq .Provider %q }}" $provider }}
+  {{- if $own.template }}{{ $own.template }}
+  {{- else }}
+    {{- range $key, $value := $own.eksHybrid }}{{ printf "{{ $%s := %q }}" $key $value }}{{ end }}
+    {{- $.Files.Get (printf "files/bootstrap/%s.tmpl" ($own.distribution | default "eks-hybrid")) }}
+  {{- end }}
+  {{- "{{ else }}" }}
+{{- end }}
+{{- include "bigfleet.usualTemplate" . }}
+{{- repeat (len (.Values.bootstrap.byProvider | default dict)) "{{ end }}" }}
+{{- end }}
+
+{{/* The template for the providers that have none of their own. */}}
+{{- define "bigfleet.usualTemplate" -}}
 {{- if .Values.bootstrapTemplate }}{{ .Values.bootstrapTemplate }}
 {{- else if .Values.bootstrap.distribution }}
   {{- $bootstrap := .Values.bootstrap }}
@@ -22,8 +37,14 @@
 
 {{/* The group of minted tokens; empty when none are minted. kubeadm and k3s grant their own groups what joining needs. */}}
 {{- define "bigfleet.tokenGroup" -}}
-{{- if has .Values.bootstrap.distribution (list "eks" "cluster-api" "karpenter") }}
-{{- else if .Values.bootstrap.distribution }}system:bootstrappers:{{ .Values.bootstrap.distribution }}:default-node-token
+{{- $distributions := list }}
+{{- range append (values (.Values.bootstrap.byProvider | default dict)) .Values.bootstrap }}
+  {{- if has .distribution (list "kubeadm" "k3s") }}{{ $distributions = append $distributions .distribution }}{{ end }}
+{{- end }}
+{{- if gt (len (uniq $distributions)) 1 }}
+  {{- fail "bootstrap names both kubeadm and k3s, but a cluster is one of them: remove the other" }}
+{{- else if $distributions }}system:bootstrappers:{{ first $distributions }}:default-node-token
+{{- else if .Values.bootstrap.distribution }}
 {{- else if .Values.bootstrap.mintTokens }}system:bootstrappers:bigfleet
 {{- end }}
 {{- end }}

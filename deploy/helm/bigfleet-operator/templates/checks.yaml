@@ -1,7 +1,16 @@
 {{- if include "bigfleet.enabled" . }}
-{{- $_ := required "clusterID is empty: set it to this cluster's id in the fleet" .Values.clusterID }}
-{{- $_ := required "shardAddress is empty: set it to the host:port of this cluster's shard" .Values.shardAddress }}
-{{- if and .Values.tls.enabled (not (regexMatch "^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$" .Values.clusterID)) }}
+{{- if include "bigfleet.joinSecret" . }}
+  {{- if and .Values.joinToken .Values.joinTokenSecretName }}
+    {{- fail "joinToken and joinTokenSecretName are both set: remove one of them" }}
+  {{- end }}
+  {{- if or (not .Values.tls.enabled) .Values.tls.key .Values.tls.certManager.enabled }}
+    {{- fail "a join token brings its own certificate: remove the values under tls" }}
+  {{- end }}
+{{- else }}
+  {{- $_ := required "clusterID is empty: set joinToken, or set clusterID to this cluster's id in the fleet" .Values.clusterID }}
+  {{- $_ := required "shardAddress is empty: set it to the host:port of this cluster's shard" .Values.shardAddress }}
+{{- end }}
+{{- if and .Values.tls.enabled (not (regexMatch "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$" .Values.clusterID)) }}
   {{- fail "clusterID cannot be put in a certificate: use lower-case letters and digits, with . and - between them" }}
 {{- end }}
 {{- if and (not .Values.tls.enabled) (or .Values.shardID .Values.tls.certManager.enabled) }}
@@ -28,6 +37,14 @@
   {{- end }}
   {{- if not (has $provider ($.Values.bootstrap.providers | default (list "default"))) }}
     {{- fail (printf "bootstrap.cloud names %s, which is not in bootstrap.providers: add it there, or write default for the unnamed provider" $provider) }}
+  {{- end }}
+{{- end }}
+{{- range $provider, $_ := .Values.bootstrap.byProvider }}
+  {{- if not (has $provider ($.Values.bootstrap.providers | default list)) }}
+    {{- fail (printf "bootstrap.byProvider names %s, which is not in bootstrap.providers: list it there, with default for the unnamed provider" $provider) }}
+  {{- end }}
+  {{- if not (or $.Values.bootstrapTemplate $.Values.bootstrap.distribution) }}
+    {{- fail "bootstrap.byProvider is set, but the other providers have no template: set bootstrap.distribution" }}
   {{- end }}
 {{- end }}
 {{- with compact (list .Values.tls.cert .Values.tls.key .Values.tls.ca) }}

@@ -1,5 +1,7 @@
 {{- if include "bigfleet.enabled" . }}
 {{- $it := list $ "bigfleet-operator" .Values }}
+{{- $join := include "bigfleet.joinSecret" . }}
+{{- $hasTLSSecret := and .Values.tls.enabled (not $join) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -16,6 +18,9 @@ spec:
       {{- if include "bigfleet.passesPool" . }}
         {{- $_ := set $checksum "checksum/default-pool" (toJson .Values.defaultPool | sha256sum) }}
       {{- end }}
+      {{- with .Values.joinToken }}
+        {{- $_ := set $checksum "checksum/join-token" (sha256sum .) }}
+      {{- end }}
       {{- include "bigfleet.podMetadata" (append $it $checksum) | nindent 6 }}
     spec:
       {{- include "bigfleet.pod" $it | nindent 6 }}
@@ -24,8 +29,15 @@ spec:
         - {{- include "bigfleet.container" $it | nindent 10 }}
           args:
             - operator
-            - {{ print "--cluster-id=" .Values.clusterID | quote }}
-            - {{ print "--shard-addr=" .Values.shardAddress | quote }}
+            {{- with .Values.clusterID }}
+            - {{ print "--cluster-id=" . | quote }}
+            {{- end }}
+            {{- with .Values.shardAddress }}
+            - {{ print "--shard-addr=" . | quote }}
+            {{- end }}
+            {{- if $join }}
+            - --join-token-file=/etc/bigfleet/join/token
+            {{- end }}
             - --pod-name=$(POD_NAME)
             - --force-delete-at-deadline={{ .Values.forceDeleteAtDeadline }}
             {{- if include "bigfleet.readsPods" . }}
@@ -53,7 +65,7 @@ spec:
             {{- if .Values.provisioningRequests }}
             - --provisioning-requests=true
             {{- end }}
-            {{- if .Values.tls.enabled }}
+            {{- if $hasTLSSecret }}
             - --require-tls
             {{- include "bigfleet.tlsArgs" "/etc/bigfleet/tls" | nindent 12 }}
             {{- end }}
@@ -86,6 +98,12 @@ spec:
             {{- if .Values.disruption }}
             - --disruption-file=/etc/bigfleet/disruption/disruption.yaml
             {{- end }}
+            {{- with include "bigfleet.karpenterService" . | fromYaml }}
+            - {{ printf "--karpenter-service=%s/%s:%d" .namespace .service (int .port) | quote }}
+            {{- end }}
+            {{- with include "bigfleet.ctlPort" . }}
+            - --ctl-addr=127.0.0.1:{{ . }}
+            {{- end }}
             - --metrics-addr=:{{ .Values.metricsPort }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
@@ -105,8 +123,12 @@ spec:
             {{- if include "bigfleet.bootstrapTemplate" . }}
             - {name: bootstrap, mountPath: /etc/bigfleet/bootstrap, readOnly: true}
             {{- end }}
-            {{- if .Values.tls.enabled }}
+            {{- if $hasTLSSecret }}
             - {name: tls, mountPath: /etc/bigfleet/tls, readOnly: true}
+            {{- end }}
+            {{- if $join }}
+            - {name: join, mountPath: /etc/bigfleet/join, readOnly: true}
+            - {name: scratch, mountPath: /tmp}
             {{- end }}
             {{- include "bigfleet.items" (append $it "extraVolumeMounts") | nindent 12 }}
         {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
@@ -132,11 +154,22 @@ spec:
           configMap:
             name: {{ include "bigfleet.name" $it }}-bootstrap
         {{- end }}
-        {{- if .Values.tls.enabled }}
+        {{- if $hasTLSSecret }}
         - name: tls
           secret:
             secretName: {{ .Values.tls.secretName }}
             defaultMode: 0440
+        {{- end }}
+        {{- with $join }}
+        - name: join
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            # It may be deleted once the cluster has joined.
+            optional: true
+        # Keys pass through it, and must not reach a disk.
+        - name: scratch
+          emptyDir: {medium: Memory, sizeLimit: 8Mi}
         {{- end }}
 {{- if gt (int .Values.replicas) 1 }}
 {{- include "bigfleet.disruptionBudget" $it }}
@@ -166,6 +199,15 @@ metadata:
   {{- include "bigfleet.metadata" (list $ "bigfleet-operator-disruption") | nindent 2 }}
 data:
   disruption.yaml: {{ toYaml . | toJson }}
+{{- end }}
+{{- with .Values.joinToken }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "bigfleet.metadata" (list $ "bigfleet-operator-join-token") | nindent 2 }}
+data:
+  token: {{ b64enc . }}
 {{- end }}
 {{- if .Values.tls.key }}
 ---

@@ -184,13 +184,22 @@ rules:
     resources: [configmaps]
     resourceNames: [bigfleet-operator-state]
     verbs: [get, create, patch]
-  {{- if include "bigfleet.renewsCertificate" . }}
+  {{- if include "bigfleet.joinSecret" . }}
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [bigfleet-operator-identity]
+    verbs: [get, create, patch]
+  {{- end }}
+  {{- if or (include "bigfleet.renewsCertificate" .) (include "bigfleet.joinSecret" .) }}
   - apiGroups: [""]
     resources: [configmaps]
     resourceNames: [bigfleet-operator-certificate]
     verbs: [get, create, patch]
   {{- end }}
 {{- include "bigfleet.binding" (append $it "Role") }}
+{{- with include "bigfleet.karpenterService" . | fromYaml }}
+{{- include "bigfleet.karpenterRoles" (append $it .) }}
+{{- end }}
 {{- if include "bigfleet.tokenGroup" . }}
 {{- $tokens := append $it (dict "name" (print (include "bigfleet.name" $it) "-tokens") "namespace" "kube-system") }}
 ---
@@ -210,7 +219,7 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "bigfleet.name" $it }}-tokens}
 subjects:
   - {kind: ServiceAccount, name: {{ include "bigfleet.serviceAccountName" $it }}, namespace: {{ $namespace | quote }}}
-{{- if not .Values.bootstrap.distribution }}
+{{- if eq (include "bigfleet.tokenGroup" .) "system:bootstrappers:bigfleet" }}
 {{- range $name, $role := dict "request" "system:node-bootstrapper" "approve" "system:certificates.k8s.io:certificatesigningrequests:nodeclient" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

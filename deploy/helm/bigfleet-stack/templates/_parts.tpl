@@ -3,13 +3,13 @@ Helm cannot compute a subchart's values, so the subcharts render nothing by them
 from its own, and renders their templates with those.
 */}}
 
-{{/* Takes (list $ PARTS), and sets bigfleet, operator and dashboard in PARTS to each subchart's context. */}}
+{{/* Takes (list $ PARTS), and sets bigfleet, operator, dashboard and karpenterProvider in PARTS to each subchart's context. */}}
 {{- define "bigfleet.stack.parts" -}}
 {{- $root := index . 0 }}
 {{- $parts := index . 1 }}
 {{- $defaults := $root.Subcharts.bigfleet.Values }}
-{{- $own := omit $root.Values "bigfleet" "operator" "dashboard" "certs" "clusterID" }}
-{{- range $name := list "bigfleet" "operator" "dashboard" }}
+{{- $own := omit $root.Values "bigfleet" "operator" "dashboard" "karpenterProvider" "certs" "clusterID" }}
+{{- range $name := list "bigfleet" "operator" "dashboard" "karpenterProvider" }}
   {{- $chart := get $root.Subcharts $name }}
   {{- $context := dict "Values" (omit $chart.Values "global" | deepCopy) "Chart" $chart.Chart "Files" $chart.Files "Release" $root.Release "Capabilities" $root.Capabilities }}
   {{- $_ := set $context "Path" (printf "%s/charts/%s/templates/" (dir $root.Template.BasePath) $name) }}
@@ -20,11 +20,18 @@ from its own, and renders their templates with those.
 
 {{- $hub := mergeOverwrite $parts.bigfleet.Values (deepCopy $own) }}
 {{- $_ := set $hub "global" (omit $root.Values.global "bigfleetStack") }}
+{{- $provider := $parts.karpenterProvider.Values }}
+{{- $_ := set $provider "enabled" ($provider.enabled | default false) }}
 {{- if not (hasKey ($own.fakecloud | default dict) "enabled") }}
-  {{- $_ := set $hub.fakecloud "enabled" (not (or $hub.shard.provider.addr $hub.shard.provider.addrs $hub.shard.providers)) }}
+  {{- $_ := set $hub.fakecloud "enabled" (not (or $provider.enabled $hub.shard.provider.addr $hub.shard.provider.addrs $hub.shard.providers)) }}
 {{- end }}
 
-{{- range $name := list "operator" "dashboard" }}
+{{- /* The digest is that of another image. */}}
+{{- $providerImage := pick $provider.image "digest" }}
+{{- if and $hub.image.repository (not $provider.image.repository) }}
+  {{- $_ := set $providerImage "repository" (print $hub.image.repository "-karpenter") }}
+{{- end }}
+{{- range $name, $suffix := dict "operator" "operator" "dashboard" "dashboard" "karpenterProvider" "karpenter" }}
   {{- $values := (get $parts $name).Values }}
   {{- $_ := set $values "global" $hub.global }}
   {{- /* A common value that is still the default follows this chart's. */}}
@@ -41,7 +48,7 @@ from its own, and renders their templates with those.
   {{- end }}
   {{- $_ := set $values.serviceAccount "annotations" (merge ($values.serviceAccount.annotations | default dict) $hub.serviceAccount.annotations) }}
   {{- range list "nameOverride" "fullnameOverride" }}
-    {{- if and (get $hub .) (not (get $values .)) }}{{ $_ := set $values . (print (get $hub .) "-" $name) }}{{ end }}
+    {{- if and (get $hub .) (not (get $values .)) }}{{ $_ := set $values . (print (get $hub .) "-" $suffix) }}{{ end }}
   {{- end }}
   {{- $_ := set $values.tls "enabled" $hub.tls.enabled }}
 {{- end }}
@@ -54,6 +61,18 @@ from its own, and renders their templates with those.
 {{- if not $operator.shardAddress }}
   {{- $_ := set $operator "shardAddress" $shard }}
   {{- $_ := set $operator "shardID" (ternary (print $prefix "-shard-0") "" $hub.tls.enabled) }}
+{{- end }}
+{{- if $provider.enabled }}
+  {{- $it := list $parts.karpenterProvider "bigfleet-karpenter" $provider }}
+  {{- $id := include "bigfleet.name" $it }}
+  {{- range $key, $value := $providerImage }}{{ $_ := set $provider.image $key $value }}{{ end }}
+  {{- $_ := set $provider "clusterID" (ternary $operator.clusterID "" $operator.enabled) }}
+  {{- $_ := set $provider "karpenter" ($operator.karpenter | default $provider.karpenter) }}
+  {{- $_ := set $parts.operator "HasLocalProvider" true }}
+  {{- $_ := set $hub.shard.provider "addr" (printf "%s.%s.svc:%s" $id $namespace (include "bigfleet.providerPort" $it)) }}
+  {{- $_ := set $hub.shard.provider "id" (ternary $id "" $hub.tls.enabled) }}
+  {{- $shards := include "bigfleet.selector" (list $parts.bigfleet "bigfleet-shard") | fromYaml }}
+  {{- $_ := set $provider.networkPolicy "peers" (append $provider.networkPolicy.peers (dict "podSelector" (dict "matchLabels" $shards))) }}
 {{- end }}
 {{- with $hub.tls.certManager }}
   {{- if .enabled }}

@@ -145,5 +145,20 @@ spec:
   usages: [digital signature, client auth]
   issuerRef: {{ toJson $operator.tls.certManager.issuerRef }}
   uris: ["bigfleet://readonly"]
+{{- if $parts.karpenterProvider.Values.enabled }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "bigfleet.metadata" (list $parts.karpenterProvider "bigfleet-karpenter") | nindent 2 }}
+spec:
+  secretName: {{ $parts.karpenterProvider.Values.tls.secretName | default (print $hub.shard.provider.id "-tls") }}
+  duration: {{ $hub.tls.certManager.duration }}
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  usages: [digital signature, server auth]
+  issuerRef: {{ toJson $operator.tls.certManager.issuerRef }}
+  dnsNames: [{{ $hub.shard.provider.addr | splitList ":" | first | quote }}]
+  uris: ["bigfleet://provider/{{ $hub.shard.provider.id }}"]
+{{- end }}
 {{- end }}
 {{- end }}

@@ -6,6 +6,9 @@
 {{- if and $parts.operator.Values.enabled (not $hub.shard.dryRun) (not $hub.fakecloud.enabled) (not (include "bigfleet.bootstrapTemplate" $parts.operator)) }}
   {{- fail "shard.dryRun is false, but machines that are bought could not join this cluster: set operator.bootstrap.distribution to kubeadm, k3s, eks, cluster-api or karpenter, or set operator.bootstrapTemplate" }}
 {{- end }}
+{{- if and $parts.karpenterProvider.Values.enabled (or .Values.shard.provider.addr .Values.shard.provider.addrs) }}
+  {{- fail "karpenterProvider.enabled and shard.provider.addr are both set: remove one of them, or name the other provider under shard.providers" }}
+{{- end }}
 {{- range $name := list "operator" "dashboard" }}
   {{- if and $hub.tls.enabled (not (get $.Values $name).tls.enabled) }}
     {{- fail (printf "%s.tls.enabled is false, but the shard requires TLS: remove it, or set tls.enabled=false for all programs" $name) }}

@@ -178,7 +178,7 @@ spec:
 {{- define "bigfleet.policy" -}}
 {{- $policy := deepCopy .Values.shard.policy }}
 {{- /* With a coordinator and fleet limits, a shard without a share buys nothing. Without shares, each would count the whole commitments. */}}
-{{- if and .Values.coordinator.enabled (or ($policy.fleet).limits $policy.commitments) (not ($policy.fleet).shares) }}
+{{- if and .Values.coordinator.enabled (or ($policy.fleet).limits $policy.commitments $policy.reservations) (not ($policy.fleet).shares) }}
   {{- $shares := dict }}
   {{- range until (int .Values.shard.replicas) }}
     {{- $_ := set $shares (include "bigfleet.name" (list $ (print "bigfleet-shard-" .))) 1 }}

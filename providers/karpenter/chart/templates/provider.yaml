@@ -1,59 +1,31 @@
-{{- if .Values.provider.enabled }}
-{{- $labels := dict "app.kubernetes.io/name" .Chart.Name "app.kubernetes.io/instance" .Release.Name }}
-{{- $metadata := dict "name" .Release.Name "namespace" .Release.Namespace "labels" $labels }}
-{{- $repository := required "image.repository is empty: build the provider's image, and name its repository" .Values.image.repository }}
-{{- if not (or .Values.clusterID .Values.furtherClusters) }}
-  {{- fail "the provider would serve no cluster: set clusterID to that of this cluster's operator" }}
+{{- if include "bigfleet.enabled" . }}
+{{- include "bigfleet.nameAfterRelease" . }}
+{{- $it := list $ "bigfleet-karpenter" .Values }}
+{{- if eq (toString (.Values.provider).enabled) "false" }}
+  {{- fail "provider.enabled=false is no longer needed, because the operator's chart lets the provider reach this cluster: upgrade that chart, and uninstall this release" }}
 {{- end }}
-apiVersion: v1
-kind: ConfigMap
-metadata: {{ toJson $metadata }}
-data: {prices: {{ toJson .Values.prices }}}
----
-apiVersion: v1
-kind: Service
-metadata: {{ merge (dict "annotations" .Values.service.annotations) $metadata | toJson }}
-spec:
-  type: {{ .Values.service.type }}
-  selector: {{ toJson $labels }}
-  ports: [{name: grpc, port: 9000}]
----
+{{- $_ := required "image.repository is empty: run `cargo xtask dist --push REGISTRY/bigfleet --provider karpenter`, then add --set image.repository=REGISTRY/bigfleet-karpenter" .Values.image.repository }}
 apiVersion: apps/v1
 kind: Deployment
-metadata: {{ toJson $metadata }}
+metadata:
+  {{- include "bigfleet.metadata" $it | nindent 2 }}
 spec:
   # Two processes would offer different slots.
   replicas: 1
   strategy: {type: Recreate}
   selector:
-    matchLabels: {{ toJson $labels }}
+    matchLabels:
+      {{- include "bigfleet.selector" $it | nindent 6 }}
   template:
     metadata:
-      labels: {{ toJson $labels }}
-      annotations: {{ merge (dict "checksum/prices" (sha256sum .Values.prices)) .Values.podAnnotations | toJson }}
+      {{- include "bigfleet.podMetadata" (append $it (dict "checksum/prices" (sha256sum .Values.prices))) | nindent 6 }}
     spec:
-      serviceAccountName: {{ quote .Release.Name }}
-      {{- $placement := pick .Values "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
-      {{- /* A system node is often the only one that no autoscaler removes. Under --reuse-values the value is missing. */}}
-      {{- if ne (toString .Values.tolerateCriticalAddons) "false" }}
-      {{- $_ := set $placement "tolerations" (append (.Values.tolerations | default list) (dict "key" "CriticalAddonsOnly" "operator" "Exists") | uniq) }}
-      {{- end }}
-      {{- range $key, $value := $placement }}
-      {{ $key }}: {{ toJson $value }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "bigfleet.pod" $it | nindent 6 }}
+      serviceAccountName: {{ include "bigfleet.serviceAccountName" $it }}
       containers:
-        - name: provider
-          image: {{ printf "%s:%s" $repository (.Values.image.tag | default (print "v" .Chart.AppVersion)) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+        - {{- include "bigfleet.container" $it | nindent 10 }}
           command: [/bigfleet-provider-karpenter]
           args:
-            - --addr=:9000
             - --provider=karpenter
             - --reconcile-interval=30s
             - {{ print "--max-slots=" (int .Values.maxSlots) | quote }}
@@ -63,43 +35,30 @@ spec:
             {{- with .Values.clusterID }}
             - {{ print "--cluster-id=" . | quote }}
             {{- end }}
-            {{- if .Values.furtherClusters }}
-            - {{ print "--clusters-namespace=" .Release.Namespace "-clusters" | quote }}
-            {{- end }}
             {{- if .Values.prices }}
             - --prices=/prices/prices
             {{- end }}
-            {{- if .Values.tls.enabled }}
-            - --tls-cert=/tls/tls.crt
-            - --tls-key=/tls/tls.key
-            - --tls-ca=/tls/ca.crt
-            {{- end }}
-            {{- range .Values.extraArgs }}
-            - {{ quote . }}
-            {{- end }}
+            {{- include "bigfleet.providerArgs" $it | nindent 12 }}
           ports:
-            - {name: grpc, containerPort: 9000}
-            - {name: metrics, containerPort: 9090}
-          startupProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 2, failureThreshold: 60}
-          livenessProbe: {httpGet: {path: /healthz, port: metrics}}
-          readinessProbe: {httpGet: {path: /readyz, port: metrics}}
-          resources: {{ toJson .Values.resources }}
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            {{- include "bigfleet.providerPorts" $it | nindent 12 }}
           volumeMounts:
             - {name: prices, mountPath: /prices, readOnly: true}
-            {{- if .Values.tls.enabled }}
-            - {name: tls, mountPath: /tls, readOnly: true}
-            {{- end }}
+            {{- include "bigfleet.providerMounts" $it | nindent 12 }}
+        {{- include "bigfleet.items" (append $it "extraContainers") | nindent 8 }}
       volumes:
-        - {name: prices, configMap: {name: {{ quote .Release.Name }}}}
-        {{- if .Values.tls.enabled }}
-        - name: tls
-          secret:
-            secretName: {{ .Values.tls.secretName | default (print .Release.Name "-tls") | quote }}
-            defaultMode: 288 # 0440
-        {{- end }}
+        {{- include "bigfleet.providerVolumes" $it | nindent 8 }}
+        - name: prices
+          configMap:
+            name: {{ include "bigfleet.name" $it }}
+{{- include "bigfleet.providerObjects" $it }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "bigfleet.metadata" $it | nindent 2 }}
+data:
+  prices: {{ toJson .Values.prices }}
+{{- if and .Values.rbac.create .Values.clusterID }}
+{{- include "bigfleet.karpenterRoles" (list $ "bigfleet-karpenter" .Values.karpenter) }}
+{{- end }}
 {{- end }}

@@ -30,6 +30,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Signals {
     pub(crate) catalogue: Notify,
     pub(crate) hosts: Notify,
+    /// When a reserved host last ended. Clusters may share its reservation.
+    reservation_freed: parking_lot::Mutex<Option<Instant>>,
 }
 
 /// The objects of a list that is still being read.
@@ -148,6 +150,13 @@ impl Cluster {
         let (mut events, mut relisted) = (api.watch("NodeClaim"), Relisted::new());
         while let Some(event) = events.try_next().await? {
             let name = if let Event::Apply(object) = &event { object.metadata.name.clone() } else { None };
+            if let Event::Delete(object) = &event
+                && let claim = Claim::read(&json!(object))
+                && claim.is_launched()
+                && claim.offering[2] == "reserved"
+            {
+                *signals.reservation_freed.lock() = Some(Instant::now());
+            }
             let view = &mut *self.view.lock();
             if !apply(event, (&mut view.claims, &mut relisted), |object| Claim::read(&object)) {
                 continue;
@@ -173,7 +182,7 @@ impl Cluster {
                 self.check_permissions(api).await?;
             }
             let has_new_class = self.read_classes(api, is_due).await?;
-            let has_room = self.learn_from_claims();
+            let has_room = self.learn_from_claims(signals);
             self.adopt(api).await?;
             self.review_launches(api).await?;
             let version = self.view.lock().report_version();
@@ -197,10 +206,10 @@ impl Cluster {
     }
 
     /// Returns whether a full reservation may have room again.
-    fn learn_from_claims(&self) -> bool {
+    fn learn_from_claims(&self, signals: &Signals) -> bool {
         let View { claims, learned, .. } = &mut *self.view.lock();
         claims.values().for_each(|claim| learned.observe(claim, &self.settings.lists));
-        learned.review_reservations(claims)
+        learned.review_reservations(claims, *signals.reservation_freed.lock())
     }
 
     /// Nodes must not be emptied or bought if their claims could not be deleted afterwards.
@@ -285,7 +294,7 @@ impl Cluster {
             !is_recent && view.pools.values().any(|pool| NodePool::new(pool).class().is_ec2())
         };
         if is_due {
-            let result = Market::read(api, &self.settings.karpenter).await;
+            let result = Market::read(api).await;
             let mut view = self.view.lock();
             match result {
                 Ok(market) => view.learned.set_market(market, &self.settings.lists),

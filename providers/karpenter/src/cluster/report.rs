@@ -71,7 +71,7 @@ impl Cluster {
         });
         let path = format!(
             "/apis/coordination.k8s.io/v1/namespaces/{}/leases/{REPORT_LEASE}",
-            self.settings.karpenter.namespace
+            api.karpenter.namespace
         );
         if let Err(error) = api.apply(&path, &lease).await {
             let error = error.during(&format!("create and patch the Lease {REPORT_LEASE}"));

@@ -15,7 +15,9 @@ pub(super) fn archive(executable: &[u8]) -> Result<Vec<u8>> {
     archive.append_data(&mut header(executable, 0o755)?, "bigfleet", executable)?;
     let mut link = header(&[], 0o777)?;
     link.set_entry_type(tar::EntryType::Symlink);
-    archive.append_link(&mut link, "kubectl-bigfleet", "bigfleet")?;
+    for name in ["kubectl-bigfleet", "kubectl_complete-bigfleet"] {
+        archive.append_link(&mut link, name, "bigfleet")?;
+    }
     Ok(archive.into_inner()?.finish()?)
 }
 

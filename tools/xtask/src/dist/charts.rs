@@ -15,7 +15,8 @@ use serde_json::Value;
 use super::image::tar_of;
 use crate::workspace;
 
-const FOLDER: &str = "deploy/helm";
+/// A chart's folder, and the content of its `Chart.yaml`.
+type Chart<'a> = (&'a Path, Value);
 
 /// Writes the archives that are missing or out of date.
 pub(crate) fn run() -> Result<()> {
@@ -40,15 +41,23 @@ pub(crate) fn check() -> Result<Vec<String>> {
 }
 
 /// The path and the uncompressed content of each archive that differs from its sources.
-fn outdated(root: &Path, files: &[PathBuf]) -> Result<Vec<(PathBuf, Vec<u8>)>> {
-    let mut found = Vec::new();
-    for file in files.iter().filter(|file| file.starts_with(FOLDER) && file.ends_with("Chart.yaml")) {
-        let chart: Value = serde_saphyr::from_str(&std::fs::read_to_string(root.join(file))?)
+fn outdated<'a>(root: &Path, files: &'a [PathBuf]) -> Result<Vec<(PathBuf, Vec<u8>)>> {
+    let read = |file: &'a PathBuf| -> Result<Chart<'a>> {
+        let chart = serde_saphyr::from_str(&std::fs::read_to_string(root.join(file))?)
             .with_context(|| format!("cannot read {}", file.display()))?;
+        Ok((file.parent().unwrap_or(file), chart))
+    };
+    let charts =
+        files.iter().filter(|file| file.ends_with("Chart.yaml")).map(read).collect::<Result<Vec<_>>>()?;
+    let mut found = Vec::new();
+    for (folder, chart) in &charts {
         let dependencies = chart["dependencies"].as_array().into_iter().flatten();
         for name in dependencies.filter_map(|dependency| dependency["name"].as_str()) {
-            let path = file.with_file_name("charts").join(format!("{name}.tgz"));
-            let tar = pack(root, files, name)?;
+            let path = folder.join("charts").join(format!("{name}.tgz"));
+            let source = charts.iter().find(|(_, chart)| chart["name"] == name);
+            let (source, _) = source
+                .with_context(|| format!("there is no chart {name}, which {} needs", folder.display()))?;
+            let tar = pack(root, files, source, name)?;
             if unpack(&root.join(&path)).ok().as_ref() != Some(&tar) {
                 found.push((path, tar));
             }
@@ -58,11 +67,10 @@ fn outdated(root: &Path, files: &[PathBuf]) -> Result<Vec<(PathBuf, Vec<u8>)>> {
 }
 
 /// Leaves out the chart's own dependencies: the parent's copy of the library serves all subcharts.
-fn pack(root: &Path, files: &[PathBuf], name: &str) -> Result<Vec<u8>> {
-    let chart = Path::new(FOLDER).join(name);
-    let own = files.iter().filter(|file| file.starts_with(&chart) && !file.starts_with(chart.join("charts")));
+fn pack(root: &Path, files: &[PathBuf], chart: &Path, name: &str) -> Result<Vec<u8>> {
+    let own = files.iter().filter(|file| file.starts_with(chart) && !file.starts_with(chart.join("charts")));
     let read = |file: &PathBuf| {
-        Ok((file.strip_prefix(FOLDER)?.display().to_string(), std::fs::read(root.join(file))?))
+        Ok((format!("{name}/{}", file.strip_prefix(chart)?.display()), std::fs::read(root.join(file))?))
     };
     tar_of(&own.map(read).collect::<Result<Vec<_>>>()?, 0o644)
 }
@@ -81,9 +89,9 @@ mod tests {
     fn a_change_of_the_library_outdates_the_archive_of_every_chart() {
         let root = workspace::root();
         let mut files = workspace::files(&root).unwrap();
-        files.retain(|file| !file.ends_with("bigfleet-common/Chart.yaml"));
+        files.retain(|file| !file.ends_with("bigfleet-common/templates/_pod.tpl"));
         let found = outdated(&root, &files).unwrap();
-        assert_eq!(found.len(), 5);
+        assert_eq!(found.len(), 7);
         assert!(found.iter().all(|(path, _)| path.ends_with("charts/bigfleet-common.tgz")));
     }
 }

@@ -1,14 +1,18 @@
-//! The fleet's record of each cluster's newest key. It is a Secret, so that it outlasts every pod and volume.
+//! The fleet's record of each cluster's newest key and join token. It is a Secret, so that it outlasts every pod and volume.
 
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use bigfleet_net::tls::keys::{Key, Keys};
+use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
+use kube::api::{Patch, PatchParams};
+use serde_json::json;
 use tokio::sync::Mutex;
 
 use super::secrets;
+use crate::command::kubeconfig::api_error;
 
 /// Access to the Secret. Clones take turns at changing it.
 #[derive(Clone)]
@@ -51,4 +55,46 @@ impl Record {
         }
         Ok(())
     }
+
+    /// Makes the token with this fingerprint the only valid one of a cluster.
+    pub(super) async fn set_token(&self, cluster: &str, token: Option<&str>) -> Result<()> {
+        self.write_token(cluster, token, None).await
+    }
+
+    /// Ties a cluster's token to a public key, both given as fingerprints. Returns why the token cannot be used, if it cannot.
+    pub(super) async fn use_token(
+        &self,
+        cluster: &str,
+        token: &str,
+        key: &str,
+    ) -> Result<Option<&'static str>> {
+        let secret = secrets::get(&self.api, &self.name).await?.unwrap_or_default();
+        let used = format!("{token} {key}");
+        match secrets::text(&secret, &entry(cluster)) {
+            stored if stored == used => Ok(None),
+            stored if stored == token => self
+                .write_token(cluster, Some(&used), secret.metadata.resource_version.as_deref())
+                .await
+                .map(|()| None),
+            stored if stored.starts_with(token) => Ok(Some("it has been used already")),
+            _ => Ok(Some("it has been revoked, or replaced by a newer one")),
+        }
+    }
+
+    /// With a `version`, it fails if the Secret has changed since.
+    async fn write_token(&self, cluster: &str, value: Option<&str>, version: Option<&str>) -> Result<()> {
+        let mut patch = json!({"data": {entry(cluster): value.map(|value| ByteString(value.into()))}});
+        if let Some(version) = version {
+            patch["metadata"] = json!({"resourceVersion": version});
+        }
+        let written = self.api.patch(&self.name, &PatchParams::default(), &Patch::Merge(patch)).await;
+        written
+            .map(drop)
+            .map_err(api_error)
+            .with_context(|| format!("writing Secret {}, which the pod bigfleet-certs creates", self.name))
+    }
+}
+
+fn entry(cluster: &str) -> String {
+    format!("token.{cluster}")
 }

@@ -1,4 +1,4 @@
-//! The server of `bigfleet certs keep --listen`, at which shards renew the certificates of added clusters and record
+//! The server of `bigfleet certs keep --listen`, at which shards get and renew the certificates of added clusters and record
 //! their keys.
 
 use std::time::{Duration, SystemTime};
@@ -13,7 +13,8 @@ use bigfleet_net::tls::{Identity, Role, Tls};
 use bigfleet_proto::v1alpha1::cluster_certificates_server::{ClusterCertificates, ClusterCertificatesServer};
 use bigfleet_proto::v1alpha1::cluster_keys_server::{ClusterKeys, ClusterKeysServer};
 use bigfleet_proto::v1alpha1::{
-    RecordKeysRequest, RecordKeysResponse, RenewCertificateRequest, RenewCertificateResponse,
+    JoinClusterRequest, JoinClusterResponse, RecordKeysRequest, RecordKeysResponse, RenewCertificateRequest,
+    RenewCertificateResponse,
 };
 use k8s_openapi::api::core::v1::Secret;
 use tokio_util::sync::CancellationToken;
@@ -22,10 +23,11 @@ use tonic::{Request, Response, Status};
 
 use super::cluster_keys::Record;
 use super::secrets;
+use crate::join_token::fingerprint;
 use crate::outcome::one_line;
 
 const ACCESS: &[Rule] = &[
-    ("bigfleet.v1alpha1.ClusterCertificates", &["RenewCertificate"], &[Role::Shard]),
+    ("bigfleet.v1alpha1.ClusterCertificates", &["RenewCertificate", "JoinCluster"], &[Role::Shard]),
     ("bigfleet.v1alpha1.ClusterKeys", &["RecordKeys"], &[Role::Shard]),
 ];
 /// The validity of the server's own certificate, which never leaves this process.
@@ -40,15 +42,21 @@ pub(super) struct Issuer {
 }
 
 impl Issuer {
-    /// `kept` are the identities whose certificates are in this cluster's Secrets.
-    pub(super) fn start(listener: Listener, ca: &Secret, kept: Vec<Identity>, keys: Record) -> Result<Self> {
+    /// `kept` are the identities whose certificates are in this cluster's Secrets, and `lifetime` is that of a joining cluster's.
+    pub(super) fn start(
+        listener: Listener,
+        ca: &Secret,
+        kept: Vec<Identity>,
+        keys: Record,
+        lifetime: Duration,
+    ) -> Result<Self> {
         let (authority, files) = (secrets::authority(ca)?, secrets::scratch()?);
         let own = Identity { role: Role::Admin, id: String::new() };
         let tls = Tls::load(authority.issue(files.path(), &own, &[], SystemTime::now() + OWN_LIFETIME)?)?;
         let server = grpc::Server::new(listener)
             .tls_with_rules(Some(&tls), "certs", ACCESS)
             .add_service(ClusterKeysServer::new(keys.clone()))
-            .add_service(ClusterCertificatesServer::new(Service { authority, kept, keys }));
+            .add_service(ClusterCertificatesServer::new(Service { authority, kept, keys, lifetime }));
         let serving = AbortOnDropHandle::new(tokio::spawn(async {
             if let Err(error) = Box::pin(server.serve(CancellationToken::new(), Duration::ZERO)).await {
                 tracing::error!(%error, "cannot serve renewals; starting again at the next check");
@@ -75,6 +83,7 @@ struct Service {
     authority: Authority,
     kept: Vec<Identity>,
     keys: Record,
+    lifetime: Duration,
 }
 
 fn unavailable(error: &anyhow::Error) -> Status {
@@ -105,6 +114,34 @@ impl ClusterKeys for Record {
 
 #[tonic::async_trait]
 impl ClusterCertificates for Service {
+    async fn join_cluster(
+        &self,
+        request: Request<JoinClusterRequest>,
+    ) -> Result<Response<JoinClusterResponse>, Status> {
+        let JoinClusterRequest { cluster_id, public_key, token_certificate } = request.into_inner();
+        let refused = |why: &dyn std::fmt::Display| {
+            tracing::warn!(cluster = ?cluster_id, %why, "refused a join token");
+            Status::failed_precondition(format!(
+                "the join token is refused, because {why}; create another with `bigfleet certs join-token {cluster_id}`"
+            ))
+        };
+        let certificate = self.authority.join(
+            &cluster_id,
+            &token_certificate,
+            &public_key,
+            SystemTime::now() + self.lifetime,
+        );
+        let certificate = certificate.map_err(|refusal| refused(&refusal))?;
+        let (token, key) = (fingerprint(&token_certificate), fingerprint(&public_key));
+        if let Some(why) =
+            self.keys.use_token(&cluster_id, &token, &key).await.map_err(|error| unavailable(&error))?
+        {
+            return Err(refused(&why));
+        }
+        tracing::info!(cluster = cluster_id, "issued a certificate for a join token");
+        Ok(Response::new(JoinClusterResponse { certificate: certificate.into() }))
+    }
+
     async fn renew_certificate(
         &self,
         request: Request<RenewCertificateRequest>,

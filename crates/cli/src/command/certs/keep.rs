@@ -179,8 +179,13 @@ async fn serve_renewals(
     }
     if issuer.is_none() {
         let kept = wanted.iter().map(|(_, identity)| identity.clone()).collect();
-        *issuer =
-            Some(Issuer::start(listen::bind_addr(addr).await.context("--listen")?, ca, kept, keys.clone())?);
+        *issuer = Some(Issuer::start(
+            listen::bind_addr(addr).await.context("--listen")?,
+            ca,
+            kept,
+            keys.clone(),
+            Duration::from_hours(24 * u64::from(flags.days)),
+        )?);
     }
     // Creates the Secret, and shows a missing permission in the readiness.
     keys.add(Vec::new()).await

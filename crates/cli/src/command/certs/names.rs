@@ -6,7 +6,7 @@ use bigfleet_net::tls::{Identity, Role};
 pub(super) const IDENTITY_LABEL: &str = "bigfleet.lucy.sh/identity";
 
 pub(super) fn identity(text: &str) -> Result<Identity, &'static str> {
-    Identity::of_uri(&format!("bigfleet://{}", text.trim_start_matches("bigfleet://"))).ok_or(
+    Identity::of_uri(&format!("bigfleet://{}", text.trim_start_matches("bigfleet://"))).filter(|identity| identity.role != Role::Join).ok_or(
         "write admin, readonly, or ROLE/ID with the role cluster, shard, coordinator or provider and an id of \
          lower-case letters and digits, with `.` and `-` between them",
     )

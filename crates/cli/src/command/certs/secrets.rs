@@ -22,13 +22,13 @@ pub(super) const ISSUED_TO: &str = "bigfleet.lucy.sh/issued-to";
 pub(super) type Data = BTreeMap<&'static str, String>;
 
 /// One of a Secret's values; empty if it is missing or not text.
-pub(super) fn text<'a>(secret: &'a Secret, key: &str) -> &'a str {
+pub(in crate::command) fn text<'a>(secret: &'a Secret, key: &str) -> &'a str {
     let value = secret.data.as_ref().and_then(|data| data.get(key));
     value.and_then(|ByteString(bytes)| str::from_utf8(bytes).ok()).unwrap_or_default()
 }
 
 /// A private directory, because [`Authority`] works on files. It is removed when dropped.
-pub(super) fn scratch() -> Result<tempfile::TempDir> {
+pub(in crate::command) fn scratch() -> Result<tempfile::TempDir> {
     tempfile::tempdir().context("cannot create a temporary directory; set TMPDIR to a writable one")
 }
 
@@ -76,7 +76,7 @@ pub(super) fn manifest(name: &str, kind: &str, data: &Data) -> Value {
     })
 }
 
-pub(super) async fn get(api: &Api<Secret>, name: &str) -> Result<Option<Secret>> {
+pub(in crate::command) async fn get(api: &Api<Secret>, name: &str) -> Result<Option<Secret>> {
     api.get_opt(name).await.map_err(api_error).with_context(|| format!("reading Secret {name}"))
 }
 

@@ -107,7 +107,7 @@ async fn candidates(shard: &Shard<'_>, query: &Query) -> Result<Vec<Found>, Fail
         found.extend(rows.map(|row| Found::Workload(workloads::row(row, now))));
     }
     if query.includes(Target::Node) && query.qualifier.is_empty() {
-        let searched = nodes::each_page(shard, &query.cluster, &query.name, SEARCHED, |rows| {
+        let searched = nodes::each_page(shard, nodes::named(&query.cluster, &query.name), SEARCHED, |rows| {
             let named = rows.into_iter().filter(|row| row.node() == query.name || row.id == query.name);
             found.extend(named.map(|row| Found::Node(Box::new(row))));
             Ok(())
@@ -139,7 +139,7 @@ async fn unknown(shard: &Shard<'_>, query: &Query) -> Result<String, Failure> {
         near.extend(nearest.map(|distance| (distance, path(&row.namespace, &row.kind, &row.name))));
     }
     if query.includes(Target::Node) {
-        nodes::each_page(shard, &query.cluster, "", SEARCHED, |rows| {
+        nodes::each_page(shard, nodes::named(&query.cluster, ""), SEARCHED, |rows| {
             let names = rows.iter().map(machines::Row::node).filter(|name| !name.is_empty());
             near.extend(
                 names.filter_map(|name| Some((distance(&query.name, name)?, format!("node/{name}")))),

@@ -8,6 +8,8 @@ use serde::Deserialize;
 use super::Kubectl;
 
 const LABELS: &str = "app.kubernetes.io/component=shard,app.kubernetes.io/part-of=bigfleet";
+/// In a cluster without a shard, the operator passes the calls on.
+const OPERATOR_LABELS: &str = "app.kubernetes.io/component=operator,app.kubernetes.io/part-of=bigfleet";
 const USUAL_NAMESPACE: &str = "bigfleet-system";
 const USUAL_PORT: u16 = 7780;
 
@@ -58,6 +60,10 @@ impl Service {
         self.spec.ports.iter().find(|port| port.name == "grpc").map_or(USUAL_PORT, |port| port.port)
     }
 
+    pub(super) fn is_operator(&self) -> bool {
+        self.metadata.labels.get("app.kubernetes.io/component").is_some_and(|name| name == "operator")
+    }
+
     fn is_headless(&self) -> bool {
         self.spec.cluster_ip == "None"
     }
@@ -71,8 +77,12 @@ pub(super) async fn find(kubectl: &Kubectl, wanted: &str) -> anyhow::Result<Serv
         "" => format!("--selector={LABELS}"),
         name => format!("--field-selector=metadata.name={name}"),
     };
-    let found = list(kubectl, namespace, &filter).await.context("looking for the shard's Service")?;
-    let mut shards = one_for_each_shard(found);
+    let mut found = list(kubectl, namespace, &filter).await;
+    if name.is_empty() && !found.as_ref().is_ok_and(|found| !found.is_empty()) {
+        let operators = list(kubectl, namespace, &format!("--selector={OPERATOR_LABELS}")).await;
+        found = operators.ok().filter(|found| !found.is_empty()).map_or(found, Ok);
+    }
+    let mut shards = one_for_each_shard(found.context("looking for the shard's Service")?);
     if shards.len() > 1 {
         let names = Vec::from_iter(shards.iter().map(|service| service.metadata.path())).join(", ");
         bail!("this cluster runs several shards; choose one with --shard-service: {names}");

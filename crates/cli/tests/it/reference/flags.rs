@@ -48,7 +48,11 @@ fn write_command(page: &mut String, path: &[&str], inherited: &[Entry]) {
     page.extend(specific.map(|text| paragraph(text)));
     *page += &format!("```text\n{}\n```\n\n", help.usage);
 
-    let subcommands: Vec<&Entry> = help.subcommands.iter().filter(|entry| entry.name != "help").collect();
+    // The commands of `ctl` are described there.
+    let of_ctl =
+        if path.is_empty() { parse(&stdout(&run(&["ctl", "--help"]))).subcommands } else { Vec::new() };
+    let is_own = |entry: &&Entry| entry.name != "help" && !of_ctl.contains(entry);
+    let subcommands: Vec<&Entry> = help.subcommands.iter().filter(is_own).collect();
     let link = |entry: &&Entry| {
         [format!("[`{0}`](#{1}-{0})", entry.name, name.replace(' ', "-")), escape(&entry.text)]
     };
@@ -97,7 +101,11 @@ fn parse(text: &str) -> Help {
     for line in text.lines() {
         let content = line.trim();
         let indent = line.len() - line.trim_start().len();
-        let entries = if section == "Commands:" { &mut help.subcommands } else { &mut help.flags };
+        let entries = if section.to_lowercase().ends_with("commands:") {
+            &mut help.subcommands
+        } else {
+            &mut help.flags
+        };
         if content.is_empty() {
             after_blank = true;
             continue;

@@ -1,6 +1,7 @@
-//! Reads the `commitments` of a policy.
+//! Reads the `commitments` and `reservations` of a policy.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bigfleet_engine::fleet_policy::{Commitment, Measure};
 use bigfleet_input::{Node, Refused, shown};
@@ -15,15 +16,20 @@ use crate::input::values::{amount, price, requirement};
 const MAX_NAME_BYTES: usize = 63;
 const ONE_AMOUNT: &str = "write one of machines, listDollarsPerHour, or a resource such as cpu";
 
-pub(super) fn list(node: Node<'_>) -> Result<Vec<Commitment>, Refused> {
-    let mut names = BTreeSet::new();
-    node.each(|at, node| {
-        if at == Commitment::MAX {
+/// Both lists share their `names` and their limit.
+pub(super) fn list(
+    node: Node<'_>,
+    read: fn(Node<'_>) -> Result<Commitment, Refused>,
+    names: &mut BTreeSet<Arc<str>>,
+) -> Result<Vec<Commitment>, Refused> {
+    node.each(|_, node| {
+        if names.len() == Commitment::MAX {
             return Err(Refused::here(format_args!(
-                "is one too many; merge some, so that at most {at} remain"
+                "is one too many; merge some, so that at most {} remain",
+                Commitment::MAX
             )));
         }
-        let one = commitment(node)?;
+        let one = read(node)?;
         if !names.insert(one.name.clone()) {
             return Err(Refused::at("name", format_args!("{} is used twice; rename one", shown(&one.name))));
         }
@@ -31,7 +37,32 @@ pub(super) fn list(node: Node<'_>) -> Result<Vec<Commitment>, Refused> {
     })
 }
 
-fn commitment(node: Node<'_>) -> Result<Commitment, Refused> {
+pub(super) fn reservation(node: Node<'_>) -> Result<Commitment, Refused> {
+    let mut object = members(node)?;
+    let (name, size) =
+        (object.take("name", name), object.take("machines", |node| node.integer(0, i32::MAX.into())));
+    let requirements = object.take("requirements", |node| node.each(|_, node| condition(node)));
+    let provider = object.take("provider", provider_name);
+    let (price, until) = (object.take("dollarsPerHour", price), object.take("until", until));
+    object.finish()?;
+    let name = name.ok_or_else(|| Refused::at("name", "is missing; write a name for reports"))?;
+    let size = size.ok_or_else(|| Refused::at("machines", "is missing; write how many it holds"))?;
+    let price = price.ok_or_else(|| {
+        Refused::at("dollarsPerHour", "is missing; write what all its machines cost together")
+    })?;
+    // A provider declares reserved machines as free, so there is no list price to check it against.
+    Ok(Commitment {
+        is_reservation: true,
+        requirements: requirements.unwrap_or_default(),
+        provider,
+        price: Some(price),
+        is_price_confirmed: true,
+        until,
+        ..Commitment::new(&name, Measure::Machines, size)
+    })
+}
+
+pub(super) fn commitment(node: Node<'_>) -> Result<Commitment, Refused> {
     let mut object = members(node)?;
     let (name, covers) = (object.take("name", name), object.take("covers", covers));
     let requirements = object.take("requirements", |node| node.each(|_, node| condition(node)));
@@ -98,7 +129,7 @@ fn condition(node: Node<'_>) -> Result<Requirement, Refused> {
 }
 
 /// A date alone means the start of that day in UTC.
-fn until(node: Node<'_>) -> Result<UnixNanos, Refused> {
+pub(super) fn until(node: Node<'_>) -> Result<UnixNanos, Refused> {
     let text = node.text()?;
     let of_date = || {
         let date: Date = text.parse().ok().filter(|_| !text.contains(':'))?;

@@ -40,6 +40,11 @@ impl Budgets {
         }
         let mut limits = context.config.disruption.limits(context.now, sizes.values().sum());
         limits.retain(|limit| !limit.is_default);
+        limits.extend(context.frozen_until().map(|_| Limit {
+            nodes: 0,
+            reasons: Reason::ALL.into(),
+            is_default: false,
+        }));
         let of_pool = |(name, size): (&str, usize)| {
             let mut limits =
                 context.pools.policy(Some(name).filter(|name| !name.is_empty())).limits(context.now, size);
@@ -114,6 +119,9 @@ impl Budgets {
         node: &str,
         reason: Reason,
     ) -> Result<(), Obstacle> {
+        if let Some(until) = context.frozen_until() {
+            return Err(Obstacle::Held("the fleet policy has frozen disruption".to_owned(), Some(until)));
+        }
         let record = disruptions.of(node).filter(|record| record.is_replacement());
         context.check_pool(node, reason, record.is_some_and(|record| !record.cause.reason.is_due()))?;
         // A node that has its machine does not wait for others that have theirs, or none would go after a budget shrank.

@@ -4,7 +4,7 @@ use std::cell::{Ref, RefCell};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bigfleet_types::{MachineId, NanoDollars, PenaltyBucket, UnixNanos};
+use bigfleet_types::{CapacityType, MachineId, NanoDollars, PenaltyBucket, UnixNanos, keys};
 
 use super::due::Due;
 use super::obstacle::Obstacle;
@@ -45,6 +45,20 @@ pub(crate) struct DisruptionContext<'a> {
 impl<'a> DisruptionContext<'a> {
     pub(crate) fn table(&self) -> Ref<'a, Assignments> {
         self.assignments.borrow()
+    }
+
+    pub(super) fn frozen_until(&self) -> Option<UnixNanos> {
+        self.machines.adjustments.frozen_until.filter(|until| self.now < *until)
+    }
+
+    /// Whether a due node's pool lets it go before its pods have other room, because its successor needs its place in a reservation.
+    pub(super) fn may_remove_first(&self, node: &str) -> bool {
+        self.policy(node).remove_first
+            && matches!(self.due.reason(node), Some(Reason::Requested | Reason::Drifted | Reason::Expired))
+            && self.due.displacing(node).is_none()
+            && self.machines.of_node(node).is_some_and(|(_, machine)| {
+                machine.label(keys::CAPACITY_TYPE) == CapacityType::Reserved.label()
+            })
     }
 
     /// How far the drain of a node that is being emptied has come.

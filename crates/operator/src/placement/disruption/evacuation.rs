@@ -94,6 +94,8 @@ pub(super) enum Next {
     Refused(Uid),
     /// These pods only fill gaps, so nothing waits for their successors.
     Fillers(Vec<Uid>),
+    /// All at once, although their successors have no room yet.
+    All(Vec<Uid>),
 }
 
 /// How some replicas are moved.
@@ -419,6 +421,30 @@ impl Evacuation {
             return Step::Wait;
         };
         Step::Move(Next::Replicas(replicas.iter().map(|pod| pod.pod.uid.clone()).collect()))
+    }
+
+    /// The next step for a node that is removed before it is replaced. Only disruption budgets pace its evictions.
+    pub(super) fn step_without_room(&mut self, context: DisruptionContext<'_>, node: &NodeState) -> Step {
+        let DisruptionContext { now, cluster, .. } = context;
+        let running = Vec::from_iter(cluster.workload_pods(node).filter(|pod| pod.pod.deletion.is_none()));
+        let (counts, drain) =
+            ((cluster.workload_pods(node).count(), running.len()), context.drain_state(&node.name));
+        if std::mem::replace(&mut self.counts, counts) != counts {
+            self.progress = now;
+        }
+        let timeout = context.config.drain_stall_timeout;
+        match running.first() {
+            None if drain == DrainState::Empty && counts.0 == 0 => Step::Emptied,
+            Some(pod) if now.since(self.progress) >= timeout => {
+                Step::Cancel(format!("pod {} was not evicted within {}s", pod.display(), timeout.as_secs()))
+            }
+            _ if drain == DrainState::Evicting
+                && running.iter().any(|pod| !self.permitted.contains(&pod.pod.uid)) =>
+            {
+                Step::Move(Next::All(running.iter().map(|pod| pod.pod.uid.clone()).collect()))
+            }
+            _ => Step::Wait,
+        }
     }
 
     /// Whether a pod may go while the replacements of earlier ones are still starting. A faulty destination then costs

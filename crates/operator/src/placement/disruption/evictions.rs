@@ -165,6 +165,7 @@ impl Evictions {
                     evacuation.record_progress(context.now);
                     Step::Wait
                 }
+                Ok(_) if offers.removed_first.contains(&name) => evacuation.step_without_room(context, node),
                 Ok(room) => {
                     evacuation.step(context, node, outcomes, room, &self.rounds, &mut offers.successors)
                 }

@@ -48,6 +48,8 @@ pub(super) struct Offers {
     pub(super) finishing: BTreeSet<Arc<str>>,
     /// The due nodes that go in spite of their pods' preferences, because no machine keeps them. Each has a record.
     pub(super) relaxed: BTreeSet<Arc<str>>,
+    /// The due nodes that go although their pods have no room, because no machine is to be had until then. Each has a record.
+    pub(super) removed_first: BTreeSet<Arc<str>>,
     /// A deleted node that still had pods in the last simulation.
     deleted_node: Option<Arc<str>>,
     /// Why each node that was checked stays.
@@ -323,7 +325,13 @@ impl Offers {
         let deleted_node = self.deleted_node.clone().map(Obstacle::DeletedNode);
         let obstacle = self
             .admit(context, &node.name, cause.reason)
-            .and_then(|()| context.check_minimum(&node.name))
+            .and_then(|()| {
+                if self.removed_first.contains(&node.name) {
+                    Ok(())
+                } else {
+                    context.check_minimum(&node.name)
+                }
+            })
             .err()
             .or(deleted_node);
         // A lower `evictionCost` would not help a node that its pool keeps.
@@ -393,6 +401,8 @@ impl Offers {
     /// Frees the room of the nodes that are no longer offered or being emptied.
     pub(super) fn release_room(&mut self, context: DisruptionContext<'_>) {
         self.relaxed.retain(|node| self.disruptions.of(node).is_some());
+        self.removed_first
+            .retain(|node| self.disruptions.of(node).is_some() && context.may_remove_first(node));
         context.assignments.borrow_mut().retain(|owner| match owner {
             Owner::Evicted(node) => matches!(self.disruptions.step(node), Some(Move::Evicting(_))),
             Owner::Offered(node) => self.disruptions.offered().contains(node),

@@ -1,21 +1,23 @@
-//! What the fleet's commitments and its cost for each node make of list prices.
+//! What the fleet's commitments and its cost for each node make of list prices, and whether its policy has frozen disruption.
 
 use std::collections::BTreeMap;
 
 use bigfleet_proto::v1alpha1::{CoveredMachine, PriceAdjustments};
-use bigfleet_types::{CapacityType, NanoDollars};
+use bigfleet_types::{CapacityType, NanoDollars, UnixNanos};
 
 /// How one machine's prices differ from its list price.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct Adjustment {
     marginal: f64,
     billed: f64,
+    /// Its part of a reservation, for a machine without a list price.
+    reservation: NanoDollars,
     node_cost: NanoDollars,
 }
 
 impl Default for Adjustment {
     fn default() -> Self {
-        Self { marginal: 1.0, billed: 1.0, node_cost: NanoDollars::ZERO }
+        Self { marginal: 1.0, billed: 1.0, reservation: NanoDollars::ZERO, node_cost: NanoDollars::ZERO }
     }
 }
 
@@ -32,7 +34,7 @@ impl Adjustment {
 
     /// The price in reports.
     pub(crate) fn billed(self, list: NanoDollars) -> NanoDollars {
-        list.scaled(self.billed)
+        list.scaled(self.billed).max(self.reservation)
     }
 }
 
@@ -40,8 +42,9 @@ impl Adjustment {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Adjustments {
     node_cost: NanoDollars,
-    /// The marginal and the billed part, by machine id.
-    machines: BTreeMap<String, (f64, f64)>,
+    pub(crate) frozen_until: Option<UnixNanos>,
+    /// By machine id, without the node cost.
+    machines: BTreeMap<String, Adjustment>,
     instance_types: BTreeMap<String, f64>,
 }
 
@@ -49,11 +52,16 @@ impl Adjustments {
     /// Malformed entries are skipped, so their list prices apply.
     pub(crate) fn new(message: PriceAdjustments) -> Self {
         let is_part = |part: &f64| (0.0..=1.0).contains(part);
-        let machine = |CoveredMachine { machine_id, marginal, billed }| {
-            (is_part(&marginal) && billed.is_finite()).then_some((machine_id, (marginal, billed)))
+        let machine = |CoveredMachine { machine_id, marginal, billed, reservation_per_hour }| {
+            let reservation = NanoDollars::from_dollars(reservation_per_hour).unwrap_or_default();
+            (is_part(&marginal) && billed.is_finite()).then_some((
+                machine_id,
+                Adjustment { marginal, billed, reservation, node_cost: NanoDollars::ZERO },
+            ))
         };
         Self {
             node_cost: NanoDollars::from_dollars(message.node_cost_per_hour).unwrap_or_default(),
+            frozen_until: Some(UnixNanos(message.frozen_until_unix_nanos)).filter(|until| until.0 > 0),
             machines: message.machines.into_iter().filter_map(machine).collect(),
             instance_types: message.instance_types.into_iter().filter(|(_, part)| is_part(part)).collect(),
         }
@@ -71,8 +79,10 @@ impl Adjustments {
 
     /// `capacity_type` is the value of that label.
     pub(crate) fn of_machine(&self, id: &str, capacity_type: Option<&str>) -> Adjustment {
-        let (marginal, billed) = self.machines.get(id).copied().unwrap_or((1.0, 1.0));
-        Adjustment { marginal, billed, node_cost: self.node_cost(capacity_type) }
+        Adjustment {
+            node_cost: self.node_cost(capacity_type),
+            ..self.machines.get(id).copied().unwrap_or_default()
+        }
     }
 
     /// The same for a further machine of a type.
@@ -80,6 +90,6 @@ impl Adjustments {
         let is_on_demand = CapacityType::OnDemand.label() == Some(capacity_type);
         let marginal =
             self.instance_types.get(instance_type).copied().filter(|_| is_on_demand).unwrap_or(1.0);
-        Adjustment { marginal, billed: 1.0, node_cost: self.node_cost(Some(capacity_type)) }
+        Adjustment { marginal, node_cost: self.node_cost(Some(capacity_type)), ..Adjustment::default() }
     }
 }

@@ -25,6 +25,7 @@ pub struct DisruptionPolicy {
     pub(crate) interruption: bool,
     pub(crate) eviction_cost: NanoDollars,
     pub(crate) ignore_preferences: bool,
+    pub(crate) remove_first: bool,
     pub(crate) deregistration_delay: Duration,
     pub(crate) consolidation: Consolidation,
     /// How long protections may keep a due node.
@@ -79,6 +80,7 @@ impl Default for DisruptionPolicy {
             interruption: true,
             eviction_cost: NanoDollars::from_nano(DEFAULT_EVICTION_COST),
             ignore_preferences: false,
+            remove_first: false,
             deregistration_delay: DEFAULT_DEREGISTRATION_DELAY,
             consolidation: Consolidation::default(),
             termination_grace: None,
@@ -119,6 +121,7 @@ impl DisruptionPolicy {
         set(&mut self.interruption, object.take("interruption", Node::boolean));
         set(&mut self.eviction_cost, object.take("evictionCost", dollars));
         set(&mut self.ignore_preferences, object.take("ignorePreferences", Node::boolean));
+        set(&mut self.remove_first, object.take("removeReservedFirst", Node::boolean));
         set(&mut self.deregistration_delay, object.take("deregistrationDelay", any_duration));
         set(&mut self.budgets, object.take("budgets", |node| list(node, |node| budget(node, all_reasons))));
     }

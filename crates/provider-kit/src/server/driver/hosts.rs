@@ -186,6 +186,15 @@ impl Driver {
     ) -> Result<usize, NotStored> {
         let mut bound = provider.scan(|id, record| Some((id.clone(), record.launch()?.to_owned()))).await;
         let mut known: HashSet<_> = bound.iter().map(|(_, launch)| launch.clone()).collect();
+        // A cluster may be able to write the tags of its hosts, and could guess the launch of another's machine.
+        for (id, launch) in &bound {
+            let is_of_other =
+                |host: &Host| !host.tag(tags::MACHINE).is_empty() && host.tag(tags::MACHINE) != id.as_str();
+            if let Some(hosts) = snapshot.listed.get_mut(launch) {
+                hosts.retain(|host| !is_of_other(host));
+            }
+        }
+        snapshot.listed.retain(|_, hosts| !hosts.is_empty());
         {
             let (mut state, lag) = (self.state.lock(), self.platform.listing_lag());
             state.launches.retain(|id, launch| known.contains(id) || launch.at >= snapshot.began);

@@ -133,7 +133,10 @@ impl Admission<'_> {
         deny_if(self.restrictions.is_out_of_stock(slot, now), "the offering is out of stock")?;
         deny_if(!self.ownership.may_buy(action, slot), "the quota is used up")?;
         let is_kept = self.restrictions.fleet_limit.keeps_room_from(self.ctx, action, slot);
-        deny_if(is_kept, "the room under the fleet's limit is kept for a higher priority")
+        deny_if(
+            is_kept,
+            "the room under the fleet's limit or in the reservation is kept for a higher priority",
+        )
     }
 
     fn check_bootstrap(&self, now: UnixNanos, record: &Record, cluster: &ClusterId) -> Result<(), Denial> {

@@ -89,9 +89,15 @@ impl BootstrapHandler<'_> {
         let Some(machine) = self.inventory.get(id).map(|record| record.machine.clone()) else { return };
         let Some(in_flight) = self.inventory.in_flight_mut(id) else { return };
         let Some((cluster, need, _)) = in_flight.work.as_ref().and_then(|work| work.target()) else { return };
+        // A provider may launch an equivalent offering in place of this one.
+        let policy = self.ctx.fleet_policy.in_force.iter();
+        let excluded = policy
+            .flat_map(|policy| policy.exclusions_of(cluster, now))
+            .flat_map(|(_, one)| one.requirements());
+        let requirements = need.profile.requirements().iter().cloned().chain(excluded);
         let message = wire::BootstrapRequest {
             request_id: request.clone(),
-            requirements: need.profile.requirements().iter().map(Into::into).collect(),
+            requirements: requirements.map(|one| (&one).into()).collect(),
             cluster_id: cluster.to_string(),
             machine_id: id.to_string(),
             labels: node_labels(&machine),

@@ -36,6 +36,9 @@ impl ActionExplainer<'_> {
     pub(crate) fn why(&self, now: UnixNanos, action: &Action, choice: Option<&Choice>) -> String {
         let Some(record) = self.inventory.get(&action.machine) else { return String::new() };
         match (action.kind, choice.zip(action.need.as_deref())) {
+            (ActionKind::Preempt, _) if action.preemptor_priority == i32::MAX => {
+                "its pods give way to a cluster that is below its floor".to_owned()
+            }
             (ActionKind::Preempt, _) => {
                 let cluster = action.need_key.as_ref().map(|key| format!(" in cluster {}", key.cluster));
                 format!(
@@ -88,7 +91,8 @@ impl ActionExplainer<'_> {
         });
         if let Some(covering) = covering {
             return format!(
-                "the commitment {} has room for it, and is paid for anyway",
+                "the {} {} has room for it, and is paid for anyway",
+                covering.commitment.noun(),
                 covering.commitment.name
             );
         }

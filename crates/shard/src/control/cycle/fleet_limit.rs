@@ -1,13 +1,15 @@
-//! Makes room under the fleet's limits for demand that needs another type of machine than the fleet has.
+//! Makes room under the fleet's limits, or in a reservation, for demand that cannot use the hosts which take that room.
 //!
 //! The engine only moves a host to a Need that can use it. Here Idle hosts lose their hold, and then the hosts of lower
 //! priorities are preempted and deleted.
 
 use std::time::Duration;
 
-use bigfleet_engine::fleet_policy::{Bounds, FleetPolicy, Measure, Restraint, Tally, is_elastic};
+use bigfleet_engine::fleet_policy::{
+    Bounds, Commitment, FleetPolicy, Measure, Restraint, Tally, is_elastic, is_launched_on_request,
+};
 use bigfleet_engine::{Action, ActionKind, Verdict};
-use bigfleet_types::{Machine, MachineState, Need, UnixNanos};
+use bigfleet_types::{CapacityType, ClusterId, Machine, MachineState, Need, UnixNanos};
 
 use crate::control::actions::policy_guard::PolicyGuard;
 use crate::control::handler::handler;
@@ -23,6 +25,25 @@ use crate::control::state::{
 const OFFERINGS: usize = 16;
 /// The pause after preemptions that got their Need no machine.
 const AFTER_FAILURE: Duration = Duration::from_secs(3600);
+
+/// The grace of a victim whose priority is not lower, and that gives way to a floor.
+const LONGEST_GRACE: Duration = Duration::from_secs(600);
+
+/// What a Need waits for room in.
+#[derive(Clone, Copy)]
+enum Full<'a> {
+    Fleet(&'a Measure),
+    Reservation(&'a Commitment),
+}
+
+impl Full<'_> {
+    fn counts(self, machine: &Machine) -> bool {
+        match self {
+            Self::Fleet(measure) => is_launched_on_request(machine) && measure.of(machine) > 0,
+            Self::Reservation(one) => one.applies_to(machine),
+        }
+    }
+}
 
 handler! {
     /// Frees hosts at a limit of the fleet.
@@ -52,33 +73,39 @@ impl LimitReviewer<'_> {
     /// After a decision: chooses the victims for the highest priority that waits at a limit.
     pub(crate) fn review_limit(&mut self, now: UnixNanos) {
         let (ctx, results) = (self.ctx, self.results);
-        let waiting =
-            Vec::from_iter(self.engine.last().restraints.iter().filter_map(
-                |(key, restraint)| match restraint {
-                    Restraint::FleetLimit { measure, .. } if !self.demand.is_replacement(key) => {
-                        Some((key, measure))
-                    }
-                    _ => None,
-                },
-            ));
+        let reservations = ctx.fleet_policy.in_force.as_deref().map_or(&[][..], |policy| &policy.commitments);
+        let restraints =
+            self.engine.last().restraints.iter().filter(|(key, _)| !self.demand.is_replacement(key));
+        let waiting = Vec::from_iter(restraints.filter_map(|(key, restraint)| match restraint {
+            Restraint::FleetLimit { measure, .. } => Some((key, Full::Fleet(measure))),
+            Restraint::Reservation { name, size: 1.. } => {
+                Some((key, Full::Reservation(reservations.iter().find(|one| one.name == *name)?)))
+            }
+            _ => None,
+        }));
         let limit = &mut self.restrictions.fleet_limit;
-        limit.is_reached = !waiting.is_empty();
+        limit.is_reached = waiting.iter().any(|(_, full)| matches!(full, Full::Fleet(_)));
         self.effects.needs_cycle |= limit.is_reached != limit.skips_holds;
         if limit.claim.take_if(|claim| waiting.iter().all(|(key, _)| **key != claim.need)).is_some() {
             limit.preempts.clear();
         }
         let Some(policy) = ctx.fleet_policy.in_force.as_deref() else { return };
-        if waiting.is_empty() || now < limit.next_search || self.is_room_coming() {
+        let is_started =
+            |action: &Action| self.inventory.get(&action.machine).is_some_and(|one| one.in_flight.is_some());
+        if waiting.is_empty()
+            || now < limit.next_search
+            || limit.preempts.iter().any(is_started)
+            || waiting.iter().any(|(_, full)| self.is_room_coming(*full))
+        {
             return;
         }
         let verdicts =
-            waiting.iter().filter_map(|(key, measure)| Some((results.open_verdicts.get(key)?, *measure)));
-        let priority =
-            |verdict: &Verdict| policy.rules(&verdict.key.cluster).capped(verdict.need.profile.priority());
+            waiting.iter().filter_map(|(key, full)| Some((results.open_verdicts.get(key)?, *full)));
         let first = verdicts
             .filter(|(verdict, _)| self.may_preempt(now, verdict))
-            .max_by_key(|(one, _)| priority(one));
-        let preempts = first.and_then(|(verdict, measure)| self.victims(now, policy, verdict, measure));
+            .max_by_key(|(verdict, full)| self.priority(policy, verdict, *full));
+        let priority = first.map_or(0, |(verdict, full)| self.priority(policy, verdict, full));
+        let preempts = first.and_then(|(verdict, full)| self.victims(now, policy, verdict, full));
         let limit = &mut self.restrictions.fleet_limit;
         let is_unchanged = |claim: Claim| {
             first.is_some_and(|(verdict, _)| verdict.key == claim.need && verdict.residual == claim.residual)
@@ -87,22 +114,74 @@ impl LimitReviewer<'_> {
         // The victims' pods would buy the room back, and be evicted again.
         let has_failed = limit.claim.take().is_some_and(is_unchanged) && limit.preempts.is_empty();
         limit.next_search = now.after(if has_failed { AFTER_FAILURE } else { ctx.config.cycle_interval });
-        limit.claim = first.filter(|_| !limit.preempts.is_empty()).map(|(verdict, _)| Claim {
+        limit.claim = first.filter(|_| !limit.preempts.is_empty()).map(|(verdict, full)| Claim {
             need: verdict.key.clone(),
-            priority: priority(verdict),
+            priority,
+            reservation: if let Full::Reservation(one) = full { Some(one.clone()) } else { None },
             residual: verdict.residual.clone(),
         });
     }
 
-    fn is_room_coming(&self) -> bool {
+    fn is_room_coming(&self, full: Full<'_>) -> bool {
         use MachineState::{Deleting, Draining, Idle};
-        let mut cells = self.inventory.gauges().machines.iter();
-        let is_started =
-            |action: &Action| self.inventory.get(&action.machine).is_some_and(|one| one.in_flight.is_some());
-        self.restrictions.fleet_limit.preempts.iter().any(is_started)
-            || cells.any(|((state, capacity_type, _), machines)| {
-                *machines > 0 && is_elastic(*capacity_type) && matches!(state, Idle | Draining | Deleting)
+        let is_leaving = |state| matches!(state, Idle | Draining | Deleting);
+        let mut cells = self
+            .inventory
+            .gauges()
+            .machines
+            .iter()
+            .filter(|((state, ..), machines)| **machines > 0 && is_leaving(*state));
+        let has_reserved = || {
+            self.inventory.iter().any(|(_, one)| {
+                one.machine.capacity_type == CapacityType::Reserved
+                    && is_leaving(one.state())
+                    && full.counts(&one.machine)
             })
+        };
+        cells.any(|((_, capacity_type, _), _)| match capacity_type {
+            CapacityType::Reserved => has_reserved(),
+            other => is_elastic(*other) && matches!(full, Full::Fleet(_)),
+        })
+    }
+
+    /// How many machines like `slot` a cluster lacks of its floor. Only in a reservation does that outrank priorities here.
+    fn below_floor(&self, policy: &FleetPolicy, cluster: &ClusterId, slot: &Machine) -> i64 {
+        let Some(usage) = self.inventory.usage().map(|usage| usage.cluster(cluster)) else { return 0 };
+        let lacking = |(measure, floor): (&Measure, &i64)| {
+            let lacking =
+                floor.saturating_sub(usage.bound.get(measure)).saturating_sub(usage.coming.get(measure));
+            lacking.max(0).saturating_add(measure.of(slot) - 1).checked_div(measure.of(slot))
+        };
+        policy.rules(cluster).floor.iter().filter_map(lacking).max().unwrap_or(0)
+    }
+
+    /// What a Need's priority counts as between clusters.
+    fn priority(&self, policy: &FleetPolicy, verdict: &Verdict, full: Full<'_>) -> i32 {
+        let (cluster, rules) = (&verdict.key.cluster, policy.rules(&verdict.key.cluster));
+        let is_below_floor = matches!(full, Full::Reservation(_))
+            && !rules.floor.is_empty()
+            && self
+                .slot(policy, verdict, |slot| full.counts(slot))
+                .is_some_and(|slot| self.below_floor(policy, cluster, slot) > 0);
+        if is_below_floor { i32::MAX } else { rules.capped(verdict.need.profile.priority()) }
+    }
+
+    /// The cheapest slot that the Need could use, of those that are `wanted`.
+    fn slot(
+        &self,
+        policy: &FleetPolicy,
+        verdict: &Verdict,
+        wanted: impl Fn(&Machine) -> bool,
+    ) -> Option<&Machine> {
+        let cluster = &verdict.key.cluster;
+        let offered =
+            self.engine.decided().cheapest_unclaimed(cluster, &self.smallest_pod(verdict), OFFERINGS);
+        let offered = offered.into_iter().filter(|offer| offer.kind == ActionKind::Provision);
+        offered.filter_map(|offer| self.inventory.machine(&offer.machine)).find(|slot| {
+            policy.rules(cluster).allows(slot.capacity_type)
+                && self.sessions.providers_of(cluster).contains(slot.provider())
+                && wanted(slot)
+        })
     }
 
     /// A part of the machines of a gang or an atomic request would evict pods for nothing.
@@ -120,19 +199,32 @@ impl LimitReviewer<'_> {
         now: UnixNanos,
         policy: &FleetPolicy,
         verdict: &Verdict,
-        measure: &Measure,
+        full: Full<'_>,
     ) -> Option<Vec<Action>> {
         let (cluster, usage, engine) = (&verdict.key.cluster, self.inventory.usage()?, self.engine.decided());
         let (rules, need) = (policy.rules(cluster), self.smallest_pod(verdict));
-        let mut offered = engine.cheapest_unclaimed(cluster, &need, OFFERINGS).into_iter();
+        let (limits, mut left) = match full {
+            Full::Fleet(_) => (policy.fleet_limits.clone(), usage.fleet().clone()),
+            Full::Reservation(one) => {
+                let (mut used, hosts) =
+                    (Tally::default(), self.inventory.iter().map(|(_, record)| &record.machine));
+                let has_host = |machine: &Machine| {
+                    !matches!(machine.state, MachineState::Speculative | MachineState::Failed)
+                };
+                hosts
+                    .filter(|host| has_host(host) && one.applies_to(host))
+                    .for_each(|host| used.count(host, 1));
+                (Bounds::from([(Measure::Machines, one.amount)]), used)
+            }
+        };
         // One that has room already does not serve the Need, or the engine would have bought it.
-        let slot = offered.find_map(|offer| {
-            self.inventory.machine(&offer.machine).filter(|slot| {
-                offer.kind == ActionKind::Provision
-                    && rules.allows(slot.capacity_type)
-                    && self.sessions.providers_of(cluster).contains(slot.provider())
-                    && fitting(&policy.fleet_limits, usage.fleet(), slot) == 0
-            })
+        let slot = self.slot(policy, verdict, |slot| {
+            let is_excluded = policy
+                .exclusions_of(cluster, now)
+                .any(|(_, one)| one.covers(&slot.instance_type, &slot.zone));
+            !is_excluded
+                && fitting(&limits, &left, slot) == 0
+                && (matches!(full, Full::Fleet(_)) || full.counts(slot))
         })?;
         let filled = verdict
             .residual
@@ -141,7 +233,9 @@ impl LimitReviewer<'_> {
         let wanted =
             filled.max().unwrap_or(1).max(1).min(fitting(&rules.limits, &usage.cluster(cluster).all, slot));
 
-        let priority = rules.capped(need.profile.priority());
+        let (own, priority) = (rules.capped(need.profile.priority()), self.priority(policy, verdict, full));
+        let wanted =
+            if priority > own { wanted.min(self.below_floor(policy, cluster, slot)) } else { wanted };
         let others = self.inventory.configured_clusters().filter(|other| *other != cluster);
         let records =
             others.flat_map(|other| self.inventory.of(other)).filter_map(|id| self.inventory.get(id));
@@ -152,16 +246,15 @@ impl LimitReviewer<'_> {
                 && bigfleet_engine::matches(&need.profile, machine)
                 && machine.can_join(Some(cluster));
             let gives_way = record.state() == MachineState::Configured
-                && is_elastic(machine.capacity_type)
-                && measure.of(machine) > 0
+                && full.counts(machine)
                 && FactsView!(self).facts(now, record).eligibility.preemptible;
             (gives_way && !is_usable).then_some((rank, machine))
         }));
         ranked.sort_by_key(|(rank, machine)| (*rank, &machine.id));
 
-        let (mut left, mut taken, mut preempts) = (usage.fleet().clone(), Vec::new(), Vec::new());
+        let (mut taken, mut preempts) = (Vec::new(), Vec::new());
         let (mut bought, mut needed) = (0, 0);
-        for (rank, machine) in ranked {
+        for (_, machine) in ranked {
             if bought >= wanted {
                 break;
             } else if !PolicyGuard!(self).may_lose(now, machine, &taken) {
@@ -175,10 +268,12 @@ impl LimitReviewer<'_> {
                 cluster: machine.cluster.clone(),
                 need: None,
                 need_key: None,
-                grace: rank.grace(),
+                grace: engine
+                    .victim_rank_by_priority(&machine.id, own)
+                    .map_or(LONGEST_GRACE, |rank| rank.grace()),
                 preemptor_priority: priority,
             });
-            let fit = fitting(&policy.fleet_limits, &left, slot);
+            let fit = fitting(&limits, &left, slot);
             if fit > bought {
                 (bought, needed) = (fit, preempts.len());
             }

@@ -1,4 +1,4 @@
-//! Tells operators what the fleet policy makes of list prices.
+//! Tells operators what the fleet policy makes of list prices, and whether it has frozen their disruption.
 
 use std::sync::Arc;
 
@@ -37,8 +37,10 @@ impl PricingPublisher<'_> {
                 self.ctx.fleet_policy.rules(cluster).map(|rules| rules.node_cost).unwrap_or_default();
             let hosts =
                 pricing.as_ref().and_then(|all| all.hosts.get(cluster)).map_or(&[][..], Vec::as_slice);
-            let (mut own, is_set) =
-                (price_adjustments(node_cost, hosts), pricing.is_some() || node_cost.nano() > 0);
+            let (mut own, frozen_until) =
+                (price_adjustments(node_cost, hosts), self.ctx.fleet_policy.frozen_until(cluster, now));
+            own.frozen_until_unix_nanos = frozen_until.unwrap_or_default().0;
+            let is_set = pricing.is_some() || node_cost.nano() > 0 || frozen_until.is_some();
             let is_current =
                 self.sent.adjustments.get(cluster).map_or(!is_set, |sent| *sent == own && !has_new_types);
             if is_current || self.sessions.of(cluster) != Some(session) {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use bigfleet_engine::fleet_policy::is_elastic;
+use bigfleet_engine::fleet_policy::is_launched_on_request;
 use bigfleet_types::{ClusterId, MachineState, UnixNanos};
 use tracing::warn;
 
@@ -177,7 +177,7 @@ impl RecordKeeper<'_> {
         let mut counted = vec![ProviderUsage::default(); self.providers.all.len()];
         for (id, record) in self.inventory.iter() {
             let machine = &record.machine;
-            if is_elastic(machine.capacity_type)
+            if is_launched_on_request(machine)
                 && (machine.host.is_some() || machine.state == MachineState::Creating)
             {
                 let usage = &mut counted[self.providers.position(id)];

@@ -47,17 +47,16 @@ pub(super) fn discounts<'a>(
     inventory: &'a Inventory,
 ) -> impl Iterator<Item = (&'a Machine, i128)> {
     results.pricing.iter().flat_map(|pricing| {
-        let on_demand = inventory
-            .iter()
-            .map(|(_, record)| record)
-            .filter(|one| one.machine.capacity_type == CapacityType::OnDemand);
+        let covered = inventory.iter().map(|(_, record)| record).filter(|one| {
+            matches!(one.machine.capacity_type, CapacityType::OnDemand | CapacityType::Reserved)
+        });
         let discount = |record: &'a Record| {
             Some((
                 &*record.machine,
                 i128::from(record.machine.price.nano() - billed(Some(pricing), record)?.nano()),
             ))
         };
-        on_demand.filter_map(discount).filter(|(_, discount)| *discount != 0)
+        covered.filter_map(discount).filter(|(_, discount)| *discount != 0)
     })
 }
 
@@ -105,16 +104,23 @@ impl CommitmentView<'_> {
             &bool,
         )| {
             let (name, unused) = (&commitment.name, commitment.amount - used);
+            let (noun, kind) = (commitment.noun(), commitment.capacity_type().label().unwrap_or_default());
             if commitment.has_expired(now) {
-                let title = format!("The commitment {name} has expired");
+                let title = format!("The {noun} {name} has expired");
                 let remedy = "remove it from the fleet policy, or change its `until` if it was renewed";
-                Some(problem(Kind::CommitmentExpired, title, "its machines count at list prices", remedy))
+                let effect = if commitment.is_reservation {
+                    "none of its machines is launched"
+                } else {
+                    "its machines count at list prices"
+                };
+                Some(problem(Kind::CommitmentExpired, title, effect, remedy))
             } else if !is_matched {
-                let title = format!("The commitment {name} matches no on-demand machine");
+                let title = format!("The {noun} {name} matches no {kind} machine");
                 let remedy =
                     "check its requirements, provider and resource against `bigfleet ctl machines -o json`";
                 Some(problem(Kind::CommitmentUnmatched, title, "it is paid for and cannot be used", remedy))
             } else if !check.is_implausible()
+                && !commitment.is_reservation
                 && unused as f64 > IDLE_FROM * commitment.amount as f64
                 && !payers.is_empty()
             {

@@ -56,6 +56,10 @@ impl HealthView<'_> {
         found.extend(self.of_operator_states());
         found.extend(self.of_system_nodes());
         found.extend(self.of_policy());
+        let policy = self.ctx.fleet_policy.in_force.iter();
+        found.extend(
+            policy.flat_map(|policy| super::incidents::problems(policy, self.inventory, self.sessions, now)),
+        );
         found.extend(CommitmentView!(self).problems(now));
         found.extend(self.of_simulation());
         found.sort_by_key(|problem| !problem.is_failure);

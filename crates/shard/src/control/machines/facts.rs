@@ -106,7 +106,9 @@ impl FactsView<'_> {
                 ..Eligibility::ALL
             },
             MachineState::Configured => {
-                let may_leave = !cooling && !is_denied && has(Operation::Drain);
+                let frozen_until = |cluster| self.ctx.fleet_policy.frozen_until(cluster, now);
+                let is_frozen = record.machine.cluster.as_ref().and_then(frozen_until).is_some();
+                let may_leave = !cooling && !is_denied && !is_frozen && has(Operation::Drain);
                 let protected = record.machine.cluster.as_ref().is_some_and(|cluster| {
                     self.restrictions.is_protected(self.ctx, self.ownership, now, cluster)
                 });

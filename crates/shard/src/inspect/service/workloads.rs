@@ -3,9 +3,9 @@
 use bigfleet_proto::v1alpha1 as wire;
 use bigfleet_proto::v1alpha1::workload_inspect_server::WorkloadInspect;
 use bigfleet_types::{Clock as _, MachineId};
-use tonic::{Request, Response};
+use tonic::Request;
 
-use super::{Answer, InspectService, admit};
+use super::{Answer, InspectService};
 use crate::control::Control;
 use crate::inspect::cost_history::CostQuery;
 use crate::inspect::page;
@@ -17,8 +17,8 @@ impl WorkloadInspect for InspectService {
         &self,
         request: Request<wire::ListWorkloadsRequest>,
     ) -> Answer<wire::ListWorkloadsResponse> {
-        let _reading = admit(&self.readers)?;
-        let query = WorkloadQuery::try_from(request.into_inner())?;
+        let (request, reader) = self.admit(request).await?;
+        let query = WorkloadQuery::try_from(request)?;
         let machine = query.machine.clone();
         let read = move |core: &mut Control, now| {
             (core.bills(now), machine.and_then(|id| core.machine(&id)?.cluster.clone()))
@@ -42,27 +42,27 @@ impl WorkloadInspect for InspectService {
             };
             keep_machines(&mut response.workloads, &self.gateway.ask(own).await?);
         }
-        Ok(Response::new(wire::ListWorkloadsResponse { freshness: Some(self.freshness()), ..response }))
+        Ok(reader.answer(wire::ListWorkloadsResponse { freshness: Some(self.freshness()), ..response }))
     }
 
     async fn get_comparison(
         &self,
         request: Request<wire::GetComparisonRequest>,
     ) -> Answer<wire::GetComparisonResponse> {
-        let _reading = admit(&self.readers)?;
-        let (cluster, costs) = (page::cluster(&request.get_ref().cluster_id)?, self.sources.costs.clone());
+        let (request, reader) = self.admit(request).await?;
+        let (cluster, costs) = (page::cluster(&request.cluster_id)?, self.sources.costs.clone());
         let pools = self.scan(move || costs.ledger().comparison.read(cluster.as_ref())).await?;
-        Ok(Response::new(wire::GetComparisonResponse { freshness: Some(self.freshness()), pools }))
+        Ok(reader.answer(wire::GetComparisonResponse { freshness: Some(self.freshness()), pools }))
     }
 
     async fn get_cost_history(
         &self,
         request: Request<wire::GetCostHistoryRequest>,
     ) -> Answer<wire::GetCostHistoryResponse> {
-        let _reading = admit(&self.readers)?;
-        let query = CostQuery::try_from(request.into_inner())?;
+        let (request, reader) = self.admit(request).await?;
+        let query = CostQuery::try_from(request)?;
         let (costs, clock) = (self.sources.costs.clone(), self.sources.clock);
         let response = self.scan(move || query.read(&costs.ledger(), clock.now())).await?;
-        Ok(Response::new(wire::GetCostHistoryResponse { freshness: Some(self.freshness()), ..response }))
+        Ok(reader.answer(wire::GetCostHistoryResponse { freshness: Some(self.freshness()), ..response }))
     }
 }

@@ -14,6 +14,8 @@ pub(super) const STACK: &str = "bigfleet-stack";
 pub(super) const OPERATOR: &str = "bigfleet-operator";
 pub(super) const POD_CONTROLLER: &str = "bigfleet-unschedulable-pod-controller";
 pub(super) const DASHBOARD: &str = "bigfleet-dashboard";
+pub(super) const BARE_METAL: &str = "bigfleet-baremetal";
+pub(super) const KARPENTER: &str = "../../providers/karpenter/chart";
 
 /// A chart, invalid values, and text that the error must contain.
 const WRONG_VALUES: &[(&str, &str, &str)] = &[
@@ -67,6 +69,28 @@ const WRONG_VALUES: &[(&str, &str, &str)] = &[
     (OPERATOR, "clusterID=a,shardAddress=s:1,disruption.dirft=true", "dirft"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,pools=on", "pools"),
     (OPERATOR, "clusterID=a,shardAddress=s:1,defaultPool.spec.limit.cpu=1", "limit"),
+    (OPERATOR, "joinToken=t,joinTokenSecretName=s", "remove one of them"),
+    (OPERATOR, "joinToken=t,tls.enabled=false", "brings its own certificate"),
+    (
+        OPERATOR,
+        "joinToken=t,bootstrap.distribution=karpenter,bootstrap.byProvider.rack.template=t",
+        "not in bootstrap.providers",
+    ),
+    (
+        OPERATOR,
+        "joinToken=t,bootstrap.providers={rack},bootstrap.byProvider.rack.eksHybrid.region=r",
+        "roleArn",
+    ),
+    (KARPENTER, "clusterID=a", "image.repository is empty"),
+    (KARPENTER, "image.repository=r,provider.enabled=false", "uninstall this release"),
+    (BARE_METAL, "image.repository=r", "no hooks or no machines"),
+    (
+        STACK,
+        "image.repository=r,karpenterProvider.enabled=true,shard.provider.addr=p:1",
+        "remove one of them",
+    ),
+    (STACK, "image.repository=r,karpenterProvider.maxSlot=1", "maxSlot"),
+    (STACK, "image.repository=r,shard.policy.freezes[0].cluster=a", "cluster"),
     (POD_CONTROLLER, "podLables.a=b", "podLables"),
     (POD_CONTROLLER, "replicas=many", "replicas"),
     (DASHBOARD, "auth.mode=proxy", "set trustedProxies"),
@@ -110,6 +134,17 @@ const OPTIONS: &[(&str, &str, &[&str])] = &[
         OPERATOR,
         "clusterID=a,shardAddress=s:1",
         &["ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"],
+    ),
+    (OPERATOR, "joinToken=t,bootstrap.distribution=karpenter", &["Secret", "Service"]),
+    (
+        KARPENTER,
+        "image.repository=r,clusterID=a,podMonitor.enabled=true",
+        &["PodMonitor", "NetworkPolicy", "ClusterRole"],
+    ),
+    (
+        BARE_METAL,
+        "image.repository=r,inventory.hooks.boot.command=c,inventory.machines[0].id=m",
+        &["PersistentVolumeClaim"],
     ),
     (POD_CONTROLLER, "podMonitor.enabled=true", &["PodMonitor", "NetworkPolicy"]),
     (

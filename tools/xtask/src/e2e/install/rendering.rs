@@ -7,15 +7,17 @@ use serde_json::{Value, json};
 
 use super::super::world::{ensure, name};
 use super::Installation;
-use super::charts::{DASHBOARD, OPERATOR, POD_CONTROLLER, SERVERS, STACK, directory};
+use super::charts::{BARE_METAL, DASHBOARD, KARPENTER, OPERATOR, POD_CONTROLLER, SERVERS, STACK, directory};
 use crate::workspace;
 
 /// Each chart, the values that make it render all its workloads, and their number.
-const CHARTS: [(&str, &str, usize); 5] = [
+const CHARTS: [(&str, &str, usize); 7] = [
     (SERVERS, "fakecloud.enabled=true,podMonitor.enabled=true,tls.certManager.enabled=true", 3),
     (OPERATOR, "clusterID=a,shardAddress=s:1,bootstrapTemplate=t,bootstrap.mintTokens=true", 1),
     (POD_CONTROLLER, "replicas=2", 1),
     (DASHBOARD, "ingress.enabled=true,ingress.host=h", 1),
+    (KARPENTER, "clusterID=a", 1),
+    (BARE_METAL, "inventory.hooks.boot.command=c,inventory.machines[0].id=m", 1),
     (STACK, "coordinator.enabled=true,operator.bootstrap.distribution=kubeadm", 6),
 ];
 
@@ -132,10 +134,8 @@ pub(super) fn check_upgrade(it: &mut Installation) -> Result<()> {
 mod tests {
     use super::*;
 
-    /// A provider's chart is given by its path in the workspace.
     fn whole_schema(chart: &str) -> Value {
-        let parent = if chart.contains('/') { workspace::root() } else { directory() };
-        serde_json::from_slice(&std::fs::read(parent.join(chart).join("values.schema.json")).unwrap())
+        serde_json::from_slice(&std::fs::read(directory().join(chart).join("values.schema.json")).unwrap())
             .unwrap()
     }
 
@@ -181,7 +181,7 @@ mod tests {
             |key: &str| ["tls", "rbac", "networkPolicy", "serviceAccount", "prometheusRule"].contains(&key);
         let is_program =
             |key: &str| ["shard", "coordinator", "fakecloud", "grafanaDashboards"].contains(&key);
-        for chart in [OPERATOR, POD_CONTROLLER, DASHBOARD] {
+        for chart in [OPERATOR, POD_CONTROLLER, DASHBOARD, KARPENTER, BARE_METAL] {
             for (key, value) in servers.iter().filter(|(key, _)| !is_own(key) && !is_program(key)) {
                 assert_eq!(schema(chart).get(key), Some(value), "{key} of {chart}");
             }
@@ -190,7 +190,12 @@ mod tests {
 
     #[test]
     fn the_stack_renders_every_template_of_its_subcharts() {
-        for (chart, file) in [(SERVERS, "bigfleet"), (OPERATOR, "operator"), (DASHBOARD, "dashboard")] {
+        for (chart, file) in [
+            (SERVERS, "bigfleet"),
+            (OPERATOR, "operator"),
+            (DASHBOARD, "dashboard"),
+            (KARPENTER, "karpenter-provider"),
+        ] {
             let list =
                 std::fs::read_to_string(directory().join(format!("{STACK}/templates/{file}.yaml"))).unwrap();
             for entry in std::fs::read_dir(directory().join(chart).join("templates")).unwrap() {

@@ -57,6 +57,14 @@ impl Evictions {
                 evacuation.permitted.extend(pods);
                 return None;
             }
+            Next::All(uids) => {
+                evacuation.record_progress(now);
+                for pod in uids.iter().filter_map(|uid| cluster.pods.get(uid)) {
+                    offers.successors.evict(context, pod, &evacuation.rollout);
+                }
+                evacuation.permitted.extend(uids);
+                return None;
+            }
             Next::Refused(pod) => {
                 evacuation.record_progress(now);
                 return Some(Command::Delete { node: node.name.clone(), pod });

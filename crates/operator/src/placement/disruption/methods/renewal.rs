@@ -52,12 +52,33 @@ impl Method for Renewal {
             {
                 wait = renew(planner, node, reason, limit.as_ref());
             }
+            if wait.as_ref().is_some_and(|wait| wait.is_refused) && context.may_remove_first(&node.name) {
+                wait = remove_first(planner, node).map(|obstacle| Wait { obstacle, is_refused: false });
+            }
             // Other pools are asked once its own has a successor, which need not hold the pods.
             *blocked = wait.map(|Wait { obstacle, is_refused }| {
                 context.check_minimum(&node.name).err().filter(|_| is_refused).unwrap_or(obstacle)
             });
         }
     }
+}
+
+/// Offers a node whose pods will wait for its successor. Returns why it stays instead.
+fn remove_first<'a>(planner: &mut Planner<'a, '_>, node: &'a NodeState) -> Option<Obstacle> {
+    let context = planner.context;
+    // The budgets count a node only until it is gone, and its pods wait for longer.
+    let is_waiting = |pod: &PodState| {
+        pod.pod.node.is_none()
+            && pod.pod.deletion.is_none()
+            && planner.lifecycle.offers.successors.follows(pod.workload())
+    };
+    if context.cluster.pods.values().any(is_waiting) {
+        return Some(Obstacle::OthersStarting);
+    }
+    planner.lifecycle.offers.removed_first.insert(node.name.clone());
+    let obstacle = planner.lifecycle.offer(planner.simulation, context, node).err()?;
+    planner.lifecycle.offers.removed_first.remove(&node.name);
+    Some(obstacle)
 }
 
 /// Asks for the machines of a node that Jobs keep, if further Jobs arrive there for lack of other room. Otherwise it would

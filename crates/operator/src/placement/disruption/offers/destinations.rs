@@ -84,6 +84,10 @@ impl Offers {
         strategy: PlacementStrategy,
         as_due: bool,
     ) -> Result<Moves<'a>, Obstacle> {
+        if as_due && self.removed_first.contains(&node.name) {
+            simulation.vacated.insert(&node.name);
+            return Ok(Moves::new());
+        }
         if !as_due || !self.relaxed.contains(&node.name) {
             return self.choose_destinations(simulation, context, node, strategy, as_due);
         }

@@ -1,7 +1,7 @@
-//! Hosts that give way while a limit of the fleet keeps machines from demand.
+//! Hosts that give way while a limit of the fleet, or a full reservation, keeps machines from demand.
 
 use bigfleet_engine::Action;
-use bigfleet_engine::fleet_policy::is_elastic;
+use bigfleet_engine::fleet_policy::{Commitment, is_launched_on_request};
 use bigfleet_types::{Machine, MachineId, NeedKey, Resources, UnixNanos};
 
 use crate::control::state::context::Context;
@@ -23,10 +23,12 @@ pub(crate) struct FleetLimit {
 #[derive(Debug)]
 pub(crate) struct Claim {
     pub(crate) need: NeedKey,
-    /// As it counts between clusters.
+    /// As it counts between clusters. For a cluster below its floor it is the highest.
     pub(crate) priority: i32,
     /// What the Need lacked before.
     pub(crate) residual: Resources,
+    /// Where the room is made, unless that is under the fleet's limits.
+    pub(crate) reservation: Option<Commitment>,
 }
 
 impl FleetLimit {
@@ -42,6 +44,11 @@ impl FleetLimit {
             return false;
         };
         let capped = ctx.fleet_policy.rules(cluster).map(|rules| rules.capped(need.profile.priority()));
-        is_elastic(slot.capacity_type) && capped.is_some_and(|priority| priority < claim.priority)
+        let takes_room = claim
+            .reservation
+            .as_ref()
+            .map_or_else(|| is_launched_on_request(slot), |one| one.applies_to(slot));
+        let is_below_floor = claim.priority == i32::MAX && *cluster == claim.need.cluster;
+        takes_room && !is_below_floor && capped.is_some_and(|priority| priority < claim.priority)
     }
 }

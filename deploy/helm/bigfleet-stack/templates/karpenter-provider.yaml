@@ -1,0 +1,1 @@
+{{- include "bigfleet.stack.render" (list $ "karpenterProvider" (list "provider")) }}
