@@ -1,7 +1,7 @@
 # docs/rack.md has an example.
 
 image:
-  # Required: an image with /bigfleet and the programs of your hooks. deploy/examples/baremetal.Dockerfile builds one.
+  # Required: an image with /bigfleet and the programs of your hooks. deploy/examples/rack/Dockerfile builds one.
   repository: ""
   # By default the chart's version, after a "v".
   tag: ""

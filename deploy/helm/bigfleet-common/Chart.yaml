@@ -2,4 +2,4 @@ apiVersion: v2
 name: bigfleet-common
 description: The templates that BigFleet's charts share
 type: library
-version: 0.4.0
+version: 0.5.0

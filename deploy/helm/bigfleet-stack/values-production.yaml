@@ -2,8 +2,8 @@
 # and a StorageClass. See "Production" in docs/install.md.
 shard:
   standby: {enabled: true}
-  storage: {type: claim}
-  auditLog: /var/lib/bigfleet/audit.log
+  storage: {type: claim, size: 4Gi}
+  auditLog: /var/lib/bigfleet-shard/audit.log
   resources:
     requests: {cpu: 500m, memory: 512Mi}
 operator:

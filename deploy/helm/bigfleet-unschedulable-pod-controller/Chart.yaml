@@ -2,12 +2,12 @@ apiVersion: v2
 name: bigfleet-unschedulable-pod-controller
 description: BigFleet's pod controller, which turns pods into CapacityRequests
 type: application
-version: 0.4.0
-appVersion: "0.4.0"
+version: 0.5.0
+appVersion: "0.5.0"
 kubeVersion: ">= 1.31.0-0"
 annotations:
   # What nameOverride and fullnameOverride replace.
   bigfleet.lucy.sh/prefix: bigfleet-unschedulable-pod-controller
 dependencies:
   # Packed into charts/ by `cargo xtask charts`.
-  - {name: bigfleet-common, version: 0.4.0}
+  - {name: bigfleet-common, version: 0.5.0}

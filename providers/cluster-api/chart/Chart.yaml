@@ -1,5 +1,5 @@
 apiVersion: v2
 name: bigfleet-cluster-api
 description: A BigFleet provider that launches Cluster API Machines. Install it in the management cluster.
-version: 0.4.0
-appVersion: 0.4.0
+version: 0.5.0
+appVersion: 0.5.0

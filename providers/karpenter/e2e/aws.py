@@ -9,7 +9,7 @@ The controller listens on all addresses, so it must run only in that scene, whos
 import sys
 from pathlib import Path
 
-import fleet
+import guide
 import kubelets
 import story
 from aws_chapters import CHAPTERS, check, failures
@@ -34,7 +34,7 @@ def play(names: list[str]) -> None:
     assert set(names) <= set(CHAPTERS), f"the chapters are {list(CHAPTERS)}"
     story.link_provider()
     start("proxy", "kubectl", "proxy")
-    cloud = Cloud(story.DOCS.parent / "crates/catalogue/data")
+    cloud = Cloud(guide.DOCS.parent / "crates/catalogue/data")
     cloud.serve()
     kubelets.start(cloud)
     prod = Eks("prod", 0)
@@ -45,18 +45,18 @@ def play(names: list[str]) -> None:
     prod.await_pods("inflate", 5)
     until("Karpenter exports prices", lambda: "_price_estimate{" in prod.kubectl("get", "--raw", METRICS))
 
-    *install, take_over, give_back, uninstall = fleet.commands(story.DOCS / "karpenter.md")
+    install, take_over, give_back, uninstall = guide.commands("karpenter.md")
     spec, pods = prod.get("nodepool", "default")["spec"], prod.running()
-    for command in [*install, take_over]:
-        story.follow(command, has_prices=False)
+    for command in [install, take_over]:
+        guide.follow(command, has_prices=False)
     check("the takeover has moved no pod", lambda: prod.running() == pods)
     for chapter in names or CHAPTERS:
         say(f"chapter {chapter}")
         CHAPTERS[chapter](prod)
-    story.follow(give_back)
+    guide.follow(give_back)
     check("the NodePool is as before", lambda: prod.get("nodepool", "default")["spec"] == spec)
     check("each instance has a claim", lambda: len(cloud.running()) == len(prod.claims()), 120)
-    story.follow(uninstall)
+    guide.follow(uninstall)
     sys.exit(f"these checks have failed: {failures}" if failures else 0)
 
 

@@ -16,22 +16,26 @@ POOL = "karpenter.sh/nodepool"
 ZONES = ["zone-a", "zone-b"]
 # CPUs, GiB, and the price on demand. Spot costs half.
 TYPES = {"c1.large": (2, 4, 0.08), "m1.large": (2, 8, 0.1), "r1.large": (2, 16, 0.13)}
+RESERVED = "g1.large"
 
 
 def write_types() -> None:
-    """The same types for kwok and for the provider."""
+    """The same types for kwok and for the provider. The type RESERVED exists only in a capacity reservation."""
 
     def offering(zone: str, capacity: str, price: float) -> Json:
         return {"Price": price, "Available": True, "Requirements": [is_in(ZONE, zone), is_in(CAPACITY, capacity)]}
 
-    types, rows = [], ["name,cpu,memory,price,spot_price"]
+    types, rows = [], ["name,cpu,memory,price,spot_price,capacity_type"]
     for name, (cpu, gib, price) in TYPES.items():
         prices = [("on-demand", price), ("spot", price / 2)]
         offerings = [offering(zone, *one) for zone in ZONES for one in prices]
         system = {"architecture": "amd64", "operatingSystems": ["linux"]}
         resources = {"cpu": str(cpu), "memory": f"{gib}Gi"}
         types.append({"name": name, "offerings": offerings, "resources": resources, **system})
-        rows.append(f"{name},{cpu},{gib}Gi,{price},{price / 2}")
+        rows.append(f"{name},{cpu},{gib}Gi,{price},{price / 2},on-demand")
+    reserved = offering(ZONES[0], "reserved", 0.001) | {"ReservationCapacity": 4}
+    types.append(types[-1] | {"name": RESERVED, "offerings": [reserved]})
+    rows.append(f"{RESERVED},{cpu},{gib}Gi,0,,reserved")
     Path("types.json").write_text(json.dumps(types))
     Path("prices.csv").write_text("\n".join(rows))
 
@@ -110,6 +114,20 @@ class Cluster:
         self.apply("karpenter.sh/v1", "NodePool", pool, spec=pool_spec)
         until(f"NodePool {pool} is Ready", lambda: holds(self.get("nodepool", pool), "Ready"))
 
+    def add_node(self, node: str, labels: Json, cpu: str) -> None:
+        """A simulated Node that Karpenter has not launched."""
+        hardware = {"cpu": cpu, "memory": "500Gi", "pods": "110"}
+        labels = {"kubernetes.io/os": "linux", "kubernetes.io/hostname": node, **labels}
+        metadata = {"name": node, "labels": labels, "annotations": {"kwok.x-k8s.io/node": "fake"}}
+        status = {"allocatable": hardware, "capacity": hardware}
+        body = {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status}
+        self.kubectl("create", "--validate=false", "-f-", stdin=json.dumps(body))
+
+    def add_volume(self, volume: str) -> None:
+        """A volume for a claim without a StorageClass."""
+        spec = {"capacity": {"storage": "10Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": f"/{volume}"}}
+        self.apply("v1", "PersistentVolume", volume, spec=spec)
+
     def deploy(self, app: str, pool: str, replicas: int, cpu: str = "1100m", **more: Json) -> None:
         """By default each pod needs a node of its own."""
         container = {"name": "app", "image": "app:1", "resources": {"requests": {"cpu": cpu}}}
@@ -118,6 +136,7 @@ class Cluster:
             "nodeSelector": selector,
             "tolerations": [{"key": pool, "operator": "Exists"}],
             "containers": [container],
+            **more.get("spec", {}),
         }
         template = {"metadata": {"labels": {"app": app}, "annotations": more.get("annotations", {})}, "spec": pod}
         spec = {"replicas": replicas, "selector": {"matchLabels": {"app": app}}, "template": template}

@@ -12,7 +12,7 @@ from tools import run, say, until
 from cluster import POOL, Cluster, during, holds, is_in
 
 SHARD, OPERATOR = "statefulset/bigfleet-shard", "deployment/bigfleet-operator"
-PARTS = [SHARD, "deployment/karpenter-provider", OPERATOR]
+PARTS = [SHARD, "deployment/bigfleet-karpenter", OPERATOR]
 # The promise of 90 s, and the boot of a simulated host.
 RUNS_WITHIN = 90 + 10
 

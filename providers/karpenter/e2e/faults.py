@@ -14,7 +14,7 @@ from cluster import TYPE, Cluster, during, holds, is_in, name
 
 EXECUTABLE = "bigfleet-provider-karpenter"
 SYSTEM = "-n=bigfleet-system"
-ROLE = "bigfleet-system.karpenter-provider"
+ROLE = "bigfleet-karpenter.bigfleet-system"
 PROTECTED = {"karpenter.sh/do-not-disrupt": "true"}
 
 
@@ -238,12 +238,12 @@ def bad_input(prod: Cluster) -> None:
 
 def replace_pod(prod: Cluster) -> list[str]:
     """Stops the provider's pod. Returns the arguments of a process with its certificate and account."""
-    for key, value in prod.get("secret", "karpenter-provider-tls", SYSTEM)["data"].items():
+    for key, value in prod.get("secret", "bigfleet-karpenter-tls", SYSTEM)["data"].items():
         Path(key).write_bytes(base64.b64decode(value))
     config = json.loads(Path(prod.kubeconfig).read_text())
-    config["users"][0]["user"]["token"] = prod.kubectl("create", "token", "karpenter-provider", SYSTEM).strip()
+    config["users"][0]["user"]["token"] = prod.kubectl("create", "token", "bigfleet-karpenter", SYSTEM).strip()
     Path("provider.kubeconfig").write_text(json.dumps(config))
-    prod.kubectl("scale", "deployment/karpenter-provider", SYSTEM, "--replicas=0")
+    prod.kubectl("scale", "deployment/bigfleet-karpenter", SYSTEM, "--replicas=0")
     until("the provider's pod has ended", lambda: not run("ss", "-Hltn", "sport = 9000"))
     return ["provider.kubeconfig", "--cluster-id=prod", "--tls-cert=tls.crt", "--tls-key=tls.key", "--tls-ca=ca.crt"]
 
@@ -276,5 +276,5 @@ def kills(prod: Cluster) -> None:
     assert (launched, prod.running()) == (35, pods), f"{launched} launches for 35 pods"
     say("ok    50 kills have lost no host, and doubled none")
     kill(provider)
-    prod.kubectl("scale", "deployment/karpenter-provider", SYSTEM, "--replicas=1")
+    prod.kubectl("scale", "deployment/bigfleet-karpenter", SYSTEM, "--replicas=1")
     remove_pool(prod, "kills", "changing")

@@ -1,30 +1,36 @@
-"""The chapters without the charts' pods: two clusters on one provider, and the conformance suite."""
+"""The chapters after the uninstallation: two clusters as in docs/several-clusters.md, and the conformance suite."""
 
 import base64
 import json
+import os
 import socket
 import socketserver
 import subprocess
 import threading
+import time
 from pathlib import Path
 from select import select
 
-from faults import kill, start_provider
-from tools import run, say, start, until
+from faults import SYSTEM, doctor_says, kill, start_provider
+from guide import commands, follow
+from tools import Json, run, say, start, until
 
-from cluster import Cluster, during, holds
+from cluster import CAPACITY, TYPE, Cluster, during, holds, is_in, name
 
-CLUSTERS = "-n=bigfleet-system-clusters"
+# The commitment makes m1.large cheaper than c1.large.
+POLICY = {
+    "commitments": [{"name": "m1", "requirements": [is_in(TYPE, "m1.large")], "covers": {"machines": 3}, "dollarsPerHour": 0.2}],
+    "reservations": [{"name": "gpus", "machines": 4, "dollarsPerHour": 40}],
+}
 
 
 class Link(socketserver.ThreadingTCPServer):
-    """Forwards connections to an API server. While it is cut, it drops all bytes."""
+    """Forwards connections to the shard. While it is cut, it drops all bytes."""
 
     daemon_threads = True
 
-    def __init__(self, server: str) -> None:
-        host, port = server.removeprefix("https://").split(":")
-        self.target, self.is_cut = (host, int(port)), False
+    def __init__(self) -> None:
+        self.target, self.is_cut = ("127.0.0.1", 7780), False
         super().__init__(("127.0.0.1", 0), Forwarder)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -43,86 +49,138 @@ class Forwarder(socketserver.BaseRequestHandler):
                 pass
 
 
-def commands(page: Path) -> list[str]:
-    """The commands of a page that begin with a prompt."""
-    lines = page.read_text().replace("\\\n", "").splitlines()
-    return [line[2:].replace("REGISTRY", "registry.example") for line in lines if line.startswith("$ ")]
-
-
-def add_context(prod: Cluster, dev: Cluster) -> Link:
-    """Writes a kubeconfig with both clusters. Its context `dev` goes through the returned link."""
+def add_context(prod: Cluster, dev: Cluster) -> None:
+    """Gives the commands of the guide the context `dev`."""
     both, other = (json.loads(Path(it.kubeconfig).read_text()) for it in [prod, dev])
-    link = Link(other["clusters"][0]["cluster"]["server"])
-    through = {"server": f"https://127.0.0.1:{link.server_address[1]}", "tls-server-name": link.target[0]}
-    other["clusters"][0]["cluster"] |= through
     other["contexts"][0]["context"] = {"cluster": "dev", "user": "dev"}
     for kind in ["clusters", "users", "contexts"]:
         both[kind].append({**other[kind][0], "name": "dev"})
     Path("both.kubeconfig").write_text(json.dumps(both))
-    return link
+    os.environ["KUBECONFIG"] = str(Path("both.kubeconfig").resolve())
 
 
-def start_operator(cluster: Cluster) -> subprocess.Popen[bytes]:
-    cluster.kubectl("apply", "--server-side", "--force-conflicts", "-f", "deploy/helm/bigfleet-operator/files/crds")
-    cluster.attempt("create", "namespace", "bigfleet-system")
-    cluster.kubectl("apply", "-f", "deploy/rbac/operator-karpenter.yaml")
-    flags = ["--shard-addr=127.0.0.1:7780", "--steering=false", "--pools=required", "--metrics-addr=0"]
-    flags += [f"--cluster-id={cluster.id}", f"--kubeconfig={cluster.kubeconfig}", "--leader-elect=false"]
-    return start(f"operator-{cluster.id}", "bigfleet", "operator", "--namespace=bigfleet-system", *flags)
+def start_operator(dev: Cluster, link: Link) -> subprocess.Popen[bytes]:
+    """Only the first cluster's pods run here, so this runs the chart's Deployment with its account and its files."""
+    pod = dev.get("deployment", "bigfleet-operator", SYSTEM)["spec"]["template"]["spec"]
+    for volume in pod["volumes"]:
+        files = {}
+        if "configMap" in volume:
+            files = dev.get("configmap", volume["configMap"]["name"], SYSTEM)["data"]
+        elif "secret" in volume:
+            encoded = dev.get("secret", volume["secret"]["secretName"], SYSTEM)["data"]
+            files = {key: base64.b64decode(value).decode() for key, value in encoded.items()}
+        for key, text in files.items():
+            Path("dev", volume["name"]).mkdir(exist_ok=True)
+            Path("dev", volume["name"], key).write_text(text)
+    config = json.loads(Path(dev.kubeconfig).read_text())
+    config["users"][0]["user"] = {"token": dev.kubectl("create", "token", pod["serviceAccountName"], SYSTEM).strip()}
+    Path("dev/operator.kubeconfig").write_text(json.dumps(config))
+    args = [it.replace("/etc/bigfleet/", "dev/") for it in pod["containers"][0]["args"] if "POD_NAME" not in it]
+    args += ["--kubeconfig=dev/operator.kubeconfig", "--namespace=bigfleet-system", "--metrics-addr=0"]
+    args += ["--leader-elect=false", f"--shard-addr=127.0.0.1:{link.server_address[1]}"]
+    return start("operator-dev", "bigfleet", *args)
 
 
-def two_clusters(prod: Cluster, reference: Path) -> None:
-    dev = Cluster("dev", 8092)
-    dev.install_karpenter()
-    link = add_context(prod, dev)
-    until("the chart's namespace is gone", lambda: "-clusters" not in prod.kubectl("get", "namespaces"))
-    prod.kubectl("create", "namespace", "bigfleet-system-clusters")
-    Path("policy.yaml").write_text("{format: bigfleet.policy/v1, fleet: {limits: {machines: 5}}}")
-    provider = start_provider(prod.kubeconfig, "--cluster-id=prod", "--clusters-namespace=bigfleet-system-clusters")
-    shard = start("shard", "bigfleet", "shard", "--provider-addr=127.0.0.1:9000", "--policy-file=policy.yaml")
-    operators = [start_operator(prod), start_operator(dev)]
-    # The shortest lifetime, so that the token is renewed after five minutes.
-    for command in commands(reference):
-        run("env", "KUBECONFIG=both.kubeconfig", "bash", "-ec", command.replace("168h", "10m"))
-    first = prod.get("secret", "dev", CLUSTERS)["data"]["kubeconfig"]
+def give_address(prod: Cluster) -> None:
+    """Acts as the controller of load balancers."""
+    status = json.dumps({"status": {"loadBalancer": {"ingress": [{"hostname": "localhost"}]}}})
+
+    def waiting() -> list[Json]:
+        return [it for it in prod.get("services", SYSTEM) if it["spec"]["type"] == "LoadBalancer"]
+
+    until("the shard has a load balancer", waiting)
+    time.sleep(5)
+    for service in waiting():
+        prod.kubectl("patch", "service", name(service), SYSTEM, "--subresource=status", "--type=merge", "-p", status)
+
+
+def join(prod: Cluster, dev: Cluster, link: Link) -> subprocess.Popen[bytes]:
+    """Installs with the values for production, and follows the guide."""
     for cluster in [prod, dev]:
+        for number in [1, 2]:
+            cluster.add_node(f"system-{number}", {}, "1")
+            cluster.add_volume(f"shard-{number}")
         cluster.add_node_pool("shared")
-    manifest = prod.migrate("take-over", "shared", "--manifests")
+        cluster.add_node_pool("gpus", capacity="reserved")
+    Path("policy.json").write_text(json.dumps({"shard": {"policy": POLICY}}))
+    install, take_over, *_ = commands("karpenter.md")
+    follow(f"{install} -f deploy/helm/bigfleet-stack/values-production.yaml -f policy.json")
+    follow(take_over)
+    expose, add, take_over = commands("several-clusters.md")
+    threading.Thread(target=give_address, args=[prod], daemon=True).start()
+    follow(expose)
+    follow(add)
+    operator = start_operator(dev, link)
+    until("dev has joined", lambda: '"dev"' in subprocess.getoutput("kubectl bigfleet sessions -ojson"))
+    follow(take_over)
+    assert all(holds(it, "Held") for it in dev.get("capacitypools"))
+    return operator
+
+
+def share(prod: Cluster, dev: Cluster) -> None:
+    def bought(pool: str, key: str) -> list[str]:
+        return sorted(it["metadata"]["labels"].get(key, "") for one in [prod, dev] for it in one.claims(pool))
+
     for cluster in [prod, dev]:
-        cluster.kubectl("apply", "--validate=false", "-f-", stdin=manifest)
-    until(
-        "one manifest serves both clusters",
-        lambda: all(holds(it, "Held") for one in [prod, dev] for it in one.get("capacitypools") or [{}]),
-    )
-    dev.deploy("app", "shared", 2)
-    dev.await_pods("app", 2)
+        cluster.deploy("app", "shared", 2)
+    for cluster in [prod, dev]:
+        cluster.await_pods("app", 2)
+    assert bought("shared", TYPE) == ["c1.large", "m1.large", "m1.large", "m1.large"], bought("shared", TYPE)
+    say("ok    both clusters together have used the commitment once")
 
-    pods, link.is_cut = dev.running(), True
-    doctor = "bigfleet ctl doctor --shard=127.0.0.1:7780"
-    until(
-        "doctor names the unreachable cluster", lambda: "cluster dev" in " ".join(subprocess.getoutput(doctor).split())
-    )
-    prod.deploy("app", "shared", 4)
-    prod.await_pods("app", 3)
-    prod.is_told("app", "the fleet policy")
-    look = lambda: len(prod.claims("shared")) == 3 and dev.running() == pods
-    during(60, "the machines of the unreachable cluster stay, and count against the limit", look)
+    def have(*counts: int) -> bool:
+        assert len(bought("gpus", CAPACITY)) <= 4, "the reservation is exceeded"
+        return counts == tuple(len(it.running("training")) for it in [prod, dev])
+
+    dev.deploy("training", "gpus", 5)
+    until("dev has the four reserved hosts", lambda: have(0, 4))
+    dev.is_told("training", "all 4 machines of the reservation gpus")
+    pending = name(dev.get("pods", "-l=app=training", "--field-selector=status.phase=Pending")[0])
+    answer = subprocess.getoutput(f"kubectl bigfleet explain pod/{pending} --context dev")
+    assert "reservation gpus" in " ".join(answer.split()), answer
+    assert "prod" not in run("kubectl", "bigfleet", "nodes", "--context=dev", "-ojson")
+    prod.apply("scheduling.k8s.io/v1", "PriorityClass", "urgent", value=1_000_000_000)
+    prod.deploy("training", "gpus", 4, spec={"priorityClassName": "urgent"})
+    until("the reservation has gone to the higher priority", lambda: have(4, 0))
+    rows = run("kubectl", "bigfleet", "workloads", "--cluster=prod")
+    until("its workload is charged for it", lambda: "$40.00" in run("kubectl", "bigfleet", "workloads", "--cluster=prod"))
+    print(rows)
+    for cluster in [dev, prod]:
+        cluster.kubectl("delete", "deployment", "training")
+
+
+def two_clusters(prod: Cluster) -> None:
+    dev, link = Cluster("dev", 8092), Link()
+    dev.install_karpenter()
+    add_context(prod, dev)
+    operator = join(prod, dev, link)
+    share(prod, dev)
+    port = json.loads(Path(dev.kubeconfig).read_text())["clusters"][0]["cluster"]["server"].rsplit(":", 1)[1]
+    callers = [line for line in run("ss", "-Htnp", f"dport = {port}").splitlines() if "bigfleet" in line]
+    assert callers and all(f"pid={operator.pid}," in line for line in callers), callers
+    say("ok    of BigFleet's programs, only dev's operator has connections to dev's API server")
+
+    pods, created, link.is_cut = dev.running("app"), (prod.decisions()[0], dev.decisions()[0]), True
+    began = time.monotonic()
+    for cluster in [prod, dev]:
+        cluster.scale("app", 3)
+    for cluster in [prod, dev]:
+        cluster.await_pods("app", 3)
+    assert (prod.decisions()[0], dev.decisions()[0]) == (created[0], created[1] + 1)
+    say(f"ok    cut off, dev has got a node from its Karpenter after {time.monotonic() - began:.0f} s")
+    doctor_says("dev")
     link.is_cut = False
-    dev.scale("app", 1)
-    prod.await_pods("app", 4)
-    assert len(dev.claims()) == 1
+    until("its nodes are adopted", lambda: all("bigfleet.lucy.sh/pool" in it["metadata"]["labels"] for it in dev.nodes()))
+    look = lambda: pods.items() <= dev.running("app").items() and len(dev.claims("shared")) == 3
+    during(30, "no pod is evicted, and no host is left over", look)
 
-    def stored() -> str:
-        return str(prod.get("secret", "dev", CLUSTERS)["data"]["kubeconfig"])
-
-    until("the token is renewed", lambda: stored() != first)
-    Path("renewed.kubeconfig").write_bytes(base64.b64decode(stored()))
-    assert "shared" in run("kubectl", "--kubeconfig=renewed.kubeconfig", "get", "nodepools")
     for cluster in [dev, prod]:
         cluster.kubectl("delete", "deployment", "app")
-        cluster.await_claims("shared", 0)
-    for process in [*operators, shard, provider]:
-        kill(process)
+        cluster.await_claims("", 0)
+    kill(operator)
+    for command in commands("karpenter.md")[2:]:
+        follow(command)
+    until("the provider's pod has ended", lambda: not run("ss", "-Hltn", "sport = 9000"))
 
 
 def conformance(prod: Cluster) -> None:

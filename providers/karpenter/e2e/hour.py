@@ -21,7 +21,7 @@ from collections import defaultdict, deque
 from pathlib import Path
 from statistics import fmean
 
-import fleet
+import guide
 import story
 from tools import KUBERNETES, PROGRAMS, Json, api, items, run, say, start, until
 
@@ -237,14 +237,14 @@ def play(autoscaler: str, kind: str, seed: int, minutes: int) -> None:
     prod.apply("karpenter.sh/v1", "NodePool", "default", spec=at_rest)
     start_nodes(prod, load, hour["nodes"])
     prod.patch("kwoknodeclass", "default", {"spec": {"nodeRegistrationDelay": f"{hour['boot'] - READY_AFTER}s"}})
-    *install, take_over, _, _ = fleet.commands(story.DOCS / "karpenter.md")
+    install, take_over, _, _ = guide.commands("karpenter.md")
     manager = {"bigfleet": "bigfleet", "observed": "karpenter"}.get(autoscaler)
-    for command in install if manager else []:
-        story.follow(command)
+    if manager:
+        guide.follow(install)
     disruption = {"consolidateAfter": "1m", "consolidationPolicy": POLICIES[autoscaler]}
     prod.patch("nodepool", "default", {"spec": {"limits": {"cpu": "10000"}, "disruption": disruption}})
     if autoscaler == "bigfleet":
-        story.follow(take_over)
+        guide.follow(take_over)
 
     launches = prod.decisions()[0]
     if manager:

@@ -4,7 +4,6 @@
 Each cluster has a real operator, and three NodePools without nodes on a mock API server. All ports are on loopback.
 """
 
-import base64
 import json
 import os
 import socket
@@ -73,10 +72,6 @@ class Clusters(ThreadingHTTPServer):
             }
         )
 
-    def secret(self, cluster: str) -> Json:
-        data = {"kubeconfig": base64.b64encode(self.kubeconfig(cluster).encode()).decode()}
-        return {"metadata": {"name": cluster, "labels": {CLUSTER_ID: cluster}}, "data": data}
-
     def read(self, cluster: str, path: str) -> Json | None:
         subnets = [{"zone": f"us-east-1{zone}"} for zone in "abc"]
         objects: dict[str, Json] = {
@@ -94,7 +89,6 @@ class Clusters(ThreadingHTTPServer):
         items = {
             "nodepools": lambda: [node_pool(name) for name in POOLS],
             "capacitypools": lambda: [capacity_pool(cluster, name) for name in POOLS],
-            "secrets": lambda: [self.secret(one) for one in self.ids],
         }
         return {"metadata": {"resourceVersion": "1"}, "items": items[last]() if last in items else []}
 
@@ -167,15 +161,14 @@ def measure(bigfleet: Path, executable: Path, count: int, processes: list[subpro
         return processes[-1]
 
     rpc, sessions, metrics = free_address(), free_address(), free_address()
-    flags = ["--provider=karpenter", f"--addr={rpc}", "--metrics-addr=0", "--clusters-namespace=clusters"]
+    flags = ["--provider=karpenter", f"--addr={rpc}", "--metrics-addr=0"]
     provider = start("provider", executable, *flags)
     flags = [f"--provider-addr={rpc}", f"--listen={sessions}", f"--metrics-addr={metrics}", "--data-dir=data"]
     shard = start("shard", bigfleet, "shard", *flags)
-    await_metric(metrics, "bigfleet_shard_inventory_machines", 1)
     for cluster in clusters.ids:
         flags = [f"--shard-addr={sessions}", f"--cluster-id={cluster}", f"--kubeconfig={cluster}.kubeconfig"]
         flags += ["--pod-demand", "--pools=required", "--metrics-addr=0", "--leader-elect=false"]
-        start(cluster, bigfleet, "operator", *flags)
+        start(cluster, bigfleet, "operator", "--karpenter-service=kube-system/karpenter:8080", *flags)
     await_metric(metrics, "bigfleet_shard_active_sessions", count)
     time.sleep(IDLE_SECONDS / 2)
     programs = {"provider": provider, "shard": shard}

@@ -11,13 +11,14 @@ from pathlib import Path
 import fallback
 import faults
 import fleet
+import rack
 from faults import EXECUTABLE, marks
+from guide import commands, follow
 from tools import PROGRAMS, run, say, until
 
 from cluster import Cluster, during, is_in, name, write_types
 
 PROVIDER = Path(__file__).resolve().parent.parent
-DOCS = PROVIDER.parent.parent / "docs"
 # They run between the takeover and the hand-back. `two_clusters` and `conformance` run after the uninstallation.
 CHAPTERS = {
     chapter.__name__: chapter
@@ -36,14 +37,12 @@ CHAPTERS = {
         fallback.broken_gate,
         fallback.changes_of_hands,
         fallback.parked_pools,
+        rack.rack,
     ]
 }
 ALL = [*CHAPTERS, "two_clusters", "conformance"]
 # Karpenter must launch nothing in any other chapter.
 WITH_FALLBACK = {"stock_out", "bad_input", "outages", "changes_of_hands", "parked_pools"}
-# What is added to the guide's commands. On two cores a burst can delay the operator's Lease, and nothing here would
-# restart its pod.
-ADDITIONS = {"bigfleet-stack": "--set operator.extraArgs='{--leader-elect=false}'", "migrate": "--yes"}
 
 
 def build_provider(folder: Path) -> None:
@@ -78,12 +77,6 @@ def link_provider() -> None:
     Path("image/rootfs", EXECUTABLE).symlink_to((PROGRAMS / EXECUTABLE).resolve())
 
 
-def follow(command: str, *, has_prices: bool = True) -> None:
-    """Runs a command of the guide. kwok's types need a price list."""
-    additions = ADDITIONS | ({"karpenter/chart": "--set-file prices=prices.csv"} if has_prices else {})
-    run("bash", "-ec", " ".join([command, *(more for part, more in additions.items() if part in command)]))
-
-
 def populate(prod: Cluster, nodes: dict[str, int]) -> None:
     prod.install_karpenter()
     prod.add_node_pool("web")
@@ -111,9 +104,8 @@ def play(chapters: list[str]) -> None:
 
     specs = {name(it): it["spec"] for it in prod.get("nodepools")}
     before, decisions, watch = state(), prod.decisions(), 10 if is_short else 40
-    *install, take_over, give_back, uninstall = fleet.commands(DOCS / "karpenter.md")
-    assert len(install) == 2
-    for command in [*install, take_over, take_over]:
+    install, take_over, give_back, uninstall = commands("karpenter.md")
+    for command in [install, take_over, take_over]:
         follow(command)
     assert all("bigfleet.lucy.sh/pool" in marks(node) for node in prod.nodes())
     during(watch, "the Nodes and pods are the same after the takeover", lambda: state() == before)
@@ -141,7 +133,7 @@ def play(chapters: list[str]) -> None:
 
     prod.kubectl("delete", "deployments,nodepools", "--all")
     if "two_clusters" in chapters:
-        fleet.two_clusters(prod, DOCS / "reference/karpenter.md")
+        fleet.two_clusters(prod)
     if "conformance" in chapters:
         fleet.conformance(prod)
 

@@ -238,11 +238,13 @@ pub(crate) fn new(
         }
     }
     let mut spec = template["spec"].clone();
+    // Karpenter's own claims always have requests. Its kwok provider makes them the Node's capacity, which counts against limits.
+    spec["resources"] = json!({"requests": {"pods": "1"}});
     for (key, value) in pool::labels(group(machine)) {
         match key {
             TENANCY => requirements.push(is_in(key, json!([value]))),
             // Karpenter then attaches all that the type has.
-            WITH_EFA => spec["resources"] = json!({"requests": {EFA: "1"}}),
+            WITH_EFA => spec["resources"]["requests"][EFA] = "1".into(),
             _ => {}
         }
     }

@@ -460,7 +460,7 @@ fn a_new_claim_has_what_its_pods_need_and_the_labels_that_keep_it_from_drifting(
     let name = claim::name("a-pool-with-a-very-l.ong-name", "op-1");
     assert_eq!((name.len(), name.contains(".-")), (33, false));
     let claim = claim::new(&name, NodePool::new(&pool), (&machine, [&types, &zones, &spot]), &Tags::new());
-    assert_eq!(claim["spec"]["resources"]["requests"], json!({"vpc.amazonaws.com/efa": "1"}));
+    assert_eq!(claim["spec"]["resources"]["requests"], json!({"pods": "1", "vpc.amazonaws.com/efa": "1"}));
     let labels = json!({"karpenter.sh/nodepool": "web", "karpenter.k8s.aws/ec2nodeclass": "default", "team": "b", "tier": "x"});
     assert_eq!(claim["metadata"]["labels"], labels);
     assert_eq!(claim["metadata"]["annotations"]["karpenter.sh/nodepool-hash"], "7");

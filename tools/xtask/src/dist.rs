@@ -119,17 +119,18 @@ pub(crate) fn run(options: &Options) -> Result<()> {
         write(&options.out.join(name), bytes)?;
         writeln!(sums, "{}  {name}", sha256(bytes))?;
     }
-    write(&options.out.join(format!("{name}.sha256")), sums.as_bytes())?;
     bundle::unpack(&options.out.join(format!("{name}.tar.gz")), &options.out.join("bin"))?;
     // Each with the end of its repository's name, and its version.
     let mut images = vec![(options.out.join(format!("{name}.oci.tar")), String::new(), VERSION.to_owned())];
     for provider in &options.provider {
         let (version, files) = provider.build(options.profile == "dev")?;
-        let path =
-            options.out.join(format!("bigfleet-{}-v{version}-linux-{architecture}.oci.tar", provider.name()));
-        write(&path, &image::archive(&files, architecture, &format!("v{version}"))?)?;
-        images.push((path, format!("-{}", provider.name()), version));
+        let file = format!("bigfleet-{}-v{version}-linux-{architecture}.oci.tar", provider.name());
+        let bytes = image::archive(&files, architecture, &format!("v{version}"))?;
+        write(&options.out.join(&file), &bytes)?;
+        writeln!(sums, "{}  {file}", sha256(&bytes))?;
+        images.push((options.out.join(file), format!("-{}", provider.name()), version));
     }
+    write(&options.out.join(format!("{name}.sha256")), sums.as_bytes())?;
     images.iter().filter(|_| options.check).try_for_each(|(path, ..)| image::try_out(path))?;
     let Some(repository) = &options.push else { return Ok(()) };
     for (path, suffix, version) in images {

@@ -168,3 +168,26 @@ fn the_plugin_takes_its_certificate_from_the_secret() {
     std::fs::write(cluster.path().join("secret/reader.json"), listed["items"][0].to_string()).unwrap();
     assert_has(&cluster.run(0, &["status"]), &["shard-0"]);
 }
+
+#[test]
+fn both_programs_have_the_everyday_commands_with_grouped_help_and_completion() {
+    let cluster = Cluster::new();
+    for help in [cluster.run(0, &["--help"]), stdout(&run(&["--help"]))] {
+        assert_has(
+            &help,
+            &["Everyday commands:\n  doctor", "explain", "Setup commands:\n  savings", "migrate"],
+        );
+    }
+    assert_eq!(cluster.run(0, &["version"]), stdout(&run(&["version"])));
+    assert_has(&stdout(&run(&["nodes", "--help"])), &["--selector", "--context"]);
+
+    let completer = cluster.path().join("kubectl_complete-bigfleet");
+    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_bigfleet"), &completer).unwrap();
+    let complete = |words: &[&str]| {
+        let mut command = Command::new(&completer);
+        command.args(words);
+        stdout(&finish(command))
+    };
+    assert_eq!(complete(&["migrate", "take"]), "take-over\n:4\n");
+    assert_eq!(complete(&["nodes", "--sel"]), "--selector\n:4\n");
+}

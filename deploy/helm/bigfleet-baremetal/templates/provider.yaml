@@ -1,7 +1,7 @@
 {{- if include "bigfleet.enabled" . }}
 {{- include "bigfleet.nameAfterRelease" . }}
 {{- $it := list $ "bigfleet-baremetal" .Values }}
-{{- $_ := required "image.repository is empty: build deploy/examples/baremetal.Dockerfile, and name its repository" .Values.image.repository }}
+{{- $_ := required "image.repository is empty: build deploy/examples/rack/Dockerfile, and name its repository" .Values.image.repository }}
 {{- if not (and .Values.inventory.hooks .Values.inventory.machines) }}
   {{- fail "inventory has no hooks or no machines: list both, as in docs/rack.md" }}
 {{- end }}

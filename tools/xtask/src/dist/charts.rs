@@ -24,6 +24,7 @@ pub(crate) fn run() -> Result<()> {
     for (path, tar) in outdated(&root, &workspace::files(&root)?)? {
         let mut compressed = GzEncoder::new(Vec::new(), Compression::best());
         compressed.write_all(&tar)?;
+        std::fs::create_dir_all(root.join(&path).with_file_name(""))?;
         std::fs::write(root.join(&path), compressed.finish()?)
             .with_context(|| format!("cannot write {}", path.display()))?;
         println!("wrote {}", path.display());

@@ -21,8 +21,14 @@ fn allowed(service: &str, method: &str) -> &'static [&'static str] {
         .any(|verb| method.starts_with(verb));
     match (service, method) {
         ("Shard", _) => &["east"],
+        (
+            "ShardInspect",
+            "ListNeeds" | "ListMachines" | "ListSessions" | "GetCost" | "ListActions" | "GetStatus",
+        )
+        | ("WorkloadInspect", _) => &["east", "admin", "readonly"],
+        ("ClusterTunnel", _) => &["east"],
         ("CapacityProvider", _) if reads => &["shard-0", "admin", "readonly"],
-        ("CapacityProvider", _) | (_, "ReportShard" | "RenewCertificate") => &[],
+        ("CapacityProvider", _) | (_, "ReportShard" | "RenewCertificate" | "JoinCluster") => &[],
         ("Raft", _) | ("Peer", "Describe") => &["coordinator-1", "admin"],
         _ if reads => &["admin", "readonly"],
         _ => &["admin"],
@@ -79,7 +85,7 @@ fn every_method_admits_exactly_its_roles_on_the_leader_and_on_a_follower() {
             "ClusterKeys" => Vec::new(),
             "CapacityProvider" => vec![(fleet.provider_addr, &Expect::Host)],
             name if name.starts_with("Shard")
-                || ["WorkloadInspect", "ClusterCertificates"].contains(&name) =>
+                || ["WorkloadInspect", "ClusterCertificates", "ClusterTunnel"].contains(&name) =>
             {
                 vec![(fleet.shard_addr, &shard)]
             }
@@ -154,4 +160,32 @@ fn an_id_in_a_request_must_be_the_one_in_the_certificate() {
             }
         }
     });
+}
+
+#[test]
+fn a_cluster_reads_only_about_itself_and_opens_no_tunnel_for_another() {
+    let fleet = Fleet::start(1);
+    let east = fleet.operator("east");
+    fleet.settle(&east, 2);
+    fleet.certs.issue(&["cluster/west"]);
+    for command in ["machines", "sessions", "needs", "actions", "cost"] {
+        assert!(
+            fleet.ctl(0, "east", &[command, "-ojson"]).contains("east") || command == "cost",
+            "{command}"
+        );
+        let foreign = fleet.ctl(0, "west", &[command, "-ojson"]);
+        assert!(!foreign.contains("east"), "{command}: {foreign}");
+    }
+    assert!(fleet.ctl(1, "west", &["machines", "--cluster=east"]).contains("can only ask about itself"));
+
+    let _runtime = fleet.runtime.enter();
+    let options = fleet.certs.options("west", Expect::Role(Role::Shard));
+    let channel = channel::connect_lazy(&fleet.shard_addr.to_string(), &options).unwrap();
+    let mut request = tonic::Request::new(futures::stream::pending::<pb::TunnelData>());
+    request.metadata_mut().insert(bigfleet_net::tunnel::CLUSTER_ID, "east".parse().unwrap());
+    let mut client = pb::cluster_tunnel_client::ClusterTunnelClient::new(channel);
+    assert_eq!(
+        fleet.runtime.block_on(client.open_tunnel(request)).unwrap_err().code(),
+        Code::PermissionDenied
+    );
 }

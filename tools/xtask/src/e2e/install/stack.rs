@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::super::suite::deployment;
 use super::super::world::ensure;
-use super::{DASHBOARD_PORT, Installation, NAMESPACE, access, guide, read_dashboard};
+use super::{DASHBOARD_PORT, Installation, NAMESPACE, access, guide, joining, read_dashboard};
 
 /// The certificates' pod, a shard, fakecloud, the operator and the dashboard.
 const PODS: usize = 5;
@@ -72,7 +72,7 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
         Err(error) if error.to_string().contains(because) => Ok(()),
         other => anyhow::bail!("`{command}` must fail with {because:?}, but gave {other:?}"),
     };
-    refused(it, &guide::installing("add-cluster")?, "shard.service.type=LoadBalancer")?;
+    refused(it, "bigfleet certs join-token east", "shard.service.type=LoadBalancer")?;
     refused(it, "bigfleet certs add-cluster local --shard-addr=a:1", "the shard's own cluster")?;
     refused(it, "bigfleet certs add-cluster east --context=elsewhere", "elsewhere")?;
 
@@ -94,9 +94,15 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
     ensure(secret(it, "bigfleet-ca")? == ca, || "the CA was replaced".to_owned())?;
     forget_operator(it)?;
 
-    it.documented("add-cluster")?;
-    it.shell(&guide::installing("--kube-context")?.replace("--kube-context east", ""))?;
-    wait_for_east(it)?;
+    joining::check(it)?;
+    forget_operator(it)?;
+
+    it.shell("bigfleet certs add-cluster east")?;
+    it.shell(&format!(
+        "helm install bigfleet-operator deploy/helm/bigfleet-operator -n {NAMESPACE} -f certs/east/values.yaml \
+         --set bootstrap.distribution=kubeadm"
+    ))?;
+    wait_for_session(it, "east")?;
     outlast_first_certificate(it)?;
     access::replace_key(it)?;
 
@@ -110,11 +116,11 @@ pub(super) fn add_cluster(it: &mut Installation) -> Result<()> {
     forget_operator(it)
 }
 
-fn wait_for_east(it: &mut Installation) -> Result<()> {
+pub(super) fn wait_for_session(it: &mut Installation, cluster: &str) -> Result<()> {
     it.until("the new cluster to connect", |it| {
         it.pods.ready(PODS)?;
         let sessions = it.shell("kubectl bigfleet sessions --output=json")?;
-        sessions.contains("\"east\"").then_some(()).context(sessions)
+        sessions.contains(&format!("{cluster:?}")).then_some(()).context(sessions)
     })
 }
 
@@ -141,7 +147,7 @@ fn outlast_first_certificate(it: &mut Installation) -> Result<()> {
     it.until("the restarted operator to renew its certificate", |it| {
         ensure(stored(it)? != first, || "the ConfigMap is unchanged".to_owned())
     })?;
-    wait_for_east(it)
+    wait_for_session(it, "east")
 }
 
 /// Deletes what an operator leaves behind for its successor.
@@ -151,6 +157,7 @@ fn forget_operator(it: &Installation) -> Result<()> {
         "configmap/bigfleet-operator-state",
         &format!("configmap/{RENEWED}"),
         "secret/bigfleet-operator-tls",
+        "secret/bigfleet-operator-identity",
     ];
     it.kubectl.run(&[&["delete", "--ignore-not-found", "-n", NAMESPACE], &named[..]].concat()).map(drop)
 }
